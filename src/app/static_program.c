@@ -10,9 +10,11 @@
 static void find_authorities(void)
 {
     static const char *const files[] = {
-        "/etc/ssl/certs/ca-certificates.crt", /* Debian, Ubuntu, Alpine, Arch */
-        "/etc/pki/tls/certs/ca-bundle.crt",   /* Fedora, Red Hat */
-        "/etc/ssl/ca-bundle.pem",             /* SUSE */
+        "/etc/ssl/certs/ca-certificates.crt",                /* Debian, Ubuntu, Alpine, Arch */
+        "/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem", /* Fedora, Red Hat, Amazon Linux */
+        "/etc/pki/tls/certs/ca-bundle.crt",                  /* older ones of these */
+        "/etc/ssl/ca-bundle.pem",                            /* SUSE */
+        "/var/lib/ca-certificates/ca-bundle.pem",            /* SUSE without that link */
         "/etc/ssl/cert.pem",
     };
     for (size_t i = 0; i < sizeof files / sizeof files[0]; i++) {
