@@ -8,7 +8,7 @@
 #include <stdio.h>
 
 enum {
-    RESERVE_PARTS = 10, /* One tenth of a limit stays free: the reserve. */
+    RESERVE_PARTS = 10, /* One tenth of the smallest limit stays free: the reserve. */
     KEPT_PARTS = 4,     /* One quarter of the reserve is never used. */
     PAUSE_BYTES = 10 * 1024 * 1024,
     SHARE_PARTS = 80, /* A request is in several buffers at once, and all of them must fit into the
@@ -64,9 +64,9 @@ static uint64_t reusable(struct memory_limit *limit, uint64_t used, uint64_t sta
  * memory anyway, and the next reading shows where they came from. If hardly anything is left, the
  * state may not grow.
  */
-static uint64_t state_max(const struct io_memory_limit *one, uint64_t freed, uint64_t state)
+static uint64_t state_max(const struct io_memory_limit *one, uint64_t reserve, uint64_t freed,
+                          uint64_t state)
 {
-    const uint64_t reserve = one->size / RESERVE_PARTS;
     if (one->available >= reserve) {
         return state + freed + (one->available - reserve);
     }
@@ -85,15 +85,15 @@ static uint64_t harmless(const struct io_memory_limit *one)
     return one->available / RESERVE_PARTS;
 }
 
-static struct peer_memory judge_one(const struct io_memory_limit *one, uint64_t freed,
-                                    uint64_t state)
+static struct peer_memory judge_one(const struct io_memory_limit *one, uint64_t reserve,
+                                    uint64_t freed, uint64_t state)
 {
     static const enum peer_memory_kind kinds[] = {
         [IO_MEMORY_MACHINE] = PEER_MEMORY_MACHINE,
         [IO_MEMORY_GROUP] = PEER_MEMORY_GROUP,
         [IO_MEMORY_PROCESS] = PEER_MEMORY_PROCESS,
     };
-    const uint64_t most = state_max(one, freed, state);
+    const uint64_t most = state_max(one, reserve, freed, state);
     return (struct peer_memory){
         .kind = kinds[one->kind],
         .size = one->size,
@@ -109,9 +109,8 @@ static struct peer_memory judge_one(const struct io_memory_limit *one, uint64_t 
  * until the next attempt. But once keys were deleted there is more to return, and puts wait for it.
  */
 static void return_memory(struct memory_limit *limit, const struct peer_memory *report,
-                          uint64_t used, uint64_t state)
+                          uint64_t reserve, uint64_t used, uint64_t state)
 {
-    const uint64_t reserve = report->size / RESERVE_PARTS;
     const uint64_t little = reserve / KEPT_PARTS;
     limit->pause = minus(limit->pause, 1);
     const bool is_due = limit->pause == 0 || minus(limit->state_kept, state) >= little;
@@ -124,24 +123,35 @@ static void return_memory(struct memory_limit *limit, const struct peer_memory *
 }
 
 /* Whether what is left is the part of the reserve that is never used. */
-static bool is_exhausted(const struct peer_memory *report)
+static bool is_exhausted(const struct peer_memory *report, uint64_t reserve)
 {
-    return report->kind != PEER_MEMORY_OPTION &&
-           report->available < report->size / RESERVE_PARTS / KEPT_PARTS;
+    return report->kind != PEER_MEMORY_OPTION && report->available < reserve / KEPT_PARTS;
+}
+
+/* Returns the most memory that this server can ever use, or UINT64_MAX. */
+static uint64_t smallest_limit(const struct io_memory *memory, uint64_t memory_max)
+{
+    uint64_t smallest = memory_max == 0 ? UINT64_MAX : memory_max;
+    for (size_t i = 0; i < memory->limit_count; i++) {
+        smallest = memory->limits[i].size < smallest ? memory->limits[i].size : smallest;
+    }
+    return smallest;
 }
 
 bool memory_limit_judge(struct memory_limit *limit, const struct io_memory *memory,
                         uint64_t memory_max, uint64_t state, struct peer_memory *ret_report)
 {
     const uint64_t freed = reusable(limit, memory->used, state);
+    const uint64_t smallest = smallest_limit(memory, memory_max);
+    const uint64_t reserve = smallest / RESERVE_PARTS;
     limit->state_read = state;
     limit->state_kept = state > limit->state_kept ? state : limit->state_kept;
     struct peer_memory nearest = {
         .size = UINT64_MAX, .available = UINT64_MAX, .state_max = UINT64_MAX};
     limit->is_exhausted = false;
     for (size_t i = 0; i < memory->limit_count; i++) {
-        const struct peer_memory report = judge_one(&memory->limits[i], freed, state);
-        limit->is_exhausted = limit->is_exhausted || is_exhausted(&report);
+        const struct peer_memory report = judge_one(&memory->limits[i], reserve, freed, state);
+        limit->is_exhausted = limit->is_exhausted || is_exhausted(&report, reserve);
         nearest = report.state_max < nearest.state_max ? report : nearest;
     }
     if (memory_max != 0) {
@@ -156,9 +166,9 @@ bool memory_limit_judge(struct memory_limit *limit, const struct io_memory *memo
         nearest = report.state_max < nearest.state_max ? report : nearest;
     }
     if (nearest.state_max != UINT64_MAX) {
-        return_memory(limit, &nearest, memory->used, state);
+        return_memory(limit, &nearest, reserve, memory->used, state);
     }
-    const uint64_t share = nearest.size / SHARE_PARTS;
+    const uint64_t share = smallest / SHARE_PARTS;
     limit->share = share > SHARE_MIN ? share : SHARE_MIN;
     limit->available = nearest.available;
     *ret_report = nearest;
@@ -295,7 +305,9 @@ bool memory_limit_is_reached(const struct memory_limit *limit)
 
 bool memory_limit_is_exhausted(const struct memory_limit *limit)
 {
-    return limit->is_exhausted || is_exhausted(&limit->nearest.memory);
+    /* A report does not tell the member's reserve, so this assumes the largest that it may be. */
+    const struct peer_memory *nearest = &limit->nearest.memory;
+    return limit->is_exhausted || is_exhausted(nearest, nearest->size / RESERVE_PARTS);
 }
 
 /* Writes a size as "512 MiB" or "3.9 MiB". */

@@ -9,9 +9,11 @@
  * A server that may fill or empty its memory within a second reads it more often.
  *
  * All servers have the same state. So between two reports the size of the leader's state tells how
- * much memory the others have used. The state may grow until a tenth of a limit is left, which is
- * for buffers, snapshots and a restart. A state smaller than a tenth of the free memory may always
- * grow. --memory-max may be used up completely, because the machine has more.
+ * much memory the others have used. The state may grow until only the reserve is left of a limit.
+ * The reserve is for this server's buffers, snapshots and a restart, so it is a tenth of its
+ * smallest limit: a small container needs little of a large machine that others fill. A state
+ * smaller than a tenth of the free memory may always grow. --memory-max may be used up completely,
+ * because the machine has more.
  *
  * Deleted keys make room for new ones, but the C library keeps most of that memory for this
  * process. So memory that the state has freed since it was largest, and that the process still has,

@@ -135,6 +135,41 @@ static void memory_max_is_used_completely(void **context)
     assert_int_equal(room(&machine, 270), 80);
 }
 
+/* A server with 200 MiB of keys may use 1000 MiB: by its control group, or by --memory-max. Other
+ * programs have left `available` MiB of the 64,000 of the `shared` limit. Returns like `room`. */
+static int64_t room_among_others(enum io_memory_kind shared, uint64_t available, bool by_option)
+{
+    const uint64_t mib = MIB;
+    const struct io_memory memory = {
+        .used = 200 * mib,
+        .limit_count = by_option ? 1 : 2,
+        .limits = {{.kind = shared, .size = 64000 * mib, .available = available * mib},
+                   {.kind = IO_MEMORY_GROUP, .size = 1000 * mib, .available = 800 * mib}},
+    };
+    struct memory_limit limit = {0};
+    struct peer_memory word;
+    memory_limit_init(&limit);
+    assert_true(memory_limit_judge(&limit, &memory, by_option ? 1000 * mib : 0, 200 * mib, &word));
+    assert_false(limit.is_exhausted);
+    assert_true(memory_limit_share(&limit, UINT64_MAX) < 100 * mib); /* Buffers fit the reserve. */
+    return (int64_t)(word.state_max / mib) - 200;
+}
+
+static void a_small_server_needs_little_of_a_large_machine_that_others_fill(void **context)
+{
+    (void)context;
+    assert_int_equal(room_among_others(IO_MEMORY_MACHINE, 1500, false), 700);
+    assert_int_equal(room_among_others(IO_MEMORY_GROUP, 1500, false), 700);
+    assert_int_equal(room_among_others(IO_MEMORY_MACHINE, 1500, true), 800);
+}
+
+static void a_small_server_stops_before_a_large_machine_has_nothing_left(void **context)
+{
+    (void)context;
+    assert_int_equal(room_among_others(IO_MEMORY_MACHINE, 300, false), 200);
+    assert_int_equal(room_among_others(IO_MEMORY_MACHINE, 80, false), -20);
+}
+
 static void without_known_limits_there_is_no_limit(void **context)
 {
     (void)context;
@@ -183,6 +218,8 @@ int main(void)
         cmocka_unit_test(a_state_grows_in_steps_while_the_system_has_little),
         cmocka_unit_test(a_small_state_may_grow_while_other_programs_use_nearly_all_memory),
         cmocka_unit_test(memory_max_is_used_completely),
+        cmocka_unit_test(a_small_server_needs_little_of_a_large_machine_that_others_fill),
+        cmocka_unit_test(a_small_server_stops_before_a_large_machine_has_nothing_left),
         cmocka_unit_test(without_known_limits_there_is_no_limit),
         cmocka_unit_test(the_member_with_the_least_memory_decides),
     };
