@@ -28,7 +28,8 @@ def requests():
     """Two lists of pipelines of one request each: before the snapshot, and behind it."""
     with open(WRITES, encoding="utf-8") as file:
         before, behind = file.read().split("\nSNAPSHOT\n")
-    return [[[shlex.split(line)] for line in part.splitlines() if line and line[0] != "#"]
+    return [[[[word.replace("\\n", "\n") for word in shlex.split(line)]]
+             for line in part.splitlines() if line and line[0] != "#"]
             for part in (before, behind)]
 
 
@@ -63,6 +64,17 @@ def write(server, pipelines):
 def write_binary(server):
     with resp.Connection(server.client_address) as connection:
         expect_equal(connection.ask("SET", b"binary\x00\xff\n", bytes(range(256))), b"OK", "SET")
+
+
+def restore_some(server):
+    """These requests carry what the server has serialised, so writes.txt cannot hold them."""
+    with resp.Connection(server.client_address) as connection:
+        for key in ("plain", "expiring fields", "zset", "stream", "large list"):
+            value = connection.ask("DUMP", key)
+            expect_equal(connection.ask("RESTORE", "restored " + key, 0, value), b"OK", "RESTORE")
+        libraries = connection.ask("FUNCTION", "DUMP")
+        expect_equal(connection.ask("FUNCTION", "RESTORE", libraries, "REPLACE"), b"OK",
+                     "FUNCTION RESTORE")
 
 
 def serve_a_waiting_client(server):
@@ -114,6 +126,7 @@ def make_alone(env):
     before, behind = requests()
     write(server, before + large_collections())
     write_binary(server)
+    restore_some(server)
     serve_a_waiting_client(server)
     write_natively(made, b"old")
     add_and_remove_a_learner(env, made)
@@ -122,6 +135,7 @@ def make_alone(env):
     backed_up = samples.contents(made)
     output(env, "client", "--cluster", made.text, "backup",
            os.path.join(env.folder, "alone", "backup"))
+    output(env, "export", "--cluster", made.text, os.path.join(env.folder, "alone", "export.rdb"))
     write(server, behind)
     session = write_natively(made, b"new")
     add_and_remove_a_learner(env, made)
@@ -135,6 +149,7 @@ def make_three(env):
     made.start()
     before, behind = requests()
     digests = write(made.wait_leader(), before + large_collections())
+    restore_some(made.wait_leader())
     write_natively(made, b"first")
     joined.start()
     output(env, "client", "--cluster", made.text, "member", "replace", "3",
@@ -164,7 +179,8 @@ def pack(env, path, expected):
         return member
 
     with tarfile.open(path, "w:xz", preset=9) as tar:
-        for name in ("alone/backup", "alone/data1", "three/data1", "three/data2", "three/data4"):
+        for name in ("alone/backup", "alone/export.rdb", "alone/data1", "three/data1",
+                     "three/data2", "three/data4"):
             tar.add(os.path.join(env.folder, name), name, filter=nobodys)
         text = json.dumps(expected, sort_keys=True).encode()
         entry = tarfile.TarInfo("expected.json")

@@ -4,6 +4,7 @@ compat_program = executable(
     'program',
     'program.c',
     'program_bd824df.c',
+    'program_4b95f18.c',
     # Fields that came later are left out of its initialisers.
     c_args: '-Wno-missing-field-initializers',
     include_directories: include_directories('../../include'),

@@ -15,4 +15,9 @@ void check_places_bd824df(void);
 void set_options_bd824df(struct kvapp_node_options *options);
 void use_client_bd824df(const char *address);
 
+/* program_4b95f18.c */
+void check_places_4b95f18(void);
+void set_options_4b95f18(struct kvapp_node_options *options);
+void use_client_4b95f18(const char *address);
+
 #endif

@@ -19,7 +19,7 @@ sys.path.insert(0, os.path.join(HERE, "..", "lib"))
 from tap import case
 
 # The commits, oldest first. README.md says how to add one.
-RELEASES = ("d64cdcb", "bd824df")
+RELEASES = ("d64cdcb", "bd824df", "4b95f18")
 ROOT = os.path.dirname(os.path.dirname(HERE))
 OUTPUT_TAIL_LINES = 30
 
@@ -28,10 +28,10 @@ class NoHistory(Exception):
     """The commit is not here; the text says why, and what to do."""
 
 
-def case_for_each(timeout=30):
-    """Registers a case for each release, whose commit is the second argument."""
+def case_for_each(timeout=30, since=RELEASES[0]):
+    """Registers a case for each release from `since` on, whose commit is the second argument."""
     def register(function):
-        for release in RELEASES:
+        for release in RELEASES[RELEASES.index(since):]:
             def one(env, release=release):
                 function(env, release)
             one.__name__ = "%s_%s" % (function.__name__, release)
@@ -86,8 +86,10 @@ def build(build_folder, release):
         with tarfile.open(fileobj=io.BytesIO(archive)) as tar:
             tar.extractall(source)
         if not os.path.exists(os.path.join(folder, "build", "build.ninja")):
+            # Full optimisation would take longer than all tests that use the binary.
             run("meson", "setup", os.path.join(folder, "build"), source, "-Dbuildtype=release",
-                "-Db_ndebug=if-release", what="configuring the released version")
+                "-Doptimization=1", "-Db_ndebug=if-release",
+                what="configuring the released version")
         run("ninja", "-C", os.path.join(folder, "build"), "kvapp",
             what="building the released version")
         with open(finished, "w", encoding="ascii"):

@@ -5,6 +5,7 @@ directories, a backup, and what was in them.
     alone/data1     a cluster of one server: a snapshot, entries behind it, a session that is open,
                     keys that expire, a member that was added and removed; ended by SIGTERM
     alone/backup    of the same server, at the same revision
+    alone/export.rdb  the keys of the backup as a file of Redis; since 4b95f18
     three/data1..4  a cluster of 1, 2 and 4, in which 4 replaced 3; all ended by SIGKILL, 2 while
                     it lagged behind the others
     expected.json   what the released version said of them, and which of these directories has a
@@ -111,7 +112,11 @@ def read_key(connection, key):
     replies = connection.pipeline([
         words[:2] + (key,) + words[2:] if words[0] == "XINFO" else words[:1] + (key,) + words[1:]
         for words in READS[kind]])
-    return {"type": kind, "value": plain(replies), "expires": connection.ask("PEXPIRETIME", key)}
+    found = {"type": kind, "value": plain(replies), "expires": connection.ask("PEXPIRETIME", key)}
+    if kind == "hash":
+        fields = replies[0]
+        found["fields expire"] = connection.ask("HPEXPIRETIME", key, "FIELDS", len(fields), *fields)
+    return found
 
 
 def strings(cluster):
@@ -135,7 +140,9 @@ def contents(cluster):
                                       for key in connection.ask("KEYS", "*")}
         users = plain(connection.ask("ACL", "LIST"))
         events = plain(connection.ask("CONFIG", "GET", "notify-keyspace-events"))
-    return {"strings": strings(cluster), "databases": databases, "users": users, "events": events}
+        functions = plain(connection.ask("FUNCTION", "LIST", "WITHCODE"))
+    return {"strings": strings(cluster), "databases": databases, "users": users, "events": events,
+            "functions": functions}
 
 
 def replay(build, data, level):

@@ -109,9 +109,34 @@ delete set
 delete zset
 delete stream
 """,
+    "4b95f18": """
+hsetex hash ex 100000 fields 2 f v g w
+hpersist hash fields 2 f none
+hgetdel hash fields 1 g
+setbit bits 9 1
+bitcount bits
+bitfield bits incrby u8 0 7
+pfadd visitors a b
+pfcount visitors
+geoadd places 13.4 52.5 berlin 2.35 48.85 paris
+geodist places berlin paris km
+geosearch places frommember berlin byradius 1000 km asc
+object encoding hash
+put key value
+strlen key
+digest key
+delifeq key other
+delex key ifeq value
+function list
+delete hash
+delete bits
+delete visitors
+delete places
+""",
 }
 # Pages of the HTTP port.
-PAGES = ["/", "/metrics", "/health/live", "/health/ready", "/health/leader", "/status", "/none"]
+PAGES = ["/", "/metrics", "/health/live", "/health/ready", "/health/leader", "/status", "/none",
+         "/health/voter", "/cluster", "/activity"]
 # For -x.
 STANDARD_INPUT = b"two\nlines\n"
 # Whose text is for people, or has numbers that differ; programs ask for JSON.

@@ -24,10 +24,11 @@ def check_keys(found, wanted, where):
 
 def check_contents(cluster, wanted):
     found = samples.contents(cluster)
-    check_keys(found["strings"], wanted["strings"], "the strings")
+    if "strings" in wanted:
+        check_keys(found["strings"], wanted["strings"], "the strings")
     for number, database in wanted.get("databases", {}).items():
         check_keys(found["databases"][number], database, "database " + number)
-    for name in {"users", "events"} & set(wanted):
+    for name in {"users", "events", "functions"} & set(wanted):
         expect_equal(found[name], wanted[name], name)
 
 
@@ -97,6 +98,19 @@ def a_backup_is_restored(env, release):
     expect_equal(done.returncode, 0, "exit status of restore: %r" % done.stderr)
     cluster.start()
     check_contents(cluster, expected["backup"])
+
+
+@released.case_for_each(since="4b95f18")
+def an_export_is_imported(env, release):
+    """An export has no revisions, no users, and no expiries of fields."""
+    expected = samples.unpack(release, env.folder)["alone"]["backup"]
+    for item in expected["databases"]["0"].values():
+        item.pop("fields expire", None)
+    cluster = env.cluster(size=1)
+    done = env.run("import", "--cluster", cluster.text,
+                   os.path.join(env.folder, "alone", "export.rdb"))
+    expect_equal(done.returncode, 0, "exit status of import: %r" % done.stderr)
+    check_contents(cluster, {name: expected[name] for name in ("databases", "functions")})
 
 
 @released.case_for_each()

@@ -321,8 +321,8 @@ def lines_are_clean(tree):
             continue
         prose = path.endswith(".md")
         recorded = path.endswith((".txt", "meson.build"))
-        # npm and Grafana write these.
-        exported = path.endswith(("package-lock.json", "dashboard.json"))
+        # Programs write these.
+        exported = path.endswith(("package-lock.json", "dashboard.json", "record.json"))
         if text and not text.endswith("\n"):
             wrong.append("%s: no newline at the end" % path)
         for number, line in enumerate(text.split("\n"), 1):
