@@ -16,6 +16,7 @@
 #include "app/server_check.h"
 #include "app/storage_blocking.h"
 #include "base/hash.h"
+#include "cli/options/config_file.h"
 #include "kv/kv.h"
 #include "node/config.h"
 #include "server/options.h"
@@ -23,6 +24,7 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <sys/stat.h>
 
 enum { RESTORE_DONE = 0, RESTORE_FAILED = 1, RESTORE_USAGE = 2 };
@@ -229,6 +231,26 @@ static int restore(struct restoring *restoring)
     return finish(restoring);
 }
 
+/* The options of a server that has joined do not name the other members. Without a list, that
+ * server would become a cluster of its own. */
+static bool lacks_members(const struct options *options, char *error, size_t error_size)
+{
+    const struct config_file *file = options->file;
+    const char *variable = getenv(option_table[OPTION_JOIN].environment);
+    const bool is_in_file = file != NULL && file->settings[OPTION_JOIN].line != 0;
+    const bool joins = is_in_file || (variable != NULL && variable[0] != '\0');
+    if (!joins || options_given(options, OPTION_CLUSTER)) {
+        return false;
+    }
+    (void)snprintf(error, error_size,
+                   "%.200s has `join` and no `cluster`, so it does not say who the members of the "
+                   "new cluster are. Restore every server with the same --cluster, which lists all "
+                   "of them. Or restore only the others, and add this one afterwards, with an "
+                   "empty directory: `kvapp client member add`",
+                   is_in_file ? file->path : "the environment");
+    return true;
+}
+
 int restore_main(const struct options *options)
 {
     for (const struct option_text *at = options->texts.warnings; at != NULL; at = at->next) {
@@ -238,6 +260,9 @@ int restore_main(const struct options *options)
         return refuse("name one backup: kvapp restore FILE", RESTORE_USAGE);
     }
     char error[SERVER_MISTAKE_SIZE];
+    if (lacks_members(options, error, sizeof error)) {
+        return refuse(error, RESTORE_USAGE);
+    }
     struct kvapp_node_options node;
     kvapp_node_options_init(&node);
     struct restoring restoring = {

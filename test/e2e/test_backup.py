@@ -649,4 +649,27 @@ def a_damaged_directory_is_not_recovered(env):
     expect_equal(sorted(os.listdir(survivor.data)), before, "files")
 
 
+@case()
+def a_server_that_has_joined_is_restored_only_with_a_list_of_members(env):
+    path, _ = backup(env, env.cluster(size=1))
+    copy = env.cluster(size=2, start=False)
+    first, joined = copy.servers
+    config = os.path.join(env.folder, "joined.conf")
+    with open(config, "w", encoding="utf-8") as file:
+        file.write("node-id = 2\nbind = %s\njoin = %s\ndata-dir = %s\n"
+                   % (joined.address, first.address, joined.data))
+    done = env.run("restore", "--config", config, path)
+    expect(done.returncode == 2 and b"the same --cluster" in done.stderr, "the cure", done.stderr)
+    done = env.run("restore", "--data-dir", joined.data, path,
+                   environment={"KVAPP_JOIN": first.address})
+    expect(done.returncode == 2 and b"the environment" in done.stderr, "a variable", done.stderr)
+    expect(not os.path.exists(joined.data), "nothing was made")
+    joined.arguments = ["--config", config, "--io", env.io]
+    for words in (["--node-id", "1", "--data-dir", first.data], ["--config", config]):
+        done = env.run("restore", "--cluster", copy.text, *words, path)
+        expect_equal(done.returncode, 0, "exit status: %r" % done.stderr)
+    copy.start()
+    expect_equal(len({state.cluster_id for state in copy.wait_equal()}), 1, "clusters")
+
+
 run()
