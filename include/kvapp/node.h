@@ -188,7 +188,8 @@ struct kvapp_node_options {
      * as /metrics and /status. `http_host` is the address to listen on [NULL: there is no such
      * port]. "" stands for 127.0.0.1, or for the address of `listen` or `bind` if that is another
      * loopback address. `http_port` 0 stands for the port of the raft address plus 2000; if that
-     * port is taken, the node logs a warning and runs without one.
+     * port is taken, the node logs a warning and runs without one. If browsers refuse the port, as
+     * they do with 10080, the node also listens at that port plus 1000.
      */
     const char *http_host;
     uint32_t http_port;
@@ -222,6 +223,9 @@ struct kvapp_node_options {
      * audit_context [NULL]. */
     void (*log_unwritten)(void *context, struct kvapp_unwritten *ret_unwritten);
     void (*audit_unwritten)(void *context, struct kvapp_unwritten *ret_unwritten);
+    /* The address at which a proxy shows the HTTP port, such as "https://example.com/kvapp/". The
+     * port then answers requests for this name, and below this path [NULL: there is no proxy]. */
+    const char *http_url;
 };
 
 /* ---- changing options while the node runs ---- */

@@ -471,6 +471,7 @@ void front_close_http(struct kvapp_node *node)
 {
     if (node->front->http != NULL) {
         io_listeners_close(node->io, &node->front->http->listeners);
+        io_listeners_close(node->io, &node->front->http->browser_listeners);
         close_all(node->front->http);
     }
 }

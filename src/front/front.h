@@ -82,6 +82,7 @@ struct front {
     /* Of the clients' port: where browsers find the HTTP port; "" if there is none. */
     char http_address[ADDRESS_SIZE_MAX + 16];
     struct io_listeners listeners;
+    struct io_listeners browser_listeners; /* of the HTTP port, if browsers refuse its number */
     struct io_accept accept;
     const struct protocol *protocols[PROTOCOLS_MAX]; /* in the order in which they are asked; the
                                                         last one is followed by NULL */

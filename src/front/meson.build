@@ -3,7 +3,7 @@ front_lib = static_library(
     'activity.c', 'audit.c', 'connections.c', 'unfinished.c', 'http/http.c', 'http/http_activity.c',
     'http/http_cluster.c', 'http/http_host.c', 'http/http_pages.c', 'http/http_request.c',
     'http/http_status.c', 'http/metrics.c', 'http/metrics_text.c', 'native/backup.c',
-    'native/config.c', 'native/native.c', 'native/native_stats.c',
+    'native/config.c', 'native/native.c', 'native/native_stats.c', 'http/browser_ports.c',
     include_directories: inc,
     c_args: mutation,
     dependencies: [base, peers, pages, node, raft, storage, kv, wire, io],

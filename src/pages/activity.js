@@ -1,8 +1,7 @@
 // The keys that the clients of one server use most, and the largest ones. The server counts only
 // while this part of the page is open.
-import { element, formatBytes, formatCount, show, sleep } from './common.js';
+import { element, fetchData, formatBytes, formatCount, show, sleep } from './common.js';
 
-const DATA = new URL('activity', location.origin + location.pathname);
 const PERIOD_MS = 1000;
 const ROWS_MAX = 10;
 const TYPES = ['string', 'hash', 'set', 'zset', 'list', 'stream'];
@@ -68,7 +67,7 @@ function showActivity(place, answer, before) {
 
 // Shows one answer, and returns it.
 async function update(place, before) {
-    const reply = await fetch(DATA);
+    const reply = await fetchData('activity');
     if (!reply.ok) {
         show(place, element('p', {}, await reply.text()));
         return null;

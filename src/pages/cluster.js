@@ -3,11 +3,9 @@
 import { watchActivity } from './activity.js';
 import { makeChart } from './chart.js';
 import {
-    element, formatBytes, formatCount, formatMicroseconds, show, sleep,
+    element, fetchData, formatBytes, formatCount, formatMicroseconds, show, sleep,
 } from './common.js';
 
-// Not only 'cluster', since the address of the page may contain a password, and then fetch fails.
-const DATA = new URL('cluster', location.origin + location.pathname);
 const PERIOD_MS = 500;
 const TIMEOUT_MS = 4000;
 const SPAN_MS = 5 * 60 * 1000;
@@ -273,7 +271,7 @@ async function ask() {
     const stop = new AbortController();
     const limit = setTimeout(() => stop.abort(), TIMEOUT_MS);
     try {
-        const reply = await fetch(DATA, { signal: stop.signal });
+        const reply = await fetchData('cluster', { signal: stop.signal });
         return reply.ok ? { answer: await reply.json() } : { refusal: await reply.text() };
     } catch {
         return {};

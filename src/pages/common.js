@@ -74,3 +74,11 @@ export function sleep(ms) {
         setTimeout(resolve, ms);
     });
 }
+
+// Loads data from the server of this page. The header keeps the browser from asking for a password
+// again and again if the login has become wrong. The address of the page may contain a password,
+// with which fetch fails, so the URL is made without it.
+export function fetchData(name, options = {}) {
+    return fetch(new URL(name, location.origin + location.pathname),
+        { ...options, headers: { 'X-Requested-With': 'fetch' } });
+}

@@ -2,6 +2,7 @@
 
 #include "base/assert.h"
 #include "base/hash.h"
+#include "front/http/http_host.h"
 #include "io/address.h"
 
 #include <stdio.h>
@@ -307,6 +308,13 @@ static int take_http(const struct kvapp_node_options *options, struct node_confi
 {
     if (options->http_port > UINT16_MAX) {
         (void)snprintf(error, error_size, "the HTTP port %u is above 65535", options->http_port);
+        return KV_ERR_INVALID;
+    }
+    if (options->http_url != NULL && options->http_url[0] != '\0' &&
+        !http_host_take_url(options->http_url, config)) {
+        (void)snprintf(error, error_size,
+                       "--http-url takes one address such as https://kvapp.example.com/ or "
+                       "https://example.com/kvapp/, without a login, a query or a wildcard");
         return KV_ERR_INVALID;
     }
     const char *host = options->http_host == NULL ? "" : options->http_host;

@@ -3,9 +3,11 @@
  * start. After a reboot the address of a VPN, a bridge or DHCP may come later than the server, and
  * so may the name server. Then the server waits for them. The HTTP port is left out, with a
  * warning, if the user did not choose it and another server of the same machine has it or will need
- * it. It is closed when such a server becomes a member.
+ * it. It is closed when such a server becomes a member. If browsers refuse the HTTP port, as they
+ * do with the default 10080, a second port serves the same pages.
  */
 #include "front/front.h"
+#include "front/http/browser_ports.h"
 #include "front/http/http.h"
 #include "io/address.h"
 #include "io/process.h"
@@ -25,6 +27,8 @@ enum {
     /* Two servers of a machine, such as 10.0.0.1:8080 and 10.0.0.2:8080, may want the same HTTP
      * port at 127.0.0.1. Neither should wait long for it. */
     DEFAULT_HTTP_PORT_TRIES = 5,
+    BROWSER_PORT_STEP = 1000, /* from the HTTP port to the one for browsers, and to the next try */
+    BROWSER_PORT_COUNT = 5,
     LATE_PAUSE_US = 500 * 1000, /* between two looks at whether an address exists */
     PORT_IS_LATE = 1,           /* Its address does not exist yet; errors are negative. */
 };
@@ -97,7 +101,8 @@ static int open_port(struct kvapp_node *node, const struct port *port, char *err
     if (port->listen == inbound_listen) {
         own_name_check(node, &resolved);
     }
-    if (port->listen != http_listen && node->server->listens_everywhere) {
+    const bool is_http = port->listen == http_listen || port->listen == http_listen_for_browsers;
+    if (!is_http && node->server->listens_everywhere) {
         char number[PORT_TEXT_SIZE_MAX];
         char everywhere[ADDRESS_SIZE_MAX];
         CHECK(address_split(port->address, everywhere, number));
@@ -140,19 +145,25 @@ static bool is_same_host(const char *one, const char *other)
            (is_known && memcmp(one_address.bytes, other_address.bytes, one_address.size) == 0);
 }
 
-/* Whether the server at this raft address, perhaps this one, is on this machine and uses the port
- * for members or clients. */
-static bool uses_port(const struct node_config *config, const char *address, uint32_t port)
+/* Returns the port of a raft address, or 0 if that is not on this machine. */
+static uint32_t raft_port_here(const struct node_config *config, const char *address)
 {
     char own[ADDRESS_SIZE_MAX];
     char host[ADDRESS_SIZE_MAX];
     char digits[PORT_TEXT_SIZE_MAX];
     if (!address_split(config->address, own, digits) || !address_split(address, host, digits)) {
-        return false;
+        return 0;
     }
-    const uint32_t raft_port = (uint32_t)strtoul(digits, NULL, 10);
-    return (port == raft_port || port == raft_port + config->client_port_offset) &&
-           (is_same_host(host, own) || is_same_host(host, config->monitoring_host));
+    const bool is_here = is_same_host(host, own) || is_same_host(host, config->monitoring_host);
+    return is_here ? (uint32_t)strtoul(digits, NULL, 10) : 0;
+}
+
+/* Whether the server at this raft address, perhaps this one, is on this machine and uses the port
+ * for members or clients. */
+static bool uses_port(const struct node_config *config, const char *address, uint32_t port)
+{
+    const uint32_t raft_port = raft_port_here(config, address);
+    return raft_port != 0 && (port == raft_port || port == raft_port + config->client_port_offset);
 }
 
 /* Returns the default HTTP port of a server. */
@@ -198,6 +209,75 @@ static void note_http_address(struct kvapp_node *node, uint32_t port)
     join_address(host, port, node->front->http_address, sizeof node->front->http_address);
 }
 
+/* Whether the server at this raft address is on this machine and has the port by default, also as
+ * its HTTP port. */
+static bool may_use_port(const struct node_config *config, const char *address, uint32_t port)
+{
+    const uint32_t raft_port = raft_port_here(config, address);
+    return uses_port(config, address, port) ||
+           (raft_port != 0 && port == raft_port + HTTP_PORT_OFFSET);
+}
+
+/* Whether a server that the options or the log name may need the port. */
+static bool is_needed_by_member(const struct kvapp_node *node, uint32_t port)
+{
+    const struct node_config *config = &node->config;
+    bool is_needed = may_use_port(config, config->join, port);
+    for (size_t i = 0; i < config->members.count; i++) {
+        is_needed = is_needed || may_use_port(config, config->members.at[i].address, port);
+    }
+    if (node->core.raft != NULL) {
+        const struct raft_membership *membership = &raft_membership(node->core.raft)->membership;
+        for (size_t i = 0; i < membership->count; i++) {
+            is_needed = is_needed || may_use_port(config, membership->members[i].address, port);
+        }
+    }
+    return is_needed;
+}
+
+/* Returns the port that it has opened, or 0 if none is free. */
+static uint32_t open_browser_port(struct kvapp_node *node, uint32_t http_port)
+{
+    char address[ADDRESS_SIZE_MAX + 16];
+    char ignored[512];
+    const struct port port = {
+        "HTTP", address, NULL, "--http-host", DEFAULT_HTTP_PORT_TRIES, http_listen_for_browsers};
+    for (uint32_t i = 1; i <= BROWSER_PORT_COUNT; i++) {
+        const uint32_t number = http_port + i * BROWSER_PORT_STEP;
+        join_address(node->config.monitoring_host, number, address, sizeof address);
+        if (!browsers_refuse_port(number) && !is_needed_by_member(node, number) &&
+            open_port(node, &port, ignored, sizeof ignored) == 0) {
+            return number;
+        }
+    }
+    return 0;
+}
+
+/* Makes sure that browsers reach the open HTTP port, and logs the address for them. */
+static void welcome_browsers(struct kvapp_node *node, uint32_t http_port)
+{
+    const char *secure = node->tls.mode == KVAPP_TLS_REQUIRE ? "s" : "";
+    const char *address = node->front->http_address;
+    const bool is_refused = browsers_refuse_port(http_port);
+    const uint32_t second = is_refused ? open_browser_port(node, http_port) : 0;
+    node->server->browser_port = second;
+    note_http_address(node, second != 0 ? second : http_port);
+    if (!is_refused) {
+        TRACE(&node->trace, TRACE_INFO, "monitoring at http%s://%s/", secure, address);
+    } else if (second != 0) {
+        TRACE(&node->trace, TRACE_INFO,
+              "monitoring at http%s://%s/, and for programs also at port %" PRIu32
+              ", which browsers refuse",
+              secure, address, http_port);
+    } else {
+        TRACE(
+            &node->trace, TRACE_WARN,
+            "monitoring at %s works only for programs: browsers refuse this port, and port %" PRIu32
+            " and the next ones for them are taken; choose another with --http-port",
+            address, http_port + BROWSER_PORT_STEP);
+    }
+}
+
 static int open_http_port(struct kvapp_node *node, uint32_t number, const char *port_option,
                           int tries, char *error, size_t error_size)
 {
@@ -206,9 +286,7 @@ static int open_http_port(struct kvapp_node *node, uint32_t number, const char *
     const struct port port = {"HTTP", address, port_option, "--http-host", tries, http_listen};
     int err = open_port(node, &port, error, error_size);
     if (err == 0) {
-        TRACE(&node->trace, TRACE_INFO, "monitoring at http%s://%s/",
-              node->tls.mode == KVAPP_TLS_REQUIRE ? "s" : "", address);
-        note_http_address(node, number);
+        welcome_browsers(node, number);
     }
     return err;
 }
@@ -239,12 +317,9 @@ static int open_default_http_port(struct kvapp_node *node)
     return err < 0 ? 0 : err;
 }
 
-void server_check_http_port(struct kvapp_node *node)
+/* Closes the default HTTP port if a member needs it. */
+static void check_default_http_port(struct kvapp_node *node)
 {
-    const struct front *http = node->front->http;
-    if (http == NULL || http->listeners.count == 0 || node->options.http_port != 0) {
-        return;
-    }
     const struct raft_membership *membership = &raft_membership(node->core.raft)->membership;
     for (size_t i = 0; i < membership->count; i++) {
         if (gives_way(node, membership->members[i].address)) {
@@ -252,6 +327,23 @@ void server_check_http_port(struct kvapp_node *node)
             node->front->http_address[0] = '\0';
             return;
         }
+    }
+}
+
+void server_check_http_port(struct kvapp_node *node)
+{
+    struct front *http = node->front->http;
+    if (http == NULL || http->listeners.count == 0) {
+        return;
+    }
+    const uint32_t chosen = node->options.http_port;
+    if (chosen == 0) {
+        check_default_http_port(node);
+    }
+    if (http->browser_listeners.count > 0 &&
+        is_needed_by_member(node, node->server->browser_port)) {
+        io_listeners_close(node->io, &http->browser_listeners);
+        welcome_browsers(node, chosen != 0 ? chosen : default_http_port(&node->config));
     }
 }
 

@@ -16,6 +16,7 @@ struct server_state {
     struct io_signal signal;
     struct io_timer listen_again; /* set while an address of this server does not exist yet */
     size_t ports_open;            /* how many of the ports for members and clients are open */
+    uint32_t browser_port;        /* the second HTTP port, if browsers refuse the first one */
     bool listens_everywhere;      /* see own_name.c */
     bool signal_started;
     bool owns_io;
@@ -37,8 +38,8 @@ int node_new_on(struct io *io, const struct kvapp_node_options *options, char *e
 /* Listens on all ports. Returns 0; or an error, with a sentence for the user. If an address does
  * not exist yet, `listen_again` is set, and opens the storage later. */
 int server_listen(struct kvapp_node *node, char *error, size_t error_size);
-/* Closes the HTTP port if it is the default one and a new member on this machine needs it. Call it
- * when the membership has changed. */
+/* Closes the default HTTP port, or moves the one for browsers, if a new member on this machine
+ * needs it. Call it when the membership has changed. */
 void server_check_http_port(struct kvapp_node *node);
 
 /* ---- own_name.c ---- */

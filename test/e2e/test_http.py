@@ -1,6 +1,7 @@
 """The HTTP port: what load balancers, Prometheus, browsers and shells get from it, and when."""
 
 import base64
+import contextlib
 import http.client
 import json
 import os
@@ -314,6 +315,25 @@ def web_pages_cannot_read_it_by_a_name_of_their_own(env):
     expect_equal(statuses(text), [421], "in the target")
 
 
+@case()
+def a_proxy_may_show_it_under_a_name_and_a_path_of_its_own(env):
+    cluster = env.cluster(size=1, arguments=["--http-url", "https://Example.com:8443/a/kv/"])
+    server = cluster.servers[0]
+    proxy = {"Host": "example.com:8443"}
+    for path, wanted in (("/a/kv/", 200), ("/a/kv/common.js", 200), ("/a/kv/cluster", 200),
+                         ("/", 200), ("/cluster", 200), ("/a/kvcluster", 404), ("/a", 404)):
+        expect_equal(ask(server, path, headers=proxy)[0], wanted, path)
+    status, headers, _ = ask(server, "/a/kv", headers=proxy)
+    expect_equal((status, headers["Location"]), (307, "/a/kv/"), "without the last slash")
+    status, _, body = ask(server, "/a/kv/", headers={"Host": "other.example.com"})
+    expect(status == 421 and b"--http-url" in body, "another name", body)
+    resp.ask(server.client_address, "CONFIG", "SET", "requirepass", "secret")
+    expect_equal(ask(server, "/a/kv/status", headers=proxy)[0], 401, "the login is needed there")
+    for url in "https://", "*.example.com", "a.example,b.example", "http://u:p@a/", "ftp://a/":
+        done = env.run("server", "--data-dir", server.data, "--http-url", url)
+        expect(done.returncode != 0 and b"--http-url takes" in done.stderr, url, done.stderr)
+
+
 # ---- users ----
 
 def as_user(name, password):
@@ -340,7 +360,10 @@ def once_there_are_users_it_shows_them_what_info_would(env):
         expect_equal((status, headers["WWW-Authenticate"]),
                      (401, 'Basic realm="kvapp", charset="UTF-8"'), "without a login")
         expect(b"INFO" in body and b"kvapp_" not in body, "what it says", body)
-        expect("WWW-Authenticate" not in ask(server, "/cluster")[1], "browsers show no dialog")
+        for path in "/cluster", "/activity":
+            schemes = [ask(server, path, headers=headers)[1]["WWW-Authenticate"].split()[0]
+                       for headers in ({}, {"X-Requested-With": "fetch"})]
+            expect_equal(schemes, ["Basic", "xBasic"], "for people and for scripts, at " + path)
         for path, headers, wanted in (
                 ("/", login, 200), ("/status", login, 200), ("/status", {}, 401), ("/", {}, 401),
                 ("/cluster", login, 200), ("/cluster", {}, 401), ("/common.css", {}, 200),
@@ -572,6 +595,50 @@ def a_new_member_gets_the_port_that_it_needs(env):
     new.start()
     wait_until(lambda: new.status() is not None and new.status().leader != 0, 10, "it starts again")
     expect("needs port %d" % new.port in first.log(), "why", first.log())
+
+
+def start_with_refused_port(env, host, *others):
+    """Starts the first member of a cluster at the default ports, and returns its log."""
+    server = env.cluster(size=1, start=False).servers[0]
+    server.arguments = ["--node-id", "1", "--data-dir", server.data, "--io", env.io, "--cluster",
+                        ",".join("%s:%d" % (host, port) for port in (8080, *others))]
+    server.start()
+    wait_until(lambda: "monitoring at" in server.log(), 10, "it listens")
+    return server.log()
+
+
+def own_host(env):
+    """A loopback address that no other test uses now."""
+    return "127.80.%d.%d" % divmod(env.ports.take(), 256)
+
+
+def lives_at(host, port):
+    with contextlib.closing(http.client.HTTPConnection(host, port, timeout=10)) as connection:
+        connection.request("GET", "/health/live")
+        return connection.getresponse().status == 200
+
+
+@case()
+def browsers_get_a_second_port_since_they_refuse_the_default_one(env):
+    host = own_host(env)
+    log = start_with_refused_port(env, host)
+    expect_equal(re.findall(r"http://\S+/", log), ["http://%s:11080/" % host], "addresses")
+    expect(lives_at(host, 11080) and lives_at(host, 10080), "both ports answer")
+
+
+@case()
+def the_port_for_browsers_is_none_that_others_have_or_need(env):
+    host = own_host(env)
+    with socket.create_server((host, 11080)):
+        log = start_with_refused_port(env, host, 12080)
+    expect("http://%s:15080/" % host in log and lives_at(host, 15080), "the first free one", log)
+    host = own_host(env)
+    with contextlib.ExitStack() as taken:
+        for port in range(11080, 16080, 1000):
+            taken.enter_context(socket.create_server((host, port)))
+        log = start_with_refused_port(env, host)
+    expect("only for programs" in log and "--http-port" in log, "if all are taken", log)
+    expect(lives_at(host, 10080), "programs are answered")
 
 
 @case()

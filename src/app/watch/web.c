@@ -16,6 +16,7 @@
 #include "base/json.h"
 #include "base/memory.h"
 #include "base/number.h"
+#include "front/http/browser_ports.h"
 #include "front/http/http_request.h"
 #include "io/io.h"
 #include "kvapp/err.h"
@@ -157,15 +158,13 @@ static bool is_word(struct slice word, const char *text)
 
 /* Only names that no other site can have: a page of another site may let its own name resolve to
  * this machine. */
-static bool is_own_host(const struct web *web, struct slice host)
+static bool is_own_host(struct slice host)
 {
-    char text[32];
-    (void)snprintf(text, sizeof text, "127.0.0.1:%u", web->port);
-    if (is_word(host, text)) {
-        return true;
-    }
-    (void)snprintf(text, sizeof text, "localhost:%u", web->port);
-    return is_word(host, text);
+    /* The port may be another one, at the end of a tunnel, and browsers leave out port 80. */
+    const uint8_t *colon = host.size == 0 ? NULL : memchr(host.data, ':', host.size);
+    const struct slice name =
+        colon == NULL ? host : slice_of(host.data, (size_t)(colon - host.data));
+    return is_word(name, "127.0.0.1") || is_word(name, "localhost");
 }
 
 static bool knows_secret(const struct web *web, struct slice authorization)
@@ -212,7 +211,7 @@ static void answer_request(struct web *web, const struct http_request *request,
     const bool is_root = is_word(request->path, "/");
     const struct page_file *file =
         pages_find(is_root ? slice_of_string("/watch.html") : request->path);
-    if (!is_own_host(web, request->host)) {
+    if (!is_own_host(request->host)) {
         answer_text(answer, 421, "open the address that kvapp sim has printed");
     } else if (file != NULL && request->method != HTTP_OTHER) {
         answer->status = 200;
@@ -328,6 +327,12 @@ static int listen_on(struct web *web, uint16_t port)
 {
     char text[32];
     struct io_address address;
+    if (browsers_refuse_port(port)) {
+        (void)fprintf(
+            stderr, "kvapp sim: browsers refuse port %u: choose another one, or leave --port out\n",
+            port);
+        return KV_ERR_ADDRESS;
+    }
     (void)snprintf(text, sizeof text, "127.0.0.1:%u", port);
     CHECK(io_address_parse(text, &address) == 0);
     web->accept.on_done = on_accepted;

@@ -406,7 +406,17 @@ const struct option option_table[OPTION_COUNT] = {
             .max = 65535,
             .help = "The HTTP port for monitoring: /metrics, /health/live, /health/ready, "
                     "/health/leader and /status. 0: none. Without it, the --bind port plus 2000, "
-                    "if that is free.",
+                    "if that is free. Browsers refuse some ports, such as 10080; then the port "
+                    "1000 higher serves the same pages.",
+        },
+    [OPTION_HTTP_URL] =
+        {
+            OF_SERVER(OPTION_TEXT),
+            NAMES(HTTP_URL, "http-url", "URL"),
+            FIELD(http_url),
+            .help = "The address at which a proxy or an Ingress shows the HTTP port, such as "
+                    "https://example.com/kvapp/. The server then answers requests for this name, "
+                    "and below this path.",
         },
     [OPTION_TLS] =
         {

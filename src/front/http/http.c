@@ -48,6 +48,7 @@ static const char *reason_of(int status)
         const char *reason;
     } reasons[] = {
         {200, "OK"},
+        {307, "Temporary Redirect"},
         {400, "Bad Request"},
         {401, "Unauthorized"},
         {403, "Forbidden"},
@@ -82,15 +83,19 @@ static void put_date(struct buf *out, uint64_t wall_ms)
     }
 }
 
-/* Appends the headers that not every reply has. A browser would show a dialog each time that the
- * script of a web page gets WWW-Authenticate. */
-static void put_special_headers(struct buf *out, enum http_method method,
-                                const struct http_page *page)
+/* Appends the headers that not every reply has. A browser shows a dialog each time that a script
+ * gets the scheme Basic, so scripts get one that no browser knows. */
+static void put_special_headers(struct buf *out, const struct node_config *config,
+                                const struct http_request *request, const struct http_page *page)
 {
-    if (page->status == 401 && !page->is_web) {
-        buf_print(out, "WWW-Authenticate: Basic realm=\"kvapp\", charset=\"UTF-8\"\r\n");
+    if (page->status == 307) {
+        buf_print(out, "Location: %s/\r\n", config->proxy_path);
     }
-    if (page->status == 405 || method == HTTP_OPTIONS) {
+    if (page->status == 401) {
+        buf_print(out, "WWW-Authenticate: %s realm=\"kvapp\", charset=\"UTF-8\"\r\n",
+                  request->is_by_script ? "xBasic" : "Basic");
+    }
+    if (page->status == 405 || request->method == HTTP_OPTIONS) {
         buf_print(out, "Allow: GET, HEAD, OPTIONS\r\n");
     }
 }
@@ -98,7 +103,7 @@ static void put_special_headers(struct buf *out, enum http_method method,
 /* Sends the page, or only its headers for HEAD. OPTIONS gets what GET gets, because load balancers
  * use it to check a server's health. */
 static void reply(const struct http_connection *http, const struct http_page *page,
-                  enum http_method method)
+                  const struct http_request *request)
 {
     struct client_connection *connection = http->connection;
     struct buf *out = connection_reply_begin(connection);
@@ -107,13 +112,13 @@ static void reply(const struct http_connection *http, const struct http_page *pa
     }
     buf_print(out, "HTTP/1.1 %d %s\r\n", page->status, reason_of(page->status));
     put_date(out, io_wall_ms(connection->node->io));
-    put_special_headers(out, method, page);
+    put_special_headers(out, &connection->node->config, request, page);
     buf_print(out,
               "Content-Type: %s\r\nContent-Length: %zu\r\nConnection: %s\r\n"
               "Cache-Control: no-store\r\n%s\r\n",
               page->type, page->body.size, http->is_ending ? "close" : "keep-alive",
               page->is_web ? PAGE_HEADERS : "X-Content-Type-Options: nosniff\r\n");
-    if (method != HTTP_HEAD) {
+    if (request->method != HTTP_HEAD) {
         buf_append(out, page->body.data, page->body.size);
     }
     connection_reply_end(connection);
@@ -153,7 +158,6 @@ static bool write_allowed_page(struct client_connection *connection,
                             "INFO"
                           : "this page needs the name and the password of a user who may run INFO",
                       ret_page);
-        ret_page->is_web = http_page_is_for_script(request->path);
     } else if (err != 0) {
         write_refusal(403,
                       http_page_has_keys(request->path)
@@ -175,12 +179,18 @@ static bool write_page(struct client_connection *connection, const struct http_r
                        struct http_page *ret_page)
 {
     if (request->host.size > 0 && !http_host_is_known(connection->node, request->host)) {
-        write_refusal(421,
-                      "this server does not know itself by the name in the Host header: use its IP "
-                      "address, or a name that is in --bind, --listen, --cluster or --http-host",
-                      ret_page);
+        write_refusal(
+            421,
+            "this server does not know itself by the name in the Host header: use its IP "
+            "address, or a name that is in --bind, --listen, --cluster or --http-host. Behind "
+            "a proxy or an Ingress, give the servers the address of this page with --http-url, "
+            "or let the proxy send \"Host: localhost\"",
+            ret_page);
     } else if (request->method == HTTP_OTHER) {
         write_refusal(405, "this port only reads: use GET, HEAD or OPTIONS", ret_page);
+    } else if (request->path.size == 0) {
+        /* Without the slash, a browser would look for the files of the page one level up. */
+        write_refusal(307, "the address of the page ends with a slash", ret_page);
     } else {
         return write_allowed_page(connection, request, ret_page);
     }
@@ -222,7 +232,7 @@ static bool handle_request(struct http_connection *http, const struct http_reque
     http->is_ending =
         !request->is_persistent || request->expects || request->body_size > BODY_SIZE_MAX;
     http->body_left = request->body_size;
-    reply(http, &page, request->method);
+    reply(http, &page, request);
     buf_done(&page.body);
     return true;
 }
@@ -233,7 +243,7 @@ static void handle_refusal(struct http_connection *http, const struct http_refus
     http->is_ending = true;
     http->body_left = UINT64_MAX;
     write_refusal(refusal->status, refusal->sentence, &page);
-    reply(http, &page, HTTP_OTHER);
+    reply(http, &page, &(struct http_request){.method = HTTP_OTHER});
     buf_done(&page.body);
 }
 
@@ -256,6 +266,7 @@ static bool take_request(struct http_connection *http)
         return false;
     }
     if (err == 0) {
+        request.path = http_page_path(connection->node, request.path);
         if (!handle_request(http, &request)) {
             return false;
         }
@@ -374,4 +385,10 @@ int http_listen(struct kvapp_node *node, const struct io_addresses *addresses)
     }
     node->front->http = http;
     return 0;
+}
+
+int http_listen_for_browsers(struct kvapp_node *node, const struct io_addresses *addresses)
+{
+    struct front *http = node->front->http;
+    return io_listen_all(node->io, addresses, &http->accept, &http->browser_listeners);
 }

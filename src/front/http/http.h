@@ -8,5 +8,7 @@ struct kvapp_node;
 
 /* Opens the port. Returns 0, or a negative errno. */
 int http_listen(struct kvapp_node *node, const struct io_addresses *addresses);
+/* After http_listen: serves the same pages at a second port. */
+int http_listen_for_browsers(struct kvapp_node *node, const struct io_addresses *addresses);
 
 #endif

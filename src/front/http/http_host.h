@@ -12,8 +12,13 @@
 #include <stdbool.h>
 
 struct kvapp_node;
+struct node_config;
 
 /* `host` is the value of a Host header, with or without a port. */
 bool http_host_is_known(const struct kvapp_node *node, struct slice host);
+
+/* Notes the name and the path under which a proxy shows the port. The URL may lack its scheme.
+ * Returns false if the text is no such URL. */
+bool http_host_take_url(const char *url, struct node_config *config);
 
 #endif

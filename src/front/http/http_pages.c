@@ -103,7 +103,7 @@ static const char activity_path[] = "/activity";
 static const char cluster_path[] = "/cluster";
 
 /* Load balancers and service managers, which cannot log in, ask for the health. */
-static const struct {
+static const struct page {
     const char *path;
     const char *type;
     const char *content;
@@ -169,11 +169,6 @@ bool http_page_has_keys(struct slice path)
     return slice_equal(path, slice_of_string(activity_path));
 }
 
-bool http_page_is_for_script(struct slice path)
-{
-    return slice_equal(path, slice_of_string(cluster_path)) || http_page_has_keys(path);
-}
-
 bool http_page_is_ready(struct kvapp_node *node, struct slice path)
 {
     return !slice_equal(path, slice_of_string(cluster_path)) ||
@@ -193,25 +188,42 @@ static const struct page_file *find_file(struct slice path)
     return NULL;
 }
 
-bool http_page_needs_login(struct slice path)
+static const struct page *find_page(struct slice path)
 {
     for (size_t i = 0; i < PAGE_COUNT; i++) {
         if (slice_equal(path, slice_of_string(pages[i].path))) {
-            return pages[i].needs_login;
+            return &pages[i];
         }
     }
-    return false;
+    return NULL;
+}
+
+/* Some proxies remove their part themselves. So the path of a page stays as it is, even if the
+ * proxy's part is "/cluster". */
+struct slice http_page_path(const struct kvapp_node *node, struct slice path)
+{
+    const size_t size = strlen(node->config.proxy_path);
+    const bool is_below = path.size >= size &&
+                          memcmp(path.data, node->config.proxy_path, size) == 0 &&
+                          (path.size == size || path.data[size] == '/');
+    return is_below && find_page(path) == NULL ? slice_of(path.data + size, path.size - size)
+                                               : path;
+}
+
+bool http_page_needs_login(struct slice path)
+{
+    const struct page *page = find_page(path);
+    return page != NULL && page->needs_login;
 }
 
 void http_page_write(struct kvapp_node *node, struct slice path, struct http_page *ret_page)
 {
     *ret_page = (struct http_page){.status = 200};
-    for (size_t i = 0; i < PAGE_COUNT; i++) {
-        if (slice_equal(path, slice_of_string(pages[i].path))) {
-            ret_page->type = pages[i].type;
-            pages[i].write(node, ret_page);
-            return;
-        }
+    const struct page *page = find_page(path);
+    if (page != NULL) {
+        ret_page->type = page->type;
+        page->write(node, ret_page);
+        return;
     }
     const struct page_file *file = find_file(path);
     if (file != NULL) {

@@ -21,8 +21,9 @@ bool http_page_needs_login(struct slice path);
 /* Whether the page has names of keys, so that a client must be allowed to read them all. */
 bool http_page_has_keys(struct slice path);
 
-/* Whether the script of the page at "/" loads this, and not a person. */
-bool http_page_is_for_script(struct slice path);
+/* Returns the path without the part that a proxy has put before it (--http-url). It is empty if the
+ * path is only that part. */
+struct slice http_page_path(const struct kvapp_node *node, struct slice path);
 
 /* Returns false if the page has to wait for reports of other servers; then asks for them. They are
  * there when peers->reports.state is not REPORTS_ASKING any more. */

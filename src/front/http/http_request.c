@@ -231,6 +231,13 @@ static int take_authorization(struct head *head, struct slice value)
     return 0;
 }
 
+static int take_requested_with(struct head *head, struct slice value)
+{
+    (void)value;
+    head->request.is_by_script = true;
+    return 0;
+}
+
 static const struct {
     const char *name;
     int (*take)(struct head *head, struct slice value);
@@ -241,6 +248,7 @@ static const struct {
     {"Transfer-Encoding", take_transfer_encoding},
     {"Expect", take_expect},
     {"Authorization", take_authorization},
+    {"X-Requested-With", take_requested_with},
 };
 
 static int take_header(struct head *head, struct slice line)

@@ -19,6 +19,7 @@ struct http_request {
     struct slice authorization; /* the header's value; empty: there is none */
     bool is_persistent;         /* The client may send another request on this connection. */
     bool expects;               /* Before it sends the body, the client waits for a reply. */
+    bool is_by_script;          /* X-Requested-With: the script of a web page asks, not a person. */
     /* bytes that follow the headers; UINT64_MAX: not known, because the body is sent in chunks, in
      * which nobody here looks for the end */
     uint64_t body_size;
