@@ -49,6 +49,11 @@ int advice_unreachable_status(const char *detail)
     return find_access_advice(detail) == login_advice ? KV_ERR_LOGIN : KV_ERR_CONNECTION;
 }
 
+bool advice_is_leader_out_of_reach(const char *detail)
+{
+    return strstr(detail, "which this client cannot reach") != NULL; /* src/client/endpoints.c */
+}
+
 const char *advice_for(int status, const char *detail, bool in_shell)
 {
     const char *about_access = find_access_advice(detail);
@@ -64,6 +69,11 @@ const char *advice_for(int status, const char *detail, bool in_shell)
         return "split the value over several keys";
     case KV_ERR_NO_LEADER:
     case KV_ERR_TIMEOUT:
+        if (advice_is_leader_out_of_reach(detail)) {
+            return "this client talks to the leader itself. Run it in the network of the servers, "
+                   "or forward the leader's port; or use a Redis client, whose requests each "
+                   "server passes on";
+        }
         return in_shell
                    ? "check with 'status' that a majority of the servers is running"
                    : "check with 'kvapp client status' that a majority of the servers is running";

@@ -12,4 +12,8 @@ const char *advice_for(int status, const char *detail, bool in_shell);
  * servers refused the login, else KV_ERR_CONNECTION. */
 int advice_unreachable_status(const char *detail);
 
+/* Whether the detail of an error says that the servers know a leader, but this client cannot
+ * connect to it, as behind a forwarded port. */
+bool advice_is_leader_out_of_reach(const char *detail);
+
 #endif

@@ -1,5 +1,6 @@
 #include "cli/commands_health.h"
 
+#include "cli/advice.h"
 #include "cli/status.h"
 
 #include "base/limits.h"
@@ -114,9 +115,13 @@ static bool reads_work(struct cli *cli)
     return status == 0 || status == KV_ERR_NOT_FOUND || status == KV_ERR_FORBIDDEN;
 }
 
-static void print_verdict(FILE *out, const struct cluster_health *health)
+/* `failure` says why a read has failed, or is "". */
+static void print_verdict(FILE *out, const struct cluster_health *health, const char *failure)
 {
-    if (health->serves_reads && health->serves_writes) {
+    if (advice_is_leader_out_of_reach(failure)) {
+        (void)fprintf(out, "The cluster has a leader, but does not serve this client (%s); %s\n",
+                      failure, advice_for(KV_ERR_TIMEOUT, failure, false));
+    } else if (health->serves_reads && health->serves_writes) {
         (void)fputs("OK, the cluster serves reads and writes\n", out);
     } else if (health->serves_reads) {
         (void)fputs("The cluster serves reads, but refuses writes\n", out);
@@ -136,7 +141,9 @@ enum exit_status commands_health_run(struct cli *cli, const struct cli_call *cal
     }
     struct cluster_health health;
     commands_health_collect(cli, members, count, &health);
+    const char *failure = "";
     if (health.serves_reads && !reads_work(cli)) {
+        failure = kvapp_client_error(cli->client);
         health.serves_reads = false;
         health.serves_writes = false;
     }
@@ -147,7 +154,7 @@ enum exit_status commands_health_run(struct cli *cli, const struct cli_call *cal
                               health.serves_reads, "serves_writes", health.serves_writes,
                               "problems", commands_health_json(&health)));
     } else {
-        print_verdict(cli->output.out, &health);
+        print_verdict(cli->output.out, &health, failure);
         commands_health_print(cli->output.out, &health);
     }
     return is_well ? EXIT_DONE : EXIT_NOT;

@@ -114,8 +114,10 @@ void member_output_members(struct output *output, const struct kvapp_peers *peer
     }
     text_table_print(&table, output->out);
     if (peers->answered != peers->leader) {
-        (void)fprintf(output->out, "This is what node %llu knows. It reaches no leader.\n",
-                      (unsigned long long)peers->answered);
+        (void)fprintf(output->out, "This is what node %llu knows. %s\n",
+                      (unsigned long long)peers->answered,
+                      peers->leader == 0 ? "It reaches no leader."
+                                         : "Its leader does not answer this client.");
     }
 }
 

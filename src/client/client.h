@@ -80,7 +80,8 @@ struct kvapp_client {
     char user_name[257]; /* as a server has told it; empty: none has */
     struct buf reply;    /* the data that the last waiting call returned */
     char error[1024];
-    char last_problem[512]; /* why the last request got no final reply yet */
+    char last_problem[512];              /* why the last request got no final reply yet */
+    const struct endpoint *named_leader; /* if `last_problem` is a redirect: its target, or NULL */
 };
 
 /* ---- client.c ---- */
@@ -137,6 +138,9 @@ struct endpoint *endpoint_at(struct kvapp_client *client, const char *address, u
 
 /* Stores why a server did not serve a request, for the explanation of a later timeout. */
 void endpoint_note_problem(struct endpoint *endpoint, const char *what, struct slice text);
+
+/* Forgets that problem: a server has served a request. */
+void endpoint_forget_problem(struct endpoint *endpoint);
 
 /* Explains that no server could be reached, with the reason for each address. */
 void endpoint_explain_unreachable(struct kvapp_client *client);

@@ -90,6 +90,13 @@ void endpoint_note_problem(struct endpoint *endpoint, const char *what, struct s
     (void)snprintf(endpoint->client->last_problem, sizeof endpoint->client->last_problem,
                    "%s %s%s%.*s", endpoint->connection.address, what, size > 0 ? ": " : "",
                    (int)size, size > 0 ? (const char *)text.data : "");
+    endpoint->client->named_leader = NULL;
+}
+
+void endpoint_forget_problem(struct endpoint *endpoint)
+{
+    endpoint->client->last_problem[0] = '\0';
+    endpoint->client->named_leader = NULL;
 }
 
 static const char *reason_of(const struct endpoint *endpoint)
@@ -119,17 +126,35 @@ void endpoint_explain_unreachable(struct kvapp_client *client)
     client_explain(client, "no server could be reached: %s", text);
 }
 
+/* Returns why the client has no connection to the leader that a server has named last, or NULL. An
+ * attempt that has only just begun says less than the failure before it. */
+static const char *why_leader_is_out_of_reach(const struct kvapp_client *client)
+{
+    if (client->named_leader == NULL || client->named_leader->connection.state == CONNECTION_OPEN) {
+        return NULL;
+    }
+    const struct connection *connection = &client->named_leader->connection;
+    if (connection->close_reason[0] != '\0') {
+        return connection->close_reason;
+    }
+    return connection->state == CONNECTION_CONNECTING ? connection_wait_reason(connection) : NULL;
+}
+
 void endpoint_explain_timeout(struct kvapp_client *client)
 {
     const struct endpoint *target = client_leader_endpoint(client);
     const struct connection *connection = &target->connection;
     unsigned long long timeout_ms = client->timeout_us / 1000;
+    const char *out_of_reach = why_leader_is_out_of_reach(client);
     if (connection->state == CONNECTION_OPEN && !list_empty(&target->sent)) {
         client_explain(client, "no answer within %llu ms: %s is connected, but silent", timeout_ms,
                        connection->address);
     } else if (connection->state == CONNECTION_OPEN && target->is_logging_in) {
         client_explain(client, "no answer within %llu ms: %s does not answer the login", timeout_ms,
                        connection->address);
+    } else if (out_of_reach != NULL) {
+        client_explain(client, "no answer within %llu ms: %s, which this client cannot reach: %s",
+                       timeout_ms, client->last_problem, out_of_reach);
     } else if (connection->state == CONNECTION_CONNECTING) {
         client_explain(client, "no answer within %llu ms from %s: %s", timeout_ms,
                        connection->address, connection_wait_reason(connection));

@@ -127,7 +127,7 @@ static void finish_with(struct endpoint *endpoint, struct pending_request *pendi
     struct kvapp_reply reply = client_reply_of(from);
     if (endpoint_is_target(endpoint, pending->route)) {
         route_request_served(&endpoint->client->routes[pending->route], endpoint->id);
-        endpoint->client->last_problem[0] = '\0'; /* the problem is solved */
+        endpoint_forget_problem(endpoint);
     }
     client_finish(endpoint->client, pending, &reply);
 }
@@ -297,6 +297,7 @@ static struct route_decision follow_redirect(struct endpoint *endpoint,
         return route_no_leader(&client->routes[ROUTE_LEADER]);
     }
     leader->id = redirect->leader_id;
+    client->named_leader = leader;
     size_t target = (size_t)(leader - client->endpoints);
     return route_redirected(&client->routes[ROUTE_LEADER], target, redirect->leader_id);
 }

@@ -186,6 +186,19 @@ static void circular_redirects_are_followed_with_pauses(void **state)
 
 /* ---- nobody is there ---- */
 
+static void a_timeout_says_why_the_named_leader_is_out_of_reach(void **state)
+{
+    struct world *world = *state;
+    start_servers(world, 2);
+    stop_server(&world->servers[0]);
+    start_client(world, &(struct kvapp_client_options){.timeout_ms = 400});
+    struct kvapp_reply reply;
+    assert_int_equal(get(world, "k", &reply), KV_ERR_TIMEOUT);
+    assert_mentions(kvapp_client_error(world->client), world->servers[0].address);
+    assert_mentions(kvapp_client_error(world->client), "which this client cannot reach");
+    assert_mentions(kvapp_client_error(world->client), "efused");
+}
+
 static void requests_fail_quickly_if_all_servers_are_down(void **state)
 {
     struct world *world = *state;
@@ -477,6 +490,7 @@ int main(void)
         cmocka_unit_test(requests_wait_for_an_election),
         cmocka_unit_test(requests_time_out_without_an_elected_leader),
         cmocka_unit_test(circular_redirects_are_followed_with_pauses),
+        cmocka_unit_test(a_timeout_says_why_the_named_leader_is_out_of_reach),
         cmocka_unit_test(requests_fail_quickly_if_all_servers_are_down),
         cmocka_unit_test(a_sent_write_has_an_unknown_outcome_if_all_servers_go_down),
         cmocka_unit_test(a_member_with_an_unknown_host_name_counts_as_down),
