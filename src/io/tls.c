@@ -403,12 +403,19 @@ bool io_tls_has_changed(struct io_tls *tls)
     return is_quiet && memcmp(now, tls->read, sizeof now) != 0;
 }
 
-uint64_t io_tls_expires_ms(const struct io_tls *tls, const char **ret_authority)
+uint64_t io_tls_expires_ms(const struct io_tls *tls)
 {
-    if (ret_authority != NULL) {
-        *ret_authority = tls->verdict.ends.authority;
-    }
     return tls->files[CERTIFICATE] == NULL ? UINT64_MAX : tls->verdict.ends.ms;
+}
+
+bool io_tls_is_old(const struct io_tls *tls, uint64_t *ret_expires_ms, const char **ret_authority)
+{
+    if (tls->files[CERTIFICATE] == NULL || io_wall_ms(tls->io) < tls->verdict.old_ms) {
+        return false;
+    }
+    *ret_expires_ms = tls->verdict.old.ms;
+    *ret_authority = tls->verdict.old.authority;
+    return true;
 }
 
 SSL *tls_session_new(const struct io_tls *tls)

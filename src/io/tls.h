@@ -73,9 +73,12 @@ int io_tls_reload(struct io_tls *tls, struct io_tls_members *members, char *reas
 bool io_tls_has_changed(struct io_tls *tls);
 
 /* Returns the time, in milliseconds since 1970, at which the certificate ends, or an authority
- * above it; UINT64_MAX: there is no certificate. `ret_authority` gets the name of that authority,
- * or "". It is valid until the files are read again, and may be NULL. */
-uint64_t io_tls_expires_ms(const struct io_tls *tls, const char **ret_authority);
+ * above it; UINT64_MAX: there is no certificate. */
+uint64_t io_tls_expires_ms(const struct io_tls *tls);
+/* Whether the certificate, or an authority above it, is in the last quarter of its lifetime and in
+ * its last 30 days. Then also returns its end, and the name of that authority or "". The name is
+ * valid until the files are read again. */
+bool io_tls_is_old(const struct io_tls *tls, uint64_t *ret_expires_ms, const char **ret_authority);
 /* Streams keep what they need. `tls` may be NULL. */
 void io_tls_free(struct io_tls *tls);
 

@@ -90,6 +90,15 @@ static int on_error(int is_valid, X509_STORE_CTX *check)
            err == X509_V_ERR_CERT_NOT_YET_VALID;
 }
 
+/* Returns when a certificate should have been renewed. Programs that do this by themselves usually
+ * wait until a third of its lifetime is left, be that a year or an hour. */
+static uint64_t old_from_ms(uint64_t begins_ms, uint64_t ends_ms)
+{
+    const uint64_t month_ms = UINT64_C(30) * 24 * 60 * 60 * 1000;
+    const uint64_t quarter_ms = ends_ms > begins_ms ? (ends_ms - begins_ms) / 4 : 0;
+    return ends_ms - (quarter_ms < month_ms ? quarter_ms : month_ms);
+}
+
 /* Limits the verdict's time to that in which the certificate is valid. */
 static void narrow_validity(struct tls_verdict *verdict, X509 *certificate, bool is_authority)
 {
@@ -106,6 +115,11 @@ static void narrow_validity(struct tls_verdict *verdict, X509 *certificate, bool
     if (ends_ms < verdict->ends.ms) {
         verdict->ends.ms = ends_ms;
         memcpy(verdict->ends.authority, name, sizeof name);
+    }
+    if (old_from_ms(begins_ms, ends_ms) < verdict->old_ms) {
+        verdict->old_ms = old_from_ms(begins_ms, ends_ms);
+        verdict->old.ms = ends_ms;
+        memcpy(verdict->old.authority, name, sizeof name);
     }
 }
 
@@ -130,7 +144,7 @@ static void check_trust(X509_STORE_CTX *check, struct tls_verdict *verdict)
 void tls_judge(SSL_CTX *trusting, OSSL_LIB_CTX *library, X509 *certificate, STACK_OF(X509) * chain,
                const char *host, uint64_t now_ms, struct tls_verdict *ret_verdict)
 {
-    *ret_verdict = (struct tls_verdict){.ends.ms = UINT64_MAX};
+    *ret_verdict = (struct tls_verdict){.ends.ms = UINT64_MAX, .old_ms = UINT64_MAX};
     tls_write_name(X509_get_subject_name(certificate), ret_verdict->subject);
     narrow_validity(ret_verdict, certificate, false);
     X509_STORE_CTX *check = X509_STORE_CTX_new_ex(library, NULL);

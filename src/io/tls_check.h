@@ -26,6 +26,8 @@ struct tls_verdict {
     char issuer[TLS_NAME_SIZE]; /* that is not trusted */
     struct tls_limit begins;    /* The latest beginning and the earliest end in the chain: the */
     struct tls_limit ends;      /* certificate, intermediate authorities, and the trusted one. */
+    uint64_t old_ms;            /* when the first of these certificates is due for renewal */
+    struct tls_limit old;       /* the end of that certificate */
 };
 
 /* Judges a certificate by the authorities of `trusting`. `chain` may have more authorities, and may

@@ -11,9 +11,9 @@
 enum {
     CHECK_US = 2 * 1000 * 1000,
     RETRY_US = 10 * 1000 * 1000, /* when to read refused files again: they may have become valid */
-    HOUR_S = 60 * 60,
+    MINUTE_S = 60,
+    HOUR_S = 60 * MINUTE_S,
     DAY_S = 24 * HOUR_S,
-    WARNING_DAYS = 30, /* how long before the certificate ends the warnings begin */
 };
 
 static bool has_members(const struct node_tls *own)
@@ -56,32 +56,49 @@ static void ask_again(struct node_tls *own, const struct io_tls_members *members
 
 /* ---- the end of the certificate ---- */
 
-uint64_t node_tls_seconds_left(const struct node_tls *own)
+static uint64_t seconds_until(const struct node_tls *own, uint64_t end_ms)
 {
     const uint64_t now_ms = io_wall_ms(own->shared->io);
-    const uint64_t end_ms = own->tls == NULL ? UINT64_MAX : io_tls_expires_ms(own->tls, NULL);
-    return end_ms == UINT64_MAX ? UINT64_MAX : end_ms < now_ms ? 0 : (end_ms - now_ms) / 1000;
+    return end_ms < now_ms ? 0 : (end_ms - now_ms) / 1000;
 }
 
-static void explain_end(const struct node_tls *own, uint64_t left_s, char *text, size_t size)
+uint64_t node_tls_seconds_left(const struct node_tls *own)
 {
-    const char *authority = "";
-    (void)io_tls_expires_ms(own->tls, &authority);
+    const uint64_t end_ms = own->tls == NULL ? UINT64_MAX : io_tls_expires_ms(own->tls);
+    return end_ms == UINT64_MAX ? UINT64_MAX : seconds_until(own, end_ms);
+}
+
+/* Returns false if no certificate is due for renewal. */
+static bool explain_end(const struct node_tls *own, char *text, size_t size)
+{
+    static const struct unit {
+        uint64_t seconds;
+        const char *name;
+    } units[] = {{DAY_S, "days"}, {HOUR_S, "hours"}, {MINUTE_S, "minutes"}, {1, "seconds"}};
+    uint64_t end_ms;
+    const char *authority;
+    if (own->tls == NULL || !io_tls_is_old(own->tls, &end_ms, &authority)) {
+        return false;
+    }
+    const uint64_t left_s = seconds_until(own, end_ms);
+    const struct unit *unit = units;
+    while (unit->seconds > 1 && left_s < 2 * unit->seconds) {
+        unit++;
+    }
     const bool is_authority = authority[0] != '\0';
-    const bool has_days = left_s >= (uint64_t)2 * DAY_S;
-    (void)snprintf(
-        text, size, "%s%s%sthe certificate in %s expires in %" PRIu64 " %s: %s",
-        is_authority ? "the authority (" : "", authority, is_authority ? ") of " : "",
-        own->certificate, left_s / (has_days ? DAY_S : HOUR_S), has_days ? "days" : "hours",
-        is_authority ? "make a new one, let all servers and clients trust both, and then "
-                       "replace the certificates"
-                     : "replace the file before");
+    (void)snprintf(text, size, "%s%s%sthe certificate in %s expires in %" PRIu64 " %s: %s",
+                   is_authority ? "the authority (" : "", authority, is_authority ? ") of " : "",
+                   own->certificate, left_s / unit->seconds, unit->name,
+                   is_authority
+                       ? "make a new one, let all servers and clients trust both, and then "
+                         "replace the certificates"
+                       : "replace the file before");
+    return true;
 }
 
 bool node_tls_explain(const struct node_tls *own, char *text, size_t size)
 {
     const unsigned flaws = own->tls == NULL ? 0 : io_tls_flaws(own->tls, text, size);
-    const uint64_t left_s = node_tls_seconds_left(own);
     if ((flaws & IO_TLS_NOT_NOW) != 0 || (flaws != 0 && has_members(own))) {
         return true;
     }
@@ -90,11 +107,7 @@ bool node_tls_explain(const struct node_tls *own, char *text, size_t size)
                        own->refused);
         return true;
     }
-    if (left_s > (uint64_t)WARNING_DAYS * DAY_S) {
-        return false;
-    }
-    explain_end(own, left_s, text, size);
-    return true;
+    return explain_end(own, text, size);
 }
 
 /* Warns once a day of what makes others refuse this server, now or soon. */

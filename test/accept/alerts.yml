@@ -232,13 +232,21 @@ tests:
               severity="warning", job="kvapp", cluster="main", instance="a"}
             value: 1
 
-  # One certificate ends in 13 days, the other one in 15.
+  # One certificate ends in 13 days, another one in 15. The third is a new one for a day.
   - interval: 1m
     input_series:
       - series: kvapp_certificate_remaining_seconds{job="kvapp", cluster="main", instance="a"}
         values: 1123200x90
       - series: kvapp_certificate_remaining_seconds{job="kvapp", cluster="main", instance="b"}
         values: 1296000x90
+      - series: kvapp_certificate_remaining_seconds{job="kvapp", cluster="main", instance="c"}
+        values: 86400-60x90
+      - series: kvapp_problem{problem="certificate", job="kvapp", cluster="main", instance="a"}
+        values: 1x90
+      - series: kvapp_problem{problem="certificate", job="kvapp", cluster="main", instance="b"}
+        values: 1x90
+      - series: kvapp_problem{problem="certificate", job="kvapp", cluster="main", instance="c"}
+        values: 0x90
     promql_expr_test:
       - expr: ALERTS{alertstate="firing"}
         eval_time: 90m

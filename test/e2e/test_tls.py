@@ -273,7 +273,7 @@ def certificates_are_read_again_without_a_lost_connection(env):
     path = os.path.join(env.folder, "server.pem")
     with resp.Connection(server.client_address, tls=context(authority)) as old:
         before = serial_of(server, authority)
-        authority.sign("server", days=20, path=path)
+        authority.sign("server", days=20, age=345, path=path)
         server.process.send_signal(signal.SIGHUP)
         wait_for_line(server, "read the certificate in %s again" % path)
         wait_for_line(server, "the certificate in %s expires in 19 days" % path)
@@ -327,7 +327,7 @@ def a_mounted_secret_of_kubernetes_is_read_again(env):
 
 @case()
 def the_end_of_the_authority_is_that_of_its_certificates(env):
-    authority = Authority(env.folder, days=1)
+    authority = Authority(env.folder, days=1, age=100)
     cluster = env.cluster(size=1, wait=False,
                           arguments=options(authority, authority.sign("server", days=900)))
     server = cluster.servers[0]
@@ -340,6 +340,39 @@ def the_end_of_the_authority_is_that_of_its_certificates(env):
     expect(left and int(left.group(1)) <= 86400, "metric", left)
     done = env.client(cluster, "--tls-ca", authority.path, "health")
     expect(b"certificate: node 1: the authority (authority) of" in done.stdout, "health", done)
+
+
+@case(timeout=60)
+def a_certificate_is_a_problem_when_it_is_old_for_its_lifetime(env):
+    authority = Authority(env.folder)
+    ending = Authority(env.folder, "ending", days=20.5, age=1000)
+    for signer, age, days, problem in ((authority, 0.1, 0.9, None),
+                                       (authority, 61, 29, None),
+                                       (authority, 3000, 31, None),
+                                       (authority, 0.85, 0.15, "expires in 3 hours"),
+                                       (authority, 0.04, 0.004, "expires in 5 minutes"),
+                                       (ending, 0.1, 0.9, "expires in 20 days: make a new one")):
+        cluster = env.cluster(size=1, wait=False, arguments=options(
+            signer, signer.sign("server", age=age, days=days), "--tls", "allow"))
+        server = cluster.servers[0]
+        wait_until(lambda server=server: serves(server), 15, "it serves")
+        for text in (env.client(cluster, "health").stdout.decode(), server.log()):
+            expect(problem in text if problem else "expires" not in text, age, days, text)
+        server.terminate()
+
+
+@case()
+def the_probe_follows_a_change_of_tls_and_needs_no_http_port_to_see_life(env):
+    authority = Authority(env.folder)
+    for more in ((), ("--http-port", "0")):
+        server = env.cluster(size=1, arguments=options(
+            authority, authority.sign("server"), "--tls", "allow", *more)).servers[0]
+        for mode in ("allow", "require"):
+            expect_equal(ask(server, "CONFIG", "SET", "tls", mode), b"OK", "the change")
+            done = env.run("server", *server.arguments, "--probe", "live")
+            expect_equal((done.returncode, done.stdout), (0, b"ok\n"), done.stderr)
+        server.terminate()
+        expect_equal(env.run("server", *server.arguments, "--probe", "live").returncode, 1, "ended")
 
 
 # ---- clusters that change over ----

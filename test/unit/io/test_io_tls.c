@@ -832,18 +832,15 @@ static void new_authorities_lock_nobody_out(void **state)
 static void the_earliest_end_above_a_certificate_counts(void **state)
 {
     char bytes[2 * 8192];
-    const char *authority = NULL;
     const size_t size = read_file(files.issued, bytes);
     const size_t more = read_file(files.issuer, bytes + size);
     write_bytes(files.changing, bytes, size + more);
     struct io_tls *tls = read_changing(*state, files.authority);
-    assert_true(io_tls_expires_ms(tls, &authority) == UINT64_C(4073760000000));
-    assert_string_equal(authority, "issuer");
+    assert_true(io_tls_expires_ms(tls) == UINT64_C(4073760000000));
     io_tls_free(tls);
     copy(files.server, files.changing);
     tls = read_changing(*state, files.authority);
-    assert_true(io_tls_expires_ms(tls, &authority) == UINT64_C(7258118400000));
-    assert_string_equal(authority, "");
+    assert_true(io_tls_expires_ms(tls) == UINT64_C(7258118400000));
     io_tls_free(tls);
 }
 
