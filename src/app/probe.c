@@ -2,10 +2,15 @@
  * `kvapp server --probe`: asks a health page of the server that runs here, for containers, which
  * have no other program. The question needs no login, and TLS has nothing to prove: nothing secret
  * is sent, and the address is one of this machine.
+ *
+ * The options of the server say where to ask. The health check of an image cannot know those that
+ * follow `docker run IMAGE server`, so a probe without options takes the command line of the
+ * container's first process.
  */
 #include "app/probe.h"
 
 #include "app/server.h"
+#include "base/memory.h"
 #include "cli/options/options.h"
 #include "server/options.h"
 #include "server/server.h"
@@ -20,16 +25,86 @@
 
 enum { PROBE_YES = 0, PROBE_NO = 1, PROBE_USAGE = 2 };
 enum { ANSWER_SIZE = 4096, WAIT_S = 3, PORT_SIZE = 12 };
+enum { COMMAND_SIZE = 64 * 1024, WORDS_MAX = 512 };
+
+static const char quit[] = "*1\r\n$4\r\nQUIT\r\n";
+static const char quit_answer[] = "+OK\r\n";
 
 struct question {
     struct kvapp_node_options options;
     struct node_config config;
     char host[ADDRESS_SIZE_MAX];
     char port[PORT_SIZE];
+    char request[128];
 };
 
-/* Finds the address of the HTTP port from the options of the server. */
-static bool find_port(const struct options *options, struct question *question)
+/* ---- where to ask ---- */
+
+/* The command line of process 1. */
+struct first_command {
+    char text[COMMAND_SIZE];
+    struct slice words[WORDS_MAX];
+};
+
+static const char *environment(void *context, const char *name)
+{
+    (void)context;
+    return getenv(name);
+}
+
+static bool has_own_options(const struct options *options)
+{
+    for (enum option_id id = 0; id < OPTION_COUNT; id++) {
+        if (id != OPTION_PROBE && options_typed(options, id)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Returns false unless process 1 is a server, or has started one as `docker run --init` does:
+ * "docker-init -- kvapp server". The options borrow from `command`. */
+static bool read_first_options(struct first_command *command, struct options *ret_options)
+{
+    FILE *file = fopen("/proc/1/cmdline", "re");
+    if (file == NULL) {
+        return false;
+    }
+    const size_t size = fread(command->text, 1, COMMAND_SIZE - 1, file);
+    (void)fclose(file);
+    command->text[size] = '\0';
+    size_t count = 0;
+    bool follows_program = false;
+    for (const char *word = command->text; word < command->text + size && count < WORDS_MAX;
+         word += strlen(word) + 1) {
+        if (follows_program) {
+            command->words[count++] = slice_of_string(word);
+        }
+        follows_program = follows_program || strncmp(basename(word), "kvapp", 5) == 0;
+    }
+    char error[OPTIONS_ERROR_SIZE];
+    const struct subcommand *subcommand = options_subcommand(command->words, count);
+    return subcommand != NULL && subcommand->owner == OWNER_SERVER &&
+           options_parse(command->words, count, environment, NULL, ret_options, error,
+                         sizeof error) == 0;
+}
+
+/* Without HTTP, any answer at the port for clients shows that the server lives. QUIT needs no
+ * login. */
+static void use_client_port(struct question *question)
+{
+    const char *address = question->config.client_listen;
+    const char *colon = strrchr(address, ':');
+    const int bracket = address[0] == '[';
+    (void)snprintf(question->host, sizeof question->host, "%.*s",
+                   (int)(colon - address) - 2 * bracket, address + bracket);
+    (void)snprintf(question->port, sizeof question->port, "%s", colon + 1);
+    memcpy(question->request, quit, sizeof quit);
+}
+
+/* Finds the address and the request from the options of the server. */
+static bool make_question(const struct options *options, const char *page,
+                          struct question *question)
 {
     char error[OPTIONS_ERROR_SIZE];
     kvapp_node_options_init(&question->options);
@@ -37,6 +112,10 @@ static bool find_port(const struct options *options, struct question *question)
         node_config_init(&question->options, &question->config, error, sizeof error) != 0) {
         (void)fprintf(stderr, "kvapp server: %s\n", error);
         return false;
+    }
+    if (question->options.http_host == NULL && strcmp(page, "live") == 0) {
+        use_client_port(question);
+        return true;
     }
     if (question->options.http_host == NULL) {
         (void)fputs("kvapp server: --probe needs the HTTP port, and --http-port 0 turns it off\n",
@@ -49,8 +128,12 @@ static bool find_port(const struct options *options, struct question *question)
                               : (uint32_t)strtoul(listen, NULL, 10) + HTTP_PORT_OFFSET;
     (void)snprintf(question->port, sizeof question->port, "%u", port);
     (void)snprintf(question->host, sizeof question->host, "%s", question->config.monitoring_host);
+    (void)snprintf(question->request, sizeof question->request,
+                   "GET /health/%s HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n", page);
     return true;
 }
+
+/* ---- asking ---- */
 
 /* Connects to an address of this machine. "All addresses" means the loopback address here. */
 static int connect_to(const struct question *question)
@@ -112,29 +195,48 @@ static size_t exchange_tls(const struct kvapp_node_options *options, int file, c
     return size;
 }
 
-int probe_main(const struct options *options)
+/* Returns false if nobody accepts the connection. */
+static bool exchange(const struct question *question, bool by_tls, char answer[ANSWER_SIZE])
 {
-    static const char *const pages[] = {"live", "ready", "leader",
-                                        "voter"}; /* as --probe names them */
+    const int file = connect_to(question);
+    if (file < 0) {
+        return false;
+    }
+    const size_t size = by_tls ? exchange_tls(&question->options, file, question->request, answer)
+                               : exchange_plain(file, question->request, answer);
+    (void)close(file);
+    answer[size] = '\0';
+    return true;
+}
+
+/* Whether the server has taken the request. It refuses a plain one if it requires TLS. */
+static bool is_understood(const char *answer)
+{
+    return strcmp(answer, quit_answer) == 0 || strncmp(answer, "HTTP/1.1 200 ", 13) == 0 ||
+           strncmp(answer, "HTTP/1.1 503 ", 13) == 0;
+}
+
+static int ask(const struct options *options, const char *page)
+{
     struct question question = {0};
-    char request[128];
     char answer[ANSWER_SIZE];
-    if (!find_port(options, &question)) {
+    if (!make_question(options, page, &question)) {
         return PROBE_USAGE;
     }
-    const int file = connect_to(&question);
-    if (file < 0) {
+    const bool by_tls = question.options.tls == KVAPP_TLS_REQUIRE;
+    if (!exchange(&question, by_tls, answer)) {
         (void)fprintf(stderr, "no server answers at %s:%s\n", question.host, question.port);
         return PROBE_NO;
     }
-    (void)snprintf(request, sizeof request,
-                   "GET /health/%s HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n",
-                   pages[options_number(options, OPTION_PROBE)]);
-    const size_t size = question.options.tls == KVAPP_TLS_REQUIRE
-                            ? exchange_tls(&question.options, file, request, answer)
-                            : exchange_plain(file, request, answer);
-    (void)close(file);
-    answer[size] = '\0';
+    /* CONFIG SET may have changed the option tls since the start. */
+    char other[ANSWER_SIZE];
+    if (!is_understood(answer) && exchange(&question, !by_tls, other) && is_understood(other)) {
+        memcpy(answer, other, sizeof other);
+    }
+    if (strcmp(answer, quit_answer) == 0) {
+        (void)puts("ok");
+        return PROBE_YES;
+    }
     const char *body = strstr(answer, "\r\n\r\n");
     if (body == NULL) {
         (void)fprintf(stderr, "the server at %s:%s accepts connections, but does not answer\n",
@@ -143,4 +245,20 @@ int probe_main(const struct options *options)
     }
     (void)fputs(body + 4, stdout);
     return strncmp(answer, "HTTP/1.1 200 ", 13) == 0 ? PROBE_YES : PROBE_NO;
+}
+
+int probe_main(const struct options *options)
+{
+    static const char *const pages[] = {"live", "ready", "leader",
+                                        "voter"}; /* as --probe names them */
+    const char *page = pages[options_number(options, OPTION_PROBE)];
+    struct first_command *command = memory_new(1, sizeof *command);
+    struct options first;
+    const bool asks_first = !has_own_options(options) && read_first_options(command, &first);
+    const int status = ask(asks_first ? &first : options, page);
+    if (asks_first) {
+        options_done(&first);
+    }
+    free(command);
+    return status;
 }

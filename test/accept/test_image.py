@@ -82,6 +82,14 @@ def a_server_keeps_its_data_and_ends_when_it_is_asked_to(env):
             expect_equal(server.stop(timeout=10), 0, "exit status")
 
 
+@case(timeout=60)
+def the_health_check_asks_the_server_that_the_command_has_started(env):
+    with Container(env, image()) as server:
+        for options in (("--listen", "0.0.0.0:7000"), ("--http-port", "7777"), ("--http-port=0",)):
+            server.start("server", *options).wait_for(*image().config["Healthcheck"]["Test"][1:])
+            expect_equal(server.stop(), 0, "exit status")
+
+
 @case(timeout=90)
 def a_server_refuses_writes_before_its_container_has_no_memory(env):
     with Container(env, image(), memory=MEMORY) as server:

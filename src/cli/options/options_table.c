@@ -559,7 +559,8 @@ const struct option option_table[OPTION_COUNT] = {
             .value_name = "PAGE",
             .choices = "live|ready|leader|voter",
             .help = "Start no server, but ask the one that runs here with the same options for its "
-                    "page /health/PAGE, and print the answer. Exit status: 0 it is so; 1 it is "
+                    "page /health/PAGE, and print the answer. In a container, those of its first "
+                    "process count if no others are given. Exit status: 0 it is so; 1 it is "
                     "not, or no server answers.",
         },
     [OPTION_TIMEOUT] =
