@@ -1,5 +1,5 @@
 # Made from deploy/chart by ./dev manifests. docs/KUBERNETES.md explains both.
-# Checksum of the chart: 9bf9232a8e45a5eacebe0791ed10201fd0c9fcca2d99d2392722e3dac0887e5a
+# Checksum of the chart: 727b35d2bdd6b25d088fec6a87244d181630d785ef6f1a9c7ea174f1ed201392
 ---
 # Source: kvapp/templates/servers.yaml
 apiVersion: policy/v1
@@ -17,6 +17,7 @@ spec:
       app.kubernetes.io/name: kvapp
       app.kubernetes.io/instance: kvapp
       app.kubernetes.io/component: server
+
 ---
 # Source: kvapp/templates/services.yaml
 # Gives each server its name, also before it is ready: servers need each other to become ready.
@@ -70,6 +71,7 @@ spec:
     - name: client
       port: 9080
       targetPort: client
+
 ---
 # Source: kvapp/templates/servers.yaml
 apiVersion: apps/v1

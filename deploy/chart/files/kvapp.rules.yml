@@ -197,9 +197,12 @@ groups:
           runbook: docs/SECURITY.md#who-did-what
 
       - alert: KvappCertificateEnds
-        # The server itself warns in its log from 30 days before the end on.
-        expr: kvapp_certificate_remaining_seconds < 14 * 86400
-        for: 1h
+        # A certificate for a day always ends soon. The server knows whether it is overdue for
+        # renewal: in the last quarter of its lifetime.
+        expr: >-
+          kvapp_certificate_remaining_seconds < 14 * 86400
+            unless ignoring (problem) kvapp_problem{problem="certificate"} == 0
+        for: 2m
         labels:
           severity: warning
         annotations:
