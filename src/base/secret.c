@@ -35,6 +35,20 @@ bool secret_is_in(struct slice text)
     return false;
 }
 
+bool secret_is_setting(struct slice name, struct slice value)
+{
+    static const char *const endings[] = {"auth",   "pass",  "password",   "passphrase",
+                                          "secret", "token", "masteruser", "primaryuser"};
+    for (size_t i = 0; i < sizeof endings / sizeof endings[0]; i++) {
+        const size_t size = strlen(endings[i]);
+        if (name.size >= size &&
+            slice_is_word(slice_of(name.data + name.size - size, size), endings[i])) {
+            return true;
+        }
+    }
+    return secret_is_in(value) || (has(value, "://") && has(value, "@"));
+}
+
 int secret_shown(struct slice text)
 {
     enum { SHOWN_MAX = 200, DASHES_AND_BEGIN = 10 };

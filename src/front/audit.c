@@ -98,7 +98,8 @@ void audit_option(const struct client_connection *connection, struct slice name,
 {
     struct buf *record = audit_begin(connection, "option");
     audit_text(record, "name", name);
-    audit_text(record, "value", secret_is_in(value) ? slice_of_string("(redacted)") : value);
+    audit_text(record, "value",
+               secret_is_setting(name, value) ? slice_of_string("(redacted)") : value);
     if (status != 0) {
         audit_text(record, "error", slice_of_string(kvapp_err_sentence(status)));
     }

@@ -25,7 +25,7 @@ front_redis_lib = static_library(
     'redis/pipeline_batch.c', 'redis/pubsub.c', 'redis/pubsub_events.c', 'redis/pubsub_peers.c',
     'redis/replies.c', 'redis/script_run.c', 'redis/sentinel.c', 'redis/server/cmd_admin.c',
     'redis/server/cmd_config.c', 'redis/server/cmd_debug.c', 'redis/server/config_of_cluster.c',
-    'redis/server/idle_clients.c', 'redis/server/kept_parameters.c', 'redis/server_stats.c',
+    'redis/server/client_limits.c', 'redis/server/kept_parameters.c', 'redis/server_stats.c',
     include_directories: inc,
     c_args: mutation,
     dependencies: [base, access, front, peers, node, raft, storage, kv, wire, redis, scripts, io],

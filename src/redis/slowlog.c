@@ -82,7 +82,7 @@ static size_t put_arguments(const struct slow_request *request, struct buf *out)
     for (size_t i = 0; i < shown; i++) {
         const size_t size = reader_u32(&kept);
         arguments[i] = reader_bytes(&kept, smaller(size, TEXT_SIZE_MAX));
-        if (redis_is_secret(request->row, arguments, i)) {
+        if (redis_is_secret(arguments, i)) {
             buf_put_sized(out, slice_of_string("(redacted)"));
         } else {
             put_argument(arguments[i], size, out);

@@ -2,9 +2,23 @@
 
 #include <stdio.h>
 
+void timeline_begin(struct timeline *timeline, uint64_t started_us)
+{
+    buf_clear(&timeline->steps);
+    *timeline = (struct timeline){.started_us = started_us, .steps = timeline->steps};
+}
+
+uint64_t timeline_waited_us(const struct timeline *timeline, uint64_t now_us)
+{
+    const uint64_t since_us = timeline->waits_since_us;
+    return timeline->waited_us + (since_us != 0 && now_us > since_us ? now_us - since_us : 0);
+}
+
 void timeline_add(struct timeline *timeline, enum step_kind kind, uint64_t server, uint64_t at_us)
 {
     struct buf *steps = &timeline->steps;
+    timeline->waited_us = timeline_waited_us(timeline, at_us);
+    timeline->waits_since_us = kind == STEP_FOUND_NOTHING ? at_us : 0;
     if (steps->size < (size_t)STEPS_MAX * STEP_SIZE) {
         buf_put_u32(steps, (uint32_t)kind);
         buf_put_u64(steps, server);

@@ -49,9 +49,18 @@ enum {
 
 /* Zero-initialised, it is empty. */
 struct timeline {
-    uint64_t started_us; /* when the request was received */
-    struct buf steps;    /* as in a message */
+    uint64_t started_us;     /* when the request was received */
+    struct buf steps;        /* as in a message */
+    uint64_t waited_us;      /* in waits that have ended */
+    uint64_t waits_since_us; /* when the present wait began; 0: the client does not wait */
 };
+
+/* Makes it the timeline of a new request. */
+void timeline_begin(struct timeline *timeline, uint64_t started_us);
+
+/* Returns how long the client has waited for elements or replicas so far. A wait for an element
+ * begins with STEP_FOUND_NOTHING, and the next step ends it. */
+uint64_t timeline_waited_us(const struct timeline *timeline, uint64_t now_us);
 
 /* `at_us` is a time of the same clock as started_us. */
 void timeline_add(struct timeline *timeline, enum step_kind kind, uint64_t server, uint64_t at_us);

@@ -91,8 +91,10 @@ def the_slow_log_has_the_steps_of_a_command_that_waits(env):
                          "entries for all clients")
         entry, = [entry for entry in entries if entry[3][0] == b"BLPOP"]
         steps = [text.decode() for text in entry[6][::2]]
-        expect_equal((entry[6][1], entry[6][-1]), (0, entry[2]), "first and last time")
         waits = steps.index("found nothing, waits for an element")
+        times = entry[6][1::2]
+        expect_equal((times[0], times[-1] - (times[waits + 1] - times[waits])), (0, entry[2]),
+                     "the first time, and the last one without the wait")
         expect_equal((steps[0], steps[waits + 1], steps[-1]),
                      ("received by server %d" % server.id, "woken, there is an element",
                       "answered"), "steps")

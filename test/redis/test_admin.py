@@ -4,6 +4,7 @@ parameters of CONFIG that applications set.
 """
 
 import os
+import re
 import shlex
 import sys
 import time
@@ -168,7 +169,9 @@ KEPT = ("client-output-buffer-limit", "repl-backlog-size", "maxmemory-clients", 
 # Here such a value would promise what kvapp does not do.
 HARMFUL = {"maxmemory-policy allkeys-lru": "evicts no keys", "protected-mode yes": "ACL SETUSER",
            "proto-max-bulk-len 2gb": "1 MiB", "min-replicas-to-write 1": "a majority",
-           "acl-pubsub-default allchannels": "allchannels` gives"}
+           "acl-pubsub-default allchannels": "allchannels` gives",
+           "replica-priority 0": "any voter", "replica-serve-stale-data yes": "never stale",
+           "tcp-keepalive 5": "every 60 seconds"}
 REFUSED = {
     "REPLICAOF 127.0.0.1 1": "FAILOVER changes the leader",
     "SLAVEOF NO ONE": "FAILOVER changes the leader",
@@ -316,6 +319,45 @@ def timeout_ends_clients_that_are_idle_and_nobody_else(env):
 
 
 @case()
+def limits_for_clients_that_do_not_read_hold(env):
+    address = env.cluster(size=1).wait_leader().client_address
+    value = b"x" * 100000
+    defaults = ("client-output-buffer-limit", "normal 0 0 0 pubsub 0 0 0", "maxmemory-clients", 0)
+
+    def is_gone(admin, number):
+        """Keeps some 300 KB unread for a subscriber, beyond what the sockets take."""
+        unread = re.findall(rb" omem=(\d+)", admin.ask("CLIENT", "LIST", "ID", number))
+        if unread and int(unread[0]) < 300000:
+            admin.pipeline([("PUBLISH", "c", value)] * 3)
+        return not unread
+
+    with resp.Connection(address) as admin:
+        admin.ask("SET", "large", value)
+        for name, limit, subscribes in (("client-output-buffer-limit", "pubsub 200kb 0 0", True),
+                                        ("client-output-buffer-limit", "pubsub 0 50kb 1", True),
+                                        ("client-output-buffer-limit", "normal 1mb 0 0", False),
+                                        ("client-output-buffer-limit", "normal 0 1mb 1", False),
+                                        ("maxmemory-clients", "1mb", False)):
+            admin.pipeline([("CONFIG", "SET", *defaults), ("CONFIG", "SET", name, limit)])
+            with resp.Connection(address) as slow:
+                number = slow.ask("CLIENT", "ID")
+                if subscribes:
+                    slow.ask("SUBSCRIBE", "c")
+                else:
+                    slow.send(resp.encode("GET", "large") * 400)
+                wait_until(lambda number=number: is_gone(admin, number), 10,
+                           "%s %s ends the connection" % (name, limit))
+
+
+@case()
+def latency_tracking_can_be_turned_off(env):
+    with resp.Connection(env.cluster(size=1).wait_leader().client_address) as connection:
+        connection.pipeline([("GET", "a"), ("CONFIG", "SET", "latency-tracking", "no")])
+        expect_equal(connection.ask("LATENCY", "HISTOGRAM"), [], "LATENCY HISTOGRAM")
+        expect(b"usec" not in connection.ask("INFO", "latencystats"), "INFO latencystats")
+
+
+@case()
 def maxclients_limits_the_connections(env):
     server = env.cluster(size=1).wait_leader()
     with resp.Connection(server.client_address) as connection:
@@ -332,6 +374,19 @@ def maxclients_limits_the_connections(env):
 def debug_is_refused_unless_an_option_allows_it(env):
     expect_alike(env, "a2 DEBUG SLEEP 0\na2 DEBUG HELP\na2 DEBUG DIGEST")
     expect_alike(env, "a2 DEBUG SLEEP 0", "--enable-debug-command", "local")
+
+
+@case()
+def debug_needs_only_its_own_right(env):
+    cluster = env.cluster(arguments=DEBUG)
+    cluster.wait_leader()
+    with resp.Connection(cluster.followers()[0].client_address) as connection:
+        connection.ask("ACL", "SETUSER", "tester", "on", "nopass", "+debug")
+        connection.ask("AUTH", "tester", "any")
+        for line in "POPULATE 3", "OBJECT key:1", "DIGEST", "DIGEST-VALUE key:1", "RELOAD":
+            answer = connection.ask("DEBUG", *line.split())
+            expect("Error" not in repr(answer) and not isinstance(answer, resp.Error), line, answer)
+        expect(isinstance(connection.ask("GET", "key:1"), resp.Error), "it gives no other right")
 
 
 @case()

@@ -1,6 +1,8 @@
 """What monitoring tools read: INFO, SLOWLOG, LATENCY, CONFIG and MEMORY."""
 
+import contextlib
 import os
+import re
 import sys
 import time
 import urllib.request
@@ -148,6 +150,34 @@ def slowlog_keeps_the_newest_entries(env):
             connection.ask("GET", n)
         expect_equal([entry[3] for entry in connection.ask("SLOWLOG", "GET")],
                      [[b"GET", b"%d" % n] for n in (9, 8, 7)], "entries")
+
+
+@case()
+def the_time_that_a_client_waits_is_not_slow(env):
+    cluster = env.cluster(arguments=("--slowlog-log-slower-than", "1000000", "--latency-monitor-"
+                                     "threshold", "1000", "--enable-debug-command", "yes"))
+    cluster.wait_settled()
+    address = cluster.followers()[0].client_address
+    waits = ("BLPOP none 1.5", "BLPOP list 0", "BZPOPMIN none 1.5", "BLMOVE none b LEFT LEFT 1.5",
+             "XREAD BLOCK 1500 STREAMS none $", "XREAD BLOCK 0 STREAMS stream $",
+             "XREADGROUP GROUP g c BLOCK 1500 STREAMS idle >", "WAIT 5 1500", "WAITAOF 1 5 1500")
+    with resp.Connection(address) as admin, contextlib.ExitStack() as stack:
+        admin.ask("XGROUP", "CREATE", "idle", "g", "$", "MKSTREAM")
+        workers = [stack.enter_context(resp.Connection(address)) for _ in waits]
+        for worker, line in zip(workers, waits):
+            worker.send(resp.encode(*line.split()))
+        wait_until(lambda: b"blocked_clients:9" in admin.ask("INFO", "clients"), 10, "they wait")
+        admin.ask("CLIENT", "PAUSE", 1500, "WRITE")
+        admin.pipeline([("RPUSH", "list", "x"), ("XADD", "stream", "*", "f", "v")])
+        for worker in workers:
+            worker.receive()
+        expect_equal(admin.ask("SLOWLOG", "GET"), [], "SLOWLOG")
+        expect_equal(admin.ask("LATENCY", "HISTORY", "command"), [], "LATENCY")
+        times = re.findall(rb"usec=(\d+)", admin.ask("INFO", "commandstats"))
+        expect(max(map(int, times)) < 1400000, "INFO commandstats", times)
+        admin.pipeline([("CONFIG", "SET", "slowlog-log-slower-than", 50000),
+                        ("DEBUG", "SLEEP", 0.1)])
+        expect_equal(admin.ask("SLOWLOG", "GET")[0][3], [b"DEBUG", b"SLEEP", b"0.1"], "a slow one")
 
 
 @case()

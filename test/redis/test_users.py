@@ -154,6 +154,35 @@ def users_survive_restarts_snapshots_and_backups(env):
 
 
 @case()
+def no_password_of_another_server_is_shown(env):
+    audit = os.path.join(env.folder, "audit.log")
+    cluster = env.cluster(size=1, arguments=["--slowlog-log-slower-than", "0", "--audit", audit])
+    server = cluster.wait_leader()
+    migrate = "MIGRATE 127.0.0.1 1 key 0 1 "
+    lines = (migrate + "AUTH ?", migrate + "copy auth2 bob ? KEYS a", "MULTI", migrate + "AUTH ?",
+             "EXEC", "COMMAND GETKEYS " + migrate + "AUTH ?", "ACL DRYRUN default AUTH ?",
+             "CONFIG SET masterauth ?", "CONFIG SET primaryauth ?", "CONFIG SET masteruser ?",
+             "CONFIG SET tls-key-file-pass ?", "CONFIG SET masterauth ? notify-keyspace-events K",
+             "SENTINEL SET mymaster auth-pass ?", "REPLICAOF redis://bob:?@host 1", "AUHT ?",
+             "MODULE LOADEX path CONFIG db.password ?", "ECHO end")
+    with resp.Connection(server.client_address) as admin, \
+            resp.Connection(server.client_address) as watcher:
+        watcher.ask("MONITOR")
+        admin.pipeline([line.replace("?", SECRET).split() for line in lines])
+        shown = [watcher.receive()]
+        while b'"end"' not in shown[-1]:
+            shown.append(watcher.receive())
+        expect(b'"key" "0" "1" "AUTH" "(redacted)"' in shown[0], "the rest is shown", shown)
+        shown += admin.pipeline([("SLOWLOG", "GET", 100), ("ACL", "LOG"), ("CONFIG", "GET", "*"),
+                                 ("INFO", "everything")])
+    env.run("client", "--cluster", server.address, "config", "set", "masterauth", SECRET)
+    server.terminate()
+    with open(audit, encoding="utf-8") as file:
+        shown += [file.read(), server.log()]
+    expect_equal([text for text in shown if SECRET in repr(text)], [], "what has the password")
+
+
+@case()
 def no_password_is_stored_logged_or_shown(env):
     cluster = env.cluster(arguments=["--log-level", "debug", "--slowlog-log-slower-than", "0"])
     server = cluster.followers()[0]

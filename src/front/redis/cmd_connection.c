@@ -152,6 +152,8 @@ void cmd_reset(struct client_connection *connection, const struct resp_request *
     buf_clear(&redis->name);
     redis->version = 2;
     redis->reply_off = false;
+    redis->is_never_evicted = false;
+    redis->is_no_touch = false;
     redis->database = 0;
     login_reset(connection);
     pubsub_reset(redis);

@@ -332,7 +332,7 @@ void cmd_latency_histogram(struct client_connection *connection, const struct re
         if (is_wanted(row, request)) {
             stats = server_stats_command(connection->node, row);
         }
-        if (stats.executed != NULL) {
+        if (stats.executed != NULL && connection->node->front->redis->kept.tracks_latency) {
             put_histogram(row->name, stats.executed, &commands_writer);
             count++;
         }

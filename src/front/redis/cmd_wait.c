@@ -171,6 +171,7 @@ static void wait_for(struct client_connection *connection, int64_t wanted, struc
         redis->deadline_ms =
             timeout_ms == 0 ? UINT64_MAX : shared_now_ms(&node->shared) + (uint64_t)timeout_ms;
         redis->retry_ms = leader_deadline_ms(&node->core, shared_now_ms(&node->shared));
+        redis->timeline.waits_since_us = io_now_us(node->io);
         list_push(&node->front->redis->waiting, &redis->waiting);
         ask(node);
     }

@@ -294,8 +294,6 @@ static void make_command(struct redis_connection *redis)
 static void submit_batch(struct client_connection *connection)
 {
     struct redis_connection *redis = redis_of(connection);
-    buf_clear(&redis->timeline.steps);
-    redis->timeline.started_us = redis->batch.started_us;
     if (redis->batch.command_count == 0) {
         redis_reply_without_store(connection, 0);
         return;
@@ -459,7 +457,7 @@ void redis_resume(struct kvapp_node *node)
 {
     login_update(node);
     server_stats_step(node);
-    idle_clients_step(node);
+    client_limits_step(node);
     sentinel_step(node);
     tracking_step(node);
     pubsub_step(node);

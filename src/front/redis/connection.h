@@ -82,6 +82,9 @@ struct redis_connection {
     struct buf name;
     struct buf library;
     struct buf library_version;
+    bool is_never_evicted;    /* CLIENT NO-EVICT */
+    bool is_no_touch;         /* CLIENT NO-TOUCH */
+    uint64_t behind_since_ms; /* for output_limit_is_broken */
     bool reply_off;
     unsigned reply_skip; /* requests without a reply, the current one included */
     uint32_t request_at; /* where the batch will have the newest request: struct pending_reply */
@@ -182,7 +185,7 @@ struct redis_server {
     struct monitors monitors;
     struct tracking tracking;
     struct kept_parameters kept;
-    uint64_t idle_check_ms;   /* when to look for idle clients again */
+    uint64_t limits_check_ms; /* when client_limits_step looks at the clients again */
     uint64_t asleep_until_ms; /* DEBUG SLEEP; 0: the server answers */
     struct pubsub pubsub;
     struct sentinel sentinel;

@@ -200,7 +200,8 @@ static void keep_request(struct redis_connection *redis, const struct resp_reque
         reply.request_at = (uint32_t)batch->requests.size;
         memcpy(at, &reply, sizeof reply);
     }
-    if (batch->replies.size > 0 && batch->requests.size < PIPELINE_BATCH_REQUESTS_MAX) {
+    if ((batch->replies.size > 0 || redis_answers_late(redis)) &&
+        batch->requests.size < PIPELINE_BATCH_REQUESTS_MAX) {
         slowlog_keep(request, &batch->requests);
     }
 }
@@ -209,9 +210,8 @@ size_t redis_fill_batch(struct client_connection *connection, struct slice bytes
 {
     struct redis_connection *redis = redis_of(connection);
     size_t used = 0;
-    if (redis->batch.replies.size == 0) {
-        redis->batch.started_us = io_now_us(connection->node->io);
-    }
+    redis->batch.started_us = io_now_us(connection->node->io);
+    timeline_begin(&redis->timeline, redis->batch.started_us);
     /* SLOWLOG may need the requests: a server learns only at a reply that it took long. */
     const bool is_kept = connection->node->options.slowlog_us >= 0;
     while (used < bytes.size && !is_batch_complete(redis)) {

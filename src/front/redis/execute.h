@@ -147,10 +147,14 @@ const struct command_row *debug_of_store(struct client_connection *connection,
                                          const struct command_row *row,
                                          struct resp_request *request);
 
-/* ---- server/idle_clients.c ---- */
+/* Whether debug_of_store has put this text into a request. It runs without the limits of the user,
+ * who needs only the right to use DEBUG. */
+bool debug_owns_script(struct slice text);
 
-/* Ends the connections of idle clients (--client-timeout). Call it once a turn. */
-void idle_clients_step(struct kvapp_node *node);
+/* ---- server/client_limits.c ---- */
+
+/* Closes the connections of clients that are idle or use too much memory. Call it once a turn. */
+void client_limits_step(struct kvapp_node *node);
 
 /* ---- server/cmd_config.c, server/config_of_cluster.c ---- */
 

@@ -90,7 +90,7 @@ static void put_percentiles(const struct kvapp_node *node, const char *name,
                             const struct command_stats *stats, struct buf *out)
 {
     const struct kept_parameters *kept = &node->front->redis->kept;
-    if (stats->executed == NULL || kept->percentile_count == 0) {
+    if (stats->executed == NULL || !kept->tracks_latency || kept->percentile_count == 0) {
         return;
     }
     buf_print(out, "latency_percentiles_usec_%s:", name);

@@ -81,15 +81,26 @@ static void count_message(struct pubsub_client *client, size_t size)
     client->sent_size = (has_read_all ? client->held.size : client->sent_size) + size;
 }
 
+static const struct output_limit *limit_of(const struct pubsub_client *client)
+{
+    return &client->redis->connection->node->front->redis->kept.pubsub;
+}
+
+static bool is_behind(const struct output_limit *limit, size_t unread)
+{
+    return unread > BEHIND_SIZE || (limit->soft != 0 && unread >= limit->soft);
+}
+
 /* Notes that a client has much to read. pubsub_step closes its connection if that is too much. */
 static void check_unread(struct pubsub *pubsub, struct pubsub_client *client)
 {
+    const struct output_limit *limit = limit_of(client);
     const size_t unread = unread_size(client);
-    if (unread > BEHIND_SIZE && list_empty(&client->behind)) {
+    if (is_behind(limit, unread) && list_empty(&client->behind)) {
         list_push(&pubsub->behind, &client->behind);
         pubsub->behind_count++;
     }
-    client->is_cut = unread > client->redis->connection->node->front->redis->kept.unread_max;
+    client->is_cut = limit->hard != 0 && unread >= limit->hard;
 }
 
 static void cut(struct kvapp_node *node, struct pubsub_client *client)
@@ -130,7 +141,6 @@ static size_t fair_share(const struct kvapp_node *node)
 static void check_behind(struct kvapp_node *node)
 {
     struct pubsub *pubsub = pubsub_of(node);
-    const struct kept_parameters *kept = &node->front->redis->kept;
     const uint64_t now_ms = shared_now_ms(&node->shared);
     if (list_empty(&pubsub->behind) || now_ms < pubsub->check_ms) {
         return;
@@ -142,15 +152,11 @@ static void check_behind(struct kvapp_node *node)
         struct pubsub_client *client = CONTAINER_OF(at, struct pubsub_client, behind);
         at = at->next;
         const size_t unread = unread_size(client);
-        if (unread <= BEHIND_SIZE) {
+        if (!is_behind(limit_of(client), unread)) {
             leave_behind(pubsub, client);
-        } else if (own_size(client) > share) {
-            cut(node, client);
-        } else if (unread <= kept->unread_soft_max) {
-            client->behind_since_ms = 0;
-        } else if (client->behind_since_ms == 0) {
-            client->behind_since_ms = now_ms;
-        } else if (now_ms - client->behind_since_ms > kept->unread_soft_ms) {
+        } else if (own_size(client) > share ||
+                   output_limit_is_broken(limit_of(client), unread, now_ms,
+                                          &client->behind_since_ms)) {
             cut(node, client);
         }
     }

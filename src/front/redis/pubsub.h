@@ -18,7 +18,7 @@ struct pubsub_client {
     struct redis_connection *redis;
     struct list unsent;       /* in pubsub.unsent, while there are messages to send */
     struct list behind;       /* in pubsub.behind, while the client has much to read */
-    uint64_t behind_since_ms; /* since when more than unread_soft_max bytes; 0: it is less */
+    uint64_t behind_since_ms; /* for output_limit_is_broken */
     size_t sent_size;         /* bytes of messages since the client had last read everything */
     bool is_cut;              /* The connection is about to be closed. */
     struct buf held;  /* confirmations and messages that cannot be sent yet, since the client waits

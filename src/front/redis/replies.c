@@ -28,7 +28,8 @@ struct writing {
     int status;
     const char *sentence;
     uint64_t now_ms;               /* cluster time */
-    uint64_t duration_us;          /* from the start of the batch until now */
+    uint64_t now_us;               /* by this server's clock */
+    uint64_t duration_us;          /* of the batch, without what its client chose to wait */
     bool is_slow;                  /* SLOWLOG or LATENCY may note the requests. */
     bool has_exec;                 /* A transaction was executed. */
     uint64_t read_index;           /* of the requests' reads: tracking_note_read */
@@ -50,11 +51,10 @@ static void put_steps(struct writing *writing)
 {
     const struct kvapp_node *node = writing->connection->node;
     struct timeline *timeline = &redis_of(writing->connection)->timeline;
-    const uint64_t now_us = timeline->started_us + writing->duration_us;
     if (writing->request != NULL) {
-        request_look_up(writing->request, now_us, timeline);
+        request_look_up(writing->request, writing->now_us, timeline);
     }
-    timeline_add(timeline, STEP_ANSWERED, node->config.id, now_us);
+    timeline_add(timeline, STEP_ANSWERED, node->config.id, writing->now_us);
     struct reader steps = reader_of(buf_slice(&timeline->steps));
     struct step step = {.kind = STEP_RECEIVED, .server = node->config.id};
     put_step(&writing->steps, &step);
@@ -346,7 +346,10 @@ static void put_batch(struct writing *writing)
     struct client_connection *connection = writing->connection;
     struct redis_connection *redis = redis_of(connection);
     writing->now_ms = cluster_clock_now_ms(&connection->node->clock);
-    writing->duration_us = io_clock_us(connection->node->io) - redis->batch.started_us;
+    writing->now_us = io_clock_us(connection->node->io);
+    writing->duration_us = writing->now_us - redis->batch.started_us -
+                           timeline_waited_us(&redis->timeline, writing->now_us);
+    redis->batch.started_us = io_now_us(connection->node->io); /* The client is idle from now on. */
     writing->is_slow = is_slow(&connection->node->options, writing->duration_us);
     if (writing->is_slow) {
         io_stream_peer(connection->stream, connection->node->front->redis->slow_client);
@@ -372,8 +375,7 @@ static void put_batch(struct writing *writing)
     if (redis->batch.monitored.size > 0) {
         monitor_note_exec(connection, buf_slice(&redis->batch.monitored), writing->has_exec);
     }
-    /* If the reply to a batch has no room even for the first request's reply, that request is sent
-     * alone. */
+    /* If the batch's reply had no room even for the first request, that one is sent alone. */
     redis->sends_first_alone = writing->progress.replies == 0 && redis->batch.replies.size > 0;
     pipeline_batch_remove(&redis->batch, &writing->progress);
     redis->command = slice_of(NULL, 0);
@@ -387,8 +389,7 @@ static bool may_retry(int status)
     return status == KV_ERR_NOT_LEADER || status == KV_ERR_NO_LEADER || status == KV_ERR_BUSY;
 }
 
-/* Whether the status is the state machine's reply, and not an error of a server on the way to it.
- */
+/* Whether the status is the state machine's reply, and no error of a server on the way to it. */
 static bool is_from_store(int status)
 {
     switch (status) {
@@ -591,6 +592,7 @@ void redis_reply_without_store(struct client_connection *connection, int status)
 void redis_answer_late(struct client_connection *connection)
 {
     struct redis_connection *redis = redis_of(connection);
+    redis->request_at = redis->batch.requests.size > 0 ? 0 : NO_REQUEST;
     pipeline_batch_add_bytes(&redis->batch, redis, &connection->node->front->redis->text);
     redis->reply_skip = 0; /* CLIENT REPLY SKIP applied to this reply. */
     redis_reply_without_store(connection, 0);

@@ -118,6 +118,7 @@ static void begin(struct stream_waits *waits, struct stream_wait *wait)
         link->wait = wait;
         hash_table_insert(&waits->keys, &link->node, hash_of(keys.database, key));
     }
+    request_note(&wait->request, STEP_FOUND_NOTHING, waits->shared->config->id);
     wait->state = STREAM_WAITS;
     wait->written = wait->key_count;
     set_deadline(waits, wait, wait->until_ms);
@@ -292,6 +293,7 @@ static bool read_key(struct stream_waits *waits, struct stream_wait *wait, size_
     kv_query(waits->machine->kv, &command, LOCAL_REPLY_SIZE_MAX, &result.reply);
     const bool has_answer = !waits_is_nothing(&result.reply) && !is_error(&result.reply);
     if (has_answer) {
+        request_note(&wait->request, STEP_OFFERED, waits->shared->config->id);
         finish(waits, wait, &result);
     }
     buf_done(&one);

@@ -62,7 +62,7 @@ static unsigned subscription_count(const struct redis_connection *redis, enum ch
     return redis->pubsub == NULL ? 0 : redis->pubsub->subscriber.counts[kind];
 }
 
-enum { FLAGS_MAX = 8 };
+enum { FLAGS_MAX = 10 };
 
 /* Writes a letter for each fact about the client, in the order of redis-server. */
 static const char *flags_of(const struct redis_connection *redis, char ret_flags[FLAGS_MAX])
@@ -79,6 +79,8 @@ static const char *flags_of(const struct redis_connection *redis, char ret_flags
         {'t', tracking != NULL},
         {'R', tracking != NULL && tracking->is_broken},
         {'B', tracking != NULL && tracking->is_broadcast},
+        {'e', redis->is_never_evicted},
+        {'T', redis->is_no_touch},
     };
     size_t count = 0;
     for (size_t i = 0; i < sizeof flags / sizeof flags[0]; i++) {
@@ -454,13 +456,19 @@ void cmd_client_reply(struct client_connection *connection, const struct resp_re
     }
 }
 
-void cmd_client_no_evict(struct client_connection *connection, const struct resp_request *request,
-                         const struct resp_writer *writer)
+static void set_flag(const struct resp_request *request, const struct resp_writer *writer,
+                     bool *flag)
 {
-    (void)connection;
     if (argument_is(request, 2, "on") || argument_is(request, 2, "off")) {
-        resp_status(writer, "OK"); /* The server never evicts a client. */
+        *flag = argument_is(request, 2, "on");
+        resp_status(writer, "OK");
     } else {
         resp_error(writer, "ERR syntax error");
     }
+}
+
+void cmd_client_no_evict(struct client_connection *connection, const struct resp_request *request,
+                         const struct resp_writer *writer)
+{
+    set_flag(request, writer, &redis_of(connection)->is_never_evicted);
 }

@@ -40,14 +40,14 @@ static void put_quoted(struct slice argument, struct buf *out)
     buf_put_u8(out, '"');
 }
 
-/* Appends a line without its time. `row` is NULL for calls of scripts, which have no passwords. */
-static void put_request(uint8_t database, const char *client, const struct command_row *row,
-                        const struct resp_request *request, struct buf *out)
+/* Appends a line without its time. */
+static void put_request(uint8_t database, const char *client, const struct resp_request *request,
+                        struct buf *out)
 {
     buf_print(out, "[%u %s]", database, client);
     for (size_t i = 0; i < request->count; i++) {
         buf_put_u8(out, ' ');
-        if (row != NULL && redis_is_secret(row, request->arguments, i)) {
+        if (redis_is_secret(request->arguments, i)) {
             buf_print(out, "\"(redacted)\"");
         } else {
             put_quoted(request->arguments[i], out);
@@ -106,8 +106,7 @@ void monitor_note(struct client_connection *connection, const struct command_row
     }
     io_stream_peer(connection->stream, client);
     const bool is_exec = redis_id(row) == REDIS_EXEC && redis->batch.is_transaction;
-    put_request(is_exec ? redis->queued_database : redis_database(redis), client, row, request,
-                &line);
+    put_request(is_exec ? redis->queued_database : redis_database(redis), client, request, &line);
     if (redis->is_queued) {
         buf_put_sized(&redis->queued.monitored, buf_slice(&line));
     } else if (is_exec) {
@@ -135,7 +134,7 @@ void monitor_note_call(struct kvapp_node *node, uint8_t database,
     struct buf line = {0};
     struct buf *lines = &monitors_of(node)->of_calls;
     if (lines->size < CALLS_SIZE_MAX) {
-        put_request(database, "lua", NULL, request, &line);
+        put_request(database, "lua", request, &line);
         buf_put_sized(lines, buf_slice(&line));
         buf_done(&line);
     }

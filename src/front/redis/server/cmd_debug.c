@@ -344,6 +344,17 @@ const struct command_row *debug_of_store(struct client_connection *connection,
     return redis_find(request);
 }
 
+bool debug_owns_script(struct slice text)
+{
+    for (size_t i = 0; i < SUBCOMMANDS; i++) {
+        /* Addresses are compared, since a client can send an equal text. */
+        if (subcommands[i].script != NULL && (const char *)text.data == subcommands[i].script) {
+            return true;
+        }
+    }
+    return false;
+}
+
 void cmd_debug(struct client_connection *connection, const struct resp_request *request,
                const struct resp_writer *writer)
 {

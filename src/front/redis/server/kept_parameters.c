@@ -110,16 +110,6 @@ static bool is_size_or_share(const struct check *check)
     return true;
 }
 
-static bool is_text(const struct check *check)
-{
-    if (check->value.size >= KEPT_SIZE_MAX) {
-        return fail(check, "argument is too long");
-    }
-    (void)snprintf(check->text, KEPT_SIZE_MAX, "%.*s", (int)check->value.size,
-                   (const char *)check->value.data);
-    return true;
-}
-
 /* Such a value is accepted, but nobody needs it. */
 static bool is_secret(const struct check *check)
 {
@@ -232,6 +222,31 @@ static bool is_replicas(const struct check *check)
     return false;
 }
 
+static bool is_priority(const struct check *check)
+{
+    return is_number(check) &&
+           (strcmp(check->text, check->row->initial) == 0 ||
+            fail(check, "any voter may be elected. FAILOVER TO chooses the leader, and a learner "
+                        "(`kvapp client member`) never leads"));
+}
+
+static bool is_never_stale(const struct check *check)
+{
+    return is_yes_or_no(check) &&
+           (strcmp(check->text, "no") == 0 ||
+            fail(check, "reads of Redis's clients are never stale, so they fail while there is no "
+                        "leader"));
+}
+
+static bool is_keepalive(const struct check *check)
+{
+    enum { PROBE_S = 60 }; /* io/posix.c */
+    return is_number(check) &&
+           (strcmp(check->text, "0") == 0 || strtoull(check->text, NULL, 10) >= PROBE_S ||
+            fail(check, "idle connections are probed every 60 seconds. `timeout` closes them "
+                        "earlier"));
+}
+
 /* ---- client-output-buffer-limit ---- */
 
 enum { CLASSES = 3 };
@@ -296,13 +311,45 @@ static bool is_buffer_limits(const struct check *check)
 static void apply_buffer_limits(struct redis_server *server, const char *value)
 {
     const struct buffer_limits limits = read_limits(value);
-    const uint64_t *numbers = limits.numbers[2];
-    server->kept.unread_max = numbers[0] == 0 ? UINT64_MAX : numbers[0];
-    server->kept.unread_soft_max = numbers[1] == 0 ? UINT64_MAX : numbers[1];
-    server->kept.unread_soft_ms = numbers[2] > UINT64_MAX / 1000 ? UINT64_MAX : numbers[2] * 1000;
+    const uint64_t *normal = limits.numbers[0];
+    const uint64_t *pubsub = limits.numbers[2];
+    server->kept.normal = (struct output_limit){normal[0], normal[1], normal[2]};
+    server->kept.pubsub = (struct output_limit){pubsub[0], pubsub[1], pubsub[2]};
+}
+
+bool output_limit_is_broken(const struct output_limit *limit, size_t unread, uint64_t now_ms,
+                            uint64_t *since_ms)
+{
+    if (limit->soft == 0 || unread < limit->soft) {
+        *since_ms = 0;
+    } else if (*since_ms == 0) {
+        *since_ms = now_ms;
+    }
+    return (limit->hard != 0 && unread >= limit->hard) ||
+           (*since_ms != 0 && now_ms > *since_ms && (now_ms - *since_ms) / 1000 >= limit->soft_s);
 }
 
 /* ---- others that change something ---- */
+
+static void apply_clients_memory(struct redis_server *server, const char *value)
+{
+    char *end;
+    const int64_t number = strtoll(value, &end, 10);
+    server->kept.clients_memory = *end == '%' ? -number : number;
+}
+
+uint64_t kept_clients_memory(const struct kept_parameters *kept, uint64_t memory_max)
+{
+    enum { SIZE_MIN = 128 * 1024 }; /* Below that, nobody could send the next CONFIG SET. */
+    const int64_t number = kept->clients_memory;
+    const uint64_t size = number < 0 ? memory_max / 100 * (uint64_t)-number : (uint64_t)number;
+    return size == 0 || size > SIZE_MIN ? size : SIZE_MIN;
+}
+
+static void apply_latency_tracking(struct redis_server *server, const char *value)
+{
+    server->kept.tracks_latency = strcmp(value, "yes") == 0;
+}
 
 static void apply_percentiles(struct redis_server *server, const char *value)
 {
@@ -377,7 +424,10 @@ static const struct kept_row rows[] = {
     PACKED("hll-sparse-max-bytes", NULL, "3000"),
     NUMBER("hz", "10", 0, INT32_MAX),
     YES_NO("jemalloc-bg-thread", "yes"),
-    YES_NO("latency-tracking", "yes"),
+    {.name = "latency-tracking",
+     .initial = "yes",
+     .check = is_yes_or_no,
+     .apply = apply_latency_tracking},
     {.name = "latency-tracking-info-percentiles",
      .initial = "50 99 99.9",
      .check = is_percentiles,
@@ -397,8 +447,12 @@ static const struct kept_row rows[] = {
      .min = INT32_MIN,
      .max = INT32_MAX},
     {.name = "masterauth", .initial = "", .check = is_secret},
-    {.name = "masteruser", .initial = "", .check = is_text},
-    {.name = "maxmemory-clients", .initial = "0", .check = is_size_or_share, .max = INT64_MAX},
+    {.name = "masteruser", .initial = "", .check = is_secret},
+    {.name = "maxmemory-clients",
+     .initial = "0",
+     .check = is_size_or_share,
+     .max = INT64_MAX,
+     .apply = apply_clients_memory},
     NUMBER("maxmemory-eviction-tenacity", "10", 0, 100),
     NUMBER("maxmemory-samples", "5", 1, INT32_MAX),
     {.name = "min-replicas-max-lag",
@@ -430,7 +484,7 @@ static const struct kept_row rows[] = {
     {.name = "replica-priority",
      .old_name = "slave-priority",
      .initial = "100",
-     .check = is_number,
+     .check = is_priority,
      .max = INT32_MAX},
     {.name = "replica-read-only",
      .old_name = "slave-read-only",
@@ -439,14 +493,14 @@ static const struct kept_row rows[] = {
     {.name = "replica-serve-stale-data",
      .old_name = "slave-serve-stale-data",
      .initial = "no",
-     .check = is_yes_or_no},
+     .check = is_never_stale},
     {.name = "save", .initial = "", .check = is_save_points},
     PACKED("set-max-intset-entries", NULL, "512"),
     NUMBER("shutdown-timeout", "10", 0, INT32_MAX),
     YES_NO("stop-writes-on-bgsave-error", "yes"),
     SIZE("stream-node-max-bytes", "4096", 0),
     NUMBER("stream-node-max-entries", "100", 0, INT64_MAX),
-    NUMBER("tcp-keepalive", "60", 0, INT32_MAX),
+    {.name = "tcp-keepalive", .initial = "60", .check = is_keepalive, .max = INT32_MAX},
     PACKED("zset-max-listpack-entries", "zset-max-ziplist-entries", "128"),
     PACKED("zset-max-listpack-value", "zset-max-ziplist-value", "64"),
 };

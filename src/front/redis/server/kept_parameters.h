@@ -3,7 +3,9 @@
  * them, so a server keeps the value that a client sets, until it restarts. Most change nothing
  * here. These do:
  *
- *     client-output-buffer-limit         the part for subscribers: pubsub.c
+ *     client-output-buffer-limit         pubsub.c, client_limits.c
+ *     maxmemory-clients                  client_limits.c
+ *     latency-tracking                   whether INFO latencystats and LATENCY HISTOGRAM show any
  *     latency-tracking-info-percentiles  what INFO latencystats shows
  *     acllog-max-len                     how many entries ACL LOG has
  */
@@ -22,18 +24,32 @@ enum {
     PERCENTILES_MAX = 16,
 };
 
+/* How many bytes a client may leave unread; 0: any number. */
+struct output_limit {
+    uint64_t hard;
+    uint64_t soft; /* for longer than soft_s seconds */
+    uint64_t soft_s;
+};
+
+/* Whether a client has too much to read. `since_ms` is the client's, and begins as 0. */
+bool output_limit_is_broken(const struct output_limit *limit, size_t unread, uint64_t now_ms,
+                            uint64_t *since_ms);
+
 struct kept_parameters {
     char *values[KEPT_MAX]; /* NULL: the initial one */
-    /* How many bytes a subscriber may leave unread, and how many for longer than unread_soft_ms. */
-    uint64_t unread_max;
-    uint64_t unread_soft_max;
-    uint64_t unread_soft_ms;
+    struct output_limit normal;
+    struct output_limit pubsub;
+    int64_t clients_memory; /* bytes; negative: percent of maxmemory; 0: no limit */
+    bool tracks_latency;
     uint32_t percentiles[PERCENTILES_MAX]; /* in thousandths: 999 is 99.9 % */
     size_t percentile_count;
 };
 
 void kept_init(struct redis_server *server);
 void kept_done(struct kept_parameters *kept);
+
+/* Returns how many bytes the buffers of all clients may have; 0: any number. */
+uint64_t kept_clients_memory(const struct kept_parameters *kept, uint64_t memory_max);
 
 /* Returns the place of the parameter with a name, or KEPT_MAX. */
 size_t kept_find(struct slice name);
