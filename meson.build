@@ -35,7 +35,13 @@ liburing = dependency('liburing')
 # Debian calls the static library libuv_a.a.
 libuv = is_static ? cc.find_library('uv_a') : dependency('libuv')
 openssl = dependency('openssl', version: '>=3.0')
-lua = [dependency('lua5.1'), dependency('lua5.1-cjson'), dependency('lua5.1-bitop')]
+# Programs contain Lua: see src/scripts/lua_strings.c. Debian's static Lua cannot be part of a shared library.
+lua = []
+lua_shared = []
+foreach name : ['lua5.1-cjson', 'lua5.1-bitop', 'lua5.1']
+    lua += dependency(name, static: true)
+    lua_shared += dependency(name)
+endforeach
 md = dependency('libmd')
 math = cc.find_library('m')
 threads = dependency('threads')
@@ -60,16 +66,22 @@ subdir('src/front')
 subdir('src/server')
 subdir('src/client')
 
+# Objects, unlike link_whole, do not bring the dependencies of their libraries.
+library_objects = [scripts_lib.extract_objects(scripts_sources)]
+foreach part : [
+    base_lib, raft_lib, access_lib, tree_lib, values_lib, rdb_lib, commands_lib, kv_lib, io_lib,
+    storage_lib, wire_lib, redis_lib, node_lib, peers_lib, pages_lib, front_lib,
+    front_redis_lib, server_lib, client_lib,
+]
+    library_objects += part.extract_all_objects(recursive: false)
+endforeach
+
 # What other programs link: what the public headers mark as KVAPP_PUBLIC, and nothing else. Until 1.0 the
 # public structs may grow with any version, so each is a library of its own.
 kvapp_library = library(
     'kvapp',
-    link_whole: [
-        base_lib, raft_lib, access_lib, tree_lib, values_lib, rdb_lib, commands_lib, kv_lib, io_lib,
-        storage_lib, wire_lib, redis_lib, scripts_lib, node_lib, peers_lib, pages_lib, front_lib,
-        front_redis_lib, server_lib, client_lib,
-    ],
-    dependencies: [xxhash, zstd, liburing, libuv, openssl, lua, md, math, threads],
+    objects: library_objects,
+    dependencies: [xxhash, zstd, liburing, libuv, openssl, lua_shared, md, math, threads],
     # A thread of the resolver may outlive dlclose.
     link_args: cc.get_supported_link_arguments('-Wl,-z,nodelete'),
     version: meson.project_version(),

@@ -39,13 +39,25 @@ void kv_fork_begin(struct kv *fork, uint64_t time_ms)
     fork->store.notes->all_count = 0;
 }
 
+static bool only_reads(struct slice commands)
+{
+    for (struct reader reader = reader_of(commands); reader.left > 0;) {
+        if (operation_is_write(reader_sized(&reader).data[0])) {
+            return false;
+        }
+    }
+    return true;
+}
+
 void kv_fork_execute(struct kv *fork, struct slice commands, bool is_for_script,
                      struct reply *ret_reply)
 {
     const struct command batch = {.operation = OPERATION_BATCH, .commands = commands};
     struct reply reply = {0};
     fork->store.map.counts = (struct map_counts){0};
-    fork->store.room = REPLY_SIZE_MAX;
+    /* A write must have the room that it will have when it is applied. */
+    fork->store.room =
+        is_for_script && only_reads(commands) ? LOCAL_REPLY_SIZE_MAX : REPLY_SIZE_MAX;
     fork->store.work.spent = 0;
     fork->store.notes->is_for_script = is_for_script;
     batch_execute(&fork->store, &batch, &reply);

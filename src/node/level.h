@@ -29,7 +29,8 @@ enum feature_level {
     LEVEL_FULL_DISKS = 6, /* A server whose disk is full forwards reads to the leader. */
     LEVEL_REPLICAS = 6, /* A leader tells which entries its followers have: forward_ask_replicas. */
     LEVEL_REPORTS = 6,  /* Servers tell each other how they are, for the web page. */
-    LEVEL_ADMISSION = 6, /* A server without data asks to be admitted in place of a lost one. */
+    LEVEL_ADMISSION = 6,     /* A server without data asks to be admitted in place of a lost one. */
+    LEVEL_LARGE_ANSWERS = 7, /* The answer to a forwarded script may come in parts. */
     LEVEL_NEWEST = PEER_PROTOCOL_MAX,
 };
 

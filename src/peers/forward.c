@@ -3,7 +3,7 @@
  * by the server itself (node/reads.c), unless its state is old (reads_need_leader).
  *
  *     follower   forward_send ──request──► leader: queued, logged and applied like its clients' own
- *                the client's reply ◄──response── on_result
+ *                the client's reply ◄──response── forward_respond
  *
  * Requests use this server's connection to the leader, and responses use the leader's connection to
  * this server. A request is sent only while both exist. If the leader has no connection for a
@@ -160,11 +160,13 @@ static void end(struct kvapp_node *node, struct forwarded *forwarded, const stru
 {
     const struct request client = forwarded->client;
     struct buf reply = forwarded->reply;
+    struct buf parts = forwarded->parts;
     *forwarded = (struct forwarded){0};
     node->peers->forwards.free_slots[node->peers->forwards.free_count++] =
         (uint32_t)(forwarded - node->peers->forwards.slots);
     request_finish(&client, result);
     buf_done(&reply);
+    buf_done(&parts);
 }
 
 /* Returns the request with this tag. NULL: it has ended already, or an earlier process sent it. */
@@ -206,6 +208,9 @@ static int take_response(struct kvapp_node *node, uint64_t from, struct slice pa
     struct forwarded *forwarded = find(node, response.tag);
     if (forwarded == NULL || forwarded->to != from) {
         return 0;
+    }
+    if (!forward_response_join(&response, &forwarded->parts)) {
+        return forwarded->parts.size > 2 * LOCAL_REPLY_SIZE_MAX ? KV_ERR_MALFORMED : 0;
     }
     if (response.reply.status == KV_ERR_OUTCOME_UNKNOWN && is_traceable(forwarded)) {
         give_up_leader(node, forwarded, 0);
@@ -502,43 +507,10 @@ void forward_stop(struct kvapp_node *node)
 
 /* ---- the leader ---- */
 
-const char *out_of_memory_sentence(const struct result *result, char ret_text[OUT_OF_MEMORY_SIZE])
-{
-    if (!result->is_out_of_memory) {
-        return result->sentence;
-    }
-    (void)snprintf(ret_text, OUT_OF_MEMORY_SIZE,
-                   "command not allowed when used memory > 'maxmemory'. %s", result->sentence);
-    return ret_text;
-}
-
-/* The request's context is the id of the server that forwarded it. */
-static void on_result(struct caller *caller, const struct request *request,
-                      const struct result *result)
-{
-    struct kvapp_node *node = caller->node;
-    struct send_buffer *out = peers_reply_buffer(node->peers, request->context);
-    if (out == NULL) {
-        /* That server may still use an old connection from here, on which no response would ever
-         * come. Close its own connection, so that both are made anew. */
-        inbound_close(node->peers, request->context, PEER_MESSAGES);
-        return;
-    }
-    char text[OUT_OF_MEMORY_SIZE];
-    const char *sentence = out_of_memory_sentence(result, text);
-    const struct forward_response response = {
-        .tag = request->id,
-        .reply = result->reply,
-        .sentence = sentence == NULL ? slice_of(NULL, 0) : slice_of_string(sentence),
-    };
-    forward_response_encode(&response, send_buffer_begin(out));
-    send_buffer_end(out);
-}
-
 void forwards_start(struct kvapp_node *node, uint64_t random)
 {
     struct forwards *forwards = &node->peers->forwards;
-    caller_init(&forwards->caller, node, on_result);
+    caller_init(&forwards->caller, node, forward_respond);
     forwards->caller.has_many_clients = true;
     caller_init(&forwards->markers_caller, node, on_marker_result);
     forwards->next_count = (random >> SLOT_BITS) / 2 + 1;
@@ -578,6 +550,8 @@ static int take_request(struct kvapp_node *node, uint64_t from, struct slice pay
         .size = (uint32_t)request.command.size,
         .is_script = is_script,
         .waits_for_outcome = true,
+        .has_large_reply =
+            is_script && level_is_spoken_by(&node->shared, from, LEVEL_LARGE_ANSWERS),
     };
     request_accept(&taken);
     const bool is_late = request.term != 0 && request.term != raft_term(node->core.raft);

@@ -18,6 +18,7 @@ struct forwarded {
     uint64_t skips;   /* node->apply.skips at that time */
     bool is_applied;  /* The leader still has to answer. */
     struct buf reply; /* that of the log, encoded; empty: this server does not know it */
+    struct buf parts; /* of the data of a response that is larger than a frame */
     uint64_t deadline_ms;
     uint32_t level; /* not 0: not sent, since the leader does not understand this feature level */
 };
@@ -75,6 +76,12 @@ void forward_lost(struct kvapp_node *node, uint64_t id);
 /* Ends requests that were certainly not logged, and those whose deadline has passed. */
 void forward_expire(struct kvapp_node *node);
 void forward_stop(struct kvapp_node *node);
+
+/* ---- forward_respond.c ---- */
+
+/* Ends a forwarded request. Its context is the id of the server that forwarded it. */
+void forward_respond(struct caller *caller, const struct request *request,
+                     const struct result *result);
 
 /*
  * Returns the result's sentence for Redis clients, also on a server that only forwards it. If

@@ -53,6 +53,14 @@ static int protected_call(lua_State *lua)
     return lua_gettop(lua);
 }
 
+/* os.clock, which is all that Valkey's scripts have of `os`: seconds of processor time. Here they
+ * count from the beginning of the run. */
+static int processor_time(lua_State *lua)
+{
+    lua_pushnumber(lua, (lua_Number)run_of(lua)->steps / STEPS_PER_US / 1e6);
+    return 1;
+}
+
 /* ---- tables that cannot be changed ---- */
 
 static const char read_only_error[] = "Attempt to modify a readonly table";
@@ -130,12 +138,15 @@ static void open_libraries(lua_State *lua)
      * without the step limit. */
     static const char *const removed[] = {"print",   "dofile",  "loadfile", "load",
                                           "getfenv", "setfenv", "newproxy", "coroutine"};
+    static const luaL_Reg os[] = {{"clock", processor_time}, {NULL, NULL}};
     open_library(lua, luaopen_base, "");
     open_library(lua, luaopen_string, LUA_STRLIBNAME);
     open_library(lua, luaopen_table, LUA_TABLIBNAME);
     open_library(lua, luaopen_math, LUA_MATHLIBNAME);
     open_library(lua, luaopen_cjson, "cjson");
     open_library(lua, luaopen_bit, "bit");
+    luaL_register(lua, LUA_OSLIBNAME, os);
+    lua_pop(lua, 1);
     open_msgpack(lua);
     open_struct(lua);
     open_redis(lua);
@@ -154,8 +165,8 @@ static void open_libraries(lua_State *lua)
 int open_environment(lua_State *lua)
 {
     static const char *const tables[] = {
-        LUA_STRLIBNAME, LUA_TABLIBNAME, LUA_MATHLIBNAME, "cjson",
-        "bit",          "cmsgpack",     "struct",        "redis",
+        LUA_STRLIBNAME, LUA_TABLIBNAME, LUA_MATHLIBNAME, "cjson",       "bit",
+        "cmsgpack",     "struct",       "redis",         LUA_OSLIBNAME,
     };
     open_libraries(lua);
     for (size_t i = 0; i < sizeof tables / sizeof tables[0]; i++) {
@@ -163,6 +174,8 @@ int open_environment(lua_State *lua)
         protect_table(lua);
         lua_setglobal(lua, tables[i]);
     }
+    lua_getglobal(lua, "redis");
+    lua_setglobal(lua, "server");
     lua_pushvalue(lua, LUA_GLOBALSINDEX);
     protect_table(lua);
     lua_setglobal(lua, "_G");

@@ -5,8 +5,15 @@
 #define SCRIPTS_LUA_INTERNAL_H
 
 #include "scripts/lua_interpreter.h"
+#include "scripts/lua_memory.h"
 
 #include <lua.h>
+
+enum {
+    HELD_MAX = 64 * 1024 * 1024, /* bytes that a run may hold, besides the largest reply it got */
+    STEPS_PER_US = 10,           /* processor time counts as steps, too */
+    COPIED_PER_STEP = 256,       /* bytes that are allocated or copied for one step */
+};
 
 /* Lua leaves C functions by longjmp, so anything that must be freed is kept here. */
 struct run {
@@ -14,39 +21,65 @@ struct run {
     const struct lua_script *script;
     struct script_state *state;
     const struct resp_writer *writer;
+    size_t answer_end;  /* the size that the writer's buffer may reach */
     struct prng random; /* for math.random */
     unsigned version;   /* of RESP, for the replies that the script gets: redis.setresp() */
-    size_t used;        /* bytes that the interpreter has allocated */
+    struct lua_memory memory;
+    uint64_t allocated;  /* bytes, also those that were freed */
+    size_t reply_memory; /* the most bytes that the values of one reply have taken */
+    bool takes_reply;    /* A reply is becoming Lua values, of which none is garbage. */
     uint64_t steps;
+    uint64_t looked_steps; /* steps at the last look at the clock */
     uint64_t steps_max;    /* 0: the usual limit of a script */
     struct buf *functions; /* what the library that is being loaded has registered; NULL: none is */
-    uint64_t began_us;     /* processor time at the first call of the hook; 0: not called yet */
+    uint64_t began_us;     /* processor time at the first look at the clock; 0: none yet */
     size_t interval;       /* instructions between two calls of the hook */
     bool ended;            /* The run has reached a limit, so every further instruction fails. */
 };
 
-/* Returns the run of a Lua state. */
-struct run *run_of(lua_State *lua);
-
-/* Adds to the steps of the run. Beyond the limit it raises a Lua error and does not return. */
-void run_spend(lua_State *lua, uint64_t steps);
-
-/* Begins to count instructions, before the script is called. */
-void run_count_steps(lua_State *lua);
+/* ---- lua_interpreter.c ---- */
 
 /* Returns a Lua state with the environment of scripts, and with the script or library if it is to
  * be run. run_done must follow. */
 lua_State *run_begin(struct run *run, bool is_run);
 void run_done(struct run *run);
 
+/* ---- lua_run.c ---- */
+
+/* Returns the run of a Lua state. */
+struct run *run_of(lua_State *lua);
+
+/* Begins to count instructions, before the script is called. */
+void run_count_steps(lua_State *lua);
+uint64_t run_steps_max(const struct run *run);
+
+/* Adds to the steps of the run, which may pause. Beyond the limit it raises a Lua error and does
+ * not return. */
+void run_spend(lua_State *lua, uint64_t steps);
+
 /* Ends the run, as when it has reached a limit. Does not return. */
 void run_end(lua_State *lua);
 
-/* Ends the run if so much memory, in bytes, is not left. */
+/* The lua_Alloc of a state, whose context is the run. A new state needs run_open_collector. */
+void *run_allocate(void *context, void *block, size_t old_size, size_t size);
+void run_open_collector(lua_State *lua);
+
+/* Frees all garbage now. */
+void run_collect(lua_State *lua);
+
+/* Whether the run has more than `size` bytes that are no garbage. May collect. */
+bool run_holds_more(lua_State *lua, size_t size);
+
+/* Ends the run if the present function of C cannot allocate so many bytes. */
 void run_need(lua_State *lua, uint64_t size);
 
-/* Scratch space, in which a function puts a string together. scratch_push pushes the string. */
+/* Pushes interpreter->reply. The run may hold the values of its largest reply besides HELD_MAX. */
+void run_push_reply(lua_State *lua);
+
+/* Scratch space, in which a function puts a string together. scratch_add returns bytes that the
+ * caller fills. scratch_push pushes the string. */
 void scratch_begin(lua_State *lua);
+uint8_t *scratch_add(lua_State *lua, uint64_t size);
 void scratch_put(lua_State *lua, struct slice bytes);
 void scratch_push(lua_State *lua);
 
@@ -67,7 +100,7 @@ void refuse_missing(lua_State *lua);
 
 /* ---- lua_redis.c ---- */
 
-/* Creates the global table `redis`. */
+/* Creates the global table `redis`. Valkey's scripts call it `server`. */
 void open_redis(lua_State *lua);
 
 /* Pushes the table `redis` that a library has while it is loaded. */

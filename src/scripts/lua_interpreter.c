@@ -1,6 +1,5 @@
 /*
- * Runs one script: prepares its environment, enforces its limits, and turns its value or its error
- * into a reply.
+ * Runs one script: prepares its environment, and turns its value or its error into a reply.
  */
 #include "scripts/lua_internal.h"
 
@@ -12,119 +11,11 @@
 #include <stdlib.h>
 
 enum {
-    MEMORY_MAX = 64 * 1024 * 1024,     /* all memory that a run allocates */
     IMAGES_SIZE_MAX = 8 * 1024 * 1024, /* beyond it, images of scripts are dropped */
     MEMORY_KEPT = 4 * 1024 * 1024,     /* A run that used more than this frees the memory instead of
                                           keeping it for the next run. */
-
-    /* A step is a tenth of a microsecond: some instructions of the script, or other work that takes
-     * as long on a slow processor. The limit is 0.3 to 1 s, during which nothing else is written.
-     */
-    STEPS_MAX = 10 * 1000 * 1000,
-    INSTRUCTIONS_PER_STEP = 5,
-    INSTRUCTIONS_PER_HOOK = 1000, /* between two calls of count_steps() */
-    INSTRUCTIONS_TO_FIRST_HOOK = 100,
-    STEPS_PER_US = 10, /* processor time counts as steps, too: a run takes at most a second */
-    LARGE_MEMORY = 512 * 1024,
-    BYTES_PER_STEP = 32, /* bytes of allocated memory that cost one step */
+    ANSWER_BYTES_PER_STEP = 32,
 };
-
-struct run *run_of(lua_State *lua)
-{
-    void *run = NULL;
-    (void)lua_getallocf(lua, &run);
-    return run;
-}
-
-/* ---- limits ---- */
-
-static size_t aligned(size_t size)
-{
-    return (size + 15) & ~(size_t)15;
-}
-
-/* The allocator of a Lua state. It takes memory from the front of one block and frees everything at
- * the end of the run. If the memory does not suffice, the script fails, not the server. */
-static void *allocate(void *context, void *block, size_t old_size, size_t size)
-{
-    struct run *run = context;
-    uint8_t *memory = run->interpreter->memory;
-    if (size <= old_size) {
-        return size == 0 ? NULL : block;
-    }
-    const bool is_last =
-        block != NULL && (uint8_t *)block + aligned(old_size) == memory + run->used;
-    const size_t from = is_last ? (size_t)((uint8_t *)block - memory) : run->used;
-    if (size > MEMORY_MAX - from) {
-        return NULL;
-    }
-    run->used = from + aligned(size);
-    run->steps += (size - old_size) / BYTES_PER_STEP;
-    if (!is_last && block != NULL) {
-        memcpy(memory + from, block, old_size);
-    }
-    return memory + from;
-}
-
-/*
- * Lua calls this hook after a number of instructions. Instructions are counted alike in every run,
- * but a single one can compare, join or search a whole string or table. The count is therefore at
- * least what the processor time corresponds to. With more memory in use such instructions can take
- * longer, so the hook is called more often.
- */
-static void count_steps(lua_State *lua, lua_Debug *unused)
-{
-    struct run *run = run_of(lua);
-    uint64_t (*const busy_us)(void) = run->interpreter->busy_us;
-    const uint64_t now_us = busy_us == NULL ? 0 : busy_us();
-    (void)unused;
-    run->began_us = run->began_us == 0 ? now_us : run->began_us;
-    const uint64_t steps = (now_us - run->began_us) * STEPS_PER_US;
-    run->steps = steps > run->steps ? steps : run->steps;
-    run_spend(lua, run->interval / INSTRUCTIONS_PER_STEP);
-    struct script_state *state = run->state; /* NULL while a client loads a library */
-    const uint64_t pause_steps = state == NULL ? 0 : state->pause_steps;
-    if (state != NULL && !script_state_pause(state, run->steps)) {
-        run_end(lua);
-    }
-    if (state != NULL && state->pause_steps != pause_steps && busy_us != NULL) {
-        run->began_us += busy_us() - now_us; /* The server has used this time. */
-    }
-    run->interval = INSTRUCTIONS_PER_HOOK / (run->used / LARGE_MEMORY + 1);
-    (void)lua_sethook(lua, count_steps, LUA_MASKCOUNT, (int)run->interval);
-}
-
-void run_count_steps(lua_State *lua)
-{
-    run_of(lua)->interval = INSTRUCTIONS_TO_FIRST_HOOK;
-    (void)lua_sethook(lua, count_steps, LUA_MASKCOUNT, INSTRUCTIONS_TO_FIRST_HOOK);
-}
-
-static uint64_t steps_max(const struct run *run)
-{
-    if (run->steps_max != 0) {
-        return run->steps_max;
-    }
-    return run->interpreter->steps_max != 0 ? run->interpreter->steps_max : STEPS_MAX;
-}
-
-void run_end(lua_State *lua)
-{
-    run_of(lua)->ended = true;
-    run_spend(lua, 0);
-}
-
-/* After the limit every instruction raises an error, so a script that catches one stops soon. */
-void run_spend(lua_State *lua, uint64_t steps)
-{
-    struct run *run = run_of(lua);
-    run->steps += steps;
-    if (run->ended || run->steps > steps_max(run)) {
-        run->ended = true;
-        (void)lua_sethook(lua, count_steps, LUA_MASKCOUNT, 1);
-        (void)luaL_error(lua, "ended");
-    }
-}
 
 /* ---- the environment ---- */
 
@@ -191,37 +82,6 @@ static int describe_error(lua_State *lua)
     return 1;
 }
 
-/* ---- scratch space ---- */
-
-void scratch_begin(lua_State *lua)
-{
-    buf_clear(&run_of(lua)->interpreter->scratch);
-}
-
-void scratch_put(lua_State *lua, struct slice bytes)
-{
-    struct run *run = run_of(lua);
-    struct buf *scratch = &run->interpreter->scratch;
-    run_spend(lua, bytes.size / BYTES_PER_STEP);
-    if (bytes.size > MEMORY_MAX - run->used ||
-        scratch->size > MEMORY_MAX - run->used - bytes.size) {
-        run_end(lua);
-    }
-    buf_append_slice(scratch, bytes);
-}
-
-void scratch_push(lua_State *lua)
-{
-    push_slice(lua, buf_slice(&run_of(lua)->interpreter->scratch));
-}
-
-void run_need(lua_State *lua, uint64_t size)
-{
-    if (size > MEMORY_MAX - run_of(lua)->used) {
-        run_end(lua);
-    }
-}
-
 /* ---- the run ---- */
 
 static void put_compile_error(lua_State *lua, const struct resp_writer *writer)
@@ -278,15 +138,17 @@ static int run_protected(lua_State *lua)
 struct image {
     size_t text_size; /* of the script, which follows; 0: none */
     size_t size;      /* of the memory, which comes next */
+    size_t used;      /* what Lua uses of it */
 };
 
 static void add_image(const struct run *run, struct slice text)
 {
     struct buf *images = &run->interpreter->image;
-    const struct image image = {.text_size = text.size, .size = run->used};
+    const struct image image = {
+        .text_size = text.size, .size = run->memory.top, .used = run->memory.used};
     buf_append(images, &image, sizeof image);
     buf_append_slice(images, text);
-    buf_append(images, run->interpreter->memory, run->used);
+    buf_append(images, run->interpreter->arena, image.size);
 }
 
 /* Copies the image with this script, or else the first one. Returns whether it has the script. */
@@ -295,6 +157,7 @@ static bool copy_image(struct run *run, struct slice text)
     struct buf *images = &run->interpreter->image;
     struct reader reader = reader_of(buf_slice(images));
     struct slice memory = {0};
+    size_t used = 0;
     size_t first_size = 0;
     bool is_found = false;
     while (reader.left > 0 && !is_found) {
@@ -303,12 +166,15 @@ static bool copy_image(struct run *run, struct slice text)
         const struct slice found = reader_bytes(&reader, image.text_size);
         const struct slice bytes = reader_bytes(&reader, image.size);
         is_found = text.size > 0 && slice_equal(found, text);
-        memory = memory.size == 0 || is_found ? bytes : memory;
+        if (memory.size == 0 || is_found) {
+            memory = bytes;
+            used = image.used;
+        }
         first_size = first_size == 0 ? images->size - reader.left : first_size;
     }
     CHECK(memory.data != NULL); /* The first image is always there. */
-    memcpy(run->interpreter->memory, memory.data, memory.size);
-    run->used = memory.size;
+    memcpy(run->interpreter->arena, memory.data, memory.size);
+    lua_memory_begin(&run->memory, run->interpreter->arena, memory.size, used);
     if (!is_found && images->size > IMAGES_SIZE_MAX) {
         images->size = first_size; /* Scripts that are still in use will soon have images again. */
     }
@@ -337,23 +203,27 @@ lua_State *run_begin(struct run *run, bool is_run)
 {
     struct lua_interpreter *interpreter = run->interpreter;
     if (interpreter->image.size == 0) {
-        interpreter->memory =
-            memory_grow(NULL, MEMORY_MAX); /* The kernel only provides the pages that are used. */
-        interpreter->lua = lua_newstate(allocate, run);
+        /* The kernel only provides the pages that are used. */
+        interpreter->arena = memory_grow(NULL, ARENA_SIZE);
+        lua_memory_begin(&run->memory, interpreter->arena, 0, 0);
+        interpreter->lua = lua_newstate(run_allocate, run);
         CHECK(interpreter->lua != NULL);
-        (void)lua_gc(interpreter->lua, LUA_GCSTOP, 0);
+        run_open_collector(interpreter->lua);
         CHECK(lua_cpcall(interpreter->lua, open_environment, NULL) == 0);
         add_image(run, slice_of(NULL, 0));
     }
     const struct slice text = is_run ? run->script->text : slice_of(NULL, 0);
     const bool is_ready = copy_image(run, text);
-    lua_setallocf(interpreter->lua, allocate, run);
+    lua_setallocf(interpreter->lua, run_allocate, run);
+    run->memory.stays_inside = true;
     if (is_run && !is_ready && lua_cpcall(interpreter->lua, prepare_protected, NULL) == 0 &&
         text.size > 0) {
         add_image(run, text);
     }
     run->steps = 0;
+    run->looked_steps = 0;
     if (is_run) {
+        run->memory.stays_inside = false;
         run->functions = NULL;
         run->ended = false;
     }
@@ -362,9 +232,12 @@ lua_State *run_begin(struct run *run, bool is_run)
 
 void run_done(struct run *run)
 {
-    /* The state needs no lua_close(): all it has is in the interpreter's memory. */
-    if (run->used > MEMORY_KEPT) {
-        lua_interpreter_done(run->interpreter);
+    struct lua_interpreter *interpreter = run->interpreter;
+    /* The state needs no lua_close(): it has nothing but this memory. */
+    lua_memory_done(&run->memory);
+    if (run->memory.top + interpreter->scratch.capacity + interpreter->reply.capacity >
+        MEMORY_KEPT) {
+        lua_interpreter_done(interpreter);
     }
 }
 
@@ -372,14 +245,14 @@ void run_done(struct run *run)
 static bool run_alone(struct run *run, lua_CFunction function)
 {
     lua_State *lua = run_begin(run, function == run_protected);
-    const bool done = lua_cpcall(lua, function, NULL) == 0 && !run->ended;
+    const bool done = lua_cpcall(lua, function, NULL) == 0 && !run->ended && !run->takes_reply;
     run_done(run);
     return done;
 }
 
 void lua_interpreter_done(struct lua_interpreter *interpreter)
 {
-    free(interpreter->memory);
+    free(interpreter->arena);
     buf_done(&interpreter->image);
     buf_done(&interpreter->scratch);
     buf_done(&interpreter->arguments);
@@ -407,11 +280,17 @@ bool lua_interpreter_run(struct lua_interpreter *interpreter, const struct lua_s
                          struct script_state *state, const struct resp_writer *writer)
 {
     size_t before = writer->out->size;
+    const size_t answer_size_max =
+        state->answer_must_fit_frame ? REPLY_SIZE_MAX : LOCAL_REPLY_SIZE_MAX;
     struct run run = {
-        .interpreter = interpreter, .script = script, .state = state, .writer = writer};
-    const bool done =
-        run_alone(&run, run_protected) && writer->out->size - before <= REPLY_SIZE_MAX;
-    state->steps += run.steps + (writer->out->size - before) / BYTES_PER_STEP;
+        .interpreter = interpreter,
+        .script = script,
+        .state = state,
+        .writer = writer,
+        .answer_end = before + answer_size_max,
+    };
+    const bool done = run_alone(&run, run_protected) && writer->out->size <= run.answer_end;
+    state->steps += run.steps + (writer->out->size - before) / ANSWER_BYTES_PER_STEP;
     if (done) {
         return true;
     }
@@ -423,7 +302,8 @@ bool lua_interpreter_run(struct lua_interpreter *interpreter, const struct lua_s
     }
     resp_error(writer,
                "ERR the script was stopped and its changes were discarded: it took more than %d "
-               "steps or %d MiB, or its reply is larger than %d MiB",
-               (int)steps_max(&run), MEMORY_MAX / 1024 / 1024, REPLY_SIZE_MAX / 1024 / 1024);
+               "steps, held more than %d MiB, or its reply is larger than %d MiB",
+               (int)run_steps_max(&run), HELD_MAX / 1024 / 1024,
+               (int)(answer_size_max / 1024 / 1024));
     return false;
 }

@@ -12,13 +12,13 @@
 struct lua_interpreter {
     uint64_t (*busy_us)(void); /* processor time; NULL in the simulator: only instructions count */
     uint64_t steps_max;        /* a lower limit for tests; 0: the usual one */
-    uint8_t *memory;
-    struct buf image;      /* of the memory with a new state; empty: there is none */
-    struct lua_State *lua; /* the state in the image */
-    struct buf scratch;    /* a string that a library puts together */
-    struct buf arguments;  /* arguments (struct slice) of the request that the script is making */
-    struct buf reply;      /* the reply to that request */
-    struct buf functions;  /* what a library registers when it is loaded for a call */
+    uint8_t *arena;            /* see lua_memory.h */
+    struct buf image;          /* of the arena with a new state; empty: there is none */
+    struct lua_State *lua;     /* the state in the image */
+    struct buf scratch;        /* a string that a library puts together */
+    struct buf arguments; /* arguments (struct slice) of the request that the script is making */
+    struct buf reply;     /* the reply to that request */
+    struct buf functions; /* what a library registers when it is loaded for a call */
 };
 
 void lua_interpreter_done(struct lua_interpreter *interpreter);

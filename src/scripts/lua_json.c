@@ -10,12 +10,12 @@
 enum {
     DEPTH_MAX = 1000, /* the library refuses deeper tables itself */
     BYTES_PER_STEP = 16,
-    /* bytes of memory at most, with what Lua leaves behind when it grows a table */
+    /* bytes of memory at most, also while Lua grows a table */
     NUMBER_SIZE = 32,
     ESCAPED_SIZE = 6, /* for each byte of a string: \\u001f */
-    TABLE_SIZE = 128,
-    ELEMENT_SIZE = 64, /* of an array */
-    FIELD_SIZE = 256,  /* of an object, with the headers of two strings */
+    TABLE_SIZE = 64,
+    ELEMENT_SIZE = 80, /* of an array, with the header of a string */
+    FIELD_SIZE = 144,  /* what a field of an object takes more */
 };
 
 /* ---- encoding ---- */
@@ -27,7 +27,7 @@ static uint64_t text_size(lua_State *lua, unsigned depth)
     run_spend(lua, 1);
     if (lua_type(lua, -1) == LUA_TSTRING) {
         size += ESCAPED_SIZE * (uint64_t)lua_objlen(lua, -1);
-        run_spend(lua, size / BYTES_PER_STEP);
+        run_spend(lua, lua_objlen(lua, -1) / BYTES_PER_STEP);
     } else if (lua_type(lua, -1) == LUA_TTABLE && depth < DEPTH_MAX) {
         luaL_checkstack(lua, 4, "too many tables");
         for (lua_pushnil(lua); lua_next(lua, -2) != 0; lua_pop(lua, 1)) {
@@ -56,7 +56,7 @@ static int decode(lua_State *lua)
         size_t size = 0;
         const char *text = lua_tolstring(lua, 1, &size);
         uint64_t need = 2 * (uint64_t)size + TABLE_SIZE;
-        run_spend(lua, size / 4);
+        run_spend(lua, size / BYTES_PER_STEP);
         for (size_t i = 0; i < size; i++) {
             need += text[i] == '{' || text[i] == '[' ? TABLE_SIZE + ELEMENT_SIZE : 0;
             need += text[i] == ',' ? ELEMENT_SIZE : 0;

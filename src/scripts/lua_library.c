@@ -184,13 +184,16 @@ int register_function(lua_State *lua)
 
 /* ---- loading ---- */
 
-/* Pushes the environment in which the text runs: it only has a few functions of `redis`. */
+/* Pushes the environment in which the text runs: it only has a few functions of `redis`, which is
+ * also called `server`. */
 static void push_environment(lua_State *lua)
 {
     lua_newtable(lua);
     push_library_functions(lua);
     refuse_missing(lua);
     protect_table(lua);
+    lua_pushvalue(lua, -1);
+    lua_setfield(lua, -3, "server");
     lua_setfield(lua, -2, "redis");
     refuse_missing(lua);
     protect_table(lua);
@@ -227,6 +230,7 @@ int load_library(lua_State *lua)
     if (err != 0) {
         return fail_load(lua);
     }
+    (void)run_holds_more(lua, LOAD_MEMORY_MAX); /* The garbage does not count. */
     /* From now on the functions see the environment of scripts. */
     CHECK(lua_getmetatable(lua, -1) != 0);
     lua_pushvalue(lua, LUA_GLOBALSINDEX);
@@ -259,7 +263,7 @@ bool lua_interpreter_load(struct lua_interpreter *interpreter, struct slice text
     const int err = lua_cpcall(lua, load_library, NULL);
     if (run.ended) {
         resp_error(writer, "ERR Error registering functions: ERR FUNCTION LOAD timeout");
-    } else if (err == LUA_ERRMEM || run.used > LOAD_MEMORY_MAX) {
+    } else if (err == LUA_ERRMEM || run.memory.used > LOAD_MEMORY_MAX) {
         resp_error(writer,
                    "ERR Error registering functions: ERR the library takes more than %d "
                    "MiB of memory",

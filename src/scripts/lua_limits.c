@@ -10,8 +10,7 @@
 #include <math.h>
 
 enum {
-    MOVES_PER_STEP = 4,  /* values that are moved in a table for one step */
-    TIMES_PER_STEP = 10, /* repetitions of a string for one step */
+    MOVES_PER_STEP = 4, /* values that are moved in a table for one step */
     BYTES_PER_STEP = 16,
     COMPARED_PER_STEP = 1024, /* bytes of two strings that are compared for one step */
     /* Lua uses 100 bytes of C's stack for each repetition in a pattern: at most 1 MiB. */
@@ -55,16 +54,23 @@ static int match(lua_State *lua)
     return read_text(lua);
 }
 
-/* string.rep. Returns an empty string at once, because Lua's own function would still loop. */
+/* Replaces string.rep, which copies byte by byte, and loops even over an empty string. */
 static int repeat(lua_State *lua)
 {
-    if (lua_type(lua, 1) == LUA_TSTRING && lua_objlen(lua, 1) == 0) {
-        lua_settop(lua, 1);
-        return 1;
+    size_t done = 0;
+    const char *text = luaL_checklstring(lua, 1, &done);
+    const int times = luaL_checkint(lua, 2);
+    const uint64_t size = times > 0 ? (uint64_t)times * done : 0;
+    scratch_begin(lua);
+    if (size > 0) {
+        uint8_t *bytes = scratch_add(lua, size);
+        memcpy(bytes, text, done);
+        for (; done < size; done *= 2) {
+            memcpy(bytes + done, bytes, done < size - done ? done : size - done);
+        }
     }
-    const lua_Integer times = lua_tointeger(lua, 2);
-    run_spend(lua, times > 0 ? (uint64_t)times / TIMES_PER_STEP : 0);
-    return call_original(lua);
+    scratch_push(lua);
+    return 1;
 }
 
 /* Counts the length of the table: a few values far apart take as long as a full table. */
@@ -143,11 +149,16 @@ static int seed(lua_State *lua)
     return 0;
 }
 
-/* collectgarbage. Only "count" has an effect, because memory is freed at the end of the run. */
+/* collectgarbage. A script cannot stop or tune the collector, on which its limit depends. */
 static int collect(lua_State *lua)
 {
-    if (strcmp(luaL_optstring(lua, 1, "collect"), "count") == 0) {
+    const char *option = luaL_optstring(lua, 1, "collect");
+    if (strcmp(option, "count") == 0) {
         return call_original(lua);
+    }
+    if (strcmp(option, "collect") == 0) {
+        run_collect(lua);
+        run_spend(lua, 0);
     }
     lua_pushinteger(lua, 0);
     return 1;
@@ -173,6 +184,22 @@ static int unpack(lua_State *lua)
     return (int)count;
 }
 
+/* bit.tohex. The library writes beyond its buffer if the number of digits is -2^31, which it cannot
+ * negate. This passes the number as the library converts it, and at most eight digits. */
+static int to_hex(lua_State *lua)
+{
+    if (lua_isnumber(lua, 2) != 0) {
+        static const double shift = 6755399441055744.0; /* 2^52 + 2^51 */
+        const double shifted = lua_tonumber(lua, 2) + shift;
+        uint64_t bits;
+        memcpy(&bits, &shifted, sizeof bits);
+        const int32_t digits = (int32_t)(uint32_t)bits;
+        lua_pushinteger(lua, digits < -8 ? -8 : digits);
+        lua_replace(lua, 2);
+    }
+    return call_original(lua);
+}
+
 void bound_libraries(lua_State *lua)
 {
     static const struct {
@@ -188,7 +215,7 @@ void bound_libraries(lua_State *lua)
         {LUA_TABLIBNAME, "foreachi", visit_all}, {LUA_TABLIBNAME, "insert", insert},
         {LUA_TABLIBNAME, "maxn", visit_all},     {LUA_TABLIBNAME, "remove", remove_one},
         {LUA_TABLIBNAME, "sort", sort},          {LUA_MATHLIBNAME, "random", draw},
-        {LUA_MATHLIBNAME, "randomseed", seed},
+        {LUA_MATHLIBNAME, "randomseed", seed},   {"bit", "tohex", to_hex},
     };
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
         replace_function(lua, rows[i].library, rows[i].name, rows[i].function);

@@ -18,6 +18,11 @@ enum {
     REPL_ALL = 3,
 };
 
+/* For scripts that ask which Valkey runs them: its first release, which is the closest to
+ * Redis 7.0. */
+#define VALKEY_VERSION_SPOKEN "7.2.5"
+#define VALKEY_VERSION_NUMBER 0x070205
+
 /* ---- requests ---- */
 
 /* Reads a request's arguments from Lua's stack. If they are wrong, the error becomes the reply. */
@@ -58,15 +63,14 @@ static void call(lua_State *lua)
             .count = (size_t)lua_gettop(lua),
         };
         /* With thousands of arguments there would be no room for the reply. Nothing collects their
-         * strings before the end of the run. */
+         * strings before the request is executed. */
         lua_settop(lua, 0);
         const struct resp_writer writer = {.out = &run->interpreter->reply,
                                            .version = run->version};
         script_state_call(run->state, &request, run->script->read_only, &writer);
         run_spend(lua, run->state->work / WORK_PER_STEP);
     }
-    struct reader reply = reader_of(buf_slice(&run->interpreter->reply));
-    push_reply(lua, &reply);
+    run_push_reply(lua);
 }
 
 static int redis_pcall(lua_State *lua)
@@ -179,8 +183,7 @@ static int redis_acl_check_cmd(lua_State *lua)
     buf_clear(&run->interpreter->arguments);
     buf_clear(&run->interpreter->reply);
     if (!take_arguments(lua, run)) {
-        struct reader reply = reader_of(buf_slice(&run->interpreter->reply));
-        push_reply(lua, &reply);
+        run_push_reply(lua);
         return lua_error(lua);
     }
     const struct resp_request request = {
@@ -229,14 +232,20 @@ static const struct {
     const char *name;
     int value;
 } redis_numbers[] = {
-    {"LOG_DEBUG", LOG_DEBUG}, {"LOG_VERBOSE", 1},
-    {"LOG_NOTICE", 2},        {"LOG_WARNING", LOG_WARNING},
-    {"REPL_NONE", 0},         {"REPL_AOF", 1},
-    {"REPL_SLAVE", 2},        {"REPL_REPLICA", 2},
-    {"REPL_ALL", REPL_ALL},   {"REDIS_VERSION_NUM", REDIS_VERSION_NUMBER},
+    {"LOG_DEBUG", LOG_DEBUG},
+    {"LOG_VERBOSE", 1},
+    {"LOG_NOTICE", 2},
+    {"LOG_WARNING", LOG_WARNING},
+    {"REPL_NONE", 0},
+    {"REPL_AOF", 1},
+    {"REPL_SLAVE", 2},
+    {"REPL_REPLICA", 2},
+    {"REPL_ALL", REPL_ALL},
+    {"REDIS_VERSION_NUM", REDIS_VERSION_NUMBER},
+    {"VALKEY_VERSION_NUM", VALKEY_VERSION_NUMBER},
 };
 
-/* Adds the numbers and the version to the table on top of the stack. */
+/* Adds the numbers and the versions to the table on top of the stack. */
 static void set_constants(lua_State *lua)
 {
     for (size_t i = 0; i < sizeof redis_numbers / sizeof redis_numbers[0]; i++) {
@@ -245,6 +254,10 @@ static void set_constants(lua_State *lua)
     }
     lua_pushstring(lua, REDIS_VERSION_SPOKEN);
     lua_setfield(lua, -2, "REDIS_VERSION");
+    lua_pushstring(lua, VALKEY_VERSION_SPOKEN);
+    lua_setfield(lua, -2, "VALKEY_VERSION");
+    lua_pushstring(lua, "valkey");
+    lua_setfield(lua, -2, "SERVER_NAME");
 }
 
 void open_redis(lua_State *lua)

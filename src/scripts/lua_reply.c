@@ -82,6 +82,7 @@ static void push_elements(lua_State *lua, struct reader *reply, uint8_t kind, in
     const bool is_array = kind == '*';
     lua_createtable(lua, is_array ? count : 0, is_array ? 0 : count);
     for (int i = 1; i <= count; i++) {
+        run_spend(lua, 0); /* The allocator counts the steps. */
         push_reply(lua, reply);
         if (is_array) {
             lua_rawseti(lua, -2, i);
@@ -316,5 +317,5 @@ bool put_value(lua_State *lua, unsigned depth, const struct resp_writer *writer)
         resp_null(writer);
         break;
     }
-    return writer->out->size <= REPLY_SIZE_MAX;
+    return writer->out->size <= run_of(lua)->answer_end;
 }

@@ -45,6 +45,8 @@ struct script_state {
     bool is_full;      /* Memory is short: a script may only call what needs more of it if it has */
     bool may_fill;     /* the flag allow-oom, or has written before. */
     bool is_exhausted; /* No script may use what is left. */
+    /* The next script's answer goes to a server that cannot take one of more than a frame. */
+    bool answer_must_fit_frame;
     /* The state has changes that are not logged, so no other script may use it. */
     bool is_spent;
     /* Set during a pause to end the script. Its result is not used. */

@@ -52,3 +52,29 @@ int forward_response_decode(struct slice payload, struct forward_response *ret_r
     }
     return err;
 }
+
+bool forward_response_split(struct forward_response *response, struct forward_response *ret_part)
+{
+    const struct slice data = response->reply.data;
+    if (data.size <= REPLY_SIZE_MAX) {
+        return false;
+    }
+    *ret_part = (struct forward_response){
+        .tag = response->tag,
+        .reply = {.status = KV_ERR_REPLY_TOO_LARGE, .data = slice_of(data.data, REPLY_SIZE_MAX)},
+    };
+    response->reply.data = slice_of(data.data + REPLY_SIZE_MAX, data.size - REPLY_SIZE_MAX);
+    return true;
+}
+
+bool forward_response_join(struct forward_response *response, struct buf *parts)
+{
+    struct reply *reply = &response->reply;
+    const bool is_part =
+        reply->status == KV_ERR_REPLY_TOO_LARGE && reply->data.size == REPLY_SIZE_MAX;
+    if (is_part || parts->size > 0) {
+        buf_append_slice(parts, reply->data);
+        reply->data = buf_slice(parts);
+    }
+    return !is_part;
+}

@@ -6,6 +6,9 @@
  *     request    tag u64 │ command (size u32, bytes) │ [term u64]
  *     response   tag u64 │ reply (size u32, bytes) │ sentence (size u32, bytes)
  *
+ * Data of more than REPLY_SIZE_MAX bytes come in several responses. Each but the last has exactly
+ * that many bytes, and the status KV_ERR_REPLY_TOO_LARGE.
+ *
  * With the single byte FORWARD_REPLICAS in place of a command, the follower asks which entries the
  * leader's followers have. The reply has the last index of each as its data, in any order.
  */
@@ -35,5 +38,12 @@ void forward_request_encode(const struct forward_request *request, struct buf *o
 int forward_request_decode(struct slice payload, struct forward_request *ret_request);
 void forward_response_encode(const struct forward_response *response, struct buf *out);
 int forward_response_decode(struct slice payload, struct forward_response *ret_response);
+
+/* Takes the first part off a response that does not fit a frame. Returns false if it fits. */
+bool forward_response_split(struct forward_response *response, struct forward_response *ret_part);
+
+/* Collects the parts of a response in `parts`. Returns false if more will come. Otherwise the
+ * response has all data, which may be in `parts`. */
+bool forward_response_join(struct forward_response *response, struct buf *parts);
 
 #endif

@@ -132,6 +132,22 @@ def a_scan_goes_on_where_it_was_while_a_long_write_is_executed(env):
 
 
 @case()
+def an_answer_larger_than_a_frame_comes_through_a_follower(env):
+    cluster = env.cluster()
+    leader = cluster.wait_settled()
+    items = [bytes([65 + i]) * 1000000 for i in range(9)]
+    for item in items:
+        resp.ask(leader.client_address, "RPUSH", "list", item)
+    read = "return redis.call('LRANGE', KEYS[1], 0, -1)"
+    for count, address in enumerate(cluster.client_addresses, 1):
+        with resp.Connection(address) as connection:
+            answers = connection.pipeline([
+                ("EVAL_RO", read, 1, "list"), ("EVAL", "return 7", 0),
+                ("EVAL", "redis.call('INCR', 'n') " + read, 1, "list"), ("GET", "n")])
+            expect(answers == [items, 7, items, b"%d" % count], "the answers at " + address)
+
+
+@case(timeout=60)
 def a_script_can_pass_as_many_values_as_in_redis(env):
     server, = env.cluster(size=1).servers
     push = """for i = 1, #ARGV, 7000 do

@@ -128,6 +128,7 @@ static bool run(struct script_runner *runner, struct request request)
     }
     runner->state.is_full = memory_limit_is_reached(&node->memory);
     runner->state.is_exhausted = runner->state.is_full && memory_limit_is_exhausted(&node->memory);
+    runner->state.answer_must_fit_frame = !request.has_large_reply;
     request.prepared = memory_new(1, sizeof *request.prepared);
     const bool is_usable =
         script_run(&node->front->redis->interpreter, &runner->state, buf_slice(&runner->script),

@@ -5,6 +5,7 @@
 #include "scripts/script_transaction.h"
 
 #include <stdio.h>
+#include <time.h>
 
 struct world {
     struct driver driver;
@@ -136,6 +137,12 @@ static void lua_values_become_the_replies_of_redis(void **state)
         {"return redis.call('time')[2] ~= nil", ":1\r\n"},
         {"return {redis.REDIS_VERSION, redis.REDIS_VERSION_NUM}",
          "*2\r\n$6\r\n7.0.15\r\n:458767\r\n"},
+        {"return {server == redis, server.call('echo', server.SERVER_NAME), server.VALKEY_VERSION,"
+         " redis.VALKEY_VERSION_NUM}",
+         "*4\r\n:1\r\n$6\r\nvalkey\r\n$5\r\n7.2.5\r\n:459269\r\n"},
+        {"local before = os.clock() for i = 1, 10000 do end return os.clock() > before", ":1\r\n"},
+        {"return {('abc'):rep(3), ('abc'):rep(-1), string.rep(12, 2)}",
+         "*3\r\n$9\r\nabcabcabc\r\n$0\r\n\r\n$4\r\n1212\r\n"},
         {"return setmetatable({}, {__index = function() while true do end end})", "*0\r\n"},
         {"return {pcall(error, {code = 5})}", "*2\r\n$-1\r\n*0\r\n"},
         {"return {{double=1.5}, {map={a={double=2}}}, {set={b=true}}}",
@@ -477,7 +484,7 @@ static void an_endless_script_is_stopped_and_changes_nothing(void **state)
         "while true do redis.call('incr', 'a') end",
         "local t = {} t[1] = t return t",
         "local t = {} for i = 1, 40 do t = {t, t} end return t",
-        "return string.rep('x', 5000000)",
+        "return string.rep('x', 70000000)",
         "return setmetatable({}, {__index = function() while true do end end})['x']",
         "local s = ('x'):rep(1000000) for i = 1, 1024 do redis.call('set', i, s) end",
         "local s = ('x'):rep(4000000) while true do redis.sha1hex(s) end",
@@ -505,6 +512,83 @@ static void an_endless_script_is_stopped_and_changes_nothing(void **state)
         assert_non_null(strstr(answer, "its changes were discarded"));
         assert_int_equal(get(&world->driver, "a").status, KV_ERR_NOT_FOUND);
     }
+}
+
+/* Each of them allocates more than a script may hold. */
+static void memory_that_a_script_no_longer_uses_does_not_count(void **state)
+{
+    static const char *const programs[] = {
+        "local s = '' for i = 1, 6000 do s = s .. 'item ' .. i .. ',' end",
+        "for i = 1, 300 do local s = ('x'):rep(1000000) .. i end",
+        "for i = 1, 300 do redis.call('get', 'v' .. i % 5) redis.call('echo', i) end",
+        "for i = 1, 2000 do local t = {unpack(KEYS, 1, 1000)} local s = large:sub(i, 100000) end",
+        "for i = 1, 100 do cjson.decode(cjson.encode({large:sub(i)})) end",
+        "for i = 1, 200 do cmsgpack.unpack(cmsgpack.pack({large, i})) end",
+        "for i = 1, 200 do struct.unpack('ic' .. 900000 + i, struct.pack('ic0', i, large)) end",
+        "local t = {} for i = 1, 55 do t[i] = large .. i end for i = 1, 200 do t[1] = i .. large "
+        "end",
+        "local t = {} for i = 1, 20 do t[i] = large .. i end t = nil collectgarbage()"
+        " assert(collectgarbage('count') < 4000)",
+    };
+    struct world *world = *state;
+    world->interpreter.steps_max = 50 * 1000 * 1000;
+    (void)eval(world, "for i = 0, 4 do redis.call('set', 'v' .. i, ('x'):rep(1e6) .. i) end", "0");
+    for (size_t i = 0; i < sizeof programs / sizeof programs[0]; i++) {
+        char program[256];
+        (void)snprintf(program, sizeof program, "local large = ('x'):rep(1e6) %s return 1",
+                       programs[i]);
+        assert_string_equal(eval(world, program, "0"), ":1\r\n");
+    }
+}
+
+static void a_script_that_holds_too_much_is_stopped(void **state)
+{
+    static const char *const programs[] = {
+        "local t = {} for i = 1, 100 do t[i] = ('x'):rep(1e6) .. i end",
+        "local t = {} for i = 1, 100 do t[i] = redis.call('echo', ('x'):rep(1e6) .. i) end",
+        "local t = {} for i = 1, 100 do pcall(function() t[i] = ('x'):rep(1e6) .. i end) end",
+        "local s = ('x'):rep(3e7) s = s .. s .. s .. s .. s",
+    };
+    struct world *world = *state;
+    world->interpreter.steps_max = 50 * 1000 * 1000;
+    for (size_t i = 0; i < sizeof programs / sizeof programs[0]; i++) {
+        assert_non_null(strstr(eval(world, programs[i], "0"), "held more than 64 MiB"));
+    }
+}
+
+/* With Lua's own hash these texts are in one chain, and take a minute. */
+static void similar_texts_take_no_longer_than_others(void **state)
+{
+    static const char program[] = "local x, t = ('x'):rep(500), {}"
+                                  " for i = 100001, 150000 do t[x .. i .. 'y'] = i end"
+                                  " return t[x .. '123456y']";
+    struct world *world = *state;
+    world->interpreter.steps_max = 50 * 1000 * 1000;
+    const clock_t before = clock();
+    assert_string_equal(eval(world, program, "0"), ":123456\r\n");
+    assert_in_range(clock() - before, 0, 3 * CLOCKS_PER_SEC);
+}
+
+static void replies_may_be_as_large_as_outside_of_scripts(void **state)
+{
+    static const char fill[] = "local n = redis.call('llen', 'l') for i = 1, 10 do"
+                               " redis.call('rpush', 'l', ('x'):rep(1e6) .. n + i) end";
+    struct world *world = *state;
+    world->interpreter.steps_max = 50 * 1000 * 1000;
+    for (int i = 0; i < 7; i++) {
+        (void)eval(world, fill, "0");
+    }
+    assert_memory_equal(eval(world, "return redis.call('lrange', 'l', 0, 59)", "0"), "*60\r\n", 5);
+    assert_string_equal(eval(world,
+                             "local all, own = redis.call('lrange', 'l', 0, 59), {}"
+                             " for i = 1, 50 do own[i] = all[i] .. 'y' end return #own",
+                             "0"),
+                        ":50\r\n");
+    assert_non_null(
+        strstr(eval(world, "return #redis.call('lrange', 'l', 0, -1)", "0"), "too large"));
+    /* Servers that apply a write have no room for such a reply. */
+    assert_non_null(strstr(eval(world, "return #redis.call('lpop', 'l', 10)", "0"), "too large"));
+    assert_string_equal(eval(world, "return redis.call('llen', 'l')", "0"), ":70\r\n");
 }
 
 /* A processor clock that advances by 10 ms for each call. */
@@ -562,6 +646,8 @@ static void calls_that_would_crash_lua_are_errors(void **state)
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         assert_non_null(strstr(eval(*state, cases[i].program, "0"), cases[i].error));
     }
+    assert_string_equal(eval(*state, "return bit.tohex(255, -2^31)", "0"), "$8\r\n000000FF\r\n");
+    assert_string_equal(eval(*state, "return bit.tohex(255, 2^31)", "0"), "$8\r\n000000FF\r\n");
     assert_string_equal(eval(*state, "return {unpack({1, 2, 3}, 2)}", "0"), "*2\r\n:2\r\n:3\r\n");
     assert_string_equal(eval(*state, "return {unpack({1, 2, 3}, 3, 1)}", "0"), "*0\r\n");
     assert_string_equal(eval(*state, "return ('x?'):rep(8192):find('x?', 1, true)", "0"), ":1\r\n");
@@ -729,6 +815,10 @@ int main(void)
         TEST(keys_keep_their_expiry),
         TEST(only_the_holder_can_release_a_lock),
         TEST(an_endless_script_is_stopped_and_changes_nothing),
+        TEST(memory_that_a_script_no_longer_uses_does_not_count),
+        TEST(a_script_that_holds_too_much_is_stopped),
+        TEST(similar_texts_take_no_longer_than_others),
+        TEST(replies_may_be_as_large_as_outside_of_scripts),
         TEST(a_script_is_stopped_after_its_processor_time),
         TEST(reading_large_values_counts_towards_the_limit),
         TEST(calls_that_would_crash_lua_are_errors),

@@ -214,10 +214,6 @@ static const struct {
     {"bit.band('x')",
      "-ERR user_script:1: bad argument #1 to 'band' (number expected, got string)"},
     {"bit.band()", "-ERR user_script:1: bad argument #1 to 'band' (number expected, got no value)"},
-    {"#tostring(os)",
-     "-ERR user_script:1: Script attempted to access nonexistent global variable 'os'"},
-    {"type(os.clock())",
-     "-ERR user_script:1: Script attempted to access nonexistent global variable 'os'"},
     {"{err='a b'}", "-a b\r\n"},
     {"cjson.decode(cjson.encode({a={1,2,{b='x'}},c=1.25})).a[3].b", "$1\r\nx\r\n"},
 };

@@ -1,0 +1,118 @@
+/*
+ * Lua keeps each string once, in a hash table. Lua 5.1 hashes at most 32 of a string's bytes, so
+ * texts that differ only elsewhere, such as JSON with an id in it, get into one chain. Then reading
+ * n of them takes n² comparisons. Redis has changed the hash in its own copy of Lua.
+ *
+ * We use Debian's Lua. The linker puts find_string in the place of the function that makes strings
+ * (--wrap in meson.build), which works with the static library only. Lua installs no header of what
+ * this function needs, so the beginnings of three structs are declared here. Lua 5.1 has had its
+ * last release, so they do not change any more.
+ */
+#include "base/assert.h"
+#include "base/hash.h"
+
+#include <limits.h>
+#include <lua.h>
+
+STATIC_CHECK(LUA_VERSION_NUM == 501, "the structs are those of Lua 5.1");
+
+enum {
+    WHITES = 3, /* the two bits that mark what the collector has not reached, in turns */
+    SHORT_SIZE_MAX = 64,
+};
+
+/* Its bytes follow, and then a zero. */
+struct string {
+    struct string *next; /* in its chain */
+    uint8_t type;
+    uint8_t marks;
+    uint8_t keyword;
+    uint32_t hash;
+    size_t size;
+};
+
+struct global_state {
+    struct string **chains;
+    uint32_t string_count;
+    int chain_count; /* a power of two */
+    lua_Alloc allocate;
+    void *context;
+    uint8_t white;
+};
+
+struct thread {
+    void *next;
+    uint8_t type;
+    uint8_t marks;
+    uint8_t status;
+    void *top;
+    void *base;
+    struct global_state *global;
+};
+
+/* Both raise a Lua error if there is no memory. */
+void *resize_block(struct thread *lua, void *block, size_t old_size,
+                   size_t size) __asm__("luaM_realloc_");
+void resize_table(struct thread *lua, int chain_count) __asm__("luaS_resize");
+
+struct string *find_string(struct thread *lua, const uint8_t *bytes,
+                           size_t size) __asm__("__wrap_luaS_newlstr");
+
+/* The hash decides the order of a table's fields. Names get the one that they have in Redis, so
+ * that cjson.encode returns the same text. For long texts that one is too slow. */
+static uint32_t hash_of(const uint8_t *bytes, size_t size)
+{
+    if (size > SHORT_SIZE_MAX) {
+        return (uint32_t)hash_bytes(bytes, size);
+    }
+    uint32_t hash = (uint32_t)size;
+    for (size_t i = size; i > 0; i--) {
+        hash ^= (hash << 5) + (hash >> 2) + bytes[i - 1];
+    }
+    return hash;
+}
+
+static struct string **chain_of(const struct global_state *global, uint32_t hash)
+{
+    return &global->chains[hash & (uint32_t)(global->chain_count - 1)];
+}
+
+static struct string *add_string(struct thread *lua, struct slice text, uint32_t hash)
+{
+    struct global_state *global = lua->global;
+    struct string *string = resize_block(lua, NULL, 0, sizeof *string + text.size + 1);
+    struct string **chain = chain_of(global, hash);
+    uint8_t *bytes = (uint8_t *)(string + 1);
+    *string = (struct string){
+        .next = *chain,
+        .type = LUA_TSTRING,
+        .marks = global->white & WHITES,
+        .hash = hash,
+        .size = text.size,
+    };
+    if (text.size > 0) {
+        memcpy(bytes, text.data, text.size);
+    }
+    bytes[text.size] = 0;
+    *chain = string;
+    global->string_count++;
+    if (global->string_count > (uint32_t)global->chain_count &&
+        global->chain_count <= INT_MAX / 2) {
+        resize_table(lua, 2 * global->chain_count);
+    }
+    return string;
+}
+
+/* Returns the string with these bytes, which may be new. The collector does whole cycles
+ * (lua_memory.h), so no string of the table is waiting to be freed. */
+struct string *find_string(struct thread *lua, const uint8_t *bytes, size_t size)
+{
+    const struct slice text = slice_of(bytes, size);
+    const uint32_t hash = hash_of(bytes, size);
+    for (struct string *at = *chain_of(lua->global, hash); at != NULL; at = at->next) {
+        if (at->hash == hash && slice_equal(slice_of(at + 1, at->size), text)) {
+            return at;
+        }
+    }
+    return add_string(lua, text, hash);
+}
