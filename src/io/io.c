@@ -337,6 +337,11 @@ void io_stream_resend_soon(struct io *io, struct io_stream *stream)
     }
 }
 
+int io_stream_descriptor(struct io *io, struct io_stream *stream)
+{
+    return io->calls->stream_socket == NULL ? -1 : io->calls->stream_socket(stream);
+}
+
 void io_stream_peer(const struct io_stream *stream, char ret_text[ADDRESS_SIZE_MAX])
 {
     address_text(&stream->peer, ret_text);

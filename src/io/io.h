@@ -338,6 +338,8 @@ void io_stream_resend_soon(struct io *io, struct io_stream *stream);
 
 /* Returns the address of the peer; size 0 if it is not known. */
 const struct io_address *io_stream_address(const struct io_stream *stream);
+/* Returns the stream's file descriptor, only to show it to people; -1 if it has none. */
+int io_stream_descriptor(struct io *io, struct io_stream *stream);
 /* Writes the peer's address as "host:port". */
 void io_stream_peer(const struct io_stream *stream, char ret_text[ADDRESS_SIZE_MAX]);
 

@@ -170,6 +170,14 @@ def client_kill_ends_the_clients_that_redis_ends(env):
 
 
 @case()
+def client_info_has_the_fields_of_redis_in_their_order(env):
+    def play(address):
+        fields = dict(field.split(b"=", 1) for field in resp.ask(address, "CLIENT", "INFO").split())
+        return [name for name in fields if not name.startswith(b"lib-")], int(fields[b"fd"]) > 2
+    expect_alike(env, play)
+
+
+@case()
 def client_kill_finds_addresses(env):
     def play(address):
         with resp.Connection(address) as one, resp.Connection(address) as other:

@@ -444,6 +444,61 @@ def subscribers_hear_of_a_new_leader_as_from_sentinel(env):
                 name, places[1])) for replica in replicas), "its replicas", replicas)
 
 
+def greet(server, library="redis-rs", version="1.6.0"):
+    connection = resp.Connection(server.client_address)
+    connection.pipeline([("CLIENT", "SETINFO", "LIB-NAME", library),
+                         ("CLIENT", "SETINFO", "LIB-VER", version)])
+    return connection
+
+
+def first_role(server, *library):
+    with greet(server, *library) as connection:
+        return connection.ask("ROLE")[0]
+
+
+def listed(sentinel, *words):
+    return [[entry[entry.index(name) + 1] for name in (b"ip", b"port")]
+            for entry in sentinel.ask("SENTINEL", *words)]
+
+
+@case()
+def redis_rs_finds_its_sentinel_its_master_and_its_replica_at_each_server(env):
+    for server in env.cluster().servers:
+        with greet(server) as sentinel:
+            for words, role in (["MASTERS"], b"master"), (["SLAVES", "mymaster"], b"slave"):
+                expect_equal(sentinel.ask("ROLE"), [b"sentinel", [b"mymaster"]], "ROLE")
+                with greet(server) as earlier:
+                    expect_equal(listed(sentinel, *words), [host_and_port(server)], words[0])
+                    expect_equal(earlier.ask("ROLE")[0], b"sentinel", "ROLE for another client")
+                expect_equal(first_role(server), role, "ROLE for the client's check")
+                expect_equal(first_role(server), b"sentinel", "ROLE for the next client")
+
+
+@case()
+def no_other_client_is_told_that_a_server_is_a_sentinel(env):
+    cluster = env.cluster()
+    leader = cluster.wait_leader()
+    for server in cluster.servers:
+        role = b"master" if server is leader else b"slave"
+        for library in (("redis-py", "8.2.1"), ("redis-rs", "1.5.9"), ("redis-rs", "0.32.7"),
+                        ("redis-rs", "")):
+            expect_equal(first_role(server, *library), role, "ROLE for %s %s" % library)
+        with greet(server) as connection:
+            connection.ask("GET", "k")
+            expect_equal(connection.ask("ROLE")[0], role, "ROLE after other work")
+            expect_equal(listed(connection, "MASTERS"), [host_and_port(leader)], "the master")
+
+
+@case()
+def redis_rs_is_not_offered_a_master_that_refuses_writes(env):
+    cluster = env.cluster(arguments=["--redis-writes", "refuse"])
+    for server in cluster.servers:
+        with greet(server, "redis-rs", "2.0.0") as sentinel:
+            expect_equal(sentinel.ask("ROLE")[0], b"sentinel", "ROLE")
+            expect_equal(listed(sentinel, "MASTERS"), [host_and_port(cluster.wait_leader())],
+                         "the master")
+
+
 def fields(server, section):
     return dict(line.split(b":", 1) for line in ask(server, "INFO", section).splitlines()
                 if b":" in line)

@@ -9,10 +9,10 @@
 
 #include <stdio.h>
 
-/* Returns the master's name that the request gives, or "mymaster", which most clients use. */
+/* Returns the master's name that the request gives, or the usual one. */
 static void read_master_name(const struct resp_request *request, char ret_name[MASTER_NAME_SIZE])
 {
-    (void)snprintf(ret_name, MASTER_NAME_SIZE, "mymaster");
+    (void)snprintf(ret_name, MASTER_NAME_SIZE, MASTER_NAME_USUAL);
     if (request->count > 2 && request->arguments[2].size < MASTER_NAME_SIZE) {
         memcpy(ret_name, request->arguments[2].data, request->arguments[2].size);
         ret_name[request->arguments[2].size] = '\0';
@@ -63,18 +63,28 @@ static void put_master(struct kvapp_node *node, const struct member_address *lea
     put_instance(node, leader, name, "master", writer);
 }
 
-/* Describes all members except one. */
-static void put_members(struct kvapp_node *node, uint64_t excluded, const char *kind,
-                        const struct resp_writer *writer)
+static void put_members(struct kvapp_node *node, const struct member_address *members, size_t count,
+                        const char *kind, const struct resp_writer *writer)
 {
-    struct member_address members[RAFT_MEMBERS_MAX];
-    size_t count = members_list(node, excluded, members);
     resp_array(writer, count);
     for (size_t i = 0; i < count; i++) {
         char name[ADDRESS_SIZE_MAX + 8];
         (void)snprintf(name, sizeof name, "%s:%u", members[i].host, members[i].port);
         put_instance(node, &members[i], name, kind, writer);
     }
+}
+
+/* Whether the client must hear of this server alone in a list: sentinel_role.h. */
+static bool lists_itself(struct client_connection *connection, enum told_role role,
+                         struct member_address *ret_member)
+{
+    struct member_address own;
+    if (!members_find(connection->node, connection->node->config.id, &own) ||
+        !sentinel_role_offer(connection, role)) {
+        return false;
+    }
+    *ret_member = own;
+    return true;
 }
 
 /* SENTINEL GET-MASTER-ADDR-BY-NAME */
@@ -107,12 +117,14 @@ void cmd_sentinel_master(struct client_connection *connection, const struct resp
 void cmd_sentinel_masters(struct client_connection *connection, const struct resp_request *request,
                           const struct resp_writer *writer)
 {
-    struct member_address leader;
-    bool has_leader = members_find_leader(connection->node, &leader);
-    resp_array(writer, has_leader ? 1 : 0);
-    if (has_leader) {
-        put_master(connection->node, &leader, request, writer);
+    struct member_address master;
+    if (!members_find_leader(connection->node, &master)) {
+        resp_array(writer, 0);
+        return;
     }
+    (void)lists_itself(connection, TOLD_MASTER, &master);
+    resp_array(writer, 1);
+    put_master(connection->node, &master, request, writer);
 }
 
 void cmd_sentinel_replicas(struct client_connection *connection, const struct resp_request *request,
@@ -121,12 +133,18 @@ void cmd_sentinel_replicas(struct client_connection *connection, const struct re
     struct member_address leader;
     note_name(connection, request);
     bool has_leader = members_find_leader(connection->node, &leader);
-    put_members(connection->node, has_leader ? leader.id : 0, "slave", writer);
+    struct member_address replicas[RAFT_MEMBERS_MAX];
+    const size_t count = has_leader && lists_itself(connection, TOLD_REPLICA, &replicas[0])
+                             ? 1
+                             : members_list(connection->node, has_leader ? leader.id : 0, replicas);
+    put_members(connection->node, replicas, count, "slave", writer);
 }
 
 void cmd_sentinel_sentinels(struct client_connection *connection,
                             const struct resp_request *request, const struct resp_writer *writer)
 {
     note_name(connection, request);
-    put_members(connection->node, connection->node->config.id, "sentinel", writer);
+    struct member_address others[RAFT_MEMBERS_MAX];
+    const size_t count = members_list(connection->node, connection->node->config.id, others);
+    put_members(connection->node, others, count, "sentinel", writer);
 }

@@ -6,6 +6,7 @@
 #include "front/front.h"
 #include "front/redis/execute.h"
 #include "front/redis/members.h"
+#include "front/redis/sentinel.h"
 #include "node/node.h"
 
 /* ---- ROLE ---- */
@@ -15,7 +16,15 @@ void cmd_role(struct client_connection *connection, const struct resp_request *r
 {
     (void)request;
     struct kvapp_node *node = connection->node;
-    if (members_is_master(node)) {
+    const enum told_role role = sentinel_role_tell(connection);
+    if (role == TOLD_SENTINEL) {
+        resp_array(writer, 2);
+        resp_bulk_string(writer, "sentinel");
+        resp_array(writer, 1);
+        resp_bulk_string(writer, MASTER_NAME_USUAL);
+        return;
+    }
+    if (role == TOLD_MASTER) {
         struct member_address replicas[RAFT_MEMBERS_MAX];
         size_t count = members_list_replicas(node, replicas);
         resp_array(writer, 3);

@@ -130,6 +130,10 @@ struct redis_connection {
     bool sleeps;            /* DEBUG SLEEP: it gets OK at the end. */
     bool is_unblocked;      /* CLIENT UNBLOCK has ended it with an error. */
 
+    /* ROLE: sentinel_role.c. */
+    const struct command_row *row_before; /* of the newest request with another row than `row` */
+    bool sees_sentinel;                   /* The client was told that this server is a sentinel. */
+
     struct pubsub_client *pubsub;     /* NULL: it has never subscribed, nor got other messages */
     struct tracking_client *tracking; /* NULL: CLIENT TRACKING is off */
 };

@@ -64,6 +64,7 @@ static void end_request(struct client_connection *connection)
 /* Notes what the request's reply will be counted for. */
 static void note_request(struct redis_connection *redis, const struct command_row *row)
 {
+    redis->row_before = row == redis->row ? redis->row_before : redis->row;
     redis->row = row;
     redis->is_rejected = false;
     redis->is_queued = false;

@@ -10,8 +10,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-static bool find_address(const struct kvapp_node *node, uint64_t id,
-                         struct member_address *ret_member)
+bool members_find(const struct kvapp_node *node, uint64_t id, struct member_address *ret_member)
 {
     const struct raft_member *member = id == 0 ? NULL : node_member(&node->core, id);
     char address[ADDRESS_SIZE_MAX];
@@ -35,7 +34,7 @@ static bool find_address(const struct kvapp_node *node, uint64_t id,
 
 bool members_find_leader(const struct kvapp_node *node, struct member_address *ret_leader)
 {
-    return find_address(node, raft_leader(node->core.raft), ret_leader);
+    return members_find(node, raft_leader(node->core.raft), ret_leader);
 }
 
 bool members_leader_address(const struct kvapp_node *node, char ret_address[ADDRESS_SIZE_MAX])
@@ -64,7 +63,7 @@ size_t members_list(const struct kvapp_node *node, uint64_t excluded,
     size_t count = 0;
     for (size_t i = 0; i < membership->count; i++) {
         uint64_t id = membership->members[i].id;
-        if (id != excluded && find_address(node, id, &ret_members[count])) {
+        if (id != excluded && members_find(node, id, &ret_members[count])) {
             count++;
         }
     }

@@ -20,6 +20,9 @@ struct member_address {
     unsigned port; /* the port at which the member serves clients */
 };
 
+/* Finds a member's address. Returns false if there is no such member. */
+bool members_find(const struct kvapp_node *node, uint64_t id, struct member_address *ret_member);
+
 /* Finds the leader's address. Returns false if this server does not know a leader or its
  * address. */
 bool members_find_leader(const struct kvapp_node *node, struct member_address *ret_leader);

@@ -13,15 +13,13 @@
 #include "front/redis/connection.h"
 #include "node/node.h"
 
-static const char default_name[] = "mymaster"; /* Most clients use it. */
-
 void sentinel_note_name(struct sentinel *sentinel, struct slice name)
 {
     /* A blank would end the name in a message. */
     const bool is_usual = name.size > 0 && name.size < MASTER_NAME_SIZE &&
                           memchr(name.data, ' ', name.size) == NULL &&
                           memchr(name.data, '\0', name.size) == NULL;
-    if (!is_usual || slice_equal(name, slice_of_string(default_name))) {
+    if (!is_usual || slice_equal(name, slice_of_string(MASTER_NAME_USUAL))) {
         return;
     }
     for (size_t i = 0; i < MASTER_NAMES_MAX; i++) {
@@ -74,7 +72,7 @@ void sentinel_step(struct kvapp_node *node)
     if (before.id == 0 || (strcmp(before.host, leader->host) == 0 && before.port == leader->port)) {
         return;
     }
-    tell(node, default_name, &before, leader);
+    tell(node, MASTER_NAME_USUAL, &before, leader);
     for (size_t i = 0; i < MASTER_NAMES_MAX && sentinel->names[i][0] != '\0'; i++) {
         tell(node, sentinel->names[i], &before, leader);
     }

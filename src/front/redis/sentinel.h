@@ -7,6 +7,9 @@
 
 #include "base/bytes.h"
 #include "front/redis/members.h"
+#include "front/redis/sentinel_role.h"
+
+#define MASTER_NAME_USUAL "mymaster" /* Most clients use it. */
 
 enum {
     MASTER_NAMES_MAX = 16,
@@ -20,6 +23,7 @@ struct sentinel {
     uint64_t membership;          /* index of the membership in which the leader had this address */
     char names[MASTER_NAMES_MAX][MASTER_NAME_SIZE];
     size_t name_count; /* all names so far; a new one takes the place of the oldest */
+    struct role_checks checks;
 };
 
 /* Notes the name by which a client asks for the leader. */

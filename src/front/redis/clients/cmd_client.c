@@ -110,8 +110,9 @@ void client_describe(const struct client_connection *connection, struct buf *out
     char peer[ADDRESS_SIZE_MAX];
     char flags[FLAGS_MAX];
     io_stream_peer(connection->stream, peer);
-    buf_print(out, "id=%" PRIu64 " addr=%s laddr=%s name=", redis->id, peer,
-              connection->node->config.client_address);
+    buf_print(out, "id=%" PRIu64 " addr=%s laddr=%s fd=%d name=", redis->id, peer,
+              connection->node->config.client_address,
+              io_stream_descriptor(connection->node->io, connection->stream));
     buf_append_slice(out, buf_slice(&redis->name));
     buf_print(out,
               " age=%" PRIu64 " idle=%" PRIu64
