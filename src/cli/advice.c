@@ -84,7 +84,7 @@ const char *advice_for(int status, const char *detail, bool in_shell)
     case KV_ERR_OUTCOME_UNKNOWN:
         return "read the key to find out";
     case KV_ERR_REFUSED:
-        return "--force does it anyway";
+        return strstr(detail, "a cluster of its own") != NULL ? NULL : "--force does it anyway";
     case KV_ERR_SESSION_UNKNOWN:
         return "read the key to find out whether the write was applied, then try again";
     case KV_ERR_FOREIGN:

@@ -7,6 +7,8 @@
 
 #include <stdio.h>
 
+#define OTHER_CLUSTER "other_cluster"
+
 /* ---- collecting ---- */
 
 static struct kvapp_finding *find(struct cluster_health *health, uint64_t member,
@@ -40,6 +42,41 @@ static void add_finding(struct cluster_health *health, const struct kvapp_findin
     }
 }
 
+/* Servers that were each started alone know nothing of each other. Only the client's list has them
+ * all. */
+static void compare_clusters(struct cluster_health *health, const struct kvapp_member *members,
+                             size_t count)
+{
+    const struct kvapp_member *first = NULL;
+    for (const struct kvapp_member *member = members; member < members + count; member++) {
+        if (!member->reachable || member->cluster_id == 0) {
+            continue;
+        }
+        first = first == NULL ? member : first;
+        if (member->cluster_id != first->cluster_id) {
+            struct kvapp_finding finding = {.member = member->id, .problem = OTHER_CLUSTER};
+            (void)snprintf(finding.sentence, sizeof finding.sentence,
+                           "node %llu at %.120s and node %llu at %.120s belong to different "
+                           "clusters, so they do not have the same keys. Take one of them out of "
+                           "--cluster, or make it a member of the other's cluster, with an empty "
+                           "data directory: `kvapp client member add` says how",
+                           (unsigned long long)first->id, first->address,
+                           (unsigned long long)member->id, member->address);
+            add_finding(health, &finding);
+        }
+    }
+}
+
+static bool has_other_cluster(const struct cluster_health *health)
+{
+    for (size_t i = 0; i < health->count; i++) {
+        if (strcmp(health->findings[i].problem, OTHER_CLUSTER) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 void commands_health_collect(struct cli *cli, const struct kvapp_member *members, size_t count,
                              struct cluster_health *ret_health)
 {
@@ -61,6 +98,9 @@ void commands_health_collect(struct cli *cli, const struct kvapp_member *members
             ret_health->serves_reads = server.serves_reads;
             ret_health->serves_writes = server.serves_writes;
         }
+    }
+    if (!has_other_cluster(ret_health)) {
+        compare_clusters(ret_health, members, count);
     }
 }
 
@@ -121,6 +161,8 @@ static void print_verdict(FILE *out, const struct cluster_health *health, const 
     if (advice_is_leader_out_of_reach(failure)) {
         (void)fprintf(out, "The cluster has a leader, but does not serve this client (%s); %s\n",
                       failure, advice_for(KV_ERR_TIMEOUT, failure, false));
+    } else if (health->serves_reads && health->serves_writes && has_other_cluster(health)) {
+        (void)fputs("The servers are not one cluster\n", out);
     } else if (health->serves_reads && health->serves_writes) {
         (void)fputs("OK, the cluster serves reads and writes\n", out);
     } else if (health->serves_reads) {
@@ -147,7 +189,7 @@ enum exit_status commands_health_run(struct cli *cli, const struct cli_call *cal
         health.serves_reads = false;
         health.serves_writes = false;
     }
-    const bool is_well = health.serves_reads && health.serves_writes;
+    const bool is_well = health.serves_reads && health.serves_writes && !has_other_cluster(&health);
     if (cli->output.json) {
         output_json(&cli->output,
                     json_pack("{s:b, s:b, s:b, s:o}", "ok", is_well, "serves_reads",

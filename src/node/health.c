@@ -15,13 +15,14 @@ enum {
 };
 
 static const char *const names[HEALTH_PROBLEM_COUNT] = {
-    [HEALTH_STARTING] = "starting",       [HEALTH_STOPPING] = "stopping",
-    [HEALTH_NO_MEMBER] = "no_member",     [HEALTH_NO_LEADER] = "no_leader",
-    [HEALTH_REPAIRING] = "repairing",     [HEALTH_DISK_FULL] = "disk_full",
-    [HEALTH_MEMORY_FULL] = "memory_full", [HEALTH_MEMORY_LOW] = "memory_low",
-    [HEALTH_MEMBER_AWAY] = "member_away", [HEALTH_MEMBER_BEHIND] = "member_behind",
-    [HEALTH_AUDIT] = "audit_waits",       [HEALTH_LOG] = "log_waits",
-    [HEALTH_CERTIFICATE] = "certificate", [HEALTH_OPEN] = "open",
+    [HEALTH_STARTING] = "starting",           [HEALTH_STOPPING] = "stopping",
+    [HEALTH_NO_MEMBER] = "no_member",         [HEALTH_NO_LEADER] = "no_leader",
+    [HEALTH_REPAIRING] = "repairing",         [HEALTH_DISK_FULL] = "disk_full",
+    [HEALTH_MEMORY_FULL] = "memory_full",     [HEALTH_MEMORY_LOW] = "memory_low",
+    [HEALTH_MEMBER_AWAY] = "member_away",     [HEALTH_MEMBER_BEHIND] = "member_behind",
+    [HEALTH_AUDIT] = "audit_waits",           [HEALTH_LOG] = "log_waits",
+    [HEALTH_CERTIFICATE] = "certificate",     [HEALTH_OPEN] = "open",
+    [HEALTH_OTHER_CLUSTER] = "other_cluster",
 };
 
 const char *health_problem_name(enum health_problem problem)
@@ -273,6 +274,10 @@ static void check_lines(const struct shared *shared, struct health *health)
 
 static void check_serving(const struct kvapp_node *node, struct health *health)
 {
+    char sentence[HEALTH_SENTENCE_SIZE];
+    if (other_cluster_explain(&node->other_cluster, sentence)) {
+        add(health, HEALTH_OTHER_CLUSTER, node->config.id, "%s", sentence);
+    }
     check_leader(node, health);
     if (node_member(&node->core, node->config.id) == NULL) {
         add_no_member(&node->membership, health);
@@ -297,9 +302,8 @@ static void check_serving(const struct kvapp_node *node, struct health *health)
     if (node_tls_explain(&node->tls, text, sizeof text)) {
         add(health, HEALTH_CERTIFICATE, node->config.id, "%s", text);
     }
-    char open[HEALTH_SENTENCE_SIZE];
-    if (health_is_open(&node->tls, &node->machine, open)) {
-        add(health, HEALTH_OPEN, node->config.id, "%s", open);
+    if (health_is_open(&node->tls, &node->machine, sentence)) {
+        add(health, HEALTH_OPEN, node->config.id, "%s", sentence);
     }
 }
 
@@ -359,6 +363,7 @@ void health_check(struct kvapp_node *node, struct health *ret_health)
                            !has(health, HEALTH_NO_MEMBER) &&
                            !state_machine_lacks_memory(&node->machine);
     health->serves_writes = health->serves_reads && !has(health, HEALTH_MEMORY_FULL) &&
+                            !other_cluster_refuses_writes(&node->other_cluster) &&
                             !(leads && (has(health, HEALTH_DISK_FULL) ||
                                         node->disk_full.quorum != PEER_DISK_HAS_SPACE));
 }

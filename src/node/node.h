@@ -34,7 +34,8 @@
 #include "node/leadership_transfer.h"
 #include "node/level.h"
 #include "node/log.h"
-#include "node/membership.h"
+#include "node/members/membership.h"
+#include "node/members/other_cluster.h"
 #include "node/memory_limit.h"
 #include "node/orphaned_writes.h"
 #include "node/pending_writes.h"
@@ -89,6 +90,7 @@ struct kvapp_node {
 
     struct core core;
     struct membership_state membership;
+    struct other_cluster other_cluster;
     struct leadership_transfer transfer;
     struct level level;
 

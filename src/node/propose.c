@@ -50,30 +50,30 @@ static void take_first(struct proposer *proposer)
     proposer->writes_taken++;
 }
 
-static void fail_scripts(struct kvapp_node *node, int err)
+static void fail_scripts(struct kvapp_node *node, int err, const char *sentence)
 {
     struct request request;
     struct slice command;
     node->shared.callbacks->cancel_scripts(node);
     while (request_queue_peek(&node->proposer.scripts, &request, &command)) {
         request_queue_take(&node->proposer.scripts);
-        request_fail(&request, err, NULL);
+        request_fail(&request, err, sentence);
     }
     request_queue_tidy(&node->proposer.scripts);
 }
 
-/* This server does not lead, so it rejects the writes. reads.c decides about the reads. */
-static void reject_writes(struct kvapp_node *node)
+/* Rejects all queued writes and scripts. reads.c decides about the reads. */
+static void reject_writes(struct kvapp_node *node, int err, const char *sentence)
 {
     struct request request;
     struct slice command;
-    fail_scripts(node, KV_ERR_NOT_LEADER);
+    fail_scripts(node, err, sentence);
     while (request_queue_peek(&node->proposer.writes, &request, &command)) {
         take_first(&node->proposer);
         if (request.is_read) {
             reads_queue(&node->reads, &request, command);
         } else {
-            request_fail(&request, KV_ERR_NOT_LEADER, NULL);
+            request_fail(&request, err, sentence);
         }
     }
 }
@@ -82,7 +82,7 @@ void propose_stop(struct kvapp_node *node)
 {
     struct request request;
     struct slice command;
-    fail_scripts(node, KV_ERR_STOPPED);
+    fail_scripts(node, KV_ERR_STOPPED, NULL);
     while (request_queue_peek(&node->proposer.writes, &request, &command)) {
         take_first(&node->proposer);
         request_fail(&request, KV_ERR_STOPPED, NULL);
@@ -300,8 +300,13 @@ static bool is_all_applied(const struct proposer *proposer)
 void propose_batch(struct kvapp_node *node)
 {
     node->proposer.delay.until_us = 0;
+    if (other_cluster_refuses_writes(&node->other_cluster)) {
+        char sentence[HEALTH_SENTENCE_SIZE];
+        CHECK(other_cluster_explain(&node->other_cluster, sentence));
+        reject_writes(node, KV_ERR_REFUSED, sentence); /* Keys still expire, by the batch below. */
+    }
     if (raft_role(node->core.raft) != RAFT_LEADER) {
-        reject_writes(node);
+        reject_writes(node, KV_ERR_NOT_LEADER, NULL);
     } else if (!is_delayed(&node->proposer) && (request_queue_size(&node->proposer.scripts) == 0 ||
                                                 is_all_applied(&node->proposer))) {
         propose(node);

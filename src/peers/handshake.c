@@ -144,6 +144,9 @@ static void note_refusal(struct kvapp_node *node, const struct peer_hello *hello
     refusal->last_index = hello->last_index;
     (void)snprintf(refusal->address, sizeof refusal->address, "%.*s", (int)hello->address.size,
                    (const char *)hello->address.data);
+    if (err == KV_ERR_FOREIGN && hello->cluster_id != node->cluster_id && node->core.raft != NULL) {
+        other_cluster_note_server(&node->other_cluster, hello->cluster_id, refusal->address);
+    }
 }
 
 static void forget_refusal(struct kvapp_node *node, const struct peer_hello *hello)

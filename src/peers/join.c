@@ -27,6 +27,20 @@ void join_start(struct kvapp_node *node, void (*on_joined)(struct kvapp_node *no
     outbound_connect(&node->peers->join);
 }
 
+void join_verify(struct kvapp_node *node)
+{
+    if (node->config.join[0] != '\0' && other_cluster_ignores_options(&node->other_cluster)) {
+        outbound_init(&node->peers->join, node, 0, node->config.join, PEER_JOIN);
+        outbound_connect(&node->peers->join);
+    }
+}
+
+static void stop_asking(struct outbound *join)
+{
+    join->is_leaving = true;
+    outbound_close(join, NULL);
+}
+
 void join_welcomed(struct kvapp_node *node, const struct peer_welcome *welcome)
 {
     if (node->peers->admission.is_asking) {
@@ -37,6 +51,13 @@ void join_welcomed(struct kvapp_node *node, const struct peer_welcome *welcome)
         outbound_close(&node->peers->join, "it has no data yet, and waits for others itself");
         return;
     }
+    if (node->core.raft != NULL) { /* The answer for join_verify. */
+        if (welcome->cluster_id != node->cluster_id) {
+            other_cluster_note_server(&node->other_cluster, welcome->cluster_id, node->config.join);
+        }
+        stop_asking(&node->peers->join);
+        return;
+    }
     node->cluster_id = welcome->cluster_id;
     TRACE(&node->trace, TRACE_INFO,
           "joining cluster %016" PRIx64 " of node %" PRIu64
@@ -44,7 +65,6 @@ void join_welcomed(struct kvapp_node *node, const struct peer_welcome *welcome)
           "add it by `kvapp client --cluster %s member add %" PRIu64 "=%s`",
           welcome->cluster_id, welcome->id, node->config.join, node->config.join, node->config.id,
           node->config.address);
-    node->peers->join.is_leaving = true;
-    outbound_close(&node->peers->join, NULL);
+    stop_asking(&node->peers->join);
     node->peers->on_joined(node);
 }

@@ -112,6 +112,9 @@ static int take_refusal(struct outbound *outbound, const struct peer_welcome *we
     }
     outbound->refusing_cluster = welcome->cluster_id;
     outbound->refusing_id = welcome->id;
+    if (welcome->cluster_id != node->cluster_id && outbound->purpose == PEER_MESSAGES) {
+        other_cluster_note_server(&node->other_cluster, welcome->cluster_id, outbound->address);
+    }
     membership_refused(&node->membership, welcome);
     return welcome->status;
 }

@@ -304,6 +304,8 @@ void snapshot_receive_stop(struct kvapp_node *node);
 
 /* Asks a member for the cluster's id, and then calls `on_joined`. */
 void join_start(struct kvapp_node *node, void (*on_joined)(struct kvapp_node *node));
+/* A server that is a cluster of its own in spite of --join asks which cluster it should be in. */
+void join_verify(struct kvapp_node *node);
 void join_welcomed(struct kvapp_node *node, const struct peer_welcome *welcome);
 
 /* ---- admission.c: a server with an empty data directory, with --replace-lost ---- */

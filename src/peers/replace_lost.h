@@ -13,7 +13,7 @@
 #ifndef PEERS_REPLACE_LOST_H
 #define PEERS_REPLACE_LOST_H
 
-#include "node/membership_plan.h"
+#include "node/members/membership_plan.h"
 
 struct kvapp_node;
 

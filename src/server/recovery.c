@@ -113,6 +113,8 @@ static void on_loaded(struct kvapp_node *node)
     if (err == 0) {
         err = start_raft(node, &restored, &memberships);
         membership_start(&node->membership, &memberships, restored.snapshot_index);
+        other_cluster_start(&node->other_cluster, &memberships,
+                            restored.snapshot_index == 0 && restored.lost_until == 0);
     }
     free(memberships.logged);
     if (err != 0) {
@@ -127,6 +129,7 @@ static void on_loaded(struct kvapp_node *node)
           node->config.client_address, node->config.address);
     step_start(node);
     peers_update(node);
+    join_verify(node);
     front_start(node);
 }
 

@@ -174,6 +174,7 @@ static void connect_parts(struct kvapp_node *node)
     node->core.shared = shared;
     node->latency.shared = shared;
     node->tls = (struct node_tls){.shared = shared, .core = core};
+    node->other_cluster = (struct other_cluster){.shared = shared, .core = core};
     node->transfer = (struct leadership_transfer){.shared = shared, .core = core};
     node->disk_full = (struct disk_full){.shared = shared, .core = core, .memory = &node->memory};
     node->level = (struct level){
@@ -185,8 +186,11 @@ static void connect_parts(struct kvapp_node *node)
     node->write_phases = (struct write_phases){.shared = shared, .core = core, .machine = machine};
     node->memory = (struct memory_limit){
         .shared = shared, .core = core, .machine = machine, .load = &node->load};
-    node->membership = (struct membership_state){
-        .shared = shared, .core = core, .level = &node->level, .own_index = PEER_NO_MEMBERSHIP};
+    node->membership = (struct membership_state){.shared = shared,
+                                                 .core = core,
+                                                 .level = &node->level,
+                                                 .other_cluster = &node->other_cluster,
+                                                 .own_index = PEER_NO_MEMBERSHIP};
     node->compaction = (struct compaction){.shared = shared, .core = core, .machine = machine};
     node->admin = (struct admin){.shared = shared, .core = core, .level = &node->level};
     node->alarms =

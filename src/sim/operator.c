@@ -3,7 +3,7 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "client/client.h"
-#include "node/membership_plan.h"
+#include "node/members/membership_plan.h"
 #include "raft/membership.h"
 #include "sim/cluster.h"
 #include "sim/internals.h"

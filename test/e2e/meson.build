@@ -16,7 +16,7 @@ e2e = {
     'paths': {'timeout': 60, 'priority': 5, 'quick': 'portable'},
     'signals': {'timeout': 60, 'priority': 5, 'quick': 'portable'},
     'repair': {'timeout': 240, 'priority': 14},
-    'unmounted': {'timeout': 90, 'priority': 5},
+    'two_clusters': {'timeout': 180, 'priority': 6},
     'inspect': {'timeout': 180, 'priority': 12},
     'members': {'timeout': 300, 'priority': 22},
     'basic': {'timeout': 180, 'priority': 10, 'quick': 'portable'},

@@ -10,12 +10,14 @@ struct core;
 struct kvapp_node;
 struct level;
 struct node_config;
+struct other_cluster;
 struct shared;
 
 struct membership_state {
     struct shared *shared;
     const struct core *core;
     struct level *level;
+    struct other_cluster *other_cluster;
     uint64_t own_index;  /* log index of the newest membership that contains this server */
     struct buf received; /* the memberships (struct raft_logged_membership) in the append that is
                             being handled */

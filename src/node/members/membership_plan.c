@@ -5,7 +5,7 @@
  * A voter that moves does not count as ready until it answers at its new address. The leader can
  * know that only of itself.
  */
-#include "node/membership_plan.h"
+#include "node/members/membership_plan.h"
 
 #include "base/address_list.h"
 #include "base/assert.h"

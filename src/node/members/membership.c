@@ -56,8 +56,9 @@ static int check_list(const struct node_config *config, const struct storage_rec
         const struct raft_member *member = &initial_members->members[i];
         buf_print(&text, "%s%" PRIu64 "=%s", i == 0 ? "" : ",", member->id, member->address);
     }
-    buf_print(&text, ", and now others are named as its members. Name the same; or, if that "
-                     "cluster never served, begin with an empty directory");
+    buf_print(&text,
+              ", and now others are named as its members. Name the same in --cluster; or, if that "
+              "cluster never served, begin with an empty directory");
     buf_put_u8(&text, 0);
     (void)snprintf(error, error_size, "%s", (const char *)text.data);
     buf_done(&text);
@@ -95,6 +96,8 @@ int membership_restore(const struct node_config *config, const struct storage_re
             return explain_unreadable("IDENTITY", 0, err, error, error_size);
         }
     }
+    /* A server that has served alone may have keys, so it goes on: other_cluster.c. */
+    known = known || (memberships->initial.count == 1 && restored->last_index > 0);
     return known ? 0 : check_list(config, restored, &memberships->initial, error, error_size);
 }
 
@@ -171,6 +174,7 @@ void membership_changed(struct membership_state *state)
 {
     const struct raft_logged_membership *newest = raft_membership(state->core->raft);
     note_own(state, newest->index, &newest->membership);
+    other_cluster_note_members(state->other_cluster);
     state->has_changed = true;
     state->level->stale = true;
     state->removed = state->removed || state->core->effects.removed;

@@ -1,0 +1,142 @@
+/*
+ * Two clusters by accident. A server that was tried or restored alone keeps its own cluster when it
+ * is later started with a list of members or with --join.
+ *
+ *     what this server knows                                        health   writes
+ *     it is alone, and its options name others                      not OK   go on
+ *         and its log shows that it has always been alone           not OK   refused
+ *         and a server of another cluster wants or answers it       not OK   refused
+ *     a member or a server in --cluster belongs to another cluster  not OK   go on
+ *
+ * The first row is also a recovered server with its old options, or one whose other members were
+ * removed before its last snapshot. Both must work. With --replace-lost the second row is a cluster
+ * that grows, and the new servers begin no cluster of their own, so writes go on there, too.
+ */
+#include "node/members/other_cluster.h"
+
+#include "node/node.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+/* Servers that refuse each other try again several times a second. */
+enum { MET_MS_MAX = 3000 };
+
+static bool has_join(const struct node_config *config)
+{
+    return config->join[0] != '\0' && strcmp(config->join, config->address) != 0;
+}
+
+bool other_cluster_ignores_options(const struct other_cluster *other)
+{
+    const struct node_config *config = other->shared->config;
+    return other->is_alone && (config->members.count > 1 || has_join(config));
+}
+
+bool other_cluster_refuses_writes(const struct other_cluster *other)
+{
+    return other_cluster_ignores_options(other) &&
+           (other->cluster_id != 0 ||
+            (other->has_whole_log && !other->shared->config->replace_lost));
+}
+
+/* ---- words ---- */
+
+static void explain_list(const struct node_config *config, const char *verdict,
+                         char ret_text[HEALTH_SENTENCE_SIZE])
+{
+    const bool is_first = strcmp(config->members.at[0].address, config->address) == 0;
+    const struct listed_member *missing = &config->members.at[is_first ? 1 : 0];
+    (void)snprintf(ret_text, HEALTH_SENTENCE_SIZE,
+                   "node %" PRIu64 " is a cluster of its own%s: its data directory was made "
+                   "without the other servers in --cluster. To keep its keys, add each of them: "
+                   "`kvapp client --cluster %.100s member add %" PRIu64 "=%.100s`, which says how "
+                   "to start it. To begin without keys, stop all servers, and start this one with "
+                   "an empty data directory. To stay alone, take the others out of --cluster",
+                   config->id, verdict, config->address, missing->id, missing->address);
+}
+
+static void explain_join(const struct node_config *config, const char *verdict,
+                         char ret_text[HEALTH_SENTENCE_SIZE])
+{
+    (void)snprintf(ret_text, HEALTH_SENTENCE_SIZE,
+                   "node %" PRIu64 " is a cluster of its own%s: its data directory was not made by "
+                   "--join %.100s. To join, start it with an empty data directory, and with a new "
+                   "id if it has been a member there; `kvapp export` saves its keys before. To "
+                   "stay alone, start it without --join",
+                   config->id, verdict, config->join);
+}
+
+bool other_cluster_explain(const struct other_cluster *other, char ret_text[HEALTH_SENTENCE_SIZE])
+{
+    const struct node_config *config = other->shared->config;
+    if (other_cluster_ignores_options(other)) {
+        const char *verdict = other_cluster_refuses_writes(other) ? ", and refuses writes" : "";
+        (has_join(config) ? explain_join : explain_list)(config, verdict, ret_text);
+        return true;
+    }
+    if (other->cluster_id == 0 || shared_now_ms(other->shared) > other->met_ms + MET_MS_MAX) {
+        return false;
+    }
+    (void)snprintf(ret_text, HEALTH_SENTENCE_SIZE,
+                   "the server at %.200s belongs to another cluster (%016" PRIx64
+                   ") than node %" PRIu64 ", so they do not have the same keys. Stop the one that "
+                   "is wrong. Start it with its own data directory if that was not mounted, or "
+                   "else as a new member with an empty one: `kvapp client member add` or `member "
+                   "replace` says how",
+                   other->address, other->cluster_id, config->id);
+    return true;
+}
+
+static void warn(const struct other_cluster *other)
+{
+    char text[HEALTH_SENTENCE_SIZE];
+    if (other_cluster_explain(other, text)) {
+        TRACE(other->shared->trace, TRACE_WARN, "%s", text);
+    }
+}
+
+/* ---- what happens ---- */
+
+void other_cluster_start(struct other_cluster *other,
+                         const struct restored_memberships *memberships, bool has_whole_log)
+{
+    other->has_whole_log = has_whole_log;
+    other->is_alone = memberships->initial.count == 1 && memberships->snapshot.count <= 1;
+    for (size_t i = 0; i < memberships->count; i++) {
+        other->is_alone = other->is_alone && memberships->logged[i].membership.count == 1;
+    }
+    warn(other);
+}
+
+void other_cluster_note_members(struct other_cluster *other)
+{
+    other->is_alone = other->is_alone && raft_membership(other->core->raft)->membership.count == 1;
+}
+
+/* Whether the address is that of a member, or stands in --cluster. */
+static bool is_expected(const struct other_cluster *other, const char *address)
+{
+    const struct raft_membership *membership = &raft_membership(other->core->raft)->membership;
+    for (size_t i = 0; i < membership->count; i++) {
+        if (strcmp(membership->members[i].address, address) == 0) {
+            return true;
+        }
+    }
+    return address_list_find_address(&other->shared->config->members, address) != NULL;
+}
+
+void other_cluster_note_server(struct other_cluster *other, uint64_t cluster_id,
+                               const char *address)
+{
+    if (cluster_id == 0 || !(other_cluster_ignores_options(other) || is_expected(other, address))) {
+        return;
+    }
+    const bool has_refused = other_cluster_refuses_writes(other);
+    other->met_ms = shared_now_ms(other->shared);
+    other->cluster_id = cluster_id;
+    (void)snprintf(other->address, sizeof other->address, "%s", address);
+    if (other_cluster_refuses_writes(other) && !has_refused) {
+        warn(other);
+    }
+}

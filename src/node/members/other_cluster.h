@@ -1,0 +1,46 @@
+/*
+ * Notices that servers which are meant to be one cluster are two: other_cluster.c. The log decides
+ * who the members are, so --cluster and --join may be outdated. That alone is no problem.
+ */
+#ifndef NODE_OTHER_CLUSTER_H
+#define NODE_OTHER_CLUSTER_H
+
+#include "node/health.h"
+
+struct restored_memberships;
+
+struct other_cluster {
+    const struct shared *shared;
+    const struct core *core;
+    bool is_alone;      /* The cluster began with this server alone, and no other one is known to
+                           have been a member. */
+    bool has_whole_log; /* No snapshot can hide an earlier member. */
+    /* The server of another cluster that was met last. */
+    uint64_t met_ms;
+    uint64_t cluster_id; /* 0: none was met */
+    char address[ADDRESS_SIZE_MAX];
+};
+
+/* Judges what recovery found, and warns if this server ignores the servers that its options name.
+ */
+void other_cluster_start(struct other_cluster *other,
+                         const struct restored_memberships *memberships, bool has_whole_log);
+
+/* Call it when the membership has changed. */
+void other_cluster_note_members(struct other_cluster *other);
+
+/* A handshake has shown that the server at `address` belongs to another cluster. */
+void other_cluster_note_server(struct other_cluster *other, uint64_t cluster_id,
+                               const char *address);
+
+/* Whether this server is a cluster of its own, although its options name other servers. */
+bool other_cluster_ignores_options(const struct other_cluster *other);
+
+/* Whether writes are refused, since their clients take this server for a member of another cluster.
+ */
+bool other_cluster_refuses_writes(const struct other_cluster *other);
+
+/* Writes the cause and the cure. Returns false if there is no problem. */
+bool other_cluster_explain(const struct other_cluster *other, char ret_text[HEALTH_SENTENCE_SIZE]);
+
+#endif
