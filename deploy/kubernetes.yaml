@@ -1,5 +1,5 @@
 # Made from deploy/chart by ./dev manifests. docs/KUBERNETES.md explains both.
-# Checksum of the chart: 727b35d2bdd6b25d088fec6a87244d181630d785ef6f1a9c7ea174f1ed201392
+# Checksum of the chart: acf613404f6edf24544bea1bc694acc45c700c7e52eac14681f4bb4ca21e429c
 ---
 # Source: kvapp/templates/servers.yaml
 apiVersion: policy/v1

@@ -196,6 +196,23 @@ groups:
             health` says why: a disk is full or hangs, or nobody reads a pipe or the journal.
           runbook: docs/SECURITY.md#who-did-what
 
+      - alert: KvappBackupOverdue
+        # The leader reports the problem after two intervals of `backup --every`, also if there has
+        # never been a good backup. Backups from cron have no interval, and get two days.
+        expr: |-
+          max by (job, cluster) (kvapp_problem{problem="backup_overdue"}) == 1
+            or min by (job, cluster) (kvapp_backup_age_seconds) > 2 * 86400
+              unless max by (job, cluster) (kvapp_backup_interval_seconds)
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: Cluster {{ $labels.cluster }} has no recent backup
+          description: >-
+            `kvapp client health` says how old the newest good one is, and who took it. Start the
+            program that takes backups, or read in its output why it fails.
+          runbook: docs/OPERATING.md#backups
+
       - alert: KvappCertificateEnds
         # A certificate for a day always ends soon. The server knows whether it is overdue for
         # renewal: in the last quarter of its lifetime.

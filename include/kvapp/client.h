@@ -555,6 +555,8 @@ struct kvapp_health {
     bool serves_writes;
     size_t count;
     struct kvapp_finding at[32];
+    char backup_by[128];    /* who took the newest good backup; empty: the server knows of none */
+    uint64_t backup_age_ms; /* how long ago that backup began */
 };
 /* Asks the server with this address what is wrong. The leader knows most about the others.
  * KV_ERR_VERSION: the server's version cannot tell. */

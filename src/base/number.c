@@ -167,6 +167,22 @@ bool number_parse_size(struct slice text, uint64_t *ret_bytes)
     return true;
 }
 
+const char *number_describe_duration(uint64_t ms, char text[DURATION_TEXT_SIZE])
+{
+    static const struct {
+        const char *name;
+        uint64_t ms;
+    } units[] = {{"day", 86400000}, {"hour", 3600000}, {"minute", 60000}, {"second", 1000}};
+    size_t at = 0;
+    while (units[at].ms > 1000 && ms < 2 * units[at].ms && ms != units[at].ms) {
+        at++;
+    }
+    const uint64_t count = ms / units[at].ms;
+    (void)snprintf(text, DURATION_TEXT_SIZE, "%llu %s%s", (unsigned long long)count, units[at].name,
+                   count == 1 ? "" : "s");
+    return text;
+}
+
 bool number_parse_duration(struct slice text, uint64_t *ret_ms)
 {
     static const struct unit units[] = {

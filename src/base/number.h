@@ -33,6 +33,12 @@ bool number_parse_size(struct slice text, uint64_t *ret_bytes);
  * and for 5M, which could mean months. */
 bool number_parse_duration(struct slice text, uint64_t *ret_ms);
 
+enum { DURATION_TEXT_SIZE = 32 };
+
+/* Writes a duration for people, rounded down to one unit, such as "90 seconds" or "3 hours".
+ * Returns `text`. */
+const char *number_describe_duration(uint64_t ms, char text[DURATION_TEXT_SIZE]);
+
 enum { FLOAT_TEXT_SIZE_MAX = 5119 }; /* bytes; a longer text is not a number */
 
 /* Parses the text of a double, such as the score of a member of a sorted set, in the forms that

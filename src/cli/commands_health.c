@@ -4,6 +4,7 @@
 #include "cli/status.h"
 
 #include "base/limits.h"
+#include "base/number.h"
 
 #include <stdio.h>
 
@@ -94,6 +95,10 @@ void commands_health_collect(struct cli *cli, const struct kvapp_member *members
         for (size_t finding = 0; finding < server.count; finding++) {
             add_finding(ret_health, &server.at[finding]);
         }
+        if (server.id == leader || ret_health->backup_by[0] == '\0') {
+            memcpy(ret_health->backup_by, server.backup_by, sizeof server.backup_by);
+            ret_health->backup_age_ms = server.backup_age_ms;
+        }
         if (server.id == leader) {
             ret_health->serves_reads = server.serves_reads;
             ret_health->serves_writes = server.serves_writes;
@@ -172,6 +177,23 @@ static void print_verdict(FILE *out, const struct cluster_health *health, const 
     }
 }
 
+static void print_backup(FILE *out, const struct cluster_health *health)
+{
+    char age[DURATION_TEXT_SIZE];
+    if (health->backup_by[0] != '\0') {
+        (void)fprintf(out, "The newest backup is %s old, and was taken by %s\n",
+                      number_describe_duration(health->backup_age_ms, age), health->backup_by);
+    }
+}
+
+static json_t *backup_json(const struct cluster_health *health)
+{
+    return health->backup_by[0] == '\0'
+               ? json_null()
+               : json_pack("{s:I, s:o}", "age_seconds", (json_int_t)(health->backup_age_ms / 1000),
+                           "by", output_json_text(health->backup_by));
+}
+
 enum exit_status commands_health_run(struct cli *cli, const struct cli_call *call)
 {
     (void)call;
@@ -192,12 +214,14 @@ enum exit_status commands_health_run(struct cli *cli, const struct cli_call *cal
     const bool is_well = health.serves_reads && health.serves_writes && !has_other_cluster(&health);
     if (cli->output.json) {
         output_json(&cli->output,
-                    json_pack("{s:b, s:b, s:b, s:o}", "ok", is_well, "serves_reads",
+                    json_pack("{s:b, s:b, s:b, s:o, s:o}", "ok", is_well, "serves_reads",
                               health.serves_reads, "serves_writes", health.serves_writes,
-                              "problems", commands_health_json(&health)));
+                              "problems", commands_health_json(&health), "backup",
+                              backup_json(&health)));
     } else {
         print_verdict(cli->output.out, &health, failure);
         commands_health_print(cli->output.out, &health);
+        print_backup(cli->output.out, &health);
     }
     return is_well ? EXIT_DONE : EXIT_NOT;
 }

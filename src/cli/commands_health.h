@@ -12,6 +12,8 @@ enum { CLUSTER_FINDINGS_MAX = 64 };
 struct cluster_health {
     bool serves_reads;
     bool serves_writes;
+    char backup_by[sizeof((struct kvapp_health *)NULL)->backup_by]; /* empty: there is no backup */
+    uint64_t backup_age_ms;
     size_t count;
     struct kvapp_finding findings[CLUSTER_FINDINGS_MAX];
 };

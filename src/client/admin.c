@@ -377,7 +377,9 @@ static void fill_health(const struct admin_response *response, struct kvapp_heal
         .serves_reads = health->serves_reads,
         .serves_writes = health->serves_writes,
         .count = health->finding_count,
+        .backup_age_ms = response->index,
     };
+    client_copy_text(ret_health->backup_by, sizeof ret_health->backup_by, response->text);
     for (size_t i = 0; i < health->finding_count; i++) {
         struct kvapp_finding *finding = &ret_health->at[i];
         finding->member = health->findings[i].member;

@@ -37,6 +37,7 @@ static const struct command_rows *const files[] = {
     [24] = &hash_expiry_rows,
     [25] = &geo_rows,
     [26] = &dump_rows,
+    [27] = &backup_rows,
 };
 
 enum { FILES = sizeof files / sizeof files[0], NUMBERS_PER_FILE = 100 };

@@ -40,6 +40,7 @@ enum {
     LEVEL_USERS = 5,       /* Servers know users: users.c. */
     LEVEL_SHOWN_USERS = 6, /* They also show them to native clients: KV.USERS. */
     LEVEL_FUNCTIONS = 6,   /* Servers know libraries of functions: functions.c. */
+    LEVEL_BACKUPS = 7,     /* Servers remember backups: backups.c. */
 };
 
 /*

@@ -27,6 +27,10 @@ void kv_keep_figures(struct kv *kv)
     for (unsigned i = 0; i < kv->store.map.database_count; i++) {
         kv->figures.databases[i] = kv_database_counts(kv, i);
     }
+    if (kv->backups_digest != backups_digest(&kv->store.map)) {
+        kv->backups_digest = backups_digest(&kv->store.map);
+        backups_summarize(&kv->store.map, &kv->backups);
+    }
 }
 
 void kv_suspend(struct kv *kv, bool is_suspended)
@@ -119,4 +123,13 @@ bool kv_needs_no_password(const struct kv *kv)
 {
     return kv->is_suspended ? kv->figures.needs_no_password
                             : users_need_no_password(&kv->store.map);
+}
+
+void kv_backups(const struct kv *kv, struct backup_summary *ret_summary)
+{
+    if (kv->is_suspended) {
+        *ret_summary = kv->backups;
+    } else {
+        backups_summarize(&kv->store.map, ret_summary);
+    }
 }

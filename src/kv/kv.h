@@ -10,6 +10,7 @@
 #include "commands/command.h"
 #include "values/map.h"
 
+struct backup_summary;
 struct kv;
 struct store;
 
@@ -167,6 +168,9 @@ uint64_t kv_session_count(const struct kv *kv);
 
 /* Whether clients are served that do not log in: the user `default` is on and needs no password. */
 bool kv_needs_no_password(const struct kv *kv);
+
+/* Returns what the cluster remembers of its backups: commands/dump/backups.h. */
+void kv_backups(const struct kv *kv, struct backup_summary *ret_summary);
 
 /*
  * Returns a 64-bit digest of the whole state: keys with values, revisions and expiries, sessions

@@ -46,12 +46,15 @@ static void seek_database(struct kv_snapshot *snapshot)
 
 uint32_t snapshot_format(const struct kv *kv)
 {
-    bool is_newest = functions_digest(&kv->store.map) != 0;
-    for (unsigned i = 0; i < kv->store.map.database_count; i++) {
-        is_newest = is_newest || kv->store.map.databases[i].items.of_fields > 0;
-    }
-    if (is_newest) {
+    if (backups_digest(&kv->store.map) != 0) {
         return SNAPSHOT_FORMAT_NEWEST;
+    }
+    bool needs_fifth = functions_digest(&kv->store.map) != 0;
+    for (unsigned i = 0; i < kv->store.map.database_count; i++) {
+        needs_fifth = needs_fifth || kv->store.map.databases[i].items.of_fields > 0;
+    }
+    if (needs_fifth) {
+        return SNAPSHOT_FORMAT_FUNCTIONS;
     }
     if (users_digest(&kv->store.map) != 0) {
         return SNAPSHOT_FORMAT_USERS;

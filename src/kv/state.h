@@ -3,6 +3,7 @@
 #define KV_STATE_H
 
 #include "base/limits.h"
+#include "commands/dump/backups.h"
 #include "commands/store.h"
 #include "kv/kv.h"
 #include "kv/session.h"
@@ -31,6 +32,8 @@ struct kv {
     uint64_t applied_work; /* what the last entry has spent of its work budget */
     bool is_suspended;     /* A call has paused in the middle: kv_suspend. */
     struct kv_figures figures;
+    struct backup_summary backups; /* a figure, too; it is kept only when it has changed */
+    uint64_t backups_digest;
 };
 
 /* Returns the digest of the state, given those of all databases and sessions. */
@@ -54,11 +57,12 @@ uint64_t kv_state_digest(const struct kv *kv, uint64_t databases, uint64_t sessi
  * The pieces are one STATE, then the items in the order of their databases and keys, then the
  * sessions. No piece is empty.
  *
- * Format 5 has libraries of functions, in a database behind those of clients, and fields of hashes
- * that expire. Format 4 has users, in such a database. Format 3 has none of these. Format 2 has
- * only the first database, only strings, and no data of stored replies. A state is written in the
- * oldest format that has everything in it, so that older versions can restore its backups. Format
- * 1, which had no expiries, is not supported any more.
+ * Format 6 has what the cluster remembers of backups, in a database behind those of clients. Format
+ * 5 has libraries of functions, in such a database, and fields of hashes that expire. Format 4 has
+ * users, in such a database. Format 3 has none of these. Format 2 has only the first database, only
+ * strings, and no data of stored replies. A state is written in the oldest format that has
+ * everything in it, so that older versions can restore its backups. Format 1, which had no
+ * expiries, is not supported any more.
  */
 enum {
     PIECE_STATE = 1,
@@ -70,7 +74,8 @@ enum {
     SNAPSHOT_FORMAT_FIRST = 2, /* only what the first release had */
     SNAPSHOT_FORMAT_COLLECTIONS = 3,
     SNAPSHOT_FORMAT_USERS = 4,
-    SNAPSHOT_FORMAT_NEWEST = 5, /* functions, and fields that expire */
+    SNAPSHOT_FORMAT_FUNCTIONS = 5, /* also fields that expire */
+    SNAPSHOT_FORMAT_NEWEST = 6,    /* what the cluster remembers of backups */
 };
 
 /* Returns the format in which a snapshot of the state is written. */

@@ -89,6 +89,10 @@ static void answer_health(struct kvapp_node *node, struct admin_wait *wait)
         .leader = node->core.leader,
         .has_health = true,
     };
+    struct last_backup backup;
+    health_last_backup(node, &backup);
+    response.text = slice_of_string(backup.by);
+    response.index = response.text.size > 0 ? backup.age_ms : 0;
     health_check(node, &health);
     response.health.serves_reads = health.serves_reads;
     response.health.serves_writes = health.serves_writes;

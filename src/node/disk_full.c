@@ -28,6 +28,7 @@
 #include "node/disk_full.h"
 
 #include "commands/call.h"
+#include "commands/dump/backups.h"
 #include "node/node.h"
 
 static const uint64_t PAUSE_MIN_US = 30ULL * 1000 * 1000;
@@ -264,7 +265,8 @@ bool disk_full_rejects(struct disk_full *full, const struct request *request, st
         disk_full_refuse(full, request);
         return true;
     }
-    if (!disk_full_concerns(bytes)) {
+    /* After the note of a backup, the next backup would need a new snapshot, and so space. */
+    if (!disk_full_concerns(bytes) && !(is_full && backups_is_note(bytes))) {
         return false;
     }
     if (!is_full) {

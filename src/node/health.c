@@ -1,5 +1,6 @@
 #include "node/health.h"
 
+#include "base/number.h"
 #include "io/address.h"
 #include "node/node.h"
 
@@ -22,7 +23,7 @@ static const char *const names[HEALTH_PROBLEM_COUNT] = {
     [HEALTH_MEMBER_AWAY] = "member_away",     [HEALTH_MEMBER_BEHIND] = "member_behind",
     [HEALTH_AUDIT] = "audit_waits",           [HEALTH_LOG] = "log_waits",
     [HEALTH_CERTIFICATE] = "certificate",     [HEALTH_OPEN] = "open",
-    [HEALTH_OTHER_CLUSTER] = "other_cluster",
+    [HEALTH_OTHER_CLUSTER] = "other_cluster", [HEALTH_BACKUP] = "backup_overdue",
 };
 
 const char *health_problem_name(enum health_problem problem)
@@ -272,7 +273,50 @@ static void check_lines(const struct shared *shared, struct health *health)
     }
 }
 
-static void check_serving(const struct kvapp_node *node, struct health *health)
+/* A follower's cluster time may be a little behind that of the entries which it has applied. */
+static uint64_t time_since(uint64_t then_ms, uint64_t now_ms)
+{
+    return now_ms > then_ms ? now_ms - then_ms : 0;
+}
+
+void health_last_backup(struct kvapp_node *node, struct last_backup *ret_backup)
+{
+    *ret_backup = (struct last_backup){0};
+    if (node->core.raft == NULL || node->machine.kv == NULL || node->load.has_dropped_state) {
+        return;
+    }
+    struct backup_summary summary;
+    kv_backups(node->machine.kv, &summary);
+    const bool exists = summary.by[0] != '\0';
+    if (!exists && summary.every_ms == 0) {
+        return;
+    }
+    const uint64_t now_ms = cluster_clock_now_ms(&node->clock);
+    const uint64_t expected_for_ms = time_since(summary.expected_ms, now_ms);
+    const uint64_t limit_ms = 2 * summary.every_ms;
+    memcpy(ret_backup->by, summary.by, sizeof summary.by);
+    ret_backup->age_ms = exists ? time_since(summary.taken_ms, now_ms) : expected_for_ms;
+    ret_backup->every_ms = summary.every_ms;
+    ret_backup->is_overdue =
+        limit_ms != 0 && ret_backup->age_ms > limit_ms && expected_for_ms > limit_ms;
+}
+
+static void check_backup(struct kvapp_node *node, struct health *health)
+{
+    struct last_backup backup;
+    char age[DURATION_TEXT_SIZE];
+    char every[DURATION_TEXT_SIZE];
+    health_last_backup(node, &backup);
+    if (backup.is_overdue) {
+        add(health, HEALTH_BACKUP, node->config.id,
+            "there has been no good backup for %s, though the interval is %s: start `kvapp client "
+            "backup --every`, or read in its output why it fails",
+            number_describe_duration(backup.age_ms, age),
+            number_describe_duration(backup.every_ms, every));
+    }
+}
+
+static void check_serving(struct kvapp_node *node, struct health *health)
 {
     char sentence[HEALTH_SENTENCE_SIZE];
     if (other_cluster_explain(&node->other_cluster, sentence)) {
@@ -297,6 +341,7 @@ static void check_serving(const struct kvapp_node *node, struct health *health)
     check_lines(&node->shared, health);
     if (node->core.role == RAFT_LEADER) {
         check_members(node, health);
+        check_backup(node, health);
     }
     char text[NODE_TLS_TEXT_SIZE];
     if (node_tls_explain(&node->tls, text, sizeof text)) {

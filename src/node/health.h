@@ -6,6 +6,7 @@
 #define NODE_HEALTH_H
 
 #include "base/limits.h"
+#include "commands/dump/backups.h"
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -35,6 +36,7 @@ enum health_problem {
     HEALTH_CERTIFICATE,   /* Others refuse a server because of its certificate, or soon will. */
     HEALTH_OPEN,          /* Other machines reach the server without TLS or a password. */
     HEALTH_OTHER_CLUSTER, /* Servers that are meant to be one cluster are not. */
+    HEALTH_BACKUP,        /* leader: regular backups are overdue. Everything is still served. */
     HEALTH_PROBLEM_COUNT,
 };
 
@@ -59,6 +61,17 @@ void health_check(struct kvapp_node *node, struct health *ret_health);
 /* Whether this server votes and has what was committed some seconds ago. Then another one may be
  * stopped. Otherwise writes why it does not. */
 bool health_counts(const struct kvapp_node *node, char ret_text[HEALTH_SENTENCE_SIZE]);
+
+/* The newest good backup, as this server knows it. */
+struct last_backup {
+    char by[BACKUP_BY_SIZE]; /* who took it; empty: none is known */
+    uint64_t age_ms;   /* without a backup: for how long there should have been regular ones */
+    uint64_t every_ms; /* the interval of regular backups; 0: there are none */
+    bool is_overdue;   /* There was no good backup for two intervals. */
+};
+
+/* Knows of no backup while the server loads its data. */
+void health_last_backup(struct kvapp_node *node, struct last_backup *ret_backup);
 
 /* Whether both servers are connected to each other. */
 bool health_takes_part(const struct shared *shared, uint64_t id);

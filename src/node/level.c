@@ -2,6 +2,7 @@
 
 #include "base/mutation.h"
 #include "commands/call.h"
+#include "commands/dump/backups.h"
 #include "node/node.h"
 
 #include <inttypes.h>
@@ -99,6 +100,17 @@ bool level_rejects(struct kvapp_node *node, const struct request *request, uint3
         request_fail(request, err, err == KV_ERR_REFUSED ? sentence : NULL);
     }
     return err != 0;
+}
+
+bool level_rejects_write(struct kvapp_node *node, const struct request *request,
+                         struct slice command)
+{
+    if (!backups_is_note(command)) {
+        return level_rejects(node, request, level_needed(command));
+    }
+    request_fail(request, KV_ERR_REFUSED,
+                 "the cluster remembers backups only after `kvapp client upgrade finish`");
+    return true;
 }
 
 void level_step(struct level *level)

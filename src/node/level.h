@@ -80,6 +80,11 @@ bool level_allows(const struct level *level, struct slice command);
  */
 bool level_rejects(struct kvapp_node *node, const struct request *request, uint32_t level);
 
+/* The same for a write that the log's level does not allow. The note of a backup is always
+ * rejected: a backup during an upgrade must not close the way back to the older version. */
+bool level_rejects_write(struct kvapp_node *node, const struct request *request,
+                         struct slice command);
+
 /* Says why a member keeps the cluster below the level `needed`; returns false if it does not. */
 bool level_explain(const struct level *level, const struct raft_member *member, uint32_t needed,
                    char *sentence, size_t sentence_size);

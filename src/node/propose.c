@@ -262,8 +262,7 @@ static void prepare_level(struct kvapp_node *node)
     }
     node->proposer.script_level = 0;
     while (request_queue_peek(&node->proposer.writes, &request, &command) && !request.is_read &&
-           !level_allows(&node->level, command) &&
-           level_rejects(node, &request, level_needed(command))) {
+           !level_allows(&node->level, command) && level_rejects_write(node, &request, command)) {
         take_first(&node->proposer);
     }
 }

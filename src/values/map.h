@@ -19,6 +19,7 @@ enum {
     USERS_DATABASE = DATABASES, /* commands/users.h */
     LIBRARIES_DATABASE,         /* commands/functions.h */
     FUNCTIONS_DATABASE,
+    BACKUPS_DATABASE, /* commands/dump/backups.h */
     STORED_DATABASES,
 };
 

@@ -90,9 +90,11 @@ struct admin_response {
     uint64_t id;    /* id of the server that replies */
     int status;     /* 0 or KV_ERR_* */
     uint64_t index; /* Of the membership's log entry (0: the initial membership) or of the snapshot.
-                       For an upgrade: the cluster's feature level. */
+                       For an upgrade: the cluster's feature level. For health: the age of the
+                       newest backup in milliseconds. */
     uint64_t leader;   /* 0: unknown */
-    struct slice text; /* the reason for an error; borrowed */
+    struct slice text; /* the reason for an error; for health: who took the newest backup, if there
+                          is one; borrowed */
     bool has_membership;
     struct raft_membership membership;             /* the newest one, which is in force */
     struct admin_member members[RAFT_MEMBERS_MAX]; /* in the order of `membership` */

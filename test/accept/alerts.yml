@@ -255,6 +255,33 @@ tests:
               severity="warning", job="kvapp", cluster="main", instance="a"}
             value: 1
 
+  # Backups: the leader of `main` misses regular ones. Those of `cron` are three days old, as are
+  # those of `weekly`, whose interval allows it. One server of `split` has not heard of the newest.
+  - interval: 1m
+    input_series:
+      - series: kvapp_problem{problem="backup_overdue", job="kvapp", cluster="main", instance="a"}
+        values: 1x5
+      - series: kvapp_backup_age_seconds{job="kvapp", cluster="cron", instance="a"}
+        values: 259200x5
+      - series: kvapp_backup_age_seconds{job="kvapp", cluster="weekly", instance="a"}
+        values: 259200x5
+      - series: kvapp_backup_interval_seconds{job="kvapp", cluster="weekly", instance="a"}
+        values: 604800x5
+      - series: kvapp_backup_age_seconds{job="kvapp", cluster="split", instance="a"}
+        values: 259200x5
+      - series: kvapp_backup_age_seconds{job="kvapp", cluster="split", instance="b"}
+        values: 600x5
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 5m
+        exp_samples:
+          - labels: ALERTS{alertname="KvappBackupOverdue", alertstate="firing", severity="warning",
+              job="kvapp", cluster="main"}
+            value: 1
+          - labels: ALERTS{alertname="KvappBackupOverdue", alertstate="firing", severity="warning",
+              job="kvapp", cluster="cron"}
+            value: 1
+
   # Nobody reads what --audit writes.
   - interval: 1m
     input_series:

@@ -64,6 +64,7 @@ def servers_print_every_series_that_alerts_and_dashboard_use(env):
     leader = cluster.wait_settled()
     with resp.Connection(leader.client_address) as connection:
         connection.pipeline([("SET", "planet", "earth"), ("INCR", "planet"), ("GET", "planet")])
+        connection.pipeline([("KV.BACKUP", "DONE", "folder", "3600000", "program", "0", "vault")])
     printed = [series for server in cluster.servers for series in series_on(server)]
     known = {label for _, labels in printed for label in labels} | SCRAPE_LABELS
     missing = []

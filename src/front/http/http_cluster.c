@@ -114,12 +114,28 @@ static void put_member(struct kvapp_node *node, const struct raft_member *member
     }
 }
 
+static void put_backup(struct kvapp_node *node, struct buf *out)
+{
+    struct last_backup backup;
+    health_last_backup(node, &backup);
+    if (backup.by[0] == '\0') {
+        json_put_null(out, "backup");
+        return;
+    }
+    json_put_name(out, "backup");
+    buf_put_u8(out, '{');
+    json_put_number(out, "age_seconds", backup.age_ms / 1000);
+    json_put_text(out, "by", backup.by);
+    buf_put_u8(out, '}');
+}
+
 void http_cluster_write(struct kvapp_node *node, struct buf *out)
 {
     const struct raft_membership *membership =
         node->core.raft == NULL ? NULL : &raft_membership(node->core.raft)->membership;
     buf_put_u8(out, '{');
     json_put_number(out, "id", node->config.id);
+    put_backup(node, out);
     json_put_name(out, "members");
     buf_put_u8(out, '[');
     if (membership == NULL || raft_find_member(membership, node->config.id) == NULL) {

@@ -241,6 +241,22 @@ static void write_snapshots(const struct kvapp_node *node, struct buf *out)
     metric_value(out, "kvapp_snapshots_total", received, node->peers->snapshots_received);
 }
 
+static void write_backup(struct kvapp_node *node, struct buf *out)
+{
+    struct last_backup backup;
+    health_last_backup(node, &backup);
+    if (backup.by[0] != '\0') {
+        metric_head(out, "kvapp_backup_age_seconds", "gauge",
+                    "How long ago the newest good backup of the cluster began.");
+        metric_seconds(out, "kvapp_backup_age_seconds", NULL, backup.age_ms * 1000);
+    }
+    if (backup.every_ms != 0) {
+        metric_head(out, "kvapp_backup_interval_seconds", "gauge",
+                    "The interval of `kvapp client backup --every`.");
+        metric_seconds(out, "kvapp_backup_interval_seconds", NULL, backup.every_ms * 1000);
+    }
+}
+
 /* ---- keys ---- */
 
 static void write_state(const struct kvapp_node *node, struct buf *out)
@@ -278,6 +294,7 @@ void metrics_write(struct kvapp_node *node, struct buf *out)
     write_requests(node, out);
     write_phases(&node->write_phases, out);
     write_snapshots(node, out);
+    write_backup(node, out);
     write_keys(node, out);
     if (node->core.storage != NULL) {
         write_storage(node, out);

@@ -3,6 +3,7 @@
  * the same, so one set of rules holds for both.
  */
 #include "commands/call.h"
+#include "commands/dump/backups.h"
 #include "front/front.h"
 #include "front/redis/login.h"
 #include "node/node.h"
@@ -118,6 +119,22 @@ static bool may_use_prefix(const struct tried *tried, struct slice prefix, unsig
     return knows_prefix(tried, prefix, use) || refuse(tried, "key", "keys that begin with", prefix);
 }
 
+/* A backup is what a replica gets, so it needs the right to SYNC, which only Redis has. */
+static const struct command_row sync_row = {.name = "sync"};
+
+/* Whether the user may run a command without arguments. */
+static bool may_run(struct tried *tried, const struct command_row *row)
+{
+    const struct slice word = slice_of_string(row->name);
+    tried->request = (struct access_request){.row = row, .arguments = &word, .count = 1};
+    return may(tried);
+}
+
+static bool may_back_up(struct tried *tried)
+{
+    return may_run(tried, &sync_row) && may_use_prefix(tried, slice_of(NULL, 0), KEY_READ);
+}
+
 static bool may_call(struct tried *tried, const struct command *command)
 {
     const struct command_row *row = call_row(command->number);
@@ -174,7 +191,7 @@ static bool is_range(enum operation operation)
 static bool may_execute(struct tried *tried, const struct command *command)
 {
     if (command_is_call(command->operation)) {
-        return may_call(tried, command);
+        return command->number == BACKUP_NUMBER ? may_back_up(tried) : may_call(tried, command);
     }
     if ((size_t)command->operation >= sizeof names / sizeof names[0] ||
         names[command->operation] == NULL) {
@@ -228,17 +245,6 @@ static bool accepts_rules(struct client_connection *connection, const struct com
 
 /* ---- requests of operators ---- */
 
-/* A backup is what a replica gets, so it needs the right to SYNC, which only Redis has. */
-static const struct command_row sync_row = {.name = "sync"};
-
-/* Whether the user may run a command without arguments. */
-static bool may_run(struct tried *tried, const struct command_row *row)
-{
-    const struct slice word = slice_of_string(row->name);
-    tried->request = (struct access_request){.row = row, .arguments = &word, .count = 1};
-    return may(tried);
-}
-
 static bool may_send(struct tried *tried, const struct frame *frame)
 {
     struct client_request request;
@@ -260,7 +266,7 @@ static bool may_send(struct tried *tried, const struct frame *frame)
         return config_request_decode(frame->payload, &config) != 0 ||
                may_run(tried, find_row(config.verb == CONFIG_LIST ? "config|get" : "config|set"));
     case FRAME_BACKUP_REQUEST:
-        return may_run(tried, &sync_row) && may_use_prefix(tried, slice_of(NULL, 0), KEY_READ);
+        return may_back_up(tried);
     case FRAME_ACTIVITY_REQUEST:
         return may_run(tried, find_row("info")) &&
                may_use_prefix(tried, slice_of(NULL, 0), KEY_READ);

@@ -1,4 +1,5 @@
 /* Users in the state: what changes them, and what does not show or delete them. */
+#include "../kv/kv_lines.h"
 #include "../kv/kv_snapshots.h"
 #include "base/limits.h"
 #include "commands/call.h"
@@ -7,31 +8,6 @@
 #include "kv/state.h"
 
 enum { DELUSER = 1101, SETUSER = 1102 };
-
-/* A command with the arguments of a line, separated by blanks. */
-static struct command command_of(int64_t number, const char *line, struct buf *arguments)
-{
-    buf_clear(arguments);
-    for (const char *at = line; *at != '\0'; at += *at == ' ') {
-        const size_t size = strcspn(at, " ");
-        buf_put_sized(arguments, slice_of(at, size));
-        at += size;
-    }
-    return (struct command){
-        .operation = OPERATION_CALL, .number = number, .arguments = buf_slice(arguments)};
-}
-
-static struct reply_value run(struct driver *driver, int64_t number, const char *line)
-{
-    struct buf arguments = {0};
-    const struct reply reply = apply(driver, command_of(number, line, &arguments));
-    buf_done(&arguments);
-    assert_int_equal(reply.status, 0);
-    struct reply_value value;
-    struct reader reader = reader_of(reply.data);
-    assert_true(reply_value_next(&reader, &value));
-    return value;
-}
 
 static void assert_user(const struct driver *driver, const char *after, const char *name,
                         const char *rules)
