@@ -182,6 +182,7 @@ void page_configuration(FILE *out)
         }
     }
     (void)fputs(".SH FILES\n\\fI/etc/kvapp/kvapp.conf\\fP is the file that the service reads.\n"
+                "In it, the default of \\fBdata\\-dir\\fP is \\fI/var/lib/kvapp\\fP.\n"
                 ".SH SEE ALSO\n\\fBkvapp\\-server\\fP(1), \\fBkvapp\\-config\\fP(1)\n",
                 out);
 }

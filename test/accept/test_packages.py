@@ -2,6 +2,7 @@
 The Debian packages, on a Debian 12 of their own in a temporary folder, with its systemd.
 
 KVAPP_PACKAGES names a folder with packages that `./dev package` made before; it saves a build.
+KVAPP_RELEASED_PACKAGE names the package of a release to upgrade from; without it, one is imitated.
 """
 # packages: debootstrap lintian man-db util-linux iproute2 procps build-essential debhelper
 
@@ -19,7 +20,7 @@ from tap import Skip, case, expect, expect_equal, run, wait_until
 
 ROOT = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..")
 PACKAGES = os.environ.get("KVAPP_PACKAGES", os.path.join(ROOT, "build-package"))
-TOOLS = ["gcc", "libc6-dev", "pkg-config"]
+TOOLS = ["gcc", "libc6-dev", "needrestart", "pkg-config"]
 # Nobody uploads these packages to Debian, so they have no address for mail and close no bug. A list
 # of symbols would be new with each version, as the library's name is. The service needs systemd.
 NOT_FOR_US = ["bogus-mail-host", "bogus-mail-host-in-debian-changelog", "no-symbols-control-file",
@@ -29,7 +30,9 @@ NOT_FOR_US = ["bogus-mail-host", "bogus-mail-host-in-debian-changelog", "no-symb
               "spelling-error-in-binary"]
 EXPOSURE_MAX = 20  # tenths; systemd calls up to 4.9 fine
 DATA = "/var/lib/kvapp"
-UNIT = "/lib/systemd/system/kvapp.service"
+CONFIGURATION = "/etc/kvapp/kvapp.conf"
+TWO_LINES = "bind = 127.0.0.11:8080\ncluster = 1=127.0.0.11:8080\n"
+BACKUP_SETTINGS = "/etc/default/kvapp-backup"
 
 
 def package(name):
@@ -52,6 +55,31 @@ def debian():
         bootstrap(folder, "bookworm", needed | set(TOOLS))
         SHARED["made"] = Debian(folder)
     return SHARED["made"]
+
+
+def without_kvapp():
+    """The Debian, without anything that earlier cases have left."""
+    machine = debian()
+    machine.run("dpkg", "--purge", "kvapp")
+    machine.run("sh", "-c", "rm -rf /var/lib/kvapp* /var/backups/kvapp /srv/* /home/*")
+    return machine
+
+
+def serving():
+    """The Debian with a new server, whose key `planet` is mars."""
+    machine = without_kvapp()
+    machine.install(package("kvapp"))
+    machine.run("systemctl", "start", "kvapp")
+    machine.run("kvapp", "client", "put", "planet", "mars")
+    return machine
+
+
+def expect_planet(machine, when):
+    expect_equal(machine.run("kvapp", "client", "get", "planet"), "mars", when)
+
+
+def process_of(machine, unit):
+    return machine.run("systemctl", "show", "--value", "--property=MainPID", unit)
 
 
 @case(timeout=900)
@@ -106,8 +134,7 @@ def one_machine_runs_several_servers(env):
     del env
     machine = debian()
     machine.install(package("kvapp"))
-    with open(machine.folder + "/etc/kvapp/two.conf", "w", encoding="utf-8") as file:
-        file.write("bind = 127.0.0.1:7100\ndata-dir = /var/lib/kvapp-two\n")
+    machine.write("/etc/kvapp/two.conf", "bind = 127.0.0.1:7100\n")
     machine.run("systemctl", "start", "kvapp", "kvapp@two")
     expect_equal(machine.run("kvapp", "client", "--cluster", "127.0.0.1:7100", "put", "a", "b"),
                  "OK", "a put")
@@ -116,34 +143,184 @@ def one_machine_runs_several_servers(env):
 
 @case(timeout=900)
 def upgrades_and_removals_keep_the_data(env):
-    machine = debian()
-    machine.install(package("kvapp"))
-    machine.run("systemctl", "start", "kvapp")
-    machine.run("kvapp", "client", "put", "planet", "mars")
-    before = machine.run("systemctl", "show", "--property=MainPID", "kvapp")
+    machine = serving()
+    before = process_of(machine, "kvapp")
     expect("the old version runs on" in machine.install(
         with_version(env.folder, package("kvapp"), "99.0-1")), "advice")
-    expect_equal(machine.run("systemctl", "show", "--property=MainPID", "kvapp"), before,
-                 "process after the upgrade")
+    expect_equal(process_of(machine, "kvapp"), before, "process after the upgrade")
     machine.run("systemctl", "restart", "kvapp")
-    expect_equal(machine.run("kvapp", "client", "get", "planet"), "mars", "after the upgrade")
+    expect_planet(machine, "after the upgrade")
     machine.run("dpkg", "--remove", "kvapp")
     expect(not machine.run("pgrep", "kvapp", status=1), "a removal ends the server")
     expect(machine.has(DATA + "/IDENTITY"), "the data are there after a removal")
-    expect(machine.has("/etc/kvapp/kvapp.conf"), "and so is the configuration")
+    expect(machine.has(CONFIGURATION), "and so is the configuration")
     expect(DATA in machine.run("dpkg", "--purge", "kvapp"), "it says where the data are")
     expect(machine.has(DATA + "/IDENTITY"), "the data are there after a purge")
     expect(not machine.has("/etc/kvapp"), "and the configuration is not")
 
 
+def as_released(folder):
+    """Up to version 0.3.0, dpkg managed the configuration file."""
+    with open(folder + CONFIGURATION, "w", encoding="utf-8") as file:
+        file.write("# The help of an old version.\ndata-dir = /var/lib/kvapp\n")
+    with open(folder + "/DEBIAN/conffiles", "a", encoding="utf-8") as file:
+        file.write(CONFIGURATION + "\n")
+
+
+def with_other_examples(folder):
+    for name in ("kvapp.conf", "kvapp-backup"):
+        with open(folder + "/usr/share/kvapp/" + name, "a", encoding="utf-8") as file:
+            file.write("# The help of a new option.\n")
+
+
 @case(timeout=900)
-def systemd_accepts_the_unit_and_finds_it_well_confined(env):
+def upgrades_ask_nothing_and_leave_changed_files_alone(env):
+    machine = without_kvapp()
+    machine.install(os.environ.get("KVAPP_RELEASED_PACKAGE")
+                    or with_version(env.folder, package("kvapp"), "0.3.0-1", as_released))
+    machine.run("sh", "-c", 'echo priority = 3 >>"$0"', CONFIGURATION)
+    machine.write(BACKUP_SETTINGS, "KEEP=3\n")
+    machine.run("systemctl", "enable", "--now", "kvapp")
+    machine.run("kvapp", "client", "put", "planet", "mars")
+    before = machine.run("cat", CONFIGURATION, BACKUP_SETTINGS)
+    for newer in (package("kvapp"),
+                  with_version(env.folder, package("kvapp"), "99.0-1", with_other_examples)):
+        process = process_of(machine, "kvapp")
+        machine.install(newer)
+        expect_equal(process_of(machine, "kvapp"), process, "process after the upgrade")
+        expect_equal(machine.run("cat", CONFIGURATION, BACKUP_SETTINGS), before, "the files")
+        expect_equal(machine.run("systemctl", "is-enabled", "kvapp", "kvapp-backup"),
+                     "enabled\ndisabled", "what starts with the machine")
+        machine.run("systemctl", "restart", "kvapp")
+        expect_planet(machine, "after the upgrade")
+
+
+@case(timeout=900)
+def needrestart_names_the_servers_and_restarts_none(env):
+    machine = serving()
+    machine.write("/etc/kvapp/two.conf", "bind = 127.0.0.1:7100\n")
+    machine.run("systemctl", "start", "kvapp@two")
+    before = {unit: process_of(machine, unit) for unit in ("kvapp", "kvapp@two")}
+    machine.install(with_version(env.folder, package("kvapp"), "99.0-1"))
+    output = machine.run("needrestart", "-l", "-r", "a")
+    for unit, process in before.items():
+        expect(unit + ".service" in output, "it has noticed the new program", output)
+        expect_equal(process_of(machine, unit), process, output)
+
+
+@case(timeout=900)
+def two_lines_that_were_written_before_the_installation_start_a_server(env):
+    del env
+    machine = without_kvapp()
+    machine.write(CONFIGURATION, TWO_LINES)
+    machine.install(package("kvapp"))
+    expect_equal(machine.run("cat", CONFIGURATION), TWO_LINES.strip(), "the file")
+    machine.run("systemctl", "start", "kvapp")
+    expect_equal(machine.run("kvapp", "client", "put", "a", "b"), "OK", "a put")
+    expect(machine.has(DATA + "/IDENTITY"), "the data are at their usual place")
+
+
+@case(timeout=900)
+def a_server_keeps_its_data_when_the_line_with_their_folder_is_lost(env):
+    del env
+    machine = serving()
+    machine.write(CONFIGURATION, "priority = 3\n")
+    machine.run("systemctl", "reload", "kvapp")
+    machine.run("systemctl", "restart", "kvapp")
+    expect_planet(machine, "after the restart")
+
+
+@case(timeout=900)
+def data_and_records_can_move_behind_links(env):
+    del env
+    for disk in ("/srv", "/home"):
+        machine = serving()
+        machine.run("sh", "-ec", """
+            systemctl stop kvapp
+            echo audit = /var/log/kvapp/audit.log >>/etc/kvapp/kvapp.conf
+            cp -r /var/lib/kvapp "$0/the data"  # The copy belongs to root.
+            mv /var/log/kvapp "$0/log"
+            rm -r /var/lib/kvapp
+            ln -s "$0/the data" /var/lib/kvapp
+            ln -s "$0/log" /var/log/kvapp""", disk)
+        machine.install(package("kvapp"))
+        machine.run("systemctl", "start", "kvapp")
+        expect_planet(machine, "on " + disk)
+        expect(machine.has(disk + "/log/audit.log"), "the record is on " + disk)
+        machine.run("dpkg", "--purge", "kvapp")
+        expect(machine.has(disk + "/the data/IDENTITY"), "the data are there after a purge")
+
+
+@case(timeout=900)
+def a_server_waits_for_the_disk_behind_its_link(env):
+    del env
+    machine = serving()
+    machine.write("/etc/systemd/system/srv-disk.mount",
+                  "[Mount]\nWhat=/srv/real\nWhere=/srv/disk\nOptions=bind\n")
+    machine.run("sh", "-ec", """
+        systemctl stop kvapp
+        mv /var/lib/kvapp /srv/real
+        mkdir /srv/disk
+        ln -s /srv/disk /var/lib/kvapp
+        systemctl daemon-reload""")
+    try:
+        machine.run("systemctl", "start", "kvapp")
+        expect_planet(machine, "with a disk that was not mounted")
+    finally:
+        machine.run("systemctl", "stop", "kvapp", "srv-disk.mount")
+        machine.run("rm", "/etc/systemd/system/srv-disk.mount")
+
+
+@case(timeout=900)
+def a_wrong_link_starts_no_server_and_changes_no_owner(env):
+    del env
+    machine = serving()
+    machine.run("sh", "-ec", "systemctl stop kvapp; mv /var/lib/kvapp /srv; touch /srv/other")
+    for place, cause in (("/srv/missing", "Is its disk not mounted?"), ("/srv", "has other files")):
+        machine.run("ln", "-sfn", place, DATA)
+        machine.run("systemctl", "start", "kvapp", status=1)
+        wait_until(lambda cause=cause: cause in machine.run("journalctl", "--unit=kvapp*"), 10,
+                   "the journal has the cause")
+    expect_equal(machine.run("stat", "--format=%U", "/srv", "/srv/other"), "root\nroot", "owners")
+
+
+@case(timeout=900)
+def the_service_for_backups_needs_a_destination_and_its_backups_restore(env):
+    machine = serving()
+    machine.run("systemctl", "start", "kvapp-backup", status=1)
+    wait_until(lambda: "DESTINATION: set it in " + BACKUP_SETTINGS in machine.run(
+        "journalctl", "--unit=kvapp-backup"), 10, "the journal has the cause")
+    machine.run("sed", "-i", "s/^#DESTINATION/DESTINATION/", BACKUP_SETTINGS)
+    machine.run("systemctl", "restart", "kvapp-backup")
+    backup = wait_until(lambda: glob.glob(machine.folder + "/var/backups/kvapp/*.backup"), 30,
+                        "a backup")[0][len(machine.folder):]
+    for secret in (backup, BACKUP_SETTINGS):
+        machine.run("runuser", "-u", "kvapp", "--", "test", "-r", secret, status=1)
+    before = process_of(machine, "kvapp-backup")
+    machine.install(with_version(env.folder, package("kvapp"), "99.0-1"))
+    expect(process_of(machine, "kvapp-backup") not in (before, "0"), "the new version runs")
+    machine.run("systemctl", "stop", "kvapp", "kvapp-backup")
+    machine.write(CONFIGURATION, TWO_LINES)
+    machine.run("sh", "-ec", """
+        rm -r /var/lib/kvapp
+        install -d -o kvapp /srv/kvapp
+        ln -s /srv/kvapp /var/lib/kvapp
+        runuser -u kvapp -- kvapp restore --config /etc/kvapp/kvapp.conf - <"$0"
+        systemctl start kvapp""", backup)
+    expect_planet(machine, "after the restore")
+    machine.run("dpkg", "--purge", "kvapp")
+    expect(machine.has(backup) and not machine.has(BACKUP_SETTINGS), "a purge keeps only backups")
+
+
+@case(timeout=900)
+def systemd_accepts_the_units_and_finds_them_well_confined(env):
     del env
     machine = debian()
     machine.install(package("kvapp"))
-    expect_equal(machine.run("systemd-analyze", "--man=no", "verify", UNIT), "",
-                 "complaints about the unit")
-    machine.run("systemd-analyze", "security", "--threshold=%d" % EXPOSURE_MAX, "kvapp")
+    for unit in ("kvapp.service", "kvapp@two.service", "kvapp-backup.service"):
+        expect_equal(machine.run("systemd-analyze", "--man=no", "verify", unit), "",
+                     "complaints about " + unit)
+        machine.run("systemd-analyze", "security", "--threshold=%d" % EXPOSURE_MAX, unit)
 
 
 @case(timeout=900)

@@ -102,9 +102,14 @@ class Debian:
     def has(self, name):
         return os.path.exists(self.folder + name)
 
+    def write(self, name, text):
+        os.makedirs(os.path.dirname(self.folder + name), exist_ok=True)
+        with open(self.folder + name, "w", encoding="utf-8") as file:
+            file.write(text)
 
-def with_version(folder, path, version):
-    """The same package with another version."""
+
+def with_version(folder, path, version, change=None):
+    """The same package with another version. `change` gets the folder with its files."""
     unpacked = os.path.join(folder, "unpacked-" + version)
     call("dpkg-deb", "--raw-extract", path, unpacked)
     control = os.path.join(unpacked, "DEBIAN", "control")
@@ -112,6 +117,8 @@ def with_version(folder, path, version):
         text = file.read()
     with open(control, "w", encoding="utf-8") as file:
         file.write(re.sub(r"(?m)^Version: .*$", "Version: " + version, text))
+    if change:
+        change(unpacked)
     result = os.path.join(folder, "kvapp_%s_all.deb" % version)
     call("dpkg-deb", "--root-owner-group", "--build", unpacked, result)
     return result

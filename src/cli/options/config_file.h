@@ -22,6 +22,7 @@ struct config_file {
     struct buf values; /* a copy in which a zero byte follows each value */
     struct option_texts texts;
     struct config_setting settings[OPTION_COUNT];
+    struct slice service_data; /* the default of data-dir if a service reads the file, or empty */
 };
 
 /* Receives a mistake, with its cure. `line` is 0 if the whole file is meant. */

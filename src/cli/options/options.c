@@ -372,6 +372,8 @@ void options_use_file(struct options *options, const struct config_file *file)
         if (setting->line != 0 && !setting->is_wrong) {
             *value = (struct option_value){
                 .source = OPTION_FROM_FILE, .text = setting->text, .number = setting->number};
+        } else if (i == OPTION_DATA_DIR && file->service_data.size > 0) {
+            value->text = file->service_data;
         } else {
             set_default(&parser, &option_table[i]);
         }
