@@ -19,7 +19,7 @@ redis_suites = {
     'admin': {'timeout': 60, 'priority': 5, 'backends': ['uring'], 'quick': 'uring'},
     'connections': {'timeout': 60, 'priority': 5, 'backends': ['uring'], 'quick': 'uring'},
     'tracking': {'timeout': 120, 'priority': 8, 'backends': ['uring'], 'quick': 'uring'},
-    'sentinel': {'timeout': 60, 'priority': 5, 'backends': ['uring']},
+    'sentinel': {'timeout': 60, 'priority': 5, 'backends': ['uring'], 'folder': 'clients'},
     'events': {'timeout': 60, 'priority': 5, 'backends': ['uring'], 'quick': 'uring'},
     'databases': {'timeout': 60, 'priority': 5, 'backends': ['uring'], 'quick': 'uring'},
     'scripts': {
