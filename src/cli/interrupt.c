@@ -13,18 +13,34 @@ static sigset_t interrupt(void)
     sigset_t set;
     (void)sigemptyset(&set);
     (void)sigaddset(&set, SIGINT);
+    (void)sigaddset(&set, SIGTERM);
+    (void)sigaddset(&set, SIGHUP);
     return set;
+}
+
+static void hold(int number)
+{
+    sigset_t set;
+    struct sigaction found;
+    (void)sigemptyset(&set);
+    (void)sigaddset(&set, number);
+    /* A process that was started to ignore the signal, such as a background job of a script, must
+     * go on ignoring it. A blocked signal would become pending instead. */
+    if (sigaction(number, NULL, &found) == 0 && found.sa_handler != SIG_IGN) {
+        (void)pthread_sigmask(SIG_BLOCK, &set, NULL);
+    }
 }
 
 void interrupt_hold(void)
 {
-    const sigset_t set = interrupt();
-    struct sigaction found;
-    /* A process that was started to ignore SIGINT, such as a background job of a script, must go on
-     * ignoring it. A blocked signal would become pending instead. */
-    if (sigaction(SIGINT, NULL, &found) == 0 && found.sa_handler != SIG_IGN) {
-        (void)pthread_sigmask(SIG_BLOCK, &set, NULL);
-    }
+    hold(SIGINT);
+}
+
+void interrupt_hold_all(void)
+{
+    hold(SIGINT);
+    hold(SIGTERM);
+    hold(SIGHUP);
 }
 
 void interrupt_release(void)
@@ -36,7 +52,9 @@ void interrupt_release(void)
 bool interrupt_pending(void)
 {
     sigset_t pending;
-    return sigpending(&pending) == 0 && sigismember(&pending, SIGINT) == 1;
+    return sigpending(&pending) == 0 &&
+           (sigismember(&pending, SIGINT) == 1 || sigismember(&pending, SIGTERM) == 1 ||
+            sigismember(&pending, SIGHUP) == 1);
 }
 
 void interrupt_forget(void)

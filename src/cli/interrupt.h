@@ -14,6 +14,9 @@ struct cli;
 /* Blocks SIGINT, also in threads that are created from now on. */
 void interrupt_hold(void);
 
+/* The same for SIGTERM and SIGHUP as well, which then count as Ctrl-C. */
+void interrupt_hold_all(void);
+
 /* Unblocks SIGINT. If Ctrl-C was pressed while it was blocked, the process ends at once. */
 void interrupt_release(void);
 

@@ -31,13 +31,13 @@ static uint64_t read_version(struct rdb_input *input)
     if (input->has_error || (!input->is_valkey && memcmp(magic, "REDIS", 5) != 0) ||
         !number_parse_digits(slice_of(magic + size, sizeof magic - size), &version)) {
         input->has_error = false;
-        rdb_fail(input, magic[0] == '*'
-                            ? "this is an append-only file and no RDB file: let the server write "
-                              "one with BGSAVE"
-                            : "this is no RDB file, which begins with REDIS or VALKEY");
+        rdb_cure(input, "let the old server write one with BGSAVE");
+        rdb_fail(input, magic[0] == '*' ? "this is an append-only file and no RDB file"
+                                        : "this is no RDB file, which begins with REDIS or VALKEY");
         return 0;
     }
     if (version == 0 || version > RDB_VERSION_MAX) {
+        rdb_cure(input, "a newer kvapp may read it");
         rdb_fail(input, "the file has version %llu, which this version of kvapp does not know",
                  (unsigned long long)version);
     }
@@ -65,6 +65,7 @@ static void read_module_data(struct file_reading *reading)
 
 static bool read_function(struct file_reading *reading)
 {
+    reading->input->skipped = 0;
     const struct slice text = rdb_read_string(reading->input, &reading->rooms[0]);
     return !reading->input->has_error && reading->visitor->function(reading->visitor, text);
 }
@@ -81,6 +82,7 @@ static void skip_lengths(struct rdb_input *input, size_t count)
 static void skip_key_facts(struct rdb_input *input)
 {
     if (input->is_valkey) {
+        rdb_cure(input, "save it again when the slots have arrived");
         rdb_fail(input, "the file was written while slots of a cluster were moved");
     }
     uint64_t count = rdb_read_length(input);
@@ -138,6 +140,7 @@ static bool read_record(struct file_reading *reading, uint8_t kind)
     case RDB_FUNCTION:
         return read_function(reading);
     case RDB_FUNCTION_EARLY:
+        rdb_cure(input, "delete them at the old server with FUNCTION FLUSH, and save it again");
         rdb_fail(input, "the file has functions of a test version of Redis 7.0");
         break;
     case RDB_KEY_FACTS:

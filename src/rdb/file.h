@@ -1,5 +1,5 @@
 /*
- * Reads an RDB file of Redis 2.6 to 8.6 or Valkey, and opens the value that DUMP returns.
+ * Reads an RDB file of Redis 2.6 to 8.8 or Valkey, and opens the value that DUMP returns.
  */
 #ifndef RDB_FILE_H
 #define RDB_FILE_H
@@ -18,7 +18,7 @@ struct rdb_key {
 struct rdb_visitor {
     /* Must read the value: rdb_read_value. False ends rdb_read_file. */
     bool (*key)(struct rdb_visitor *visitor, struct rdb_input *input, const struct rdb_key *key);
-    /* A library of functions: the text of its program. */
+    /* A library of functions: the text of its program, which is empty if input->skipped is set. */
     bool (*function)(struct rdb_visitor *visitor, struct slice text);
     /* A fact about the file, such as "redis-ver" "7.0.15". */
     void (*fact)(struct rdb_visitor *visitor, struct slice name, struct slice value);

@@ -33,7 +33,15 @@ enum rdb_type {
     RDB_HASH_EXPIRING = 24,
     RDB_HASH_LISTPACK_EXPIRING = 25,
     RDB_STREAM_4 = 26, /* also knows producers that may send an entry twice */
+    RDB_STREAM_5 = 27, /* also knows pending entries that their consumer has given back */
+    RDB_ARRAY = 28,
     RDB_TYPES,
+};
+
+/* Valkey uses these numbers for other types than Redis. */
+enum rdb_valkey_type {
+    RDB_VALKEY_PATH_HASH = 23,
+    RDB_VALKEY_SET_EXPIRING = 24,
 };
 
 /* In a file, the byte that stands before a value may also be one of these. */

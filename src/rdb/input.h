@@ -26,7 +26,8 @@ struct rdb_input {
     uint64_t checksum; /* of the bytes before `summed` */
     const uint8_t *summed;
     bool has_error;
-    char error[256]; /* why the bytes cannot be read, with the position */
+    char error[256];  /* why the bytes cannot be read, with the position */
+    const char *cure; /* what a user can do about it; NULL: the bytes are damaged or incomplete */
 };
 
 /* Begins to read these bytes, which may be empty if there are `more`. */
@@ -36,6 +37,12 @@ void rdb_input_begin(struct rdb_input *input, struct slice bytes,
 /* Notes an error, unless there was one before. The text gets the position. */
 void rdb_fail(struct rdb_input *input, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
+
+/* Notes the cure for the error that follows, unless there was an error before. */
+static inline void rdb_cure(struct rdb_input *input, const char *cure)
+{
+    input->cure = input->has_error ? input->cure : cure;
+}
 
 /* Returns the number of bytes that were read. */
 static inline uint64_t rdb_position(const struct rdb_input *input)

@@ -1,6 +1,6 @@
 rdb_lib = static_library(
     'rdb',
-    'crc64.c', 'file.c', 'input.c', 'lzf.c', 'packed.c', 'stream.c', 'value.c', 'write.c',
+    'crc64.c', 'file.c', 'foreign.c', 'input.c', 'lzf.c', 'packed.c', 'stream.c', 'value.c', 'write.c',
     include_directories: inc,
     dependencies: base,
 )

@@ -243,18 +243,11 @@ static void read_all_pending(struct rdb_input *input, struct buf *out)
     }
 }
 
-static bool read_consumer(struct stream_reading *reading, const struct buf *all, struct buf *room)
+/* Reads the ids of so many pending entries, which belong to the consumer before them. */
+static bool read_pending_ids(struct stream_reading *reading, const struct buf *all, uint64_t count)
 {
     struct rdb_input *input = reading->input;
-    const struct slice name = rdb_read_string(input, room);
-    const uint64_t seen_ms = rdb_read_u64(input);
-    const uint64_t active_ms = reading->type >= RDB_STREAM_3 ? rdb_read_u64(input) : seen_ms;
-    begin_part(reading, STREAM_PART_CONSUMER);
-    buf_put_u64(&reading->part, seen_ms);
-    buf_put_u64(&reading->part, active_ms);
-    buf_append_slice(&reading->part, name);
-    bool goes_on = end_part(reading);
-    uint64_t count = rdb_read_length(input);
+    bool goes_on = true;
     for (; count > 0 && goes_on && !input->has_error; count--) {
         struct pending wanted = {0};
         rdb_read(input, wanted.id, ID_SIZE);
@@ -273,6 +266,35 @@ static bool read_consumer(struct stream_reading *reading, const struct buf *all,
         goes_on = end_part(reading);
     }
     return goes_on && !input->has_error;
+}
+
+static bool put_consumer(struct stream_reading *reading, struct slice name, uint64_t seen_ms,
+                         uint64_t active_ms)
+{
+    begin_part(reading, STREAM_PART_CONSUMER);
+    buf_put_u64(&reading->part, seen_ms);
+    buf_put_u64(&reading->part, active_ms);
+    buf_append_slice(&reading->part, name);
+    return end_part(reading);
+}
+
+static bool read_consumer(struct stream_reading *reading, const struct buf *all, struct buf *room)
+{
+    struct rdb_input *input = reading->input;
+    const struct slice name = rdb_read_string(input, room);
+    const uint64_t seen_ms = rdb_read_u64(input);
+    const uint64_t active_ms = reading->type >= RDB_STREAM_3 ? rdb_read_u64(input) : seen_ms;
+    return put_consumer(reading, name, seen_ms, active_ms) &&
+           read_pending_ids(reading, all, rdb_read_length(input));
+}
+
+/* Entries that were given back with XNACK have no consumer. Here they get one with an empty name,
+ * as Redis shows them, so that other consumers can still claim them. */
+static bool read_given_back(struct stream_reading *reading, const struct buf *all)
+{
+    const uint64_t count = rdb_read_length(reading->input);
+    return count == 0 || (put_consumer(reading, slice_of_string(""), 0, 0) &&
+                          read_pending_ids(reading, all, count));
 }
 
 /* Older versions do not say how many entries a group has read. It is certain for a group that has
@@ -303,6 +325,9 @@ static bool read_group(struct stream_reading *reading, struct buf *room, struct 
     uint64_t count = rdb_read_length(input);
     for (; count > 0 && goes_on && !input->has_error; count--) {
         goes_on = read_consumer(reading, pending, room);
+    }
+    if (goes_on && reading->type >= RDB_STREAM_5) {
+        goes_on = read_given_back(reading, pending);
     }
     return goes_on && !input->has_error;
 }

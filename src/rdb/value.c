@@ -1,5 +1,6 @@
 #include "rdb/value.h"
 
+#include "rdb/foreign.h"
 #include "rdb/packed.h"
 
 #include <math.h>
@@ -42,22 +43,29 @@ static const struct type_row {
     [RDB_HASH_EXPIRING] = {true, RDB_KIND_HASH_EXPIRING, PLAIN, 0},
     [RDB_HASH_LISTPACK_EXPIRING] = {true, RDB_KIND_HASH_EXPIRING, PACKED, PACKED_LISTPACK},
     [RDB_STREAM_4] = {true, RDB_KIND_STREAM, PLAIN, 0},
+    [RDB_STREAM_5] = {true, RDB_KIND_STREAM, PLAIN, 0},
 };
 
 const char *rdb_kind_name(enum rdb_kind kind)
 {
-    static const char *const names[RDB_KINDS] = {"string", "list", "set",    "zset",
-                                                 "hash",   "hash", "stream", "module"};
+    static const char *const names[RDB_KINDS] = {"string", "list",   "set",    "zset",   "hash",
+                                                 "hash",   "stream", "module", "foreign"};
     return names[kind];
 }
 
 enum rdb_kind rdb_kind_of(struct rdb_input *input, uint8_t type)
 {
-    const bool is_foreign = input->is_valkey && type > RDB_HASH_EXPIRING_EARLY;
+    const bool is_only_redis = input->is_valkey && type > RDB_HASH_EXPIRING_EARLY;
+    if (rdb_foreign_of(input, type) != NULL) {
+        return RDB_KIND_FOREIGN;
+    }
     if (type == RDB_MODULE_OLD) {
+        rdb_cure(input, "delete the keys of that module at the old server, and save it again");
         rdb_fail(input, "a value belongs to a module of a test version of Redis 4.0, which only "
                         "that module can read");
-    } else if (type >= RDB_TYPES || !types[type].is_known || is_foreign) {
+    } else if (type >= RDB_TYPES || !types[type].is_known || is_only_redis) {
+        rdb_cure(input, "unless the file is damaged, a newer kvapp may read it; or delete the keys "
+                        "of new types at the old server, and save it again");
         rdb_fail(input, "a value has the type %u, which this version of kvapp does not know", type);
     }
     return input->has_error ? RDB_KIND_STRING : types[type].kind;
@@ -275,6 +283,10 @@ bool rdb_read_value(struct rdb_input *input, uint8_t type, struct rdb_sink *sink
         char name[MODULE_NAME_SIZE];
         rdb_read_module_name(input, name);
         rdb_skip_module_data(input);
+        return !input->has_error;
+    }
+    if (kind == RDB_KIND_FOREIGN) {
+        rdb_foreign_of(input, type)->skip(input);
         return !input->has_error;
     }
     if (kind == RDB_KIND_STREAM) {

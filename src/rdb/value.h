@@ -25,7 +25,8 @@ enum rdb_kind {
     RDB_KIND_HASH,
     RDB_KIND_HASH_EXPIRING, /* Some fields expire. */
     RDB_KIND_STREAM,
-    RDB_KIND_MODULE, /* Its elements are not returned. */
+    RDB_KIND_MODULE,  /* Its elements are not returned. */
+    RDB_KIND_FOREIGN, /* The same for a type that kvapp does not have: foreign.h. */
     RDB_KINDS,
 };
 

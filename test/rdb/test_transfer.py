@@ -83,6 +83,8 @@ def transfer(env, cluster, *words, **more):
 def string_of(text):
     """A string as it stands in an RDB file."""
     size = len(text)
+    if size >= 1 << 14:
+        return b"\x80" + size.to_bytes(4, "big") + text
     return (bytes([size]) if size < 64 else bytes([64 | size >> 8, size & 255])) + text
 
 
@@ -238,11 +240,126 @@ def an_interrupted_import_counts_what_was_written_and_tells_how_to_go_on(env):
 @case()
 def an_import_that_fails_counts_what_was_in_flight(env):
     cluster = env.cluster(size=1)
-    module = b"\x07" + string_of(b"document") + b"\x81" + bytes(range(8))
-    done = transfer(env, cluster, "import", "-", stdin=BEGIN + strings(0, 1500) + module)
-    expect_equal(done.returncode, 3, "exit status of %s" % (done,))
+    done = transfer(env, cluster, "import", "-", stdin=BEGIN + strings(0, 1500))
+    expect_equal(done.returncode, 2, "exit status of %s" % (done,))
     expect_equal(imported(done.stdout), (1500, False), "count")
-    expect(b"leaves out the keys that exist" in done.stderr, "advice", done.stderr)
+    expect(b"copy the file again" in done.stderr, "advice", done.stderr)
+
+
+def large_hash(name, count, last=b"x"):
+    """The record of a hash with so many fields of 50 KB, and a last one."""
+    return b"\x04" + string_of(name) + b"\x80" + (count + 1).to_bytes(4, "big") + b"".join(
+        string_of(b"%d" % number) + string_of(b"v" * 50000) for number in range(count)
+    ) + string_of(b"last") + string_of(last)
+
+
+def library_of(name, function, more=b""):
+    return b"\xf5" + string_of(b"#!lua name=%s\nredis.register_function('%s', function() return 1 "
+                               b"end)\n%s" % (name, function, more))
+
+
+@case()
+def no_part_of_a_value_stays_that_is_too_large_or_ends_early(env):
+    cluster = env.cluster(size=1)
+    for file, status in ((large_hash(b"visits", 60, b"x" * 2000000) + END, 1),
+                         (large_hash(b"visits", 60)[:-100000], 2)):
+        done = transfer(env, cluster, "import", "-", stdin=BEGIN + file)
+        expect_equal(done.returncode, status, "exit status of %s" % (done,))
+        expect_equal(resp.ask(cluster.client_addresses[0], "KEYS", "*"), [], "keys")
+
+
+@contextlib.contextmanager
+def import_half_a_value(env, cluster, *options):
+    """The process, and the rest of its file."""
+    file = BEGIN + large_hash(b"visits", 120) + END
+    with begin_transfer(env, "import", "--cluster", cluster.text, *options, "-") as process:
+        process.stdin.write(file[:3000000])
+        process.stdin.flush()
+        wait_until(lambda: resp.ask(cluster.client_addresses[0], "DBSIZE") == 1, 20, "a part")
+        yield process, file[3000000:]
+
+
+@case()
+def no_part_of_a_value_stays_after_a_signal(env):
+    cluster = env.cluster(size=1)
+    for number in (signal.SIGINT, signal.SIGTERM):
+        with import_half_a_value(env, cluster) as (process, _):
+            process.send_signal(number)
+            expect_equal(process.wait(20), -number, "exit status")
+        expect_equal(resp.ask(cluster.client_addresses[0], "KEYS", "*"), [], "keys")
+
+
+@case()
+def no_part_of_a_value_stays_when_the_memory_is_full(env):
+    cluster = env.cluster(size=1)
+    address = cluster.client_addresses[0]
+    with import_half_a_value(env, cluster) as (process, rest):
+        resp.ask(address, "CONFIG", "SET", "maxmemory", 1048576)
+        wait_until(lambda: b"memory_full" in env.client(cluster, "health").stdout, 20, "no memory")
+        complaint = process.communicate(rest, timeout=20)[1]
+    expect(process.returncode == 3 and b"memory" in complaint, "the cause", complaint)
+    expect_equal(resp.ask(address, "KEYS", "*"), [], "keys")
+
+
+@case(timeout=60)
+def a_large_value_survives_its_leader_and_is_named_if_it_cannot_be_deleted(env):
+    cluster = env.cluster()
+    with import_half_a_value(env, cluster) as (process, rest):
+        old = cluster.wait_leader()
+        old.kill()
+        process.communicate(rest, timeout=30)
+    expect_equal(process.returncode, 0, "exit status")
+    old.start()
+    cluster.wait_equal()
+    expect_equal(resp.ask(old.client_address, "HLEN", "visits"), 121, "fields")
+    resp.ask(old.client_address, "DEL", "visits")
+    with import_half_a_value(env, cluster) as (process, rest):
+        followers = cluster.followers()
+        for server in followers:
+            server.kill()
+        process.send_signal(signal.SIGINT)
+        complaint = process.communicate(timeout=20)[1]
+    expect(b'left in the key "visits:kvapp-import"' in complaint, "the note", complaint)
+    followers[0].start()
+    done = transfer(env, cluster, "import", "-", stdin=BEGIN + large_hash(b"visits", 120) + END)
+    expect_equal(done.returncode, 0, "exit status of %s" % (done,))
+    expect_equal(resp.ask(followers[0].client_address, "KEYS", "*"), [b"visits"], "keys")
+
+
+@case()
+def libraries_that_are_refused_are_named_and_the_rest_is_imported(env):
+    cluster = env.cluster(size=1)
+    file = BEGIN + b"".join([
+        library_of(b"long", b"a", b"-" * 140000), library_of(b"huge", b"b", b"-" * 2000000),
+        library_of(b"wrong", b"c", b"("), library_of(b"good", b"d"), library_of(b"twin", b"d"),
+    ]) + strings(0, 3) + END
+    done = transfer(env, cluster, "import", "-", stdin=file)
+    expect_equal((done.returncode, imported(done.stdout)), (1, (3, False)), "%s" % (done,))
+    for text in (b'name=long" is refused: ERR a library can have at most', b'name=wrong"',
+                 b"a library is refused: ERR a library can have", b"Function d already exists"):
+        expect(text in done.stderr, "the reason", text, done.stderr)
+    expect(b"4 were refused" in done.stdout, "summary", done.stdout)
+    expect_equal(resp.ask(cluster.client_addresses[0], "FCALL", "d", 0), 1, "the good one")
+    for options, exists in (([], True), (["--replace"], False)):
+        done = transfer(env, cluster, "import", *options, "-", stdin=file)
+        expect_equal(b'name=good" exists' in done.stderr, exists, "again: %r" % done.stderr)
+
+
+@case()
+def keys_of_other_types_are_named_and_the_rest_is_imported(env):
+    cluster = env.cluster(size=1)
+    paths = b"\x17" + string_of(b"paths") + b"\x02" + b"\x02/a\x01\x01f\x01v" + b"\x02/b\x00"
+    members = b"\x18" + string_of(b"members") + b"\x01\x01m" + bytes(8)
+    done = transfer(env, cluster, "import", "-",
+                    stdin=b"VALKEY081" + paths + members + strings(0, 3) + END)
+    expect_equal((done.returncode, imported(done.stdout)), (1, (3, False)), "%s" % (done,))
+    for text in (b'"paths" is a path hash', b'"members" is a set of Valkey whose members expire'):
+        expect(text in done.stderr, "the reason", done.stderr)
+    module = b"\x07" + string_of(b"document") + b"\x81" + bytes(range(8)) + b"\x00"
+    for options, status in (([], 3), (["--skip-modules"], 1)):
+        done = transfer(env, cluster, "import", "--replace", *options, "-",
+                        stdin=BEGIN + module + strings(0, 3) + END)
+        expect_equal((done.returncode, imported(done.stdout)), (status, (3, False)), "%s" % (done,))
 
 
 @case()

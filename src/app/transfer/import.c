@@ -12,7 +12,9 @@
 #include "cli/cli.h"
 #include "cli/escape.h"
 #include "cli/interrupt.h"
+#include "commands/functions.h"
 #include "io/io.h"
+#include "rdb/foreign.h"
 #include "scripts/library.h"
 #include "storage/snapshot_format.h"
 
@@ -28,7 +30,7 @@
 enum {
     PIECE_SIZE = 1024 * 1024,
     PACKED_SIZE_MAX = 512 * 1024 * 1024, /* the largest string that Redis allows */
-    NAMED_MAX = 10,                      /* keys that were left out and are named */
+    NAMED_MAX = 10,                      /* keys that are named for each reason to leave one out */
     TIMEOUT_MS = 60 * 1000,              /* of each request, unless the user says something else */
     INPUT_WAIT_MS = 100, /* how often to look after the cluster while a pipe is silent */
     SILENCE_S = 3,       /* after this time without an answer, the user is told */
@@ -49,9 +51,8 @@ struct import {
     uint64_t answers;     /* of the cluster, when this was last looked at, */
     uint64_t answered_ns; /* and since when there are so many */
     bool tells_silence;
-    unsigned named;
-    uint64_t functions;         /* libraries that were loaded, */
-    uint64_t functions_existed; /* and those that were left out */
+    unsigned named[IMPORT_RESULTS];
+    uint64_t libraries[IMPORT_RESULTS]; /* what became of the libraries of functions */
     struct lua_interpreter interpreter;
     int read_error; /* errno, or 0 */
 };
@@ -162,32 +163,53 @@ static void print_key(const struct rdb_key *key)
     buf_done(&name);
 }
 
-static void on_left_out(struct import_keys *keys, enum import_result result,
-                        const struct rdb_key *key, uint64_t size)
+/* Why something is left out: for one key with the detail of left_out, and for their number. */
+static const struct {
+    const char *one;
+    const char *all;
+} reasons[IMPORT_RESULTS] = {
+    [IMPORT_EXPIRED] = {NULL, "had expired"},
+    [IMPORT_EXISTS] = {"exists", "exist already; --replace overwrites them"},
+    [IMPORT_VALUE_TOO_LARGE] = {"has an element of %s bytes",
+                                "have a value or element above 1 MiB; split it at the old server"},
+    [IMPORT_KEY_TOO_LARGE] = {"has a name of %s bytes",
+                              "have a name above 4,096 bytes; rename them at the old server"},
+    [IMPORT_KEY_EMPTY] = {"has an empty name", "have an empty name; rename them at the old server"},
+    [IMPORT_MODULE] = {"belongs to a module of Redis", "belong to modules of Redis"},
+    [IMPORT_FOREIGN] = {"is %s", "have a type that kvapp does not have; copy their elements into "
+                                 "hashes or plain sets at the old server"},
+    [IMPORT_REFUSED] = {"is refused: %s", "were refused; correct them at the old server"},
+    [IMPORT_DATABASE] = {"is in a database that kvapp does not have",
+                         "are in databases above 15; MOVE them at the old server"},
+    [IMPORT_NO_ELEMENTS] = {"has no elements", "have no elements"},
+};
+
+static void print_reason(enum import_result result, const char *detail)
 {
-    static const char *const reasons[IMPORT_RESULTS] = {
-        [IMPORT_EXISTS] = "exists",
-        [IMPORT_VALUE_TOO_LARGE] = "has an element of %" PRIu64 " bytes",
-        [IMPORT_KEY_TOO_LARGE] = "has a name of %" PRIu64 " bytes",
-        [IMPORT_KEY_EMPTY] = "has an empty name",
-        [IMPORT_MODULE] = "belongs to a module of Redis",
-        [IMPORT_DATABASE] = "is in a database that kvapp does not have",
-        [IMPORT_NO_ELEMENTS] = "has no elements",
-    };
+    struct buf shown = {0};
+    escape_text(slice_of_string(detail), &shown);
+    buf_put_u8(&shown, 0);
+    (void)fputc(' ', stderr);
+    (void)fprintf(stderr, reasons[result].one, (const char *)shown.data);
+    (void)fputc('\n', stderr);
+    buf_done(&shown);
+}
+
+static void on_left_out(struct import_keys *keys, enum import_result result,
+                        const struct rdb_key *key, const char *detail)
+{
     struct import *import = CONTAINER_OF(keys, struct import, keys);
-    if (result == IMPORT_EXPIRED || import->is_quiet || import->named > NAMED_MAX) {
+    if (result == IMPORT_EXPIRED || import->is_quiet || import->named[result] > NAMED_MAX) {
         return;
     }
     progress_end(&import->progress);
-    if (import->named++ == NAMED_MAX) {
-        (void)fputs("Left out: more keys, which are counted below\n", stderr);
+    if (import->named[result]++ == NAMED_MAX) {
+        (void)fputs("Left out: more such keys, which are counted below\n", stderr);
         return;
     }
     (void)fputs("Left out: ", stderr);
     print_key(key);
-    (void)fputc(' ', stderr);
-    (void)fprintf(stderr, reasons[result], size);
-    (void)fputc('\n', stderr);
+    print_reason(result, detail);
 }
 
 static bool on_key(struct rdb_visitor *visitor, struct rdb_input *input, const struct rdb_key *key)
@@ -196,43 +218,66 @@ static bool on_key(struct rdb_visitor *visitor, struct rdb_input *input, const s
     struct import_keys *keys = &import->keys;
     const uint64_t name_size = input->skipped > 0 ? input->skipped : key->name.size;
     show_progress(import);
-    if (key->kind == RDB_KIND_MODULE && !import->skips_modules) {
-        char module[MODULE_NAME_SIZE];
-        rdb_read_module_name(input, module);
-        return import_fail(keys,
-                           "the key \"%.*s\" belongs to the module %s of Redis, and kvapp has no "
-                           "modules; --skip-modules leaves such keys out",
-                           (int)(key->name.size < 200 ? key->name.size : 200),
-                           (const char *)key->name.data, module);
+    const enum import_result result = key->expires_ms != 0 && key->expires_ms <= keys->now_ms
+                                          ? IMPORT_EXPIRED
+                                      : key->kind == RDB_KIND_MODULE  ? IMPORT_MODULE
+                                      : key->kind == RDB_KIND_FOREIGN ? IMPORT_FOREIGN
+                                      : name_size > KEY_SIZE_MAX      ? IMPORT_KEY_TOO_LARGE
+                                      : name_size == 0                ? IMPORT_KEY_EMPTY
+                                      : key->database >= DATABASES    ? IMPORT_DATABASE
+                                                                      : IMPORT_DONE;
+    if (result == IMPORT_DONE) {
+        return import_key(keys, input, key);
     }
-    const enum import_result result =
-        key->kind == RDB_KIND_MODULE                                     ? IMPORT_MODULE
-        : key->expires_ms != 0 && key->expires_ms <= import->keys.now_ms ? IMPORT_EXPIRED
-        : name_size > KEY_SIZE_MAX                                       ? IMPORT_KEY_TOO_LARGE
-        : name_size == 0                                                 ? IMPORT_KEY_EMPTY
-        : key->database >= DATABASES                                     ? IMPORT_DATABASE
-                                                                         : IMPORT_DONE;
-    return result == IMPORT_DONE ? import_key(keys, input, key)
-                                 : import_leave_out(keys, input, key, result, name_size);
+    char size[24];
+    (void)snprintf(size, sizeof size, "%" PRIu64, name_size);
+    return import_leave_out(keys, input, key, result,
+                            result == IMPORT_FOREIGN ? rdb_foreign_of(input, key->type)->name
+                                                     : size);
+}
+
+/* Checks a library and sends it. After IMPORT_REFUSED, keys.refusal says why. */
+static enum import_result load_library(struct import *import, struct slice text)
+{
+    struct import_keys *keys = &import->keys;
+    struct buf library = {0};
+    struct buf error = {0};
+    const struct resp_writer writer = {.out = &error, .version = 2};
+    enum import_result result = IMPORT_REFUSED;
+    if (import->input.skipped > 0) {
+        (void)snprintf(keys->refusal, sizeof keys->refusal,
+                       "ERR a library can have at most %d bytes", LIBRARY_TEXT_MAX);
+    } else if (library_load(&import->interpreter, text, &library, &writer)) {
+        result = import_function(keys, buf_slice(&library));
+    } else { /* The error stands between a dash and the end of a line. */
+        (void)snprintf(keys->refusal, sizeof keys->refusal, "%.*s", (int)error.size - 3,
+                       (const char *)error.data + 1);
+    }
+    buf_done(&library);
+    buf_done(&error);
+    return result;
 }
 
 static bool on_function(struct rdb_visitor *visitor, struct slice text)
 {
     struct import *import = CONTAINER_OF(visitor, struct import, visitor);
-    struct buf library = {0};
-    struct buf error = {0};
-    const struct resp_writer writer = {.out = &error, .version = 2};
-    const bool is_good = library_load(&import->interpreter, text, &library, &writer);
-    bool exists = false;
-    const bool goes_on =
-        is_good ? import_function(&import->keys, buf_slice(&library), &exists)
-                : import_fail(&import->keys, "a library of functions: %.*s",
-                              (int)(error.size > 2 ? error.size - 2 : 0), (const char *)error.data);
-    import->functions += goes_on && !exists;
-    import->functions_existed += exists;
-    buf_done(&library);
-    buf_done(&error);
-    return goes_on;
+    const enum import_result result = load_library(import, text);
+    if (result == IMPORT_FAILED) {
+        return false;
+    }
+    import->libraries[result]++;
+    if (result != IMPORT_DONE && !import->is_quiet) {
+        /* The first line has the name, even if the rest is wrong. */
+        const uint8_t *end = text.size == 0 ? NULL : memchr(text.data, '\n', text.size);
+        const size_t size = end == NULL ? text.size : (size_t)(end - text.data);
+        progress_end(&import->progress);
+        (void)fputs(size == 0 ? "Left out: a library" : "Left out: the library ", stderr);
+        if (size > 0) {
+            print_key(&(struct rdb_key){.name = slice_of(text.data, size)});
+        }
+        print_reason(result, import->keys.refusal);
+    }
+    return true;
 }
 
 /* An append-only file may begin with an RDB file, or consist of one and of later writes. The note
@@ -261,28 +306,24 @@ static void on_module_data(struct rdb_visitor *visitor, const char *module)
 
 /* ---- the report ---- */
 
-static void report_left_out(const struct import_keys *keys)
+/* Returns how many keys or libraries were left out. */
+static uint64_t count_left_out(const uint64_t counts[IMPORT_RESULTS])
 {
-    static const char *const reasons[IMPORT_RESULTS] = {
-        [IMPORT_EXPIRED] = "had expired",
-        [IMPORT_EXISTS] = "exist already; --replace overwrites them",
-        [IMPORT_VALUE_TOO_LARGE] = "have a value or element above 1 MiB",
-        [IMPORT_KEY_TOO_LARGE] = "have a name above 4,096 bytes",
-        [IMPORT_KEY_EMPTY] = "have an empty name",
-        [IMPORT_MODULE] = "belong to modules of Redis",
-        [IMPORT_DATABASE] = "are in databases above 15",
-        [IMPORT_NO_ELEMENTS] = "have no elements",
-    };
     uint64_t all = 0;
     for (size_t i = IMPORT_DONE + 1; i < IMPORT_RESULTS; i++) {
-        all += keys->counts[i];
+        all += counts[i];
     }
-    if (all > 0) {
-        (void)printf("Left out: %" PRIu64 "\n", all);
+    return all;
+}
+
+static void report_left_out(const uint64_t counts[IMPORT_RESULTS], const char *what)
+{
+    if (count_left_out(counts) > 0) {
+        (void)printf("Left out: %" PRIu64 "%s\n", count_left_out(counts), what);
     }
     for (size_t i = IMPORT_DONE + 1; i < IMPORT_RESULTS; i++) {
-        if (keys->counts[i] > 0) {
-            (void)printf("  %" PRIu64 " %s\n", keys->counts[i], reasons[i]);
+        if (counts[i] > 0) {
+            (void)printf("  %" PRIu64 " %s\n", counts[i], reasons[i].all);
         }
     }
 }
@@ -298,15 +339,18 @@ static void report(const struct import *import)
                          kind == RDB_KIND_HASH_EXPIRING ? " with fields that expire" : "");
         }
     }
-    if (import->functions > 0) {
-        (void)printf("  %" PRIu64 " libraries of functions\n", import->functions);
+    if (import->libraries[IMPORT_DONE] > 0) {
+        (void)printf("  %" PRIu64 " libraries of functions\n", import->libraries[IMPORT_DONE]);
     }
-    report_left_out(keys);
-    if (import->functions_existed > 0) {
-        (void)printf("Left out: %" PRIu64 " libraries of functions that exist already\n",
-                     import->functions_existed);
-    }
+    report_left_out(keys->counts, "");
+    report_left_out(import->libraries, " libraries of functions");
     (void)fflush(stdout);
+    if (keys->left_behind.size > 0) {
+        (void)fputs("Note: a part of a value may be left in the key ", stderr);
+        print_key(
+            &(struct rdb_key){.name = buf_slice(&keys->left_behind), .database = keys->left_in});
+        (void)fputs(". The next run replaces it, or else it expires in an hour\n", stderr);
+    }
 }
 
 /* What to do after an import that has ended early. */
@@ -320,25 +364,47 @@ static const char *advice(const struct import_keys *keys)
                             "already";
 }
 
+/* Says why the file cannot be read. The same file would fail again, and damage may have changed
+ * values that were imported before it was noticed. */
+static int refuse_file(const struct import *import)
+{
+    char sentence[2048];
+    const struct rdb_input *input = &import->input;
+    if (import->read_error != 0) {
+        (void)snprintf(sentence, sizeof sentence, "%s: %s%s", import->name,
+                       strerror(import->read_error), advice(&import->keys));
+    } else if (input->cure != NULL) {
+        (void)snprintf(sentence, sizeof sentence, "%s: %s; %s", import->name, input->error,
+                       input->cure);
+    } else {
+        (void)snprintf(sentence, sizeof sentence,
+                       "%s: %s; copy the file again, or let the old server write a new one, and "
+                       "import that%s",
+                       import->name, input->error,
+                       import->keys.counts[IMPORT_DONE] > 0 ? " with --replace" : "");
+    }
+    return refuse(sentence, TRANSFER_USAGE);
+}
+
 /* Returns the exit status, after a message about what went wrong. */
 static int judge(const struct import *import, bool is_read)
 {
     const struct import_keys *keys = &import->keys;
-    char sentence[2048];
     if (keys->has_failed) {
+        char sentence[2048];
         (void)snprintf(sentence, sizeof sentence, "%s%s", keys->error, advice(keys));
         return refuse(sentence, TRANSFER_NO_ANSWER);
     }
     if (!is_read) {
-        (void)snprintf(sentence, sizeof sentence, "%s: %s%s", import->name,
-                       import->read_error != 0 ? strerror(import->read_error) : import->input.error,
-                       advice(keys));
-        return refuse(sentence, TRANSFER_USAGE);
+        return refuse_file(import);
     }
-    uint64_t missing = import->functions_existed;
-    for (size_t i = IMPORT_DONE + 1; i < IMPORT_RESULTS; i++) {
-        missing += i == IMPORT_EXPIRED ? 0 : keys->counts[i];
+    if (keys->counts[IMPORT_MODULE] > 0 && !import->skips_modules) {
+        return refuse("the keys of Redis's modules are missing, since kvapp has no modules; if "
+                      "that is expected, --skip-modules makes it no failure",
+                      TRANSFER_NO_ANSWER);
     }
+    const uint64_t missing = count_left_out(keys->counts) - keys->counts[IMPORT_EXPIRED] +
+                             count_left_out(import->libraries);
     return missing > 0 || import->has_later_writes ? TRANSFER_NOT_ALL : TRANSFER_DONE;
 }
 
@@ -351,6 +417,13 @@ static const char *explain_other_format(struct slice begin)
     if (slice_has_prefix(begin, slice_of_string("\x1f\x8b"))) {
         return "is compressed by gzip; unpack it: gunzip -c FILE.gz | kvapp import -";
     }
+    if (slice_has_prefix(begin, slice_of_string("\x28\xb5\x2f\xfd"))) {
+        return "is compressed by zstd; unpack it: zstd -dc FILE.zst | kvapp import -";
+    }
+    if (slice_has_prefix(begin, slice_of_string("VCS"))) {
+        return "is compressed as a whole by Valkey; let it write a plain file: CONFIG SET "
+               "rdbcompression yes, then BGSAVE";
+    }
     if (snapshot_header_is_one(begin)) {
         return "is a backup of kvapp; to import its keys: kvapp export --backup FILE - | kvapp "
                "import -; to begin a new cluster with it, use kvapp restore";
@@ -360,9 +433,7 @@ static const char *explain_other_format(struct slice begin)
 
 static int import_all(struct import *import, struct slice begin)
 {
-    struct timespec now;
-    (void)clock_gettime(CLOCK_REALTIME, &now);
-    import->keys.now_ms = (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
+    import->keys.now_ms = import_wall_ms();
     import->visitor = (struct rdb_visitor){
         .key = on_key, .function = on_function, .fact = on_fact, .module_data = on_module_data};
     rdb_input_begin(&import->input, begin, read_piece);
@@ -415,8 +486,8 @@ int import_main(const struct options *options)
             connection.options.timeout_ms = TIMEOUT_MS;
         }
         if (kvapp_client_new(&connection.options, &import.keys.client) == 0) {
-            interrupt_hold();
-            kvapp_client_interrupt_when(import.keys.client, import_is_interrupted, &import.keys);
+            interrupt_hold_all();
+            kvapp_client_interrupt_when(import.keys.client, import_gives_up, &import.keys);
             exit_status = run(&import);
             kvapp_client_free(import.keys.client);
         } else {

@@ -20,9 +20,15 @@ enum {
 /* How long to wait for the last answers after an error or Ctrl-C. */
 static const uint64_t LAST_ANSWERS_NS = 1000 * 1000 * 1000;
 
-/* A key under which a large value is put together, and how long that may take. */
+/* How long to wait for a part of a large value then, and again for its removal. That is enough for
+ * an election. */
+static const uint64_t GRACE_NS = 3ULL * 1000 * 1000 * 1000;
+
+/* A key under which a large value is put together, and how long it stays without a new part. */
 static const char unfinished[] = ":kvapp-import";
 static const char unfinished_expiry[] = "+3600000";
+enum { UNFINISHED_MS = 3600000 };
+static const uint64_t RENEW_NS = 60ULL * 1000 * 1000 * 1000;
 
 /* A request in flight. */
 struct import_slot {
@@ -37,10 +43,20 @@ struct import_slot {
 struct importing {
     struct load_arguments load;
     struct import_keys *keys;
+    const struct rdb_input *input;
     const struct rdb_key *key;
     struct buf unfinished; /* the other key of a large value; empty: one call is enough so far */
-    bool exists;           /* The value is only read, since the key exists. */
+    bool has_parts;        /* The cluster may have that key. */
+    uint64_t renewed_ns;   /* when its expiry was set */
+    enum import_result result; /* With any other than IMPORT_DONE, the rest is only read. */
 };
+
+uint64_t import_wall_ms(void)
+{
+    struct timespec now;
+    (void)clock_gettime(CLOCK_REALTIME, &now);
+    return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
+}
 
 bool import_fail(struct import_keys *keys, const char *format, ...)
 {
@@ -83,7 +99,9 @@ static enum import_result result_of(struct import_keys *keys, const struct kvapp
     } else if (slice_equal(value.bytes, slice_of_string(load_busy_error))) {
         return IMPORT_EXISTS;
     } else {
-        (void)import_fail(keys, "%.*s", (int)value.bytes.size, (const char *)value.bytes.data);
+        (void)snprintf(keys->refusal, sizeof keys->refusal, "%.*s", (int)value.bytes.size,
+                       (const char *)value.bytes.data);
+        return IMPORT_REFUSED;
     }
     return IMPORT_FAILED;
 }
@@ -102,10 +120,10 @@ static void on_reply(void *context, const struct kvapp_reply *reply)
     struct import_keys *keys = slot->keys;
     const enum import_result result = result_of(keys, reply);
     count(keys, result, slot->kind);
-    if (result == IMPORT_EXISTS) {
+    if (result == IMPORT_EXISTS || result == IMPORT_REFUSED) {
         struct reader reader = reader_of(buf_slice(&slot->arguments));
         const struct rdb_key key = {.database = slot->database, .name = reader_sized(&reader)};
-        keys->left_out(keys, result, &key, 0);
+        keys->left_out(keys, result, &key, keys->refusal);
     }
     keys->answers++;
     keys->in_flight--;
@@ -118,11 +136,21 @@ static void on_reply(void *context, const struct kvapp_reply *reply)
 
 /* ---- requests ---- */
 
-bool import_is_interrupted(void *context)
+bool import_is_interrupted(struct import_keys *keys)
 {
-    struct import_keys *keys = context;
     keys->waiting(keys);
     return interrupt_pending();
+}
+
+/* A part that is given up at once could still arrive after its key was deleted. */
+bool import_gives_up(void *context)
+{
+    struct import_keys *keys = context;
+    if (!import_is_interrupted(keys) && !keys->has_failed) {
+        return false;
+    }
+    keys->give_up_ns = keys->give_up_ns == 0 ? clock_now_ns() + GRACE_NS : keys->give_up_ns;
+    return clock_now_ns() >= keys->give_up_ns;
 }
 
 /* Runs the client until at most so many requests and bytes are in flight, or one has failed. */
@@ -201,7 +229,7 @@ static bool begin_large(struct importing *importing)
     struct kvapp_reply reply;
     if (!keys->replaces) {
         const int status = call(keys, &stat, &reply);
-        importing->exists = status == 0;
+        importing->result = status == 0 ? IMPORT_EXISTS : IMPORT_DONE;
         if (status != 0 && status != KV_ERR_NOT_FOUND) {
             return fail_request(keys, status);
         }
@@ -232,6 +260,28 @@ static void rename_first_part(struct importing *importing)
     importing->load.words.key = buf_slice(&importing->unfinished);
 }
 
+/* Returns a command for the other key. */
+static struct command about_unfinished(const struct importing *importing, enum operation operation)
+{
+    return (struct command){.operation = operation,
+                            .database = (uint8_t)importing->key->database,
+                            .key = buf_slice(&importing->unfinished)};
+}
+
+/* Keeps the other key from expiring while a slow pipe brings its value. */
+static bool renew(struct importing *importing)
+{
+    if (clock_now_ns() - importing->renewed_ns < RENEW_NS) {
+        return true;
+    }
+    struct command expire = about_unfinished(importing, OPERATION_EXPIRE);
+    struct kvapp_reply reply;
+    expire.expiry = (struct expiry){EXPIRY_AFTER, UNFINISHED_MS};
+    importing->renewed_ns = clock_now_ns();
+    const int status = call(importing->keys, &expire, &reply);
+    return status == 0 || status == KV_ERR_NOT_FOUND || fail_request(importing->keys, status);
+}
+
 /* Sends the elements so far of a large value. */
 static bool send_part(struct load_arguments *load)
 {
@@ -242,55 +292,62 @@ static bool send_part(struct load_arguments *load)
             return false;
         }
         rename_first_part(importing);
+        importing->renewed_ns = clock_now_ns();
     }
-    if (importing->exists) {
+    if (importing->result != IMPORT_DONE || importing->input->skipped > 0) {
         return true;
     }
     const struct command part = call_of(buf_slice(&load->arguments), importing->key->database);
     struct kvapp_reply reply;
+    importing->has_parts = true;
     (void)call(keys, &part, &reply);
-    (void)result_of(keys, &reply);
-    return !keys->has_failed;
+    importing->result = result_of(keys, &reply);
+    return !keys->has_failed && renew(importing);
 }
 
-/* Gives the value its right key and expiry. */
+/* Gives the value its right key and expiry. Sets importing->result if somebody has created the key
+ * meanwhile. */
 static bool end_large(struct importing *importing)
 {
     struct import_keys *keys = importing->keys;
     const struct rdb_key *key = importing->key;
-    const struct slice from = buf_slice(&importing->unfinished);
-    const struct command expire = {
-        .operation = OPERATION_EXPIRE,
-        .database = (uint8_t)key->database,
-        .key = from,
-        .expiry = {key->expires_ms == 0 ? EXPIRY_NEVER : EXPIRY_AT, (int64_t)key->expires_ms},
-    };
-    const struct command rename = {
-        .operation = OPERATION_RENAME,
-        .database = (uint8_t)key->database,
-        .key = from,
-        .target = key->name,
-        .options = keys->replaces ? 0 : OPTION_ABSENT,
-    };
-    const struct command remove = {
-        .operation = OPERATION_DELETE, .database = (uint8_t)key->database, .key = from};
+    struct command rename = about_unfinished(importing, OPERATION_RENAME);
+    rename.target = key->name;
+    rename.options = keys->replaces ? 0 : OPTION_ABSENT;
+    struct command expire = about_unfinished(importing, OPERATION_EXPIRE);
+    expire.expiry =
+        (struct expiry){key->expires_ms == 0 ? EXPIRY_NEVER : EXPIRY_AT, (int64_t)key->expires_ms};
     struct buf commands = {0};
     struct kvapp_reply reply;
     command_encode_into_batch(&expire, &commands);
     command_encode_into_batch(&rename, &commands);
     const struct command both = {.operation = OPERATION_BATCH, .commands = buf_slice(&commands)};
     const int status = call(keys, &both, &reply);
-    const bool is_renamed = reply.count == 2;
     buf_done(&commands);
     if (status != 0) {
         return fail_request(keys, status);
     }
-    if (!is_renamed) { /* Somebody has created the key meanwhile. */
-        (void)call(keys, &remove, &reply);
-        keys->left_out(keys, IMPORT_EXISTS, key, 0);
+    importing->has_parts = reply.count != 2;
+    if (importing->has_parts) {
+        const bool has_expired = key->expires_ms != 0 && key->expires_ms <= import_wall_ms();
+        importing->result = has_expired ? IMPORT_EXPIRED : IMPORT_EXISTS;
     }
-    count(keys, is_renamed ? IMPORT_DONE : IMPORT_EXISTS, importing->load.kind);
-    return !keys->has_failed;
+    return true;
+}
+
+/* Deletes the parts of a value that stays incomplete, also after Ctrl-C or an error. */
+static void discard_parts(struct importing *importing)
+{
+    struct import_keys *keys = importing->keys;
+    const struct command remove = about_unfinished(importing, OPERATION_DELETE);
+    struct kvapp_reply reply;
+    keys->give_up_ns = 0;
+    const int status = client_call(keys->client, &remove, NULL, &reply);
+    if (status != 0 && status != KV_ERR_NOT_FOUND) {
+        buf_append_slice(&keys->left_behind, remove.key);
+        keys->left_in = remove.database;
+        (void)fail_request(keys, status);
+    }
 }
 
 /* ---- all ---- */
@@ -304,35 +361,38 @@ static bool take_nothing(struct rdb_sink *sink, const struct slice *strings, siz
 }
 
 bool import_leave_out(struct import_keys *keys, struct rdb_input *input, const struct rdb_key *key,
-                      enum import_result result, uint64_t size)
+                      enum import_result result, const char *detail)
 {
     struct rdb_sink nothing = {.take = take_nothing};
     keys->counts[result]++;
-    keys->left_out(keys, result, key, size);
+    keys->left_out(keys, result, key, detail);
     return rdb_read_value(input, key->type, &nothing);
 }
 
 /* Sends what is left of a value that was read completely. */
-static bool end_value(struct importing *importing, const struct rdb_input *input)
+static bool end_value(struct importing *importing)
 {
     struct import_keys *keys = importing->keys;
     struct load_arguments *load = &importing->load;
-    const uint64_t too_large = load->too_large > 0 ? load->too_large : input->skipped;
-    enum import_result result = IMPORT_DONE;
-    if (too_large > 0) { /* The first parts, if there are any, expire. */
-        result = IMPORT_VALUE_TOO_LARGE;
+    const uint64_t too_large = load->too_large > 0 ? load->too_large : importing->input->skipped;
+    char size[24];
+    (void)snprintf(size, sizeof size, "%" PRIu64, too_large);
+    if (too_large > 0) {
+        importing->result = IMPORT_VALUE_TOO_LARGE;
     } else if (load->count == 0) {
         /* Of a hash with expiring fields, all have expired. */
-        result = load->kind == RDB_KIND_HASH_EXPIRING ? IMPORT_EXPIRED : IMPORT_NO_ELEMENTS;
-    } else if (importing->exists) {
-        result = IMPORT_EXISTS;
-    } else if (importing->unfinished.size > 0) {
-        return send_part(load) && end_large(importing);
-    } else {
+        importing->result =
+            load->kind == RDB_KIND_HASH_EXPIRING ? IMPORT_EXPIRED : IMPORT_NO_ELEMENTS;
+    } else if (importing->unfinished.size == 0) {
         return submit(keys, load, importing->key->database);
+    } else if (!send_part(load) || (importing->result == IMPORT_DONE && !end_large(importing))) {
+        return false;
     }
-    keys->counts[result]++;
-    keys->left_out(keys, result, importing->key, too_large);
+    count(keys, importing->result, load->kind);
+    if (importing->result != IMPORT_DONE) {
+        keys->left_out(keys, importing->result, importing->key,
+                       too_large > 0 ? size : keys->refusal);
+    }
     return true;
 }
 
@@ -348,17 +408,21 @@ bool import_key(struct import_keys *keys, struct rdb_input *input, const struct 
                  .now_ms = keys->now_ms,
                  .part = send_part},
         .keys = keys,
+        .input = input,
         .key = key,
     };
     load_arguments_begin(&importing.load);
     const bool is_read = rdb_read_value(input, key->type, &importing.load.sink);
-    const bool goes_on = is_read && end_value(&importing, input);
+    const bool goes_on = is_read && end_value(&importing);
+    if (importing.has_parts) {
+        discard_parts(&importing);
+    }
     load_arguments_done(&importing.load);
     buf_done(&importing.unfinished);
-    return goes_on;
+    return goes_on && keys->left_behind.size == 0;
 }
 
-bool import_function(struct import_keys *keys, struct slice library, bool *ret_exists)
+enum import_result import_function(struct import_keys *keys, struct slice library)
 {
     const struct command_row *row = command_row_named(slice_of_string("function|load"));
     struct buf arguments = {0};
@@ -370,19 +434,11 @@ bool import_function(struct import_keys *keys, struct slice library, bool *ret_e
     buf_put_sized(&arguments, library);
     const struct command load = {
         .operation = OPERATION_CALL, .number = row->number, .arguments = buf_slice(&arguments)};
-    struct reply_value value = {0};
-    const int status = call(keys, &load, &reply);
+    (void)call(keys, &load, &reply);
     buf_done(&arguments);
-    struct reader reader = reader_of(slice_of(reply.data, reply.size));
-    if (status != 0 || !reply_value_next(&reader, &value)) {
-        return fail_request(keys, status);
-    }
-    const struct slice text = value.bytes;
-    *ret_exists = value.kind == VALUE_ERROR && !keys->replaces &&
-                  memmem(text.data, text.size, "already exists", 14) != NULL;
-    return value.kind != VALUE_ERROR || *ret_exists ||
-           import_fail(keys, "a library of functions: %.*s", (int)text.size,
-                       (const char *)text.data);
+    const enum import_result result = result_of(keys, &reply);
+    const bool exists = result == IMPORT_REFUSED && strstr(keys->refusal, "ERR Library '") != NULL;
+    return exists ? IMPORT_EXISTS : result;
 }
 
 bool import_finish(struct import_keys *keys)
@@ -400,6 +456,7 @@ bool import_finish(struct import_keys *keys)
 
 void import_keys_done(struct import_keys *keys)
 {
+    buf_done(&keys->left_behind);
     while (keys->free != NULL) {
         struct import_slot *slot = keys->free;
         keys->free = slot->next;

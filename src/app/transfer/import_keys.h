@@ -3,8 +3,9 @@
  *
  * A key becomes a call of KV.LOAD (commands/dump/load.h), with the session of the client: so it is
  * created once, even if the leader changes. A value that is larger than one call is first put
- * together under another key, which then gets the right name. So nobody sees a part of it, and an
- * interrupted import leaves none. A forgotten one expires after an hour.
+ * together under another key, which then gets the right name. So nobody reads a part of it. The
+ * other key is deleted if the value stays incomplete. If the import is killed, or the cluster does
+ * not answer, that key expires an hour after its last part.
  */
 #ifndef APP_TRANSFER_IMPORT_KEYS_H
 #define APP_TRANSFER_IMPORT_KEYS_H
@@ -22,6 +23,8 @@ enum import_result {
     IMPORT_KEY_TOO_LARGE,
     IMPORT_KEY_EMPTY,
     IMPORT_MODULE,
+    IMPORT_FOREIGN,
+    IMPORT_REFUSED,
     IMPORT_DATABASE,
     IMPORT_NO_ELEMENTS,
     IMPORT_RESULTS,
@@ -36,9 +39,9 @@ struct import_keys {
     uint64_t now_ms;
     uint64_t counts[IMPORT_RESULTS];
     uint64_t kinds[RDB_KINDS]; /* how many keys of each type were imported */
-    /* Tells that a key was left out. */
+    /* Tells that a key was left out. `detail` is its size, its type or the cluster's error. */
     void (*left_out)(struct import_keys *keys, enum import_result result, const struct rdb_key *key,
-                     uint64_t size);
+                     const char *detail);
     /* Is called several times a second while the cluster has not answered. */
     void (*waiting)(struct import_keys *keys);
 
@@ -49,6 +52,11 @@ struct import_keys {
     uint64_t answers;     /* how many requests were answered */
     bool answers_missing; /* The cluster may have more keys than `counts` says. */
 
+    uint64_t give_up_ns;    /* The import ends early, and waits for answers until then; 0: not. */
+    struct buf left_behind; /* the other key of a large value, if it could not be deleted, */
+    unsigned left_in;       /* and its database */
+
+    char refusal[256]; /* the error that the cluster has answered last */
     bool has_failed;
     char error[1024];
 };
@@ -59,17 +67,25 @@ bool import_key(struct import_keys *keys, struct rdb_input *input, const struct 
 
 /* Reads the value of a key that is left out. */
 bool import_leave_out(struct import_keys *keys, struct rdb_input *input, const struct rdb_key *key,
-                      enum import_result result, uint64_t size);
+                      enum import_result result, const char *detail);
 
-/* Loads a library of functions, unless it exists, or one of its functions, and must stay. */
-bool import_function(struct import_keys *keys, struct slice library, bool *ret_exists);
+/* Loads a library of functions, unless it exists and must stay. After IMPORT_REFUSED,
+ * keys->refusal says why. */
+enum import_result import_function(struct import_keys *keys, struct slice library);
 
 /* Waits until all keys are there. Returns false after an error: then it waits only for answers that
  * come soon. */
 bool import_finish(struct import_keys *keys);
 
-/* Whether Ctrl-C was pressed. For kvapp_client_interrupt_when, with the import_keys. */
-bool import_is_interrupted(void *keys);
+/* Shows that the import waits, and returns whether Ctrl-C was pressed. */
+bool import_is_interrupted(struct import_keys *keys);
+
+/* Whether a call should stop waiting, some seconds after Ctrl-C or an error. For
+ * kvapp_client_interrupt_when, with the import_keys. */
+bool import_gives_up(void *keys);
+
+/* Returns the milliseconds since 1970. */
+uint64_t import_wall_ms(void);
 
 /* Notes an error, unless there was one before, and returns false. */
 bool import_fail(struct import_keys *keys, const char *format, ...)

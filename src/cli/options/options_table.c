@@ -701,8 +701,8 @@ const struct option option_table[OPTION_COUNT] = {
              "are."),
     [OPTION_SKIP_MODULES] =
         FLAG(OWNER_IMPORT, "skip-modules",
-             "Leave out the keys of Redis's modules, such as JSON documents. Without it, the first "
-             "one ends the import."),
+             "Expect that the keys of Redis's modules, such as JSON documents, are left out. "
+             "Without it, the import of the other keys ends with status 3."),
     [OPTION_BACKUP] =
         {
             .type = OPTION_PATH,

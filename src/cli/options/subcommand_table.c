@@ -93,7 +93,7 @@ const struct subcommand subcommand_table[] = {
         .usage = " FILE",
         .summary = "write the keys of a Redis or Valkey file into a cluster",
         .about =
-            "Reads an RDB file of Redis 2.6 to 8.6 or of Valkey (mostly dump.rdb; SAVE or BGSAVE\n"
+            "Reads an RDB file of Redis 2.6 to 8.8 or of Valkey (mostly dump.rdb; SAVE or BGSAVE\n"
             "writes it), and creates its keys in a running cluster, with their expiries, in all\n"
             "databases. FILE may be - for standard input:\n"
             "\n"

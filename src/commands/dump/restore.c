@@ -10,6 +10,7 @@
 #include "base/limits.h"
 #include "base/number.h"
 #include "rdb/file.h"
+#include "rdb/foreign.h"
 #include "rdb/write.h"
 
 enum {
@@ -115,6 +116,10 @@ static bool decode(struct translation *translation, struct restoring *restoring)
         return translation_fail(translation,
                                 "ERR the value belongs to a module of Redis, and kvapp "
                                 "has none");
+    }
+    if (load->kind == RDB_KIND_FOREIGN) {
+        return translation_fail(translation, "ERR the value is %s, which kvapp does not have",
+                                rdb_foreign_of(&input, type)->name);
     }
     load->strict = &input;
     load_arguments_begin(load);

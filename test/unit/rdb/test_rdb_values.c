@@ -131,6 +131,30 @@ static void a_stream_of_redis_8_6_has_producers(void **state)
                  "00 00 05 01 00 00 00 00 01 00 40 64 40 64 01 0170 01 0169 05 01 01 00", "F ");
 }
 
+/* These are bytes that Redis 8.8 has written. One of two pending entries was given back. */
+static void a_stream_of_redis_8_8_keeps_entries_that_were_given_back(void **state)
+{
+    (void)state;
+    assert_value(RDB_STREAM_5,
+                 "01 10 0000000000000001 0000000000000001 26 260000000f00020100010101816102000102"
+                 "01000100010101040102010101000102010401ff 02 0201 0101 0000 02 01 0167 0201 02 "
+                 "02 00000000000000010000000000000001 0000000000000000 01 "
+                 "00000000000000020000000000000001 2f218baea2010000 01 01 0163 2f218baea2010000 "
+                 "2f218baea2010000 01 00000000000000020000000000000001 "
+                 "01 00000000000000010000000000000001 4064 4064 00 00 00",
+                 "E E F G C P C P ");
+}
+
+static void an_array_of_redis_8_8_is_skipped(void **state)
+{
+    (void)state;
+    assert_value(RDB_ARRAY,
+                 "04 0100 00 03 017a 01 01 0100000000000000 02 02 0000000000000c40 "
+                 "03 00 c30928017878e01b00017878",
+                 "");
+    assert_value(RDB_ARRAY, "01 00 00 09", NULL);
+}
+
 /* If the decoder believed these sizes, the test would need terabytes. */
 static void sizes_beyond_the_data_are_errors(void **state)
 {
@@ -197,6 +221,8 @@ int main(void)
         cmocka_unit_test(the_value_of_a_module_is_skipped),
         cmocka_unit_test(a_file_of_valkey_9_has_fields_that_expire),
         cmocka_unit_test(a_stream_of_redis_8_6_has_producers),
+        cmocka_unit_test(a_stream_of_redis_8_8_keeps_entries_that_were_given_back),
+        cmocka_unit_test(an_array_of_redis_8_8_is_skipped),
         cmocka_unit_test(sizes_beyond_the_data_are_errors),
         cmocka_unit_test(long_strings_are_skipped_and_measured),
         cmocka_unit_test(compressed_bytes_become_the_same_again),
