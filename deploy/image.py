@@ -4,17 +4,20 @@ Writes the container image of kvapp as one file, which podman, docker, skopeo an
     image.py VERSION SECONDS OUT PROGRAM...
 
 It is an image for each processor, named by the end of the program's name (kvapp-x86_64), and an
-index of them (OCI Image Format). Each has one layer, with the program and the folders that a server
-needs, since the root is read-only. Docker without containerd's store reads `manifest.json` instead,
-in which an image has one processor: there the first program gets the name without a suffix.
+index of them (OCI Image Format). Each has one layer: the program, the folders that a server needs,
+since the root is read-only, and the public authorities, by which backups trust a bucket. Docker
+without containerd's store reads `manifest.json` instead, in which an image has one processor: there
+the first program gets the name without a suffix.
 
-SECONDS is the time of everything in it, so the same programs give the same bytes.
+SECONDS is the time of everything in it, so the same programs and authorities give the same bytes.
 """
 
+import glob
 import gzip
 import hashlib
 import io
 import json
+import pathlib
 import sys
 import tarfile
 import time
@@ -23,7 +26,10 @@ ARCHITECTURES = {"x86_64": {"architecture": "amd64"},
                  "aarch64": {"architecture": "arm64", "variant": "v8"}}
 USER = 65532
 FOLDERS = [("bin", 0o755, 0), ("data", 0o700, USER), ("dev", 0o755, 0), ("etc", 0o755, 0),
-           ("proc", 0o555, 0), ("sys", 0o555, 0), ("tmp", 0o1777, 0)]
+           ("etc/ssl", 0o755, 0), ("etc/ssl/certs", 0o755, 0), ("proc", 0o555, 0),
+           ("sys", 0o555, 0), ("tmp", 0o1777, 0)]
+# Those of Debian's ca-certificates. The bundle in /etc may also have private ones of this machine.
+AUTHORITIES = "/usr/share/ca-certificates/mozilla/*.crt"
 CONFIG = {
     "User": "%d:%d" % (USER, USER),
     "Env": ["PATH=/bin", "KVAPP_DATA_DIR=/data", "KVAPP_LISTEN=0.0.0.0:8080",
@@ -53,6 +59,13 @@ def add(archive, name, content, seconds, mode=0o644, owner=0):
         archive.addfile(entry, io.BytesIO(content))
 
 
+def authorities():
+    paths = sorted(glob.glob(AUTHORITIES))
+    if not paths:
+        sys.exit("image.py: the image needs the authorities in %s" % AUTHORITIES)
+    return b"".join(pathlib.Path(path).read_bytes() for path in paths)
+
+
 def layer(program, seconds):
     out = io.BytesIO()
     with tarfile.open(fileobj=out, mode="w", format=tarfile.GNU_FORMAT) as archive:
@@ -60,6 +73,7 @@ def layer(program, seconds):
             add(archive, name, None, seconds, mode, owner)
         with open(program, "rb") as file:
             add(archive, "bin/kvapp", file.read(), seconds, 0o755)
+        add(archive, "etc/ssl/certs/ca-certificates.crt", authorities(), seconds)
     return out.getvalue()
 
 

@@ -82,7 +82,7 @@ cmd_static() {
 
 # Everything in the image has the time of the commit, so that the same commit gives the same image.
 cmd_image() {
-    need "${packages[@]}"
+    need "${packages[@]}" ca-certificates
     local processor programs=()
     for processor in "$(uname -m)" "$(other_processor)"; do
         static_program "$processor"

@@ -127,6 +127,19 @@ static int refuse_command(struct slice name)
     return EXIT_NO_SUBCOMMAND;
 }
 
+/* Whether the words begin with an option of the server. The images of Redis and Valkey take such a
+ * command, so people try it with that of kvapp. */
+static bool lacks_word_server(const struct slice *words, size_t count)
+{
+    if (count == 0 || !slice_has_prefix(words[0], slice_of_string("--")) ||
+        options_first_word(words, count).data != NULL) {
+        return false;
+    }
+    const char *name = (const char *)words[0].data + 2;
+    const struct option *option = option_find(slice_of(name, strcspn(name, "=")));
+    return option != NULL && (option->owners & OWNER_SERVER) != 0;
+}
+
 /* Handles a command line without a subcommand: `help [subcommand]`, --help and --version. */
 static int run_program(const struct options *options, const struct slice *words, size_t count)
 {
@@ -152,6 +165,11 @@ static int run_program(const struct options *options, const struct slice *words,
     if (wants_help || options_number(options, OPTION_HELP) != 0) {
         options_print_overview(stdout);
         return EXIT_SUCCESS;
+    }
+    if (lacks_word_server(words, count)) {
+        (void)fputs("kvapp: a command is missing; to start a server, write \"server\" before the "
+                    "options\n\n",
+                    stderr);
     }
     return refuse_command(options_first_word(words, count));
 }

@@ -116,7 +116,8 @@ const char *io_error_sentence(int64_t result);
 /*
  * Explains why this process may not use the file or directory `path`, which is `directory` or in
  * it: writes whose it is and how to change that, such as "; data/VOTE belongs to root, and this
- * process runs as kvapp: ...". Writes an empty text if `result` is another error.
+ * process runs as kvapp: ...". For a read-only file system it writes the usual causes. Writes an
+ * empty text if `result` is another error.
  */
 void io_explain_refusal(int64_t result, const char *directory, const char *path, char *text,
                         size_t size);

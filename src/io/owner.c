@@ -46,6 +46,11 @@ void io_explain_refusal(int64_t result, const char *directory, const char *path,
                         size_t size)
 {
     text[0] = '\0';
+    if (result == -EROFS) {
+        (void)snprintf(text, size,
+                       "; a service of systemd needs the directory in ReadWritePaths=, a container "
+                       "needs a volume there, and a disk may have become read-only after errors");
+    }
     if (result != -EACCES && result != -EPERM) {
         return;
     }

@@ -9,6 +9,7 @@ KVAPP_IMAGE names an image that `./dev image` made before; it saves a build.
 import json
 import os
 import platform
+import ssl
 import subprocess
 import sys
 from types import SimpleNamespace
@@ -26,7 +27,7 @@ PATH = os.environ.get("KVAPP_IMAGE", os.path.join(ROOT, "build-image", "kvapp.ta
 MIB = 1024 * 1024
 MEMORY = 64 * MIB
 VALUE = "v" * 100000
-EMPTY_FOLDERS = {"bin", "data", "dev", "etc", "proc", "sys", "tmp"}
+FOLDERS = {"bin", "data", "dev", "etc", "proc", "sys", "tmp"}
 
 
 def image(processor=platform.machine()):
@@ -34,16 +35,20 @@ def image(processor=platform.machine()):
 
 
 @case()
-def the_image_has_only_the_program_for_both_processors(env):
+def the_image_has_only_the_program_and_authorities_for_both_processors(env):
     for processor, architecture in container.ARCHITECTURES.items():
         shown = subprocess.run(["skopeo", "--override-arch", architecture, "inspect", "--config",
                                 "oci-archive:" + PATH], check=True, capture_output=True)
         expect_equal(json.loads(shown.stdout)["architecture"], architecture, "what skopeo finds")
         folder = os.path.join(env.folder, processor)
         image(processor).unpack(folder)
-        expect_equal(set(os.listdir(folder)), EMPTY_FOLDERS, "folders")
-        files = [os.path.join(path, name) for path, _, names in os.walk(folder) for name in names]
-        expect_equal(files, [os.path.join(folder, "bin", "kvapp")], "files")
+        expect_equal(set(os.listdir(folder)), FOLDERS, "folders")
+        files = sorted(os.path.join(path, name)
+                       for path, _, names in os.walk(folder) for name in names)
+        expect_equal(files, [folder + "/bin/kvapp", folder + "/etc/ssl/certs/ca-certificates.crt"],
+                     "files")
+        trusted = ssl.create_default_context(cafile=files[1]).get_ca_certs()
+        expect("Amazon Root CA 1" in str(trusted), "backups can trust S3")
         expect(os.path.getsize(files[0]) < 12 * MIB, "a small program:", os.path.getsize(files[0]))
 
 

@@ -272,6 +272,17 @@ def a_server_waits_for_the_disk_behind_its_link(env):
 
 
 @case(timeout=900)
+def a_server_says_how_to_allow_another_folder_for_its_data(env):
+    del env
+    machine = serving()
+    machine.run("install", "-d", "-o", "kvapp", "/srv/kvapp")
+    machine.write(CONFIGURATION, "data-dir = /srv/kvapp\n")
+    machine.run("systemctl", "restart", "kvapp", status=1)
+    wait_until(lambda: "ReadWritePaths=" in machine.run("journalctl", "--unit=kvapp"), 10,
+               "the journal has the cure")
+
+
+@case(timeout=900)
 def a_wrong_link_starts_no_server_and_changes_no_owner(env):
     del env
     machine = serving()
