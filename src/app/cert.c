@@ -17,6 +17,7 @@ struct cert_run {
     uint32_t days;
     const char *cluster; /* NULL: a server alone, at the address that is the default everywhere */
     struct address_list members;
+    GENERAL_NAMES *more_names;
     struct certificate_pair first_server;
     struct certificate_pair first_client;
     const char *first_user; /* NULL: there are only servers */
@@ -136,7 +137,7 @@ static int add_server(struct cert_run *run, const char *host)
         *at = (char)(*at == ':' || *at == '/' ? '_' : *at); /* scp takes a colon for a host */
     }
     const struct certificate_request request = {
-        .kind = CERTIFICATE_SERVER, .name = host, .days = run->days};
+        .kind = CERTIFICATE_SERVER, .name = host, .more_names = run->more_names, .days = run->days};
     struct certificate_pair pair;
     const int err = certificate_directory_add(&run->directory, name, &request, &pair);
     if (err == 0) {
@@ -192,6 +193,29 @@ static bool user_is_valid(struct slice user)
     return user.size > 0 && user.size <= USER_SIZE_MAX;
 }
 
+/* Reads --names. Returns false after a message. */
+static bool take_names(struct cert_run *run, const char *list)
+{
+    static const char separators[] = ", \t\r\n";
+    run->more_names = GENERAL_NAMES_new();
+    for (const char *at = list + strspn(list, separators); *at != '\0';
+         at += strspn(at, separators)) {
+        char host[ADDRESS_SIZE_MAX];
+        const size_t size = strcspn(at, separators);
+        (void)snprintf(host, sizeof host, "%.*s", (int)size, at);
+        if (size >= sizeof host || !certificate_names_add(run->more_names, host)) {
+            (void)fprintf(stderr,
+                          "kvapp cert: --names: \"%s\" is no host name or IP address: write it "
+                          "without a port, such as db.example\n",
+                          host);
+            GENERAL_NAMES_free(run->more_names);
+            return false;
+        }
+        at += size;
+    }
+    return true;
+}
+
 static int make_all(struct cert_run *run, const struct options *options)
 {
     int err = certificate_directory_open(&run->directory, options_string(options, OPTION_DIR),
@@ -229,7 +253,12 @@ int cert_main(const struct options *options)
                            error, sizeof error) != 0) {
         return refuse(error, CERT_USAGE);
     }
+    const char *names = options_string(options, OPTION_NAMES);
+    if (names != NULL && !take_names(&run, names)) {
+        return CERT_USAGE;
+    }
     const int err = make_all(&run, options);
+    GENERAL_NAMES_free(run.more_names);
     certificate_directory_done(&run.directory);
     if (err != 0) {
         return refuse(run.directory.error, CERT_FAILED);

@@ -2,8 +2,6 @@
 
 #include <openssl/ec.h>
 #include <openssl/rand.h>
-#include <openssl/x509v3.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -81,17 +79,76 @@ static bool add_host(GENERAL_NAMES *names, const char *host)
     return true;
 }
 
-/* Programs on the server's own machine, such as monitoring, reach it as localhost. */
-static bool add_hosts(X509 *certificate, const char *host)
+bool certificate_names_add(GENERAL_NAMES *names, const char *host)
 {
+    static const char allowed[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ"
+                                  "0123456789-_.";
+    const char *name = strncmp(host, "*.", 2) == 0 ? host + 2 : host;
+    ASN1_OCTET_STRING *address = a2i_IPADDRESS(host);
+    const bool is_host =
+        address != NULL || (name[0] != '\0' && name[strspn(name, allowed)] == '\0');
+    ASN1_OCTET_STRING_free(address);
+    return is_host && add_host(names, host);
+}
+
+static bool has_name(const GENERAL_NAMES *names, GENERAL_NAME *name)
+{
+    for (int i = 0; i < sk_GENERAL_NAME_num(names); i++) {
+        if (GENERAL_NAME_cmp(sk_GENERAL_NAME_value(names, i), name) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static GENERAL_NAMES *names_of(const X509 *certificate)
+{
+    return certificate == NULL ? NULL
+                               : X509_get_ext_d2i(certificate, NID_subject_alt_name, NULL, NULL);
+}
+
+bool certificate_has_names(const X509 *certificate, const GENERAL_NAMES *names)
+{
+    GENERAL_NAMES *present = names_of(certificate);
+    bool has_all = true;
+    for (int i = 0; i < sk_GENERAL_NAME_num(names) && has_all; i++) {
+        has_all = has_name(present, sk_GENERAL_NAME_value(names, i));
+    }
+    GENERAL_NAMES_free(present);
+    return has_all;
+}
+
+static bool add_missing(GENERAL_NAMES *names, const GENERAL_NAMES *more)
+{
+    for (int i = 0; i < sk_GENERAL_NAME_num(more); i++) {
+        if (has_name(names, sk_GENERAL_NAME_value(more, i))) {
+            continue;
+        }
+        GENERAL_NAME *copy = GENERAL_NAME_dup(sk_GENERAL_NAME_value(more, i));
+        if (copy == NULL || sk_GENERAL_NAME_push(names, copy) == 0) {
+            GENERAL_NAME_free(copy);
+            return false;
+        }
+    }
+    return true;
+}
+
+/* Programs on the server's own machine, such as monitoring, reach it as localhost. */
+static bool add_hosts(X509 *certificate, const struct certificate_request *request,
+                      const X509 *previous)
+{
+    const char *host = request->name;
     static const char *const local[] = {"localhost", "127.0.0.1", "::1"};
     GENERAL_NAMES *names = sk_GENERAL_NAME_new_null();
     bool added = names != NULL && add_host(names, host);
     for (size_t i = 0; i < sizeof local / sizeof *local && added; i++) {
         added = strcmp(local[i], host) == 0 || add_host(names, local[i]);
     }
-    added = added && X509_add1_ext_i2d(certificate, NID_subject_alt_name, names, 0, 0) == 1;
-    sk_GENERAL_NAME_pop_free(names, GENERAL_NAME_free);
+    GENERAL_NAMES *kept = names_of(previous);
+    added = added && add_missing(names, kept) && add_missing(names, request->more_names) &&
+            X509_add1_ext_i2d(certificate, NID_subject_alt_name, names, 0, 0) == 1;
+    GENERAL_NAMES_free(kept);
+    GENERAL_NAMES_free(names);
     return added;
 }
 
@@ -130,7 +187,7 @@ static bool add_extensions(X509 *certificate, X509 *authority, enum certificate_
 }
 
 X509 *certificate_new(const struct certificate_request *request, EVP_PKEY *key,
-                      const struct certificate_issuer *issuer)
+                      const struct certificate_issuer *issuer, const X509 *previous)
 {
     X509 *certificate = X509_new();
     X509 *authority = issuer->certificate == NULL ? certificate : issuer->certificate;
@@ -140,7 +197,7 @@ X509 *certificate_new(const struct certificate_request *request, EVP_PKEY *key,
         X509_set_pubkey(certificate, key) == 1 && set_subject(certificate, request->name) &&
         X509_set_issuer_name(certificate, X509_get_subject_name(authority)) == 1 &&
         add_extensions(certificate, authority, request->kind) &&
-        (request->kind != CERTIFICATE_SERVER || add_hosts(certificate, request->name)) &&
+        (request->kind != CERTIFICATE_SERVER || add_hosts(certificate, request, previous)) &&
         X509_sign(certificate, signing_key, EVP_sha256()) > 0) {
         return certificate;
     }

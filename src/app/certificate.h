@@ -6,7 +6,8 @@
 #ifndef APP_CERTIFICATE_H
 #define APP_CERTIFICATE_H
 
-#include <openssl/x509.h>
+#include <openssl/x509v3.h>
+#include <stdbool.h>
 #include <stdint.h>
 
 enum certificate_kind { CERTIFICATE_AUTHORITY, CERTIFICATE_SERVER, CERTIFICATE_CLIENT };
@@ -16,7 +17,8 @@ struct certificate_request {
     /* A server's host name or IP address; the user of a client; NULL: an authority, which is named
      * after its key, so that two of them can be told apart. */
     const char *name;
-    uint32_t days; /* from now on; fewer if the authority ends before */
+    const GENERAL_NAMES *more_names; /* of a server; NULL: none */
+    uint32_t days;                   /* from now on; fewer if the authority ends before */
 };
 
 /* The authority that signs. Both are NULL for an authority, which signs itself. */
@@ -25,10 +27,18 @@ struct certificate_issuer {
     EVP_PKEY *key;
 };
 
-/* Return NULL after an error, which is in OpenSSL's queue. */
+/* Return NULL after an error, which is in OpenSSL's queue. A server keeps the names of its
+ * `previous` certificate, which may be NULL. */
 EVP_PKEY *certificate_key_new(void);
 X509 *certificate_new(const struct certificate_request *request, EVP_PKEY *key,
-                      const struct certificate_issuer *issuer);
+                      const struct certificate_issuer *issuer, const X509 *previous);
+
+/* Appends a host name, which may begin with "*.", or an IP address. Returns false if the text is
+ * neither. */
+bool certificate_names_add(GENERAL_NAMES *names, const char *host);
+
+/* Whether the certificate has all of these names. */
+bool certificate_has_names(const X509 *certificate, const GENERAL_NAMES *names);
 
 /* Returns how many whole days are left until the end. Negative: it has ended. */
 int certificate_days_left(const X509 *certificate);

@@ -122,12 +122,13 @@ static int make_key(struct certificate_directory *directory, const char *path, E
     return err;
 }
 
+/* Replaces *certificate, which may be NULL. */
 static int make_certificate(struct certificate_directory *directory, const char *path,
                             const struct certificate_request *request, EVP_PKEY *key,
-                            X509 **ret_certificate)
+                            X509 **certificate)
 {
     BIO *text = BIO_new(BIO_s_mem());
-    X509 *made = certificate_new(request, key, &directory->authority);
+    X509 *made = certificate_new(request, key, &directory->authority, *certificate);
     int err = 0;
     if (text == NULL || made == NULL || PEM_write_bio_X509(text, made) != 1) {
         err = refuse_openssl(directory, path);
@@ -139,8 +140,8 @@ static int make_certificate(struct certificate_directory *directory, const char 
         X509_free(made);
         return err;
     }
-    X509_free(*ret_certificate);
-    *ret_certificate = made;
+    X509_free(*certificate);
+    *certificate = made;
     return 0;
 }
 
@@ -211,9 +212,10 @@ static int ensure_pair(struct certificate_directory *directory, const char *name
         return err;
     }
     const bool exists = both->certificate != NULL;
-    const bool ends = exists && request->kind != CERTIFICATE_AUTHORITY &&
-                      certificate_days_left(both->certificate) < CERTIFICATE_RENEW_DAYS;
-    pair->change = !exists ? CERTIFICATE_MADE : ends ? CERTIFICATE_RENEWED : CERTIFICATE_KEPT;
+    const bool is_old = exists && request->kind != CERTIFICATE_AUTHORITY &&
+                        (certificate_days_left(both->certificate) < CERTIFICATE_RENEW_DAYS ||
+                         !certificate_has_names(both->certificate, request->more_names));
+    pair->change = !exists ? CERTIFICATE_MADE : is_old ? CERTIFICATE_RENEWED : CERTIFICATE_KEPT;
     pair->key_change = both->key == NULL ? CERTIFICATE_MADE : CERTIFICATE_KEPT;
     if (both->key == NULL) {
         err = make_key(directory, pair->key, &both->key);

@@ -40,8 +40,8 @@ int certificate_directory_open(struct certificate_directory *directory, const ch
                                struct certificate_pair *ret_authority);
 void certificate_directory_done(struct certificate_directory *directory);
 
-/* Makes the pair with this name unless it exists, and renews a certificate that ends soon. Refuses
- * files that do not belong together. Returns 0 or a KV_ERR_*. */
+/* Makes the pair with this name unless it exists, and renews a certificate that ends soon or lacks
+ * a name. Refuses files that do not belong together. Returns 0 or a KV_ERR_*. */
 int certificate_directory_add(struct certificate_directory *directory, const char *name,
                               const struct certificate_request *request,
                               struct certificate_pair *ret_pair);

@@ -128,6 +128,23 @@ def a_certificate_that_ends_soon_is_renewed_with_the_same_key(env):
 
 
 @case()
+def more_names_are_added_to_a_certificate_and_outlast_its_renewal(env):
+    def names():
+        lines = shown(env, "server-db1.pem", "-ext", "subjectAltName").splitlines()
+        return sorted(lines[1].strip().split(", "))
+
+    more = ("--cluster", "db1:8080", "--names", "db, *.db.example,10.0.0.9,db1,")
+    wanted = sorted(LOCAL | {"DNS:db1", "DNS:db", "DNS:*.db.example", "IP Address:10.0.0.9"})
+    cert(env, "--cluster", "db1:8080")
+    expect(" renewed " in cert(env, *more, "--days", "59"), "missing names renew it")
+    expect_equal(names(), wanted, "names")
+    expect(" renewed " in cert(env, "--cluster", "db1:8080"), "its end renews it")
+    expect_equal(names(), wanted, "names after the renewal")
+    expect("Nothing to do" in cert(env, *more), "names that it has change nothing")
+    expect("without a port" in cert(env, "--names", "db:6379", status=2), "an address")
+
+
+@case()
 def files_that_do_not_belong_together_are_refused_and_kept(env):
     cert(env, "--cluster", "db1:8080,db2:8080")
     os.rename(path(env, "server-db1-key.pem"), path(env, "away"))

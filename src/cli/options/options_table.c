@@ -713,6 +713,16 @@ const struct option option_table[OPTION_COUNT] = {
         },
     [OPTION_DAYS] = COUNT(OWNER_CERT, "days", "N", RANGE(1, 3650), "365",
                           "How long new certificates are valid."),
+    [OPTION_NAMES] =
+        {
+            .type = OPTION_TEXT,
+            .owners = OWNER_CERT,
+            .name = "names",
+            .value_name = "LIST",
+            .help = "More host names and IP addresses for the certificates of servers, such as "
+                    "db.example,*.db.example,10.0.0.9. A certificate that lacks one is renewed. "
+                    "It keeps the names that it has.",
+        },
     [OPTION_CLIENTS] =
         COUNT(OWNER_BENCH, "clients", "N", RANGE(1, 10000), "50",
               "The number of clients. Each has its own connections and its own session."),
