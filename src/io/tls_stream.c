@@ -152,14 +152,28 @@ static void shake_hands(struct tls_stream *tls)
     }
 }
 
+/* A probe on the server's machine shows the server's certificate, which may lack the purpose of
+ * clients. */
+static bool is_own_certificate(const SSL *session, const X509_STORE_CTX *check)
+{
+    return SSL_is_server(session) == 1 &&
+           X509_cmp(X509_STORE_CTX_get0_cert(check), SSL_get_certificate(session)) == 0;
+}
+
 static int on_certificate(int is_valid, X509_STORE_CTX *check)
 {
-    if (is_valid == 0) {
-        SSL *session = X509_STORE_CTX_get_ex_data(check, SSL_get_ex_data_X509_STORE_CTX_idx());
-        struct tls_stream *tls = SSL_get_app_data(session);
-        tls_explain_refusal(check, tls->name, tls->error);
+    if (is_valid != 0) {
+        return is_valid;
     }
-    return is_valid;
+    SSL *session = X509_STORE_CTX_get_ex_data(check, SSL_get_ex_data_X509_STORE_CTX_idx());
+    if (X509_STORE_CTX_get_error(check) == X509_V_ERR_INVALID_PURPOSE &&
+        is_own_certificate(session, check)) {
+        X509_STORE_CTX_set_error(check, X509_V_OK);
+        return 1;
+    }
+    struct tls_stream *tls = SSL_get_app_data(session);
+    tls_explain_refusal(check, tls->name, tls->error);
+    return 0;
 }
 
 /* ---- sending ---- */

@@ -165,6 +165,22 @@ def required_certificates_of_clients(env):
 
 
 @case()
+def the_probe_of_a_server_needs_no_certificate_for_clients(env):
+    authority = Authority(env.folder)
+    own, other = (authority.sign(name, purposes="serverAuth") for name in ("own", "other"))
+    server = env.cluster(size=1, wait=False,
+                         arguments=options(authority, own, "--tls-clients", "required")).servers[0]
+
+    def probe(certificate):
+        return env.run("server", "--bind", server.address, "--http-port",
+                       server.http_address.split(":")[1], *options(authority, certificate),
+                       "--probe", "live").returncode
+
+    wait_until(lambda: probe(own) == 0, 15, "the probe succeeds")
+    expect_equal(probe(other), 1, "status with the certificate of another server")
+
+
+@case()
 def the_port_for_members_takes_only_members(env):
     cluster, authority = secured(env)
     server = cluster.servers[0]
