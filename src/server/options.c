@@ -205,6 +205,22 @@ static int take_data_dir(const struct kvapp_node_options *options, struct node_c
                      sizeof config->data_dir, error, error_size);
 }
 
+/* With --replace-lost, a server that is not in the list is a new one, such as a pod after `kubectl
+ * scale`. It waits until it is added. It begins no cluster, since its list differs from the list of
+ * the others. */
+static void add_unlisted(const char *bind, struct address_list *members)
+{
+    struct listed_member self = {.id = 1};
+    if (members->count == MEMBERS_MAX || address_add_port(bind, 0, self.address) != 0 ||
+        address_list_find_address(members, bind) != NULL) {
+        return;
+    }
+    while (address_list_find(members, self.id) != NULL) {
+        self.id++;
+    }
+    members->at[members->count++] = self;
+}
+
 /* Reads the initial members, and finds out which of them this server is. */
 static int take_list(const struct kvapp_node_options *options, struct node_config *config,
                      char *error, size_t error_size)
@@ -226,6 +242,9 @@ static int take_list(const struct kvapp_node_options *options, struct node_confi
         return err;
     }
     config->replace_lost = options->replace_lost;
+    if (options->replace_lost && options->bind != NULL && options->node_id == 0) {
+        add_unlisted(options->bind, &config->members);
+    }
     const struct listed_member *self = NULL;
     err = find_self(options, &config->members, &self, error, error_size);
     if (err != 0) {

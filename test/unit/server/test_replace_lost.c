@@ -44,8 +44,7 @@ static void begin(struct cluster *cluster)
     }
 }
 
-/* All servers have the same options, except for their own address. */
-static void start(struct cluster *cluster, size_t server)
+static void start_with(struct cluster *cluster, size_t server, const char *list)
 {
     char address[32];
     char error[512];
@@ -53,7 +52,7 @@ static void start(struct cluster *cluster, size_t server)
     kvapp_node_options_init(&options);
     (void)snprintf(address, sizeof address, "10.0.0.%zu:7000", server + 1);
     options.bind = address;
-    options.cluster = LIST;
+    options.cluster = list;
     options.data_dir = "/data";
     options.replace_lost = true;
     options.log = take_line;
@@ -63,6 +62,12 @@ static void start(struct cluster *cluster, size_t server)
     assert_int_equal(
         node_new_on(cluster->ios[server], &options, error, sizeof error, &cluster->nodes[server]),
         0);
+}
+
+/* All servers have the same options, except for their own address. */
+static void start(struct cluster *cluster, size_t server)
+{
+    start_with(cluster, server, LIST);
 }
 
 static void kill_server(struct cluster *cluster, size_t server)
@@ -197,6 +202,21 @@ static void a_new_cluster_needs_all_servers(void **state)
     end(&cluster);
 }
 
+static void a_server_that_is_not_in_the_list_waits_and_begins_no_cluster(void **state)
+{
+    struct cluster cluster;
+    (void)state;
+    begin(&cluster);
+    start_with(&cluster, 2, "10.0.0.1:7000,10.0.0.2:7000");
+    start_with(&cluster, 0, "10.0.0.1:7000,10.0.0.2:7000");
+    start_with(&cluster, 1, "10.0.0.1:7000,10.0.0.2:7000");
+    run_for(&cluster, 20 * (uint64_t)SECOND_US);
+    assert_string_equal(voters(&cluster), "1 2");
+    assert_true(has_logged(2, "member add N=10.0.0.3:7000"));
+    assert_false(has_logged(2, "a new cluster begins"));
+    end(&cluster);
+}
+
 static void a_cluster_with_data_starts_without_all_servers(void **state)
 {
     struct cluster cluster;
@@ -244,8 +264,8 @@ static void servers_of_an_older_version_are_not_asked(void **state)
     run_for(&cluster, 20 * (uint64_t)SECOND_US);
     assert_string_equal(voters(&cluster), "1 2 3");
     assert_true(has_logged(1, "runs an older version of kvapp"));
-    cluster.nodes[0]->level.understood = LEVEL_ADMISSION;
-    cluster.nodes[2]->level.understood = LEVEL_ADMISSION;
+    cluster.nodes[0]->level.understood = LEVEL_NEWEST;
+    cluster.nodes[2]->level.understood = LEVEL_NEWEST;
     run_until(&cluster, second_is_replaced);
     end(&cluster);
 }
@@ -496,6 +516,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_new_cluster_needs_all_servers),
+        cmocka_unit_test(a_server_that_is_not_in_the_list_waits_and_begins_no_cluster),
         cmocka_unit_test(a_cluster_with_data_starts_without_all_servers),
         cmocka_unit_test(a_server_that_lost_its_data_joins_with_a_new_id),
         cmocka_unit_test(servers_of_an_older_version_are_not_asked),
