@@ -1,7 +1,8 @@
 # Alerts for clusters of kvapp. docs/MONITORING.md says under "Alerts" how to load them. The
 # annotation `runbook` names the part of the manual that helps.
 #
-# Prometheus must scrape the servers in a job `kvapp`. The label `cluster` tells clusters apart.
+# Prometheus must scrape the servers in a job `kvapp`. The label `cluster` tells clusters apart,
+# together with `namespace` in Kubernetes.
 # None of these alerts fires while servers are restarted one after the other.
 
 groups:
@@ -10,7 +11,7 @@ groups:
       - alert: KvappNoLeader
         # A server that does not answer counts as one that knows no leader, so that this alert also
         # fires when all servers are down.
-        expr: max by (job, cluster) (kvapp_raft_has_leader or up{job="kvapp"} * 0) == 0
+        expr: max by (job, namespace, cluster) (kvapp_raft_has_leader or up{job="kvapp"} * 0) == 0
         # An election takes less than a second. Two missed scrapes are no reason to wake somebody.
         for: 1m
         labels:
@@ -20,6 +21,22 @@ groups:
           description: >-
             Nothing is written, and only stale reads are answered. Start the servers that are down,
             or repair the network between them: the cluster works again when a majority is up.
+          runbook: docs/OPERATING.md#too-few-servers
+
+      - alert: KvappClusterGone
+        # Pods that cannot start have no address, so Prometheus has no targets and no `up` for them.
+        # This alert ends after a day, since the cluster may have been removed on purpose.
+        expr: |-
+          group by (job, namespace, cluster) (last_over_time(up{job="kvapp"}[1d]))
+            unless group by (job, namespace, cluster) (up{job="kvapp"})
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: Prometheus finds no server of cluster {{ $labels.cluster }} any more
+          description: >-
+            In Kubernetes, `kubectl describe pod` says why the pods do not start. If the cluster was
+            removed or renamed on purpose, silence this alert for a day.
           runbook: docs/OPERATING.md#too-few-servers
 
       - alert: KvappDiskFull
@@ -38,7 +55,7 @@ groups:
           runbook: docs/OPERATING.md#a-full-disk
 
       - alert: KvappMemoryFull
-        expr: max by (job, cluster) (kvapp_problem{problem="memory_full"}) == 1
+        expr: max by (job, namespace, cluster) (kvapp_problem{problem="memory_full"}) == 1
         for: 1m
         labels:
           severity: critical
@@ -52,8 +69,8 @@ groups:
       - alert: KvappMemoryLow
         # Followers still report this when the leader already refuses writes.
         expr: |-
-          max by (job, cluster) (kvapp_problem{problem="memory_low"}) == 1
-            unless max by (job, cluster) (kvapp_problem{problem="memory_full"}) == 1
+          max by (job, namespace, cluster) (kvapp_problem{problem="memory_low"}) == 1
+            unless max by (job, namespace, cluster) (kvapp_problem{problem="memory_full"}) == 1
         # Keys that expire may end it.
         for: 10m
         labels:
@@ -82,8 +99,8 @@ groups:
       - alert: KvappMemberAway
         # The leader misses more members than KvappServerDown reports.
         expr: |-
-          sum by (job, cluster) (kvapp_member_connected == bool 0)
-            > sum by (job, cluster) (up{job="kvapp"} == bool 0)
+          sum by (job, namespace, cluster) (kvapp_member_connected == bool 0)
+            > sum by (job, namespace, cluster) (up{job="kvapp"} == bool 0)
         # A server that was restarted takes part when it has loaded its keys.
         for: 10m
         labels:
@@ -97,7 +114,7 @@ groups:
           runbook: docs/OPERATING.md#when-a-server-stopped
 
       - alert: KvappMemberBehind
-        expr: max by (job, cluster) (kvapp_problem{problem="member_behind"}) == 1
+        expr: max by (job, namespace, cluster) (kvapp_problem{problem="member_behind"}) == 1
         # A new or restarted server first catches up. At the usual --snapshot-rate it receives
         # 38 GB in ten minutes.
         for: 10m
@@ -124,7 +141,7 @@ groups:
 
       - alert: KvappLeaderChanges
         # A rolling restart of five servers changes the leader at most five times.
-        expr: max by (job, cluster) (increase(kvapp_raft_leader_changes_total[15m])) > 6
+        expr: max by (job, namespace, cluster) (increase(kvapp_raft_leader_changes_total[15m])) > 6
         labels:
           severity: warning
         annotations:
@@ -138,7 +155,7 @@ groups:
         # Only the leader measures its disk. An SSD needs some milliseconds for a sync, and a hard
         # disk up to 30.
         expr: |-
-          histogram_quantile(0.99, sum by (job, cluster, instance, le) (
+          histogram_quantile(0.99, sum by (job, namespace, cluster, instance, le) (
             rate(kvapp_write_phase_duration_seconds_bucket{phase="disk"}[5m]))) > 0.1
         for: 10m
         labels:
@@ -156,11 +173,9 @@ groups:
         # request in twenty fails for ten minutes, something is broken, here or there. With few
         # clients one mistake is a large part, so there must also be an error every ten seconds.
         expr: |-
-          sum by (job, cluster) (rate(kvapp_request_duration_seconds_count{result="error"}[5m]))
-            / sum by (job, cluster) (rate(kvapp_request_duration_seconds_count[5m])) > 0.05
-          and
-          sum by (job, cluster) (rate(kvapp_request_duration_seconds_count{result="error"}[5m]))
-            > 0.1
+          (sum by (job, namespace, cluster) (
+            rate(kvapp_request_duration_seconds_count{result="error"}[5m])) > 0.1)
+          / sum by (job, namespace, cluster) (rate(kvapp_request_duration_seconds_count[5m])) > 0.05
         for: 10m
         labels:
           severity: warning
@@ -200,9 +215,9 @@ groups:
         # The leader reports the problem after two intervals of `backup --every`, also if there has
         # never been a good backup. Backups from cron have no interval, and get two days.
         expr: |-
-          max by (job, cluster) (kvapp_problem{problem="backup_overdue"}) == 1
-            or min by (job, cluster) (kvapp_backup_age_seconds) > 2 * 86400
-              unless max by (job, cluster) (kvapp_backup_interval_seconds)
+          max by (job, namespace, cluster) (kvapp_problem{problem="backup_overdue"}) == 1
+            or min by (job, namespace, cluster) (kvapp_backup_age_seconds) > 2 * 86400
+              unless max by (job, namespace, cluster) (kvapp_backup_interval_seconds)
         for: 1m
         labels:
           severity: warning

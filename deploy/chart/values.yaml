@@ -1,17 +1,19 @@
-# docs/KUBERNETES.md explains these values and the procedures.
+# docs/KUBERNETES.md explains these values and the procedures. Helm refuses other names.
 
 # Three servers survive the loss of one, five of two. Read "More servers" before you change this.
 replicas: 3
 
 image:
   repository: kvapp
-  tag: "" # without it, the chart's version
+  tag: "" # or a digest; without it, the chart's version
   pullPolicy: IfNotPresent
   pullSecrets: [] # such as [{name: registry}]
 
-storage: # of each server: seven times the memory of all keys, and 1 GB
-  size: 10Gi
-  class: "" # without it, the default one
+storage: # of each server. Read "Larger volumes" before you change this.
+  size: 10Gi # seven times the memory of all keys, and 1 GB
+  class: "" # without it, the default one; "-": none, for volumes that you made
+  labels: {} # of the claims
+  annotations: {}
 
 # Each server holds all keys in memory. When a tenth of the limit is left, puts are refused.
 resources:
@@ -20,6 +22,10 @@ resources:
     memory: 512Mi
   limits:
     memory: 1Gi
+
+# Of the backups, the job for the users and the test. Without it, they request 50m and 64Mi, and
+# their limits are one processor and 256Mi.
+clientResources: {}
 
 # More options of `kvapp server`, such as {log-format: json, snapshot-rate: 128M}
 options: {}
@@ -33,26 +39,82 @@ tls:
   authority: ca.crt
 
 users:
-  # A secret with two files: `password` is that of the user default, and `commands` are those of
-  # `kvapp client` that make the users. Without it, everybody may do everything.
-  secret: ""
+  secret: "" # with these files; without a secret, everybody may do everything
+  passwordKey: password # that of the user default
+  commandsKey: commands # those of `kvapp client` that make the users
+  annotations: {} # of the pods that execute them, and of the pod of `helm test`
 
 backup:
   enabled: false
-  schedule: "0 * * * *" # as for cron
+  every: 1h
+  schedule: "" # as for cron, such as "0 3 * * *": jobs then take the backups at these times
   keep: 24
+  annotations: {} # of the pods
+  extraEnv: [] # such as [{name: HTTPS_PROXY, value: "http://proxy:3128"}]
+  # Backups go to a volume:
   size: 10Gi
   class: ""
-  claim: "" # an existing volume claim for the backups
+  claim: "" # an existing volume claim
+  # Or they go to a bucket:
+  bucket: "" # s3://BUCKET/PREFIX
+  region: ""
+  endpoint: "" # such as https://minio.example:9000; without it, Amazon's
+  secret: "" # with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or with these files
+  credentialsKey: "" # a file like ~/.aws/credentials, which is read again for each backup
+  authorityKey: "" # the authority of the endpoint's certificate
 
-# For the Prometheus operator
+service: # for clients
+  type: ClusterIP # or LoadBalancer, or NodePort
+  annotations: {}
+  spec: {} # more fields, such as loadBalancerSourceRanges
+
+ipv6: false # true, if pods have IPv6 addresses, with or without IPv4
+
+ingress: # for the web page
+  enabled: false
+  host: "" # such as kvapp.example.com
+  className: ""
+  tlsSecret: "" # with the certificate for this host
+  annotations: {}
+
+networkPolicy: # Only servers reach the port for members.
+  enabled: false
+  clients: [] # who reaches the port for clients, as under `from`; without it, this namespace
+  http: [] # who reaches the HTTP port; without it, all namespaces
+
 monitoring:
-  servers: false # a ServiceMonitor
+  servers: false # a ServiceMonitor for the Prometheus operator
   alerts: false # a PrometheusRule
   labels: {} # by which Prometheus finds them
-  endpoint: {} # more fields of the ServiceMonitor's endpoint, such as basicAuth and tlsConfig
+  endpoint: {} # more fields of the ServiceMonitor's endpoint, such as interval and basicAuth
+  dashboard: false # a ConfigMap that the sidecar of Grafana loads
 
+# For all objects and pods
+fullnameOverride: "" # without it, names begin with that of the release
+commonLabels: {}
+commonAnnotations: {}
+
+# For all pods
+podLabels: {}
 priorityClass: ""
 nodeSelector: {}
 tolerations: []
-annotations: {} # of the pods
+serviceAccountName: "" # an existing one; the pods need no rights
+# Pods keep the restricted pod security standard, as user 65532. These fields are added to that.
+podSecurityContext: {}
+securityContext: {}
+openShift: false # lets the platform choose the user. Helm finds that out if it asks the cluster.
+
+# For the pods of the servers
+annotations: {}
+# Without podAntiAffinity, servers prefer different nodes and zones. nodeAffinity is for all pods.
+affinity: {}
+# [{topologyKey: topology.kubernetes.io/zone}] insists on different zones. The chart adds the rest.
+topologySpreadConstraints: []
+preStopSeconds: 5 # A pod that must stop serves this long, until no new connection is sent to it.
+terminationGracePeriodSeconds: 30
+extraEnv: []
+extraVolumes: []
+extraVolumeMounts: []
+extraContainers: []
+initContainers: []

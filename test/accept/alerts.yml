@@ -110,6 +110,33 @@ tests:
               job="kvapp", cluster="main"}
             value: 1
 
+  # Three namespaces have clusters of one name. The pods of one are gone after five minutes, and
+  # another one has no leader.
+  - interval: 30s
+    input_series:
+      - series: up{job="kvapp", namespace="gone", cluster="main", instance="a"}
+        values: 1x10 stale
+      - series: kvapp_raft_has_leader{job="kvapp", namespace="gone", cluster="main", instance="a"}
+        values: 1x10 stale
+      - series: up{job="kvapp", namespace="ill", cluster="main", instance="b"}
+        values: 1x60
+      - series: kvapp_raft_has_leader{job="kvapp", namespace="ill", cluster="main", instance="b"}
+        values: 0x60
+      - series: up{job="kvapp", namespace="well", cluster="main", instance="c"}
+        values: 1x60
+      - series: kvapp_raft_has_leader{job="kvapp", namespace="well", cluster="main", instance="c"}
+        values: 1x60
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 8m
+        exp_samples:
+          - labels: ALERTS{alertname="KvappClusterGone", alertstate="firing", severity="critical",
+              job="kvapp", namespace="gone", cluster="main"}
+            value: 1
+          - labels: ALERTS{alertname="KvappNoLeader", alertstate="firing", severity="critical",
+              job="kvapp", namespace="ill", cluster="main"}
+            value: 1
+
   # Servers that run do not find a leader. One alone does: the others cannot reach it.
   - interval: 30s
     input_series:

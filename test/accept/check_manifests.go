@@ -13,6 +13,7 @@ import (
 	apps "k8s.io/api/apps/v1"
 	batch "k8s.io/api/batch/v1"
 	core "k8s.io/api/core/v1"
+	networking "k8s.io/api/networking/v1"
 	policy "k8s.io/api/policy/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/serializer"
@@ -23,7 +24,7 @@ func main() {
 	known := runtime.NewScheme()
 	for _, add := range []func(*runtime.Scheme) error{
 		apps.AddToScheme, batch.AddToScheme, core.AddToScheme, policy.AddToScheme,
-		monitoring.AddToScheme,
+		networking.AddToScheme, monitoring.AddToScheme,
 	} {
 		if err := add(known); err != nil {
 			panic(err)

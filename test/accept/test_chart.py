@@ -1,73 +1,209 @@
 """
-The Helm chart and the plain manifests: Helm says nothing about them, and every object has only
-fields that Kubernetes knows, with values of the right type.
+What Helm makes of the chart, without a cluster: which values it refuses, what the others become,
+and that every object has only fields that Kubernetes knows, with values of the right type.
 
-Needs Go, which fetches the types of Kubernetes, and Helm:
-`go install helm.sh/helm/v3/cmd/helm@v3.16.4`.
+Needs Helm, as chart.py says, and Go, which fetches the types of Kubernetes.
 """
-# packages: golang-go
+# packages: git golang-go python3-yaml
 
 import os
+import re
 import shutil
 import subprocess
 import sys
 
-ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-sys.path.insert(0, os.path.join(ROOT, "test", "lib"))
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
 from cluster import environment_of
 from tap import Skip, case, expect, expect_equal, run
 
-CHART = os.path.join(ROOT, "deploy", "chart")
-MANIFESTS = os.path.join(ROOT, "deploy", "kubernetes.yaml")
+import yaml
+
+import chart
+from chart import BUCKET, CHART, EVERYTHING, MANIFESTS, ROOT, find, objects, pod_of, template
+
 MODULES = ("k8s.io/api@v0.31.3", "k8s.io/apimachinery@v0.31.3",
            "github.com/prometheus-operator/prometheus-operator/pkg/apis/monitoring@v0.78.2")
 
-# Together they turn on everything that the chart has.
+MONITORED = {**EVERYTHING, "monitoring": {"servers": True, "alerts": True, "dashboard": True}}
+# Every value of the released chart
+RELEASED_VALUES = {
+    "replicas": 5,
+    "image": {"repository": "r", "tag": 1, "pullPolicy": "Always", "pullSecrets": [{"name": "r"}]},
+    "storage": {"size": "1Ti", "class": "fast"},
+    "resources": {"limits": {"memory": "2Gi"}},
+    "options": {"log-format": "json", "LOG_LEVEL": "warn"},
+    "tls": {"secret": "tls", "mode": "allow", "certificate": "$(POD_NAME).pem",
+            "key": "$(POD_NAME)-key.pem", "authority": "ca.pem"},
+    "users": {"secret": "users"},
+    "backup": {"enabled": True, "schedule": "0 3 * * *", "keep": 7, "size": "1Gi", "class": "slow",
+               "claim": "elsewhere"},
+    "monitoring": {"servers": True, "alerts": True, "labels": {"release": "prometheus"},
+                   "endpoint": {"interval": "15s"}},
+    "priorityClass": "high", "nodeSelector": {"disk": "ssd"},
+    "tolerations": [{"operator": "Exists"}], "annotations": {"a": "b"},
+}
 CHOICES = (
-    (),
-    ("tls.secret=kvapp-tls", "users.secret=kvapp-users", "backup.enabled=true"),
-    ("monitoring.servers=true", "monitoring.alerts=true", "monitoring.labels.release=prometheus",
-     "monitoring.endpoint.interval=15s", "tls.secret=kvapp-tls"),
-    ("replicas=5", "storage.class=fast", "image.tag=1", "image.pullSecrets[0].name=registry",
-     "options.log-format=json", "priorityClass=high", "nodeSelector.disk=ssd",
-     "tolerations[0].operator=Exists", "annotations.a=b", "backup.enabled=true",
-     "backup.claim=elsewhere"),
+    {}, MONITORED, RELEASED_VALUES, {"backup": BUCKET},
+    {"backup": {**BUCKET, "endpoint": "https://minio:9000", "credentialsKey": "credentials",
+                "authorityKey": "ca.crt", "extraEnv": [{"name": "A", "value": 1}]},
+     "extraContainers": [{"name": "a"}], "initContainers": [{"name": "b"}],
+     "serviceAccountName": "kvapp", "storage": {"class": "-", "annotations": {"a": True}},
+     "service": {"type": "LoadBalancer", "spec": {"loadBalancerSourceRanges": ["10.0.0.0/8"]}}},
 )
 
 
-def helm(*words):
-    """What Helm printed. It must not complain."""
-    if shutil.which("helm") is None:
-        raise Skip("helm is missing")
-    done = subprocess.run(["helm"] + list(words), capture_output=True, check=False, timeout=60,
-                          env=environment_of())
-    expect_equal((done.returncode, done.stderr), (0, b""), "status and complaints of Helm")
-    return done.stdout.decode()
+def pods(values, *words):
+    """The pods of all objects, by their components."""
+    return {pod["metadata"]["labels"]["app.kubernetes.io/component"]: pod
+            for pod in map(pod_of, objects(values, *words)) if pod}
 
 
-def template(choices):
-    words = [word for one in choices for word in ("--set", one)]
-    return helm("template", "--kube-version", "1.31.0", "kvapp", CHART, *words)
+def variables(pod):
+    return {one["name"]: one.get("value") for one in pod["spec"]["containers"][0]["env"]}
 
 
 def without_comments(text):
-    return [line for line in text.splitlines() if not line.startswith("#")]
+    return [line for line in text.splitlines() if line and not line.startswith("#")]
 
 
-@case(timeout=120)
+@case(timeout=60)
 def helm_finds_no_fault_in_the_chart(_env):
-    for choices in CHOICES:
-        expect("kind: StatefulSet" in template(choices), "the servers")
-    found = helm("lint", "--strict", "--kube-version", "1.31.0", CHART)
-    expect("0 chart(s) failed" in found, "lint", found)
+    for values in CHOICES:
+        found = chart.helm("lint", "--strict", "--kube-version", "1.31.0", CHART, values=values)
+        expect("0 chart(s) failed" in found, "lint", found)
 
 
 @case()
 def the_plain_manifests_are_those_of_the_chart(_env):
     with open(MANIFESTS, encoding="utf-8") as file:
-        expect_equal(without_comments(file.read()), without_comments(template(())),
+        expect_equal(without_comments(file.read()), without_comments(template({}, "--skip-tests")),
                      "deploy/kubernetes.yaml, which ./dev manifests writes")
+
+
+@case()
+def the_chart_knows_every_option(env):
+    helps = b"".join(env.run(command, "--help").stdout for command in ("server", "client"))
+    names = set(re.findall(r"\$kvapp-([\w-]+)", helps.decode().lower().replace("_", "-")))
+    with open(os.path.join(CHART, "files", "options.txt"), encoding="ascii") as file:
+        expect_equal(names ^ set(file.read().split()), set(), "what differs in files/options.txt")
+
+
+@case(timeout=60)
+def wrong_values_are_refused_by_their_names(_env):
+    for wrong, name in (("replicaCount=5", "replicaCount"), ("replicas=10", "replicas"),
+                        ("users.existingSecret=a", "existingSecret"), ("tls.mode=on", "mode"),
+                        ("resources.limit.memory=1Gi", "limit"), ("storage.size=20GB", "size"),
+                        ("storage.size=20", "size"), ("backup.every=hourly", "every"),
+                        ("options.tls-client=required", "tls-client"),
+                        ("options.http-port=80", "http-port"), ("ingress.enabled=true", "host"),
+                        ("backup.enabled=true,backup.bucket=s3://a", "backup.secret"),
+                        ("preStopSeconds=25", "terminationGracePeriodSeconds")):
+        done = chart.try_helm("template", "--kube-version", "1.31.0", "--set", wrong, CHART)
+        expect(done.returncode != 0 and name in done.stderr, wrong, done.stderr)
+
+
+@case(timeout=60)
+def any_group_of_values_may_be_missing(_env):
+    with open(os.path.join(CHART, "values.yaml"), encoding="utf-8") as file:
+        defaults = yaml.safe_load(file)
+    usual = template({})
+    for name in defaults.keys() - {"replicas", "resources"}:
+        expect_equal(template({name: None}), usual, "the objects without " + name)
+
+
+@case()
+def numbers_and_truth_values_stay_as_they_were_written(_env):
+    found = pods({
+        "image": {"tag": 20261225}, "backup": {"enabled": True, "keep": 1000000},
+        "options": {"snapshot-bytes": 134217728, "enable-debug-command": True, "tls": False,
+                    "client-timeout": 0, "audit-keys": ["a:", "b:"], "audit": None},
+        "annotations": {"port": 10080, "inject": False}, "nodeSelector": {"ssd": True}})
+    server = found["server"]
+    expect_equal([variables(server).get("KVAPP_" + name) for name in (
+        "SNAPSHOT_BYTES", "ENABLE_DEBUG_COMMAND", "TLS", "CLIENT_TIMEOUT", "AUDIT_KEYS", "AUDIT")],
+        ["134217728", "yes", "off", "0", "a:,b:", None], "options")
+    expect_equal(server["spec"]["containers"][0]["image"], "kvapp:20261225")
+    expect_equal(server["metadata"]["annotations"], {"port": "10080", "inject": "false"})
+    expect_equal(server["spec"]["nodeSelector"], {"ssd": "true"})
+    expect("1000000" in found["backup"]["spec"]["containers"][0]["args"], "--keep")
+
+
+@case()
+def long_names_that_differ_at_their_end_still_differ(_env):
+    names = [{one["metadata"]["name"] for one in objects(MONITORED, release="x" * 52 + end)}
+             for end in "ab"]
+    expect_equal(names[0] & names[1], set(), "names of both releases")
+    expect(max(map(len, names[0])) <= 63, "names are short enough", names[0])
+
+
+@case()
+def values_of_the_released_chart_give_the_same_names_and_immutable_fields(env):
+    def fixed(path):
+        found = objects(RELEASED_VALUES, release="x" * 39, chart=path)
+        servers = find(found, "StatefulSet")["spec"]
+        claim = servers["volumeClaimTemplates"][0]
+        return (sorted((one["kind"], one["metadata"]["name"]) for one in found
+                       if one["kind"] not in ("Job", "Pod", "Secret")),
+                [servers[name] for name in ("selector", "serviceName", "podManagementPolicy")],
+                claim["metadata"], claim["spec"], find(found, "CronJob")["spec"]["schedule"])
+
+    expect_equal(fixed(CHART), fixed(chart.released_chart(env.folder)))
+
+
+@case()
+def common_labels_and_annotations_are_on_every_object_and_pod(_env):
+    found = objects(MONITORED)
+    for one in found + [pod for pod in map(pod_of, found) if pod]:
+        metadata = one["metadata"]
+        expect_equal((metadata["labels"]["team"], metadata["annotations"]["owner"]), ("7", "shop"))
+
+
+@case()
+def every_pod_can_be_kept_out_of_a_service_mesh(_env):
+    out = {"annotations": {"linkerd.io/inject": "disabled"}}
+    found = pods({"users": {"secret": "users", **out}, "backup": {"enabled": True, **out}, **out})
+    expect_equal({name: pod["metadata"]["annotations"].get("linkerd.io/inject")
+                  for name, pod in found.items()},
+                 dict.fromkeys(("server", "users", "backup", "backup-job", "test"), "disabled"))
+
+
+@case()
+def security_contexts_follow_openshift_and_the_values(_env):
+    for pod in pods(EVERYTHING, "--api-versions", "security.openshift.io/v1").values():
+        expect_equal(sorted(pod["spec"]["securityContext"]),
+                     ["fsGroupChangePolicy", "runAsNonRoot", "seccompProfile"])
+    for pod in pods({**EVERYTHING, "podSecurityContext": {"runAsGroup": 0},
+                     "securityContext": {"readOnlyRootFilesystem": False}}).values():
+        own, container = pod["spec"]["securityContext"], pod["spec"]["containers"][0]
+        expect_equal((own["runAsUser"], own["runAsGroup"]), (65532, 0))
+        expect_equal(container["securityContext"]["readOnlyRootFilesystem"], False)
+
+
+@case()
+def only_a_kubernetes_that_can_sleep_gets_a_pre_stop_hook(_env):
+    for version, hook in (("1.29.9", None), ("v1.30.0-eks-1", {"sleep": {"seconds": 5}})):
+        container = pods({}, "--kube-version", version)["server"]["spec"]["containers"][0]
+        expect_equal(container.get("lifecycle", {}).get("preStop"), hook, version)
+
+
+@case()
+def prometheus_gets_what_the_servers_ask_for(_env):
+    def endpoint(**more):
+        values = {**EVERYTHING, "monitoring": {"servers": True, "endpoint": more}}
+        found = objects(values, "--namespace", "shop")
+        return find(found, "ServiceMonitor")["spec"]["endpoints"][0]
+
+    def file(key):
+        return {"name": "kvapp-tls", "key": key}
+
+    expect_equal(endpoint()["tlsConfig"], {
+        "ca": {"secret": file("ca.crt")}, "serverName": "kvapp-0.kvapp-members.shop.svc",
+        "cert": {"secret": file("tls.crt")}, "keySecret": file("tls.key")})
+    expect_equal(endpoint()["basicAuth"]["password"], {"name": "kvapp-users", "key": "password"})
+    own = endpoint(tlsConfig={"caFile": "/ca"}, relabelings=[{"targetLabel": "team"}])
+    expect_equal(own["tlsConfig"], {"caFile": "/ca"})
+    expect_equal([one["targetLabel"] for one in own["relabelings"]], ["cluster", "team"])
 
 
 @case(timeout=600)
@@ -83,8 +219,8 @@ def kubernetes_knows_every_field(env):
         done = subprocess.run(["go"] + list(words), cwd=folder, capture_output=True, check=False,
                               env=variables)
         expect(done.returncode == 0, "go " + words[0], done.stderr)
-    for choices in CHOICES:
-        done = subprocess.run([os.path.join(folder, "check")], input=template(choices).encode(),
+    for values in CHOICES:
+        done = subprocess.run([os.path.join(folder, "check")], input=template(values).encode(),
                               capture_output=True, check=False)
         expect_equal((done.returncode, done.stdout.decode()), (0, ""), "what is wrong")
     wrong = "apiVersion: v1\nkind: Service\nspec:\n  prots: []\n"

@@ -1,7 +1,7 @@
 """
 Three servers as Kubernetes runs them, without Kubernetes: they have the environment that
 deploy/kubernetes.yaml gives them, keep their names, and get a new address at each start. A small
-name server tells the present addresses.
+name server tells the present addresses. With Helm, the other containers of the chart run, too.
 
 Everything happens in network namespaces that the test makes for itself.
 """
@@ -9,11 +9,12 @@ Everything happens in network namespaces that the test makes for itself.
 
 import json
 import os
+import pathlib
 import random
+import shlex
 import shutil
 import signal
 import socket
-import ssl
 import struct
 import subprocess
 import sys
@@ -22,14 +23,15 @@ import time
 import urllib.error
 import urllib.request
 
-ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-sys.path.insert(0, os.path.join(ROOT, "test", "lib"))
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
 from certificates import Authority
 from cluster import die_with_parent, environment_of
 from tap import case, expect, expect_equal, run, wait_until
 
 import yaml
+
+import chart
 
 NETWORK, GATEWAY = "10.77.%d.%d", "10.77.0.1"
 NAMESPACE = "default"
@@ -103,13 +105,35 @@ class NameServer(threading.Thread):
 
 # ---- pods ----
 
-def manifest():
-    """The environment of the servers in deploy/kubernetes.yaml."""
-    with open(os.path.join(ROOT, "deploy", "kubernetes.yaml"), encoding="utf-8") as file:
-        found = [one for one in yaml.safe_load_all(file) if one["kind"] == "StatefulSet"]
-    container = found[0]["spec"]["template"]["spec"]["containers"][0]
-    return container["args"], {one["name"]: one["value"]
-                               for one in container["env"] if "value" in one}
+def plain_servers():
+    """The pod of the servers in deploy/kubernetes.yaml."""
+    with open(chart.MANIFESTS, encoding="utf-8") as file:
+        return chart.pod_of(chart.find(yaml.safe_load_all(file), "StatefulSet"))
+
+
+def container_of(env, pod, name):
+    """
+    The arguments and the environment of a pod's container. Its volumes are folders in env.folder,
+    and its secrets are copied there from the folders that have their names.
+    """
+    container, root = pod["spec"]["containers"][0], os.path.join(env.folder, name)
+    mounts = {one["name"]: one["mountPath"] for one in container["volumeMounts"]}
+    for volume in pod["spec"].get("volumes", []):
+        folder = root + mounts[volume["name"]]
+        os.makedirs(folder, exist_ok=True)
+        if "secret" in volume:
+            source = os.path.join(env.folder, volume["secret"]["secretName"])
+            every = [{"key": key, "path": key} for key in os.listdir(source)]
+            for item in volume["secret"].get("items", every):
+                shutil.copy(os.path.join(source, item["key"]), os.path.join(folder, item["path"]))
+    os.makedirs(root, exist_ok=True)
+
+    def expand(value):
+        value = value.replace("$(POD_NAME)", name).replace("$(NAMESPACE)", NAMESPACE)
+        return root + value if value.startswith(tuple(mounts.values())) else value
+
+    return ([expand(word) for word in container["args"]],
+            {one["name"]: expand(one["value"]) for one in container["env"] if "value" in one})
 
 
 class Pod:
@@ -117,19 +141,15 @@ class Pod:
 
     starts = 0
 
-    def __init__(self, env, names, number, more):
+    def __init__(self, env, names, number, template):
         self.binary, self.names = env.binary, names
         self.name = "kvapp-%d" % number
-        self.volume = os.path.join(env.folder, self.name)
-        self.log_path = self.volume + ".log"
-        self.arguments, variables = manifest()
-        self.environment = {name: self.expand(value) for name, value in variables.items()}
-        self.environment.update(more, KVAPP_DATA_DIR=self.volume)
+        self.log_path = os.path.join(env.folder, self.name + ".log")
+        self.arguments, self.environment = container_of(env, template, self.name)
+        self.probe = template["spec"]["containers"][0]["readinessProbe"]
+        self.volume = self.environment["KVAPP_DATA_DIR"]
         self.host = self.environment["KVAPP_BIND"].split(":")[0]
         self.process = self.address = None
-
-    def expand(self, value):
-        return value.replace("$(POD_NAME)", self.name).replace("$(NAMESPACE)", NAMESPACE)
 
     def start(self):
         Pod.starts += 1
@@ -180,25 +200,32 @@ class Pod:
 
     def is_ready(self):
         """As the readiness probe sees it."""
+        if "exec" in self.probe:
+            return self.execute(*self.probe["exec"]["command"][1:]).returncode == 0
         try:
-            scheme = "https" if "KVAPP_TLS" in self.environment else "http"
-            url = "%s://%s:10080/health/voter" % (scheme, self.address)
-            # Kubernetes does not check certificates either.
-            context = ssl._create_unverified_context()  # pylint: disable=protected-access
-            return urllib.request.urlopen(url, timeout=2, context=context).status == 200
+            url = "http://%s:10080%s" % (self.address, self.probe["httpGet"]["path"])
+            return urllib.request.urlopen(url, timeout=2).status == 200
         except (OSError, urllib.error.URLError):
             return False
+
+    def execute(self, *words, stdin=b""):
+        """As `kubectl exec POD -- kvapp` does."""
+        return subprocess.run(
+            ["ip", "netns", "exec", "pod%d" % Pod.starts_of(self.address), self.binary, *words],
+            input=stdin, env=environment_of(**self.environment), capture_output=True, check=False)
 
 
 class Pods:
     """The three servers, and clients beside them."""
 
-    def __init__(self, env, **more):
+    def __init__(self, env, template=None):
         self.env = env
         self.names = NameServer.the_one
         self.names.addresses.clear()
-        self.all = [Pod(env, self.names, number, more) for number in range(3)]
-        self.for_clients = {name: value for name, value in more.items() if name == "KVAPP_TLS_CA"}
+        self.template = template or plain_servers()
+        self.all = [Pod(env, self.names, number, self.template) for number in range(3)]
+        self.for_clients = {name: value for name, value in self.all[0].environment.items()
+                            if name.startswith("KVAPP_TLS")}
         self.cluster = self.all[0].environment["KVAPP_CLUSTER"]
 
     def __enter__(self):
@@ -342,11 +369,32 @@ def a_pod_with_a_lost_volume_comes_back_under_a_new_id(env):
 
 
 @case(timeout=120)
-def one_certificate_serves_all_pods(env):
-    authority = Authority(env.folder)
-    certificate = authority.sign("kvapp", names="DNS:*.kvapp-members.default.svc,DNS:kvapp")
-    with Pods(env, KVAPP_TLS="require", KVAPP_TLS_CERT=certificate, KVAPP_TLS_KEY=certificate,
-              KVAPP_TLS_CA=authority.path) as pods:
+def pods_of_kubectl_scale_wait_until_they_are_added(env):
+    with Pods(env) as pods:
+        pods.start_all()
+        pods.all += [Pod(env, pods.names, number, pods.template) for number in (3, 4)]
+        for pod in pods.all[3:]:
+            pod.start()
+        for number, pod in enumerate(pods.all[3:], 4):
+            wait_until(lambda pod=pod: "member add N=" in pod.log(), 20, "what to do")
+            done = pods.client("member", "add", "%d=%s" % (number, pod.environment["KVAPP_BIND"]))
+            expect_equal(done.returncode, 0, "status of member add")
+            wait_until(pod.is_ready, 30, "it is ready")
+        expect_equal(pods.all[4].stop(), 0, "exit status")
+        pods.all[4].start()
+        pods.wait_ready()
+        expect_equal(pods.ids(), [1, 2, 3, 1004, 1005], "members")
+
+
+@case(timeout=120)
+def the_certificate_of_the_manual_serves_all_pods(env):
+    words = shlex.split(chart.from_manual(r"\$ kvapp (cert .*?)\n"))
+    secret = os.path.join(env.folder, "kvapp-tls")
+    expect_equal(env.run(*words, "--dir", secret).returncode, 0, "status of kvapp cert")
+    name = "server-kvapp.default.svc"
+    found = chart.objects({"tls": {"secret": "kvapp-tls", "authority": "ca.pem",
+                                   "certificate": name + ".pem", "key": name + "-key.pem"}})
+    with Pods(env, chart.pod_of(chart.find(found, "StatefulSet"))) as pods:
         pods.start_all()
         lost = pods.all[0]
         lost.stop()
@@ -354,6 +402,51 @@ def one_certificate_serves_all_pods(env):
         lost.start()
         wait_until(lost.is_ready, 30, "it is ready")
         expect_equal(pods.ids(), [2, 3, 1001], "members")
+
+
+def write_secret(env, name, files):
+    os.makedirs(os.path.join(env.folder, name), exist_ok=True)
+    for key, text in files.items():
+        pathlib.Path(env.folder, name, key).write_text(text, encoding="utf-8")
+
+
+@case(timeout=120)
+def all_containers_work_with_required_certificates_and_a_new_password(env):
+    def write_users(password):
+        commands = chart.from_manual(r"\$ cat commands\n(.*?\n) +\$ ")
+        commands = commands.replace("a long password", password)
+        write_secret(env, "kvapp-users", {"password": password + "\n", "commands": commands})
+
+    def container(kind):
+        return container_of(env, chart.pod_of(chart.find(found, kind)), kind)
+
+    def complete(kind):
+        words, variables = container(kind)
+        done = env.run(*words, environment=variables, timeout=70)
+        expect_equal(done.returncode, 0, "status of the %s, which said %r" % (kind, done.stderr))
+
+    authority = Authority(env.folder)
+    own = authority.sign("kvapp", names="DNS:*.kvapp-members.default.svc", purposes="serverAuth")
+    trusted, own = (pathlib.Path(path).read_text("ascii") for path in (authority.path, own))
+    write_secret(env, "kvapp-tls", {"ca.crt": trusted, "tls.crt": own, "tls.key": own})
+    write_users("first")
+    found = chart.objects({**chart.EVERYTHING, "extraEnv": []})
+    with Pods(env, chart.pod_of(chart.find(found, "StatefulSet"))) as pods:
+        pods.start_all()
+        complete("Job")
+        done = pods.all[0].execute("client", "acl", "setuser", "default", "-x", stdin=b">second")
+        expect_equal(done.returncode, 0, "status of acl setuser")
+        write_users("second")
+        for kind in ("Job", "Pod", "CronJob"):
+            complete(kind)
+        expect(pods.all[0].execute("client", "list").returncode != 0, "the old password has ended")
+        words, variables = container("Deployment")
+        with subprocess.Popen([env.binary] + words, env=environment_of(**variables),
+                              stdout=subprocess.DEVNULL, preexec_fn=die_with_parent) as backups:
+            try:
+                wait_until(lambda: list(pathlib.Path(words[-1]).glob("*.backup")), 30, "a backup")
+            finally:
+                backups.kill()
 
 
 @case(timeout=120)

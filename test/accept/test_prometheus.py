@@ -156,7 +156,7 @@ def the_dashboard_shows_a_healthy_cluster_and_no_alert_fires(env):
         # One request that fails, for the graph of these.
         resp.ask(cluster.servers[0].client_address, "INCR", "w0-000001")
         for query in queries:
-            for name, value in [("$cluster", ".*"), ("$instance", ".*"),
+            for name, value in [("$namespace", ".*"), ("$cluster", ".*"), ("$instance", ".*"),
                                 ("$__rate_interval", "5s")]:
                 query = query.replace(name, value)
             wait_until(lambda query=query: prometheus.query(query), 10, query)

@@ -18,7 +18,7 @@ from certificates import Authority
 from tap import case, expect, expect_equal, run
 
 # These are Prometheus's own.
-SCRAPE_LABELS = {"job", "cluster", "instance"}
+SCRAPE_LABELS = {"job", "namespace", "cluster", "instance"}
 
 
 def text_of(*path):

@@ -424,14 +424,15 @@ def every_test_is_known_to_meson(tree):
 
 
 def manifests_are_those_of_the_chart(tree):
-    """`./dev manifests` writes both files, and notes the checksum of the chart."""
+    """`./dev manifests` writes them, copies the files of monitoring/, and notes the checksum."""
     manifests = tree.get("deploy/kubernetes.yaml", "")
     chart = "".join(tree[path] for path in sorted(tree) if path.startswith("deploy/chart/"))
-    rules = tree.get("deploy/chart/files/kvapp.rules.yml", "")
+    are_copied = all(tree.get("deploy/chart/files/" + name) == tree.get("monitoring/" + name)
+                     for name in ("kvapp.rules.yml", "kvapp-dashboard.json"))
     checksum = hashlib.sha256(chart.encode()).hexdigest()
-    if checksum in manifests and rules == tree.get("monitoring/kvapp.rules.yml", ""):
+    if checksum in manifests and are_copied:
         return []
-    return ["deploy/kubernetes.yaml: older than the chart or the alerts; run ./dev manifests"]
+    return ["deploy/kubernetes.yaml: older than the chart or monitoring/; run ./dev manifests"]
 
 
 def promised_documents_exist(tree):

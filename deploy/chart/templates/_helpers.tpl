@@ -1,19 +1,26 @@
+{{- /*
+Names, labels and the conversion of values.
+
+`helm upgrade --reuse-values` gives the templates only the values of the installed version. So any
+value or group of values may be missing, and the templates know the defaults of the newer ones.
+*/ -}}
+
+{{- /* (list NAME LENGTH): a name that is too long ends in a checksum, so that names differ. */ -}}
+{{- define "kvapp.shorten" -}}
+{{- $name := first . }}
+{{- if gt (len $name) (last .) }}
+{{- $name | trunc (sub (last .) 9 | int) | trimSuffix "-" }}-{{ sha256sum $name | trunc 8 }}
+{{- else }}
+{{- $name }}
+{{- end }}
+{{- end }}
+
+{{- /* The name of a StatefulSet has at most 52 characters, and that of a Service has no dot and
+begins with a letter. */ -}}
 {{- define "kvapp.name" -}}
-{{- .Release.Name }}{{ if not (contains "kvapp" .Release.Name) }}-kvapp{{ end }}
-{{- end }}
-
-{{- define "kvapp.selector" -}}
-app.kubernetes.io/name: kvapp
-app.kubernetes.io/instance: {{ .Release.Name }}
-{{- end }}
-
-{{- define "kvapp.labels" -}}
-{{ include "kvapp.selector" . }}
-app.kubernetes.io/version: {{ .Chart.AppVersion | quote }}
-{{- end }}
-
-{{- define "kvapp.image" -}}
-{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}
+{{- $name := print .Release.Name (contains "kvapp" .Release.Name | ternary "" "-kvapp") }}
+{{- $name = .Values.fullnameOverride | default $name | replace "." "-" }}
+{{- include "kvapp.shorten" (list (regexReplaceAll "^[0-9]" $name "kv-${0}") 52) }}
 {{- end }}
 
 {{- /* The domain of the servers' names. Kubernetes replaces $(NAMESPACE). */ -}}
@@ -21,101 +28,88 @@ app.kubernetes.io/version: {{ .Chart.AppVersion | quote }}
 {{ include "kvapp.name" . }}-members.$(NAMESPACE).svc
 {{- end }}
 
-{{- /* What servers and clients must know: all servers, and the files for TLS. */ -}}
-{{- define "kvapp.environment" -}}
-{{- $name := include "kvapp.name" . }}
-{{- $domain := include "kvapp.domain" . }}
-{{- $servers := list }}
-{{- range until (int .Values.replicas) }}
-{{- $servers = append $servers (printf "%s-%d.%s:8080" $name . $domain) }}
-{{- end -}}
-- name: POD_NAME
-  valueFrom:
-    fieldRef:
-      fieldPath: metadata.name
-- name: NAMESPACE
-  valueFrom:
-    fieldRef:
-      fieldPath: metadata.namespace
-- name: KVAPP_CLUSTER
-  value: >-
-    {{- join ",\n" $servers | nindent 4 }}
-{{- with .Values.tls }}
-{{- if .secret }}
-- name: KVAPP_TLS_CA
-  value: /tls/{{ .authority }}
+{{- /* A value as it was written. Helm would print a large number as a power of ten. */ -}}
+{{- define "kvapp.text" -}}
+{{- if kindIs "string" . }}{{ . }}{{ else }}{{ toJson . }}{{ end }}
+{{- end }}
+
+{{- /* (list MAP...): one map whose values are all text. The last map that has a key decides. */ -}}
+{{- define "kvapp.texts" -}}
+{{- $all := dict }}
+{{- range compact . }}
+{{- range $key, $value := . }}
+{{- if not (kindIs "invalid" $value) }}
+{{- $_ := set $all $key (include "kvapp.text" $value) }}
 {{- end }}
 {{- end }}
-{{- with .Values.users.secret }}
-- name: KVAPP_PASSWORD
-  valueFrom:
-    secretKeyRef:
-      name: {{ . }}
-      key: password
+{{- end }}
+{{- if $all }}{{ toYaml $all }}{{ end }}
+{{- end }}
+
+{{- /* (list ROOT COMPONENT): the labels that select a component; with "", the whole release. */ -}}
+{{- define "kvapp.selector" -}}
+app.kubernetes.io/name: kvapp
+app.kubernetes.io/instance: {{ (first .).Release.Name | quote }}
+{{- with last . }}
+app.kubernetes.io/component: {{ . }}
 {{- end }}
 {{- end }}
 
-{{- /* The rules of the restricted pod security standard */ -}}
-{{- define "kvapp.podSecurity" -}}
-runAsNonRoot: true
-runAsUser: 65532
-runAsGroup: 65532
-fsGroup: 65532
-fsGroupChangePolicy: OnRootMismatch
-seccompProfile:
-  type: RuntimeDefault
+{{- /*
+The metadata of an object or a pod.
+  root                 the context of the chart
+  suffix               what follows the chart's name; without it and `name`, there is no name
+  name                 a whole name
+  component            for the label, optional
+  labels, annotations  more of them, optional
+*/ -}}
+{{- define "kvapp.metadata" -}}
+{{- $values := .root.Values }}
+{{- $own := include "kvapp.selector" (list .root .component) | fromYaml }}
+{{- $_ := set $own "app.kubernetes.io/version" .root.Chart.AppVersion -}}
+metadata:
+  {{- if or .name (hasKey . "suffix") }}
+  name: {{ .name | default (print (include "kvapp.name" .root) .suffix) | quote }}
+  {{- /* deploy/kubernetes.yaml names no namespace, and so fits any. */}}
+  {{- if ne .root.Release.Namespace "default" }}
+  namespace: {{ .root.Release.Namespace | quote }}
+  {{- end }}
+  {{- end }}
+  labels:
+    {{- include "kvapp.texts" (list $values.commonLabels .labels $own) | nindent 4 }}
+  {{- with include "kvapp.texts" (list $values.commonAnnotations .annotations) }}
+  annotations:
+    {{- . | nindent 4 }}
+  {{- end }}
 {{- end }}
 
-{{- define "kvapp.containerSecurity" -}}
-allowPrivilegeEscalation: false
-readOnlyRootFilesystem: true
-capabilities:
-  drop: [ALL]
+{{- /* The spec of a volume claim, from a group of values with `size` and `class` */ -}}
+{{- define "kvapp.claim" -}}
+accessModes: [ReadWriteOnce]
+{{- with .class }}
+storageClassName: {{ eq . "-" | ternary "" . | quote }}
+{{- end }}
+resources:
+  requests:
+    storage: {{ include "kvapp.text" (.size | default "10Gi") | quote }}
 {{- end }}
 
-{{- /* What the pods of all kinds have in common */ -}}
-{{- define "kvapp.pod" -}}
-automountServiceAccountToken: false
-enableServiceLinks: false
-{{- with .Values.image.pullSecrets }}
-imagePullSecrets:
-  {{- toYaml . | nindent 2 }}
+{{- /* The bytes of a size such as 10Gi. Kubernetes stores 1024Mi as 1Gi. */ -}}
+{{- define "kvapp.bytes" -}}
+{{- $size := include "kvapp.text" . }}
+{{- $bytes := regexFind "^[0-9.]+" $size }}
+{{- range $power, $unit := list "K" "M" "G" "T" "P" }}
+{{- if contains $unit (upper $size) }}
+{{- range until (add1 $power | int) }}
+{{- $bytes = mulf $bytes (hasSuffix "i" $size | ternary 1024 1000) }}
 {{- end }}
-{{- with .Values.priorityClass }}
-priorityClassName: {{ . }}
 {{- end }}
-{{- with .Values.nodeSelector }}
-nodeSelector:
-  {{- toYaml . | nindent 2 }}
 {{- end }}
-{{- with .Values.tolerations }}
-tolerations:
-  {{- toYaml . | nindent 2 }}
-{{- end }}
-securityContext:
-  {{- include "kvapp.podSecurity" . | nindent 2 }}
+{{- ceil $bytes | int64 }}
 {{- end }}
 
-{{- define "kvapp.container" -}}
-image: {{ include "kvapp.image" . }}
-imagePullPolicy: {{ .Values.image.pullPolicy }}
-securityContext:
-  {{- include "kvapp.containerSecurity" . | nindent 2 }}
-{{- end }}
-
-{{- define "kvapp.tlsMount" -}}
-{{- if .Values.tls.secret }}
-- name: tls
-  mountPath: /tls
-  readOnly: true
-{{- end }}
-{{- end }}
-
-{{- define "kvapp.tlsVolume" -}}
-{{- with .Values.tls.secret }}
-- name: tls
-  secret:
-    secretName: {{ . }}
-    defaultMode: 0440
-{{- end }}
+{{- /* (list ROOT MINOR): true from Kubernetes 1.MINOR on, otherwise empty */ -}}
+{{- define "kvapp.since" -}}
+{{- $version := (first .).Capabilities.KubeVersion.Version }}
+{{- if semverCompare (printf ">=1.%d.0-0" (last .)) $version }}true{{ end }}
 {{- end }}

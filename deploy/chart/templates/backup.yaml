@@ -1,61 +1,112 @@
-{{- if .Values.backup.enabled }}
-{{- $claim := .Values.backup.claim | default (printf "%s-backups" (include "kvapp.name" .)) }}
+{{- /* (list BACKUP CLAIM): the fields for kvapp.clientPod that lead to the destination */ -}}
+{{- define "kvapp.backupDestination" -}}
+{{- $backup := first . }}
+{{- $hasFiles := and $backup.bucket (or $backup.credentialsKey $backup.authorityKey) }}
+{{- if not $backup.bucket -}}
+volumes: [{name: backups, persistentVolumeClaim: {claimName: {{ last . | quote }}}}]
+volumeMounts: [{name: backups, mountPath: /backups}]
+env: {{ toJson $backup.extraEnv }}
+{{- else }}
+{{- $secret := required "backup.bucket needs backup.secret" $backup.secret -}}
+secret: {{ quote $secret }}
+volumes:
+  - {name: temporary, emptyDir: {}}
+  {{- if $hasFiles }}
+  - {name: bucket, secret: {secretName: {{ quote $secret }}, defaultMode: 0440}}
+  {{- end }}
+volumeMounts:
+  - {name: temporary, mountPath: /data}
+  {{- if $hasFiles }}
+  - {name: bucket, mountPath: /bucket, readOnly: true}
+  {{- end }}
+env:
+  - {name: TMPDIR, value: /data}
+  {{- with $backup.region }}
+  - {name: AWS_REGION, value: {{ quote . }}}
+  {{- end }}
+  {{- with $backup.endpoint }}
+  - {name: AWS_ENDPOINT_URL, value: {{ quote . }}}
+  {{- end }}
+  {{- with $backup.authorityKey }}
+  - {name: AWS_CA_BUNDLE, value: /bucket/{{ . }}}
+  {{- end }}
+  {{- with $backup.credentialsKey }}
+  - {name: AWS_SHARED_CREDENTIALS_FILE, value: /bucket/{{ . }}}
+  {{- else }}
+  {{- range list "AWS_ACCESS_KEY_ID" "AWS_SECRET_ACCESS_KEY" "AWS_SESSION_TOKEN" }}
+  - name: {{ . }}
+    valueFrom:
+      secretKeyRef: {name: {{ quote $secret }}, key: {{ . }}, optional: {{ hasSuffix "TOKEN" . }}}
+  {{- end }}
+  {{- end }}
+  {{- range $backup.extraEnv }}
+  - {{ toJson . }}
+  {{- end }}
+{{- end }}
+{{- end }}
+
+{{- $backup := .Values.backup | default dict }}
+{{- if $backup.enabled }}
+{{- $name := include "kvapp.shorten" (list (print (include "kvapp.name" .) "-backup") 52) }}
+{{- $metadata := include "kvapp.metadata" (dict "root" . "name" $name) }}
+{{- $selector := include "kvapp.selector" (list . "backup") | fromYaml }}
+{{- $claim := $backup.claim | default (print (include "kvapp.name" .) "-backups") }}
+{{- $pod := include "kvapp.backupDestination" (list $backup $claim) | fromYaml }}
+{{- $_ := set (set $pod "root" .) "annotations" $backup.annotations }}
+{{- $once := list "backup" "--keep" (include "kvapp.text" ($backup.keep | default 24))
+      ($backup.bucket | default "/backups") }}
+{{- $jobSpec := dict "restartPolicy" "Never" }}
+
+{{- if not $backup.schedule }}
+{{- $every := $backup.every | default "1h" }}
+{{- $regular := concat (initial $once) (list "--every" $every (last $once)) }}
+{{- if not $backup.bucket }}
+{{- /* A job can mount the volume only on the node of this pod. */}}
+{{- $beside := dict "topologyKey" "kubernetes.io/hostname"
+      "labelSelector" (dict "matchLabels" $selector) }}
+{{- $_ := set $jobSpec "affinity" (dict "podAffinity"
+      (dict "requiredDuringSchedulingIgnoredDuringExecution" (list $beside))) }}
+{{- end }}
+---
+apiVersion: apps/v1
+kind: Deployment
+{{ $metadata }}
+spec:
+  replicas: 1
+  strategy: {type: Recreate} # Only one node can have the volume.
+  selector:
+    matchLabels:
+      {{- toYaml $selector | nindent 6 }}
+  template:
+    {{- $_ := set (set $pod "component" "backup") "args" $regular }}
+    {{- include "kvapp.clientPod" (set $pod "spec" (dict "restartPolicy" "Always")) | nindent 4 }}
+{{- end }}
+---
+# Without backup.schedule, this starts nothing by itself. It is for a backup right now:
+# kubectl create job --from cronjob/{{ $name }} NAME
 apiVersion: batch/v1
 kind: CronJob
-metadata:
-  name: {{ include "kvapp.name" . }}-backup
-  labels:
-    {{- include "kvapp.labels" . | nindent 4 }}
+{{ $metadata }}
 spec:
-  schedule: {{ .Values.backup.schedule | quote }}
+  suspend: {{ empty $backup.schedule }}
+  schedule: {{ $backup.schedule | default "@yearly" | quote }}
   concurrencyPolicy: Forbid
   jobTemplate:
+    {{- include "kvapp.metadata" (dict "root" . "component" "backup-job") | nindent 4 }}
     spec:
       backoffLimit: 3
+      activeDeadlineSeconds: 10800 # A job that hangs would prevent all later ones.
       template:
-        metadata:
-          labels:
-            {{- include "kvapp.labels" . | nindent 12 }}
-            app.kubernetes.io/component: backup
-        spec:
-          {{- include "kvapp.pod" . | nindent 10 }}
-          restartPolicy: Never
-          containers:
-            - name: backup
-              {{- include "kvapp.container" . | nindent 14 }}
-              args: [client, backup, --keep, {{ .Values.backup.keep | quote }}, /backups]
-              env:
-                {{- include "kvapp.environment" . | nindent 16 }}
-              volumeMounts:
-                - name: backups
-                  mountPath: /backups
-                {{- with include "kvapp.tlsMount" . | trim }}
-                {{- . | nindent 16 }}
-                {{- end }}
-          volumes:
-            - name: backups
-              persistentVolumeClaim:
-                claimName: {{ $claim }}
-            {{- with include "kvapp.tlsVolume" . | trim }}
-            {{- . | nindent 12 }}
-            {{- end }}
-{{- if not .Values.backup.claim }}
+        {{- $_ := set (set $pod "component" "backup-job") "args" $once }}
+        {{- include "kvapp.clientPod" (set $pod "spec" $jobSpec) | nindent 8 }}
+{{- if not (or $backup.claim $backup.bucket) }}
 ---
+# `helm uninstall` keeps the backups.
 apiVersion: v1
 kind: PersistentVolumeClaim
-metadata:
-  name: {{ $claim }}
-  labels:
-    {{- include "kvapp.labels" . | nindent 4 }}
-  annotations:
-    helm.sh/resource-policy: keep # `helm uninstall` keeps the backups.
+{{ include "kvapp.metadata" (dict "root" . "name" $claim
+     "annotations" (dict "helm.sh/resource-policy" "keep")) }}
 spec:
-  accessModes: [ReadWriteOnce]
-  {{- with .Values.backup.class }}
-  storageClassName: {{ . }}
-  {{- end }}
-  resources:
-    requests:
-      storage: {{ .Values.backup.size }}
+  {{- include "kvapp.claim" $backup | nindent 2 }}
 {{- end }}
 {{- end }}

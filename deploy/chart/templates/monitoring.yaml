@@ -1,40 +1,97 @@
-{{- if .Values.monitoring.servers }}
+{{- /* How Prometheus asks a server, unless monitoring.endpoint says otherwise */ -}}
+{{- define "kvapp.endpoint" -}}
+{{- $name := include "kvapp.name" . -}}
+port: http
+scheme: {{ include "kvapp.scheme" . }}
+{{- if and (.Values.tls).secret (eq (include "kvapp.scheme" .) "https") }}
+{{- $secret := quote .Values.tls.secret }}
+{{- $files := include "kvapp.tlsFiles" . | fromYaml }}
+tlsConfig:
+  ca: {secret: {name: {{ $secret }}, key: {{ quote $files.authority }}}}
+  # The targets are addresses. This is a name that the certificates of all servers have.
+  {{- if contains "$(POD_NAME)" $files.certificate }}
+  serverName: {{ $name }}.{{ .Release.Namespace }}.svc
+  {{- else }}
+  serverName: {{ $name }}-0.{{ $name }}-members.{{ .Release.Namespace }}.svc
+  {{- end }}
+  {{- if $files.clientKey }}
+  cert: {secret: {name: {{ $secret }}, key: {{ quote $files.clientCertificate }}}}
+  keySecret: {name: {{ $secret }}, key: {{ quote $files.clientKey }}}
+  {{- end }}
+{{- end }}
+{{- end }}
+
+{{- $monitoring := .Values.monitoring | default dict }}
+{{- $name := include "kvapp.name" . }}
+{{- $metadata := include "kvapp.metadata" (dict "root" . "suffix" "" "labels" $monitoring.labels) }}
+
+{{- if $monitoring.servers }}
+{{- $endpoint := include "kvapp.endpoint" . | fromYaml }}
+{{- range $field, $value := $monitoring.endpoint }}
+{{- $_ := set $endpoint $field $value }}
+{{- end }}
+{{- $cluster := dict "action" "replace" "targetLabel" "cluster" "replacement" $name }}
+{{- $_ := set $endpoint "relabelings" (prepend ($endpoint.relabelings | default list) $cluster) }}
+{{- if and (.Values.users).secret (not $endpoint.basicAuth) (not $endpoint.authorization) }}
+{{- $_ := set $endpoint "basicAuth" (dict
+      "username" (dict "name" (print $name "-monitor") "key" "username")
+      "password" (dict "name" .Values.users.secret
+        "key" (.Values.users.passwordKey | default "password"))) }}
+---
+# The operator takes even the name of a user only from a secret.
+apiVersion: v1
+kind: Secret
+{{ include "kvapp.metadata" (dict "root" . "suffix" "-monitor") }}
+data:
+  username: {{ b64enc "default" }}
+{{- end }}
+---
 apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
-metadata:
-  name: {{ include "kvapp.name" . }}
-  labels:
-    {{- include "kvapp.labels" . | nindent 4 }}
-    {{- with .Values.monitoring.labels }}
-    {{- toYaml . | nindent 4 }}
-    {{- end }}
+{{ $metadata }}
 spec:
   jobLabel: app.kubernetes.io/name # The alerts look for the job kvapp.
   selector:
     matchLabels:
-      {{- include "kvapp.selector" . | nindent 6 }}
-      app.kubernetes.io/component: members
+      {{- include "kvapp.selector" (list . "members") | nindent 6 }}
   endpoints:
-    - port: http
-      scheme: {{ empty .Values.tls.secret | ternary "http" "https" }}
-      relabelings:
-        - targetLabel: cluster
-          replacement: {{ include "kvapp.name" . }}
-      {{- with .Values.monitoring.endpoint }}
-      {{- toYaml . | nindent 6 }}
-      {{- end }}
+    {{- list $endpoint | toYaml | nindent 4 }}
 {{- end }}
-{{- if .Values.monitoring.alerts }}
+
+{{- if $monitoring.alerts }}
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
-metadata:
-  name: {{ include "kvapp.name" . }}
-  labels:
-    {{- include "kvapp.labels" . | nindent 4 }}
-    {{- with .Values.monitoring.labels }}
-    {{- toYaml . | nindent 4 }}
-    {{- end }}
+{{ $metadata }}
 spec:
-  {{- .Files.Get "files/kvapp.rules.yml" | nindent 2 }}
+  groups:
+    {{- (.Files.Get "files/kvapp.rules.yml" | fromYaml).groups | toYaml | nindent 4 }}
+    {{- if $monitoring.servers }}
+    # Only the chart knows that this cluster must exist. This goes on where KvappClusterGone ends.
+    - name: kvapp-release
+      rules:
+        - alert: KvappNotScraped
+          expr: >-
+            absent_over_time(
+            up{job="kvapp", namespace="{{ .Release.Namespace }}", cluster="{{ $name }}"}[1d])
+          for: 15m
+          labels:
+            severity: critical
+          annotations:
+            summary: Prometheus finds no server of cluster {{ $name }}
+            description: >-
+              No pod has an address, or Prometheus does not select the ServiceMonitor. No other
+              alert about this cluster can fire.
+            runbook: docs/KUBERNETES.md#monitoring
+    {{- end }}
+{{- end }}
+
+{{- if $monitoring.dashboard }}
+---
+apiVersion: v1
+kind: ConfigMap
+{{ include "kvapp.metadata" (dict "root" . "suffix" "-dashboard"
+     "labels" (dict "grafana_dashboard" "1")) }}
+data:
+  {{- (.Files.Glob "files/kvapp-dashboard.json").AsConfig | nindent 2 }}
 {{- end }}

@@ -1,131 +1,139 @@
+{{- define "kvapp.probe" -}}
+{{- if .isSecure -}}
+{{- /* Kubernetes' own probes cannot show a certificate, and servers may ask for one. */ -}}
+exec: {command: [kvapp, server, --probe, {{ .page }}]}
+{{- else -}}
+httpGet: {path: /health/{{ .page }}, port: http}
+{{- end }}
+{{- end }}
+
+{{- /* The fields for kvapp.pod that only servers have */ -}}
+{{- define "kvapp.server" -}}
+{{- $values := .Values }}
+{{- $isSecure := eq (include "kvapp.scheme" .) "https" }}
+{{- $selector := include "kvapp.selector" (list . "server") | fromYaml }}
+{{- $preStop := hasKey $values "preStopSeconds" | ternary $values.preStopSeconds 5 | int }}
+{{- $grace := $values.terminationGracePeriodSeconds | default 30 | int }}
+{{- if lt $grace (add $preStop 10) }}
+{{- fail "terminationGracePeriodSeconds must be preStopSeconds plus 10, in which a server ends" }}
+{{- end -}}
+container:
+  args: [server]
+  ports:
+    - {name: members, containerPort: 8080}
+    - {name: client, containerPort: 9080}
+    - {name: http, containerPort: 10080}
+  # A server that lacks others is alive: a restart would not bring them back.
+  livenessProbe:
+    {{- include "kvapp.probe" (dict "page" "live" "isSecure" $isSecure) | nindent 4 }}
+    periodSeconds: 10
+    timeoutSeconds: 5
+    failureThreshold: 6
+  # A ready server votes and has all data. So an update or a drain may stop the next one.
+  readinessProbe:
+    {{- include "kvapp.probe" (dict "page" "voter" "isSecure" $isSecure) | nindent 4 }}
+    periodSeconds: 2
+    timeoutSeconds: 4
+    failureThreshold: 3
+  {{- if and $preStop (include "kvapp.since" (list . 30)) }}
+  lifecycle:
+    preStop:
+      sleep: {seconds: {{ $preStop }}}
+  {{- end }}
+  resources: {{ $values.resources | default dict | toJson }}
+spec:
+  terminationGracePeriodSeconds: {{ $grace }}
+  affinity:
+    {{- with ($values.affinity).podAffinity }}
+    podAffinity: {{ toJson . }}
+    {{- end }}
+    {{- with ($values.affinity).podAntiAffinity }}
+    podAntiAffinity: {{ toJson . }}
+    {{- else }}
+    podAntiAffinity:
+      preferredDuringSchedulingIgnoredDuringExecution:
+        {{- range list "kubernetes.io/hostname" "topology.kubernetes.io/zone" }}
+        - weight: 50
+          podAffinityTerm:
+            topologyKey: {{ . }}
+            labelSelector: {matchLabels: {{ toJson $selector }}}
+        {{- end }}
+    {{- end }}
+  {{- with $values.topologySpreadConstraints }}
+  topologySpreadConstraints:
+    {{- range . }}
+    {{- $pods := .labelSelector | default (dict "matchLabels" $selector) }}
+    {{- $usual := dict "maxSkew" 1 "whenUnsatisfiable" "DoNotSchedule" "labelSelector" $pods }}
+    - {{ mergeOverwrite $usual . | toJson }}
+    {{- end }}
+  {{- end }}
+  {{- with $values.initContainers }}
+  initContainers: {{ toJson . }}
+  {{- end }}
+annotations: {{ toJson $values.annotations }}
+env: {{ toJson $values.extraEnv }}
+containers: {{ toJson $values.extraContainers }}
+volumes: {{ toJson $values.extraVolumes }}
+volumeMounts:
+  - {name: data, mountPath: /data}
+  {{- range $values.extraVolumeMounts }}
+  - {{ toJson . }}
+  {{- end }}
+{{- end }}
+
+{{- $name := include "kvapp.name" . }}
+{{- $storage := .Values.storage | default dict }}
+{{- $options := include "kvapp.serverOptions" . | fromYaml }}
+{{- $pod := include "kvapp.server" . | fromYaml }}
+{{- $pod = merge $pod (dict "component" "server" "options" $options) }}
+
+{{- /* Kubernetes would refuse another size, after Helm has changed other objects. */}}
+{{- with lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
+{{- $present := (first .spec.volumeClaimTemplates).spec.resources.requests.storage }}
+{{- $wanted := $storage.size | default "10Gi" }}
+{{- if ne (include "kvapp.bytes" $present) (include "kvapp.bytes" $wanted) }}
+{{- fail (print "storage.size: the StatefulSet has " $present ", which Kubernetes cannot change. "
+      "Enlarge the claims, run `kubectl delete statefulset " $name " --cascade=orphan`, and "
+      "upgrade again: see \"Larger volumes\" in docs/KUBERNETES.md") }}
+{{- end }}
+{{- end -}}
+
 apiVersion: apps/v1
 kind: StatefulSet
-metadata:
-  name: {{ include "kvapp.name" . }}
-  labels:
-    {{- include "kvapp.labels" . | nindent 4 }}
+{{ include "kvapp.metadata" (dict "root" . "suffix" "") }}
 spec:
-  serviceName: {{ include "kvapp.name" . }}-members
-  replicas: {{ .Values.replicas }}
+  serviceName: {{ $name }}-members
+  replicas: {{ required "replicas is missing" .Values.replicas }}
   # A server needs others to become ready, so they start together. Updates still wait for each one.
   podManagementPolicy: Parallel
   selector:
     matchLabels:
-      {{- include "kvapp.selector" . | nindent 6 }}
-      app.kubernetes.io/component: server
+      {{- include "kvapp.selector" (list . "server") | nindent 6 }}
   template:
-    metadata:
-      labels:
-        {{- include "kvapp.labels" . | nindent 8 }}
-        app.kubernetes.io/component: server
-      {{- with .Values.annotations }}
-      annotations:
-        {{- toYaml . | nindent 8 }}
-      {{- end }}
-    spec:
-      {{- include "kvapp.pod" . | nindent 6 }}
-      # A server hands over its leadership and ends within ten seconds.
-      terminationGracePeriodSeconds: 30
-      affinity:
-        podAntiAffinity:
-          preferredDuringSchedulingIgnoredDuringExecution:
-            {{- range list "kubernetes.io/hostname" "topology.kubernetes.io/zone" }}
-            - weight: 50
-              podAffinityTerm:
-                topologyKey: {{ . }}
-                labelSelector:
-                  matchLabels:
-                    {{- include "kvapp.selector" $ | nindent 20 }}
-                    app.kubernetes.io/component: server
-            {{- end }}
-      containers:
-        - name: kvapp
-          {{- include "kvapp.container" . | nindent 10 }}
-          args: [server]
-          env:
-            {{- include "kvapp.environment" . | nindent 12 }}
-            - name: KVAPP_BIND
-              value: $(POD_NAME).{{ include "kvapp.domain" . }}:8080
-            - name: KVAPP_LISTEN
-              value: 0.0.0.0:8080
-            - name: KVAPP_HTTP_HOST
-              value: 0.0.0.0
-            - name: KVAPP_DATA_DIR
-              value: /data
-            - name: KVAPP_REPLACE_LOST
-              value: "yes"
-            {{- with .Values.tls }}
-            {{- if .secret }}
-            - name: KVAPP_TLS
-              value: {{ .mode }}
-            - name: KVAPP_TLS_CERT
-              value: /tls/{{ .certificate }}
-            - name: KVAPP_TLS_KEY
-              value: /tls/{{ .key }}
-            {{- end }}
-            {{- end }}
-            {{- range $name, $value := .Values.options }}
-            - name: KVAPP_{{ $name | upper | replace "-" "_" }}
-              value: {{ $value | quote }}
-            {{- end }}
-          ports:
-            - name: members
-              containerPort: 8080
-            - name: client
-              containerPort: 9080
-            - name: http
-              containerPort: 10080
-          # A server that lacks others is alive: a restart would not bring them back.
-          livenessProbe:
-            httpGet:
-              path: /health/live
-              port: http
-              scheme: {{ empty .Values.tls.secret | ternary "HTTP" "HTTPS" }}
-            periodSeconds: 10
-            timeoutSeconds: 5
-            failureThreshold: 6
-          # A ready server votes and has all data. So an update or a drain may stop the next one.
-          readinessProbe:
-            httpGet:
-              path: /health/voter
-              port: http
-              scheme: {{ empty .Values.tls.secret | ternary "HTTP" "HTTPS" }}
-            periodSeconds: 2
-            timeoutSeconds: 2
-            failureThreshold: 3
-          resources:
-            {{- toYaml .Values.resources | nindent 12 }}
-          volumeMounts:
-            - name: data
-              mountPath: /data
-            {{- with include "kvapp.tlsMount" . | trim }}
-            {{- . | nindent 12 }}
-            {{- end }}
-      {{- with include "kvapp.tlsVolume" . | trim }}
-      volumes:
-        {{- . | nindent 8 }}
-      {{- end }}
+    {{- include "kvapp.pod" (set $pod "root" .) | nindent 4 }}
+  {{- /* This cannot change, so it has no common labels and no version. */}}
   volumeClaimTemplates:
-    - metadata:
+    - apiVersion: v1
+      kind: PersistentVolumeClaim
+      metadata:
         name: data
-      spec:
-        accessModes: [ReadWriteOnce]
-        {{- with .Values.storage.class }}
-        storageClassName: {{ . }}
+        {{- range $field := list "labels" "annotations" }}
+        {{- with include "kvapp.texts" (list (get $storage $field)) }}
+        {{ $field }}:
+          {{- . | nindent 10 }}
         {{- end }}
-        resources:
-          requests:
-            storage: {{ .Values.storage.size }}
+        {{- end }}
+      spec:
+        {{- include "kvapp.claim" $storage | nindent 8 }}
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
-metadata:
-  name: {{ include "kvapp.name" . }}
-  labels:
-    {{- include "kvapp.labels" . | nindent 4 }}
+{{ include "kvapp.metadata" (dict "root" . "suffix" "") }}
 spec:
   maxUnavailable: 1
+  {{- if include "kvapp.since" (list . 27) }}
+  unhealthyPodEvictionPolicy: AlwaysAllow # A pod that cannot start holds up no drain.
+  {{- end }}
   selector:
     matchLabels:
-      {{- include "kvapp.selector" . | nindent 6 }}
-      app.kubernetes.io/component: server
+      {{- include "kvapp.selector" (list . "server") | nindent 6 }}

@@ -1,44 +1,37 @@
+{{- /* The fields that all services have */ -}}
+{{- define "kvapp.service" -}}
+{{- if .Values.ipv6 -}}
+ipFamilyPolicy: PreferDualStack
+{{ end -}}
+selector:
+  {{- include "kvapp.selector" (list . "server") | nindent 2 }}
+{{- end }}
+
+{{- $service := .Values.service | default dict -}}
+
 # Gives each server its name, also before it is ready: servers need each other to become ready.
 apiVersion: v1
 kind: Service
-metadata:
-  name: {{ include "kvapp.name" . }}-members
-  labels:
-    {{- include "kvapp.labels" . | nindent 4 }}
-    app.kubernetes.io/component: members
+{{ include "kvapp.metadata" (dict "root" . "suffix" "-members" "component" "members") }}
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
-  selector:
-    {{- include "kvapp.selector" . | nindent 4 }}
-    app.kubernetes.io/component: server
+  {{- include "kvapp.service" . | nindent 2 }}
+  # Without appProtocol, a service mesh would guess the protocol.
   ports:
-    - name: members
-      port: 8080
-      targetPort: members
-    - name: client
-      port: 9080
-      targetPort: client
-    - name: http
-      port: 10080
-      targetPort: http
+    - {name: members, port: 8080, targetPort: members, appProtocol: tcp}
+    - {name: client, port: 9080, targetPort: client, appProtocol: tcp}
+    - {name: http, port: 10080, targetPort: http, appProtocol: {{ include "kvapp.scheme" . }}}
 ---
 # One address for clients: any server takes the requests of Redis clients.
 apiVersion: v1
 kind: Service
-metadata:
-  name: {{ include "kvapp.name" . }}
-  labels:
-    {{- include "kvapp.labels" . | nindent 4 }}
-    app.kubernetes.io/component: clients
+{{ include "kvapp.metadata" (dict "root" . "suffix" "" "component" "clients"
+     "annotations" $service.annotations) }}
 spec:
-  selector:
-    {{- include "kvapp.selector" . | nindent 4 }}
-    app.kubernetes.io/component: server
-  ports:
-    - name: redis
-      port: 6379
-      targetPort: client
-    - name: client
-      port: 9080
-      targetPort: client
+  {{- $spec := include "kvapp.service" . | fromYaml }}
+  {{- $_ := set $spec "type" ($service.type | default "ClusterIP") }}
+  {{- $_ := set $spec "ports" (list
+        (dict "name" "redis" "port" 6379 "targetPort" "client" "appProtocol" "tcp")
+        (dict "name" "client" "port" 9080 "targetPort" "client" "appProtocol" "tcp")) }}
+  {{- mergeOverwrite $spec ($service.spec | default dict) | toYaml | nindent 2 }}

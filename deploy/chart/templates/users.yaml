@@ -1,40 +1,17 @@
-{{- if .Values.users.secret }}
+{{- if (.Values.users).secret }}
+{{- $pod := include "kvapp.clientPod" (dict "root" . "component" "users"
+      "args" (list "--quiet" "--timeout" "60000" "--file" "/users/commands")
+      "annotations" .Values.users.annotations "spec" (dict "restartPolicy" "OnFailure")) }}
+{{- /* A job cannot change. `helm template` knows no revisions, so the name has a checksum. */}}
+{{- $name := printf "%s-users-%d-%s" (include "kvapp.name" .) .Release.Revision
+      (sha256sum $pod | trunc 5) -}}
 # Each upgrade of the release executes the commands again.
 apiVersion: batch/v1
 kind: Job
-metadata:
-  name: {{ include "kvapp.name" . }}-users-{{ .Release.Revision }}
-  labels:
-    {{- include "kvapp.labels" . | nindent 4 }}
+{{ include "kvapp.metadata" (dict "root" . "component" "users"
+     "name" (include "kvapp.shorten" (list $name 63))) }}
 spec:
   backoffLimit: 20
   template:
-    metadata:
-      labels:
-        {{- include "kvapp.labels" . | nindent 8 }}
-        app.kubernetes.io/component: users
-    spec:
-      {{- include "kvapp.pod" . | nindent 6 }}
-      restartPolicy: OnFailure
-      containers:
-        - name: users
-          {{- include "kvapp.container" . | nindent 10 }}
-          args: [client, --quiet, --timeout, "60000", --file, /users/commands]
-          env:
-            {{- include "kvapp.environment" . | nindent 12 }}
-          volumeMounts:
-            - name: users
-              mountPath: /users
-              readOnly: true
-            {{- with include "kvapp.tlsMount" . | trim }}
-            {{- . | nindent 12 }}
-            {{- end }}
-      volumes:
-        - name: users
-          secret:
-            secretName: {{ .Values.users.secret }}
-            defaultMode: 0440
-        {{- with include "kvapp.tlsVolume" . | trim }}
-        {{- . | nindent 8 }}
-        {{- end }}
+    {{- $pod | nindent 4 }}
 {{- end }}

@@ -1,0 +1,101 @@
+{{- /* The options of kvapp. The pods get them as variables. */ -}}
+
+{{- /* The value `options`, with the names and the values that kvapp takes */ -}}
+{{- define "kvapp.options" -}}
+{{- $known := regexFindAll "\\S+" (.Files.Get "files/options.txt") -1 }}
+{{- $fixed := dict "http-port" "10080" "client-port-offset" "1000" }}
+{{- $options := dict }}
+{{- range $key, $value := .Values.options }}
+{{- $name := lower $key | replace "_" "-" }}
+{{- if not (has $name $known) }}
+{{- fail (print "options." $key ": `kvapp server --help` has no such option") }}
+{{- end }}
+{{- if kindIs "bool" $value }}
+{{- /* YAML makes truth values of yes, no and off. */}}
+{{- $words := eq $name "tls" | ternary (list "require" "off") (list "yes" "no") }}
+{{- $value = ternary (first $words) (last $words) $value }}
+{{- else if kindIs "slice" $value }}
+{{- $value = join "," $value }}
+{{- end }}
+{{- if and (hasKey $fixed $name) (ne (toString $value) (get $fixed $name)) }}
+{{- fail (print "options." $key ": the services and probes need " (get $fixed $name)) }}
+{{- end }}
+{{- $_ := set $options $name $value }}
+{{- end }}
+{{- include "kvapp.texts" (list $options) }}
+{{- end }}
+
+{{- /* The names of the files in tls.secret */ -}}
+{{- define "kvapp.tlsFiles" -}}
+{{- $tls := .Values.tls }}
+{{- $first := print (include "kvapp.name" .) "-0" }}
+{{- $certificate := $tls.certificate | default "tls.crt" }}
+{{- $key := $tls.key | default "tls.key" -}}
+authority: {{ $tls.authority | default "ca.crt" | quote }}
+certificate: {{ quote $certificate }}
+key: {{ quote $key }}
+{{- /* If clients need a certificate, those of the chart show that of the first server. */}}
+{{- if eq (get (include "kvapp.options" . | fromYaml) "tls-clients") "required" }}
+{{- range $field, $file := dict "clientCertificate" $certificate "clientKey" $key }}
+{{- $file = $file | replace "$(POD_NAME)" $first | replace "$(NAMESPACE)" $.Release.Namespace }}
+{{ $field }}: {{ quote $file }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{- /* What servers and clients must know: all servers, and how to connect to them */ -}}
+{{- define "kvapp.commonOptions" -}}
+{{- $servers := list }}
+{{- range until (int .Values.replicas) }}
+{{- $host := printf "%s-%d.%s" (include "kvapp.name" $) . (include "kvapp.domain" $) }}
+{{- $servers = append $servers (print $host ":8080") }}
+{{- end -}}
+cluster: {{ join ",\n" $servers | quote }}
+{{- if (.Values.tls).secret }}
+tls: {{ .Values.tls.mode | default "require" | quote }}
+tls-ca: /tls/{{ (include "kvapp.tlsFiles" . | fromYaml).authority }}
+{{- end }}
+{{- if (.Values.users).secret }}
+password-file: /users/password
+{{- end }}
+{{- end }}
+
+{{- define "kvapp.clientOptions" -}}
+{{ include "kvapp.commonOptions" . }}
+{{- if (.Values.tls).secret }}
+{{- $files := include "kvapp.tlsFiles" . | fromYaml }}
+{{- if $files.clientKey }}
+tls-cert: /tls/{{ $files.clientCertificate }}
+tls-key: /tls/{{ $files.clientKey }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{- define "kvapp.serverOptions" -}}
+{{- $chart := include "kvapp.chartOptions" . | fromYaml }}
+{{- mergeOverwrite $chart (include "kvapp.options" . | fromYaml) | toYaml }}
+{{- end }}
+
+{{- /* How the HTTP port of the servers is asked */ -}}
+{{- define "kvapp.scheme" -}}
+{{- $options := include "kvapp.serverOptions" . | fromYaml }}
+{{- and (hasKey $options "tls-cert") (ne (get $options "tls") "off") | ternary "https" "http" }}
+{{- end }}
+
+{{- /* The options that the chart gives to servers */ -}}
+{{- define "kvapp.chartOptions" -}}
+{{ include "kvapp.commonOptions" . }}
+bind: $(POD_NAME).{{ include "kvapp.domain" . }}:8080
+listen: "{{ if .Values.ipv6 }}[::]{{ else }}0.0.0.0{{ end }}:8080"
+http-host: "{{ if .Values.ipv6 }}::{{ else }}0.0.0.0{{ end }}"
+data-dir: /data
+replace-lost: "yes"
+{{- if (.Values.tls).secret }}
+{{- $files := include "kvapp.tlsFiles" . | fromYaml }}
+tls-cert: /tls/{{ $files.certificate }}
+tls-key: /tls/{{ $files.key }}
+{{- end }}
+{{- if (.Values.ingress).enabled }}
+http-url: http{{ if .Values.ingress.tlsSecret }}s{{ end }}://{{ .Values.ingress.host }}/
+{{- end }}
+{{- end }}

@@ -1,0 +1,27 @@
+{{- if (.Values.networkPolicy).enabled }}
+{{- $policy := .Values.networkPolicy -}}
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+{{ include "kvapp.metadata" (dict "root" . "suffix" "") }}
+spec:
+  podSelector:
+    matchLabels:
+      {{- include "kvapp.selector" (list . "server") | nindent 6 }}
+  policyTypes: [Ingress]
+  ingress:
+    - ports: [{port: 8080}]
+      from:
+        - podSelector:
+            matchLabels:
+              {{- include "kvapp.selector" (list . "server") | nindent 14 }}
+    # Servers ask each other for the page of the cluster, and the other pods are clients.
+    - ports: [{port: 9080}, {port: 10080}]
+      from:
+        - podSelector:
+            matchLabels:
+              {{- include "kvapp.selector" (list . "") | nindent 14 }}
+    - ports: [{port: 9080}]
+      from: {{ $policy.clients | default (list (dict "podSelector" dict)) | toJson }}
+    - ports: [{port: 10080}]
+      from: {{ $policy.http | default (list (dict "namespaceSelector" dict)) | toJson }}
+{{- end }}

@@ -1,0 +1,266 @@
+"""
+The life of a release on the real controllers of Kubernetes, by Helm and by server-side apply. Each
+namespace has the restricted pod security standard and a quota. No object may be refused or changed
+back. Pods do not run here: test_pods.py runs their programs. control_plane.py says where the
+programs of Kubernetes come from.
+"""
+# packages: git openssl python3-yaml
+
+import contextlib
+import copy
+import json
+import os
+import shutil
+import subprocess
+import sys
+import tempfile
+import time
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
+
+from control_plane import ControlPlane
+from tap import case, expect, expect_equal, run, wait_until
+
+import yaml
+
+import chart
+from chart import BUCKET, CHART, EVERYTHING, MANIFESTS, from_manual
+
+PATIENCE = 120  # seconds for a controller
+QUOTA = "requests.cpu=8,requests.memory=8Gi,limits.cpu=16,limits.memory=16Gi"
+KINDS = "statefulsets,deployments,cronjobs,jobs,services,ingresses,networkpolicies,pdb,pods"
+AT_END = contextlib.ExitStack()
+
+
+class Namespace:
+    """A new one, with the secrets that the values name. The first one starts Kubernetes."""
+
+    plane = None
+
+    def __init__(self, name, quota=QUOTA):
+        if Namespace.plane is None:
+            folder = AT_END.enter_context(tempfile.TemporaryDirectory(prefix="kvapp-test-"))
+            Namespace.plane = AT_END.enter_context(ControlPlane(folder))
+        self.name = name
+        self.kubectl("create", "namespace", name)
+        self.kubectl("label", "namespace", name, "pod-security.kubernetes.io/enforce=restricted",
+                     "pod-security.kubernetes.io/warn=restricted")
+        self.kubectl("create", "quota", "all", "--hard", quota)
+        self.set_secret("kvapp-users", password="first", commands="")
+        self.set_secret("bucket", AWS_ACCESS_KEY_ID="id", AWS_SECRET_ACCESS_KEY="first")
+        self.wait(lambda: self.all("serviceaccounts") and self.all("resourcequotas")[0]["status"],
+                  "the controllers know the namespace")
+
+    def kubectl(self, *words, stdin=None):
+        """What it printed. It must not even warn."""
+        done = subprocess.run(["kubectl", "--namespace", self.name, "--cache-dir",
+                               self.plane.folder, *words], input=stdin, capture_output=True,
+                              text=True, check=False, env=self.plane.environment)
+        expect_equal((done.returncode, done.stderr), (0, ""),
+                     "kubectl %s, which printed %r" % (words[0], done.stdout))
+        return done.stdout
+
+    def helm(self, *words, call=chart.helm, **more):
+        return call("--namespace", self.name, *words, kubeconfig=self.plane.kubeconfig, **more)
+
+    def all(self, plural, group="api"):
+        return self.plane.items("/%s/v1/namespaces/%s/%s" % (group, self.name, plural))
+
+    def wait(self, condition, what):
+        try:
+            wait_until(lambda: condition() or time.sleep(0.3), PATIENCE, what)
+        except AssertionError:
+            for line in self.kubectl("get", KINDS + ",pvc,events").splitlines():
+                print("# " + line)
+            raise
+
+    def set_secret(self, name, **files):
+        self.apply(json.dumps({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": name},
+                               "stringData": files}))
+
+    def apply(self, manifests):
+        self.kubectl("apply", "--server-side", "--filename", "-", stdin=manifests)
+
+    def pods(self, component):
+        """Those that exist, by their ids."""
+        return {pod["metadata"]["uid"]: pod for pod in self.all("pods")
+                if pod["metadata"]["labels"].get("app.kubernetes.io/component") == component}
+
+    def refusals(self):
+        # Controllers also report a conflict, or a pod that still exists, and then try again.
+        return [event["message"] for event in self.all("events")
+                if event["reason"] == "FailedCreate"
+                and any(word in event["message"] for word in ("forbidden", "invalid"))]
+
+    def is_settled(self):
+        expect_equal(self.refusals(), [], "what Kubernetes refused")
+        for one in self.all("statefulsets", "apis/apps") + self.all("deployments", "apis/apps"):
+            status = one["status"]
+            if status.get("observedGeneration") != one["metadata"]["generation"] or any(
+                    status.get(count) != one["spec"]["replicas"]
+                    for count in ("replicas", "updatedReplicas", "readyReplicas")):
+                return False
+        return all(job["status"].get("succeeded") for job in self.all("jobs", "apis/batch"))
+
+    def settle(self, servers):
+        """Waits until all pods are as the objects say. Returns the ids of the servers' pods."""
+        self.wait(self.is_settled, "all pods are up to date")
+        pods = self.pods("server")
+        expect_equal(len({pod["spec"]["nodeName"] for pod in pods.values()}), servers,
+                     "nodes that have a server")
+        return set(pods)
+
+    def claims(self):
+        return {claim["metadata"]["name"]: claim["status"]["capacity"]["storage"]
+                for claim in self.all("persistentvolumeclaims")}
+
+    def enlarge_claims(self):
+        """By the commands of the manual."""
+        commands = from_manual(r"### Larger volumes\n.*?\n\n(    \$ .*?)    \$ helm")
+        subprocess.run(["bash", "-ec", 'kubectl() { command kubectl -n %s "$@"; }\n%s'
+                        % (self.name, commands.replace("$ ", ""))], check=True,
+                       stdout=subprocess.DEVNULL, env=self.plane.environment)
+
+
+def next_chart(env):
+    """The chart as its next version."""
+    path = shutil.copytree(CHART, os.path.join(env.folder, "next"))
+    with open(os.path.join(path, "Chart.yaml"), "r+", encoding="utf-8") as file:
+        about = {**yaml.safe_load(file), "version": "99.0.0", "appVersion": "99.0.0"}
+        file.seek(0)
+        file.truncate()
+        json.dump(about, file)
+    return path
+
+
+def live(env, space, deploy):
+    """Takes a release through its life. deploy(values, chart) installs or upgrades it."""
+    values = copy.deepcopy(EVERYTHING)
+    deploy(values, CHART)
+    first = space.settle(3)
+    deploy(values, CHART)
+    expect_equal(space.settle(3), first, "the pods after an upgrade that changes nothing")
+
+    values["replicas"] = 5
+    deploy(values, CHART)
+    before = space.settle(5)
+
+    space.enlarge_claims()
+    values["storage"] = {"size": "20Gi"}
+    deploy(values, CHART)
+    expect_equal(space.settle(5), before, "the pods after their volumes have grown")
+    expect_equal(space.claims(), {"kvapp-backups": "10Gi",
+                                  **{"data-kvapp-%d" % number: "20Gi" for number in range(5)}})
+
+    deploy(values, next_chart(env))
+    space.settle(5)
+    running = [*space.pods("server").values(), *space.pods("backup").values()]
+    expect_equal([pod["spec"]["containers"][0]["image"] for pod in running], ["kvapp:99.0.0"] * 6)
+
+
+@case(timeout=300)
+def helm_takes_a_release_through_its_life(env):
+    space = Namespace("by-helm")
+    live(env, space, lambda values, path: space.helm("upgrade", "--install", "kvapp", path,
+                                                     values=values))
+    expect("Succeeded" in space.helm("test", "kvapp"), "the pod of helm test is accepted")
+    claims = space.claims()
+    space.helm("uninstall", "kvapp")
+    space.wait(lambda: not space.kubectl("get", KINDS, "--output", "name"), "all is gone")
+    expect_equal(space.claims(), claims, "the volumes")
+
+
+@case(timeout=300)
+def server_side_apply_takes_a_release_through_its_life(env):
+    space = Namespace("by-apply")
+    applied = []
+
+    def deploy(values, path):
+        applied.append(chart.template(values, "--namespace", space.name, chart=path))
+        space.apply(applied[-1])
+
+    live(env, space, deploy)
+    space.kubectl("diff", "--server-side", "--filename", "-", stdin=applied[-1])
+    space.kubectl("delete", "--ignore-not-found", "--filename", "-", stdin="".join(applied))
+    space.wait(lambda: not space.kubectl("get", KINDS, "--output", "name"), "all is gone")
+
+
+@case(timeout=200)
+def new_passwords_replace_the_pods_that_use_them(_env):
+    space = Namespace("passwords")
+
+    def upgrade():
+        space.helm("upgrade", "--install", "kvapp", CHART, values={**EVERYTHING, "backup": BUCKET})
+        servers = space.settle(3)
+        jobs = {job["metadata"]["uid"] for job in space.all("jobs", "apis/batch")}
+        return servers, set(space.pods("backup")), jobs
+
+    def replaced(secret, **files):
+        space.set_secret(secret, **files)
+        states.append(upgrade())
+        return [not old & new for old, new in zip(*states[-2:])]
+
+    states = [upgrade()]
+    expect_equal(replaced("bucket", AWS_ACCESS_KEY_ID="id", AWS_SECRET_ACCESS_KEY="second"),
+                 [False, True, True], "new servers, backups and users after a new key")
+    expect_equal(replaced("kvapp-users", password="second", commands=""), [True, True, True],
+                 "new servers, backups and users after a new password")
+
+
+@case(timeout=200)
+def another_size_alone_is_refused_with_the_cure(_env):
+    space = Namespace("sizes")
+    values = {"resources": {"limits": {"cpu": 1}}}
+    space.helm("install", "kvapp", CHART, values=values)
+    space.helm("upgrade", "kvapp", CHART, "--set", "storage.size=10240Mi", values=values)
+    done = space.helm("upgrade", "kvapp", CHART, "--set", "storage.size=20Gi", values=values,
+                      call=chart.try_helm)
+    expect(done.returncode != 0 and "--cascade=orphan" in done.stderr, "the cure", done.stderr)
+
+
+@case(timeout=300)
+def the_released_chart_is_upgraded_in_both_ways(env):
+    released = chart.released_chart(env.folder)
+    for way, deployments in (("reuse-values", 0), ("reset-then-reuse-values", 1)):
+        # The jobs of that chart name no resources.
+        space = Namespace(way, quota="pods=20")
+        space.helm("install", "kvapp", released, values={
+            "tls": {"secret": "kvapp-tls"}, "users": {"secret": "kvapp-users"},
+            "backup": {"enabled": True}, "storage": {"class": "disks"}})
+        before, claims = space.settle(3), space.claims()
+        space.helm("upgrade", "kvapp", CHART, "--" + way)
+        expect(not space.settle(3) & before, "all servers are new")
+        expect_equal(space.claims(), claims, "the volumes")
+        expect_equal(len(space.pods("backup")), deployments, "pods that take backups")
+        expect_equal(space.all("cronjobs", "apis/batch")[0]["spec"]["suspend"], deployments == 1,
+                     "the schedule has ended")
+
+
+@case(timeout=200)
+def the_plain_manifests_and_the_pod_of_the_manual_are_accepted(_env):
+    space = Namespace("plain", quota="requests.cpu=8,limits.memory=16Gi")
+    space.kubectl("apply", "--filename", MANIFESTS)
+    space.settle(3)
+    space.kubectl("scale", "statefulset", "kvapp", "--replicas", "0")
+    space.kubectl("create", "quota", "more", "--hard", QUOTA)
+    space.apply(from_manual(r"\n( +apiVersion: v1\n +kind: Pod\n.*?)\n\n"))
+    space.wait(lambda: [pod["status"]["phase"] for pod in space.all("pods")] == ["Succeeded"],
+               "only the pod of the manual is there")
+
+
+@case(timeout=200)
+def the_longest_name_gets_servers_and_a_backup_right_now(_env):
+    space = Namespace("names")
+    space.helm("install", "1." + "x" * 51, CHART, values=EVERYTHING)
+    space.settle(3)
+    cron_job = space.all("cronjobs", "apis/batch")[0]["metadata"]["name"]
+    space.kubectl("create", "job", "--from", "cronjob/" + cron_job, "now")
+    space.settle(3)
+    pods = [*space.pods("backup").values(), *space.pods("backup-job").values()]
+    nodes = [pod["spec"]["nodeName"] for pod in pods]
+    expect_equal(nodes, nodes[:1] * 2, "the nodes of the two pods that mount the backups")
+
+
+if __name__ == "__main__":
+    with AT_END:
+        run()
