@@ -202,6 +202,30 @@ def clients_of_a_follower_far_behind_are_served_by_the_leader(env):
 
 
 @case(timeout=60)
+def clients_of_a_follower_far_behind_can_wait_for_streams(env):
+    cluster, follower, _ = one_behind(env, "--snapshot-rate", "64K")
+    leader = cluster.wait_leader().client_address
+    resp.ask(leader, "XADD", "s", "1-1", "f", "old")
+    resp.ask(leader, "SET", "large", os.urandom(1000000))  # The snapshot takes half a minute.
+    start_again(follower)
+    with resp.Connection(follower.client_address) as connection:
+        expect_equal(connection.ask("XREAD", "BLOCK", 3000, "STREAMS", "s", 0),
+                     [[b"s", [[b"1-1", [b"f", b"old"]]]]], "what is there")
+        for last in "$", "1-1":
+            expect_equal(connection.ask("XREAD", "BLOCK", 200, "STREAMS", "s", last), None, last)
+        for words in ("STREAMS", "large", "$"), ("STREAMS", "s", "t", "$"), ("COUNT", "$", "$"):
+            answer = connection.ask("XREAD", "BLOCK", 0, *words)
+            expect_equal(answer, resp.ask(leader, "XREAD", "BLOCK", 0, *words), words)
+        for key in b"s", b"new":
+            connection.send(resp.encode("XREAD", "BLOCK", 0, "STREAMS", "s", "new", "$", "$"))
+            wait_until(lambda: b"blocked_clients:1" in resp.ask(follower.client_address, "INFO",
+                                                                "clients"), 10, "it waits")
+            resp.ask(leader, "XADD", key, "2-1", "f", "v")
+            expect_equal(connection.receive(), [[key, [[b"2-1", [b"f", b"v"]]]]], key)
+    expect("keys loaded from the snapshot" not in follower.log(), "it is still far behind")
+
+
+@case(timeout=60)
 def a_follower_far_behind_lets_nobody_in_by_old_users(env):
     cluster, follower, _ = one_behind(env, "--snapshot-rate", "64K")
     resp.ask(cluster.wait_leader().client_address, "ACL", "SETUSER", "bob", "on", "nopass", "+get")

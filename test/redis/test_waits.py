@@ -47,6 +47,10 @@ class Waiter(threading.Thread):
         return self.answer
 
 
+def blocked_clients(address):
+    return int(resp.ask(address, "INFO", "clients").split(b"blocked_clients:")[1].split()[0])
+
+
 @case(timeout=60)
 def waiting_clients_of_all_servers_are_served_in_their_order(env):
     cluster = env.cluster()
@@ -119,6 +123,26 @@ def values_of_other_types_do_not_disturb_clients_that_wait(env):
             expect(waiter.end().startswith(b"WRONGTYPE"), "a destination of another type")
             expect_equal(connection.ask("LLEN", "a"), 1, "the element stays")
             connection.ask("FLUSHALL")
+
+
+@case(timeout=60)
+def a_wrong_destination_is_an_error_and_the_next_client_gets_the_element(env):
+    """The destination changes its type while the client waits, and again behind the push."""
+    cluster = env.cluster()
+    addresses = [cluster.wait_settled().client_address, cluster.followers()[0].client_address]
+    moves = [("BRPOPLPUSH", "jobs", "to", 0), ("BLMOVE", "jobs", "to", "LEFT", "LEFT", 0)]
+    with resp.Connection(addresses[0]) as connection:
+        for first, second in (addresses, addresses[::-1], addresses[1:] * 2):
+            wrong = [Waiter(first, *words).begin() for words in moves]
+            right = Waiter(second, "BLPOP", "jobs", 0).begin()
+            wait_until(lambda: sum(blocked_clients(address) for address in addresses) == 3, 10,
+                       "all wait")
+            answers = connection.pipeline([("SET", "to", "x"), ("RPUSH", "jobs", "job"),
+                                           ("DEL", "to", "jobs")])
+            expect_equal(answers, [b"OK", 1, 1], "the element is taken behind the push")
+            for waiter in wrong:
+                expect(waiter.end().startswith(b"WRONGTYPE"), "the error", waiter.answer)
+            expect_equal(right.end(), [b"jobs", b"job"], "the next client")
 
 
 @case(timeout=60)

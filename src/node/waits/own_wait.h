@@ -34,6 +34,7 @@ struct own_wait {
     bool is_final;          /* The client gets the answer to the command, whatever it is. */
     bool is_ended;          /* It is in waits.ended. */
     bool meets_wrong_type;  /* The command was refused, perhaps for its destination. */
+    bool had_element;       /* Its key had an element when the command was refused. */
     uint32_t key;           /* which key of the command has an element, counted from 0 */
     uint64_t applied_index; /* Continue only when this entry is applied. */
     struct buf error;       /* what the client gets */
@@ -70,6 +71,8 @@ void waits_send_unsent(struct waits *waits);
 void own_wait_time_out(struct waits *waits, struct own_wait *wait);
 /* The same, and asks for the present state before it gets its answer. */
 void own_wait_check_at_end(struct waits *waits, struct own_wait *wait);
+/* The entry with the wait's command was applied just now, and has refused it. */
+void own_wait_refused(struct waits *waits, struct own_wait *wait);
 /* The command or the read of a wait has ended. */
 void waits_on_answer(struct caller *caller, const struct request *request,
                      const struct result *result);

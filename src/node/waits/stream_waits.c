@@ -6,14 +6,19 @@
 #include "commands/reply_value.h"
 #include "commands/waits.h"
 #include "node/node.h"
+#include "node/waits/stream_ends.h"
 
 #include <stdlib.h>
 
-enum { LEADER_TIME_MS = 1000 /* how long a client whose time is up waits for a leader's answer */ };
+enum {
+    LEADER_TIME_MS = 1000, /* how long a client whose time is up waits for a leader's answer */
+    PAUSE_HEARTBEATS = 2,  /* between two reads of a wait that is paused */
+};
 
 enum stream_wait_state {
+    STREAM_ENDS,       /* The leader is asked what "$" means. */
     STREAM_FIRST_READ, /* A linearizable read is on its way. */
-    STREAM_PAUSED,     /* There was no leader for it. */
+    STREAM_PAUSED,     /* There was no leader for it, or this server is far behind. */
     STREAM_WAITS,
     STREAM_LAST_READ, /* The client's time is up. */
 };
@@ -34,9 +39,12 @@ struct stream_wait {
     enum stream_wait_state state;
     struct request request;
     struct buf command;
-    bool is_ended;    /* The client is gone, or gets `error`. */
-    struct buf error; /* a text */
-    size_t key_count; /* 0 until the first read has found nothing */
+    bool found_nothing;  /* A read has found nothing, so the client is blocked. */
+    bool is_forwarded;   /* The last read went to the leader. */
+    bool must_read_here; /* The reply is too large for the leader to send it. */
+    bool is_ended;       /* The client is gone, or gets `error`. */
+    struct buf error;    /* a text */
+    size_t key_count;    /* 0 unless it waits for this server's state */
     size_t written; /* the first key that was written since the last read; key_count: perhaps any of
                        them */
     struct stream_link *keys;
@@ -57,20 +65,27 @@ static void mark_ready(struct stream_waits *waits, struct stream_wait *wait)
 
 /* ---- the end ---- */
 
+static void forget_keys(struct stream_waits *waits, struct stream_wait *wait)
+{
+    for (size_t i = 0; i < wait->key_count; i++) {
+        hash_table_remove(&waits->keys, &wait->keys[i].node);
+    }
+    free(wait->keys);
+    wait->keys = NULL;
+    wait->key_count = 0;
+}
+
 static void finish(struct stream_waits *waits, struct stream_wait *wait,
                    const struct result *result)
 {
     const struct request request = wait->request;
     hash_table_remove(&waits->waits, &wait->node);
-    for (size_t i = 0; i < wait->key_count; i++) {
-        hash_table_remove(&waits->keys, &wait->keys[i].node);
-    }
+    forget_keys(waits, wait);
     heap_remove(&waits->deadlines, &wait->deadline);
     list_remove(&wait->all);
     list_remove(&wait->ready);
     buf_done(&wait->command);
     buf_done(&wait->error);
-    free(wait->keys);
     free(wait);
     request.caller->wait = 0;
     request_finish(&request, result);
@@ -120,40 +135,92 @@ static void begin(struct stream_waits *waits, struct stream_wait *wait)
     }
     request_note(&wait->request, STEP_FOUND_NOTHING, waits->shared->config->id);
     wait->state = STREAM_WAITS;
+    waits->is_behind = false; /* The next turn looks again. */
     wait->written = wait->key_count;
     set_deadline(waits, wait, wait->until_ms);
     mark_ready(waits, wait); /* There may be entries since the first read. */
     waits->shared->more_work = true;
 }
 
-/* Reads the present state of all streams. */
-static void read_all(struct stream_waits *waits, struct stream_wait *wait,
-                     enum stream_wait_state state)
+/* Reads again in a moment, or when the client's time is up. */
+static void pause_wait(struct stream_waits *waits, struct stream_wait *wait)
+{
+    const uint64_t due_ms = shared_now_ms(waits->shared) +
+                            PAUSE_HEARTBEATS * (uint64_t)waits->shared->config->timing.heartbeat_ms;
+    forget_keys(waits, wait);
+    wait->state = STREAM_PAUSED;
+    set_deadline(waits, wait,
+                 wait->until_ms != 0 && wait->until_ms < due_ms ? wait->until_ms : due_ms);
+}
+
+/* ---- reads ---- */
+
+static bool needs_leader(const struct stream_waits *waits, const struct stream_wait *wait)
+{
+    const struct kvapp_node *node = waits->caller.node;
+    return reads_need_leader(node) && !wait->must_read_here &&
+           reads_kind(&node->reads, wait->request.reads) != READ_STALE;
+}
+
+/* Submits a read for the wait, or forwards it. It ends in on_read. */
+static void send_read(struct stream_waits *waits, struct stream_wait *wait, struct slice command)
 {
     struct request request = wait->request;
     request.caller = &waits->caller;
     request.id = wait->id;
-    request.size = (uint32_t)wait->command.size;
-    wait->state = state;
-    request_accept(&request);
-    request_submit(&request, buf_slice(&wait->command));
+    request.size = (uint32_t)command.size;
+    request.timeline = NULL; /* The read may outlive the client. */
+    request.may_go_to_leader = !wait->must_read_here;
+    wait->is_forwarded = needs_leader(waits, wait);
     waits->shared->more_work = true;
+    request_accept(&request);
+    if (!wait->is_forwarded) {
+        request_submit(&request, command);
+    } else if (!waits->shared->callbacks->forward(&request, command)) {
+        request_fail(&request, KV_ERR_NO_LEADER, NULL);
+    }
 }
 
-static bool is_error(const struct reply *reply)
+/* Reads the present state of all streams. */
+static void read_all(struct stream_waits *waits, struct stream_wait *wait,
+                     enum stream_wait_state state)
 {
-    return reply->status == 0 && reply->data.size > 0 && reply->data.data[0] == VALUE_ERROR;
+    wait->state = state;
+    send_read(waits, wait, buf_slice(&wait->command));
+}
+
+static void read_first(struct stream_waits *waits, struct stream_wait *wait)
+{
+    struct buf ends = {0};
+    set_deadline(waits, wait, wait->until_ms == 0 ? 0 : wait->until_ms + LEADER_TIME_MS);
+    if (needs_leader(waits, wait) && stream_ends_ask(buf_slice(&wait->command), &ends)) {
+        wait->state = STREAM_ENDS;
+        send_read(waits, wait, buf_slice(&ends));
+    } else {
+        read_all(waits, wait, STREAM_FIRST_READ);
+    }
+    buf_done(&ends);
+}
+
+static bool is_over(const struct stream_waits *waits, const struct stream_wait *wait)
+{
+    return wait->until_ms != 0 && wait->until_ms <= shared_now_ms(waits->shared);
 }
 
 static void read_failed(struct stream_waits *waits, struct stream_wait *wait, int status)
 {
-    const uint64_t now_ms = shared_now_ms(waits->shared);
-    const bool is_over = wait->until_ms != 0 && wait->until_ms <= now_ms;
+    const bool is_too_large = wait->is_forwarded && status == KV_ERR_REPLY_TOO_LARGE;
+    const bool is_behind =
+        !wait->is_forwarded && status == KV_ERR_NOT_LEADER && needs_leader(waits, wait);
     const bool lacks_leader = status == KV_ERR_NOT_LEADER || status == KV_ERR_NO_LEADER ||
                               status == KV_ERR_BUSY || status == KV_ERR_TIMEOUT;
-    if (lacks_leader && !is_over && wait->state == STREAM_FIRST_READ) {
-        wait->state = STREAM_PAUSED;
-        set_deadline(waits, wait, now_ms + waits->shared->config->timing.heartbeat_ms);
+    wait->must_read_here = wait->must_read_here || is_too_large;
+    if ((is_too_large || is_behind) && wait->state == STREAM_LAST_READ) {
+        read_all(waits, wait, STREAM_LAST_READ);
+    } else if (is_too_large || is_behind) {
+        read_first(waits, wait);
+    } else if (lacks_leader && !is_over(waits, wait) && wait->state != STREAM_LAST_READ) {
+        pause_wait(waits, wait);
     } else {
         fail(waits, wait, status);
     }
@@ -167,16 +234,22 @@ static void on_read(struct caller *caller, const struct request *request,
     if (wait == NULL || wait->is_ended) {
         return; /* The client is gone, or gets an error. */
     }
+    /* As in Redis, a waiting client ignores keys with values of other types. */
+    const bool is_nothing =
+        waits_is_nothing(&result->reply) || (wait->found_nothing && waits_is_error(&result->reply));
     if (result->reply.status != 0) {
         read_failed(waits, wait, result->reply.status);
-    } else if (wait->state == STREAM_LAST_READ && is_error(&result->reply)) {
-        /* As in Redis, a waiting client ignores keys with values of other types. */
+    } else if (wait->state == STREAM_ENDS) {
+        stream_ends_fix(&wait->command, result->reply.data);
+        read_all(waits, wait, STREAM_FIRST_READ);
+    } else if (!is_nothing) {
+        finish(waits, wait, result);
+    } else if (wait->state == STREAM_LAST_READ) {
         const struct result nothing = waits_nothing(waits->machine->kv);
         finish(waits, wait, &nothing);
-    } else if (wait->state == STREAM_FIRST_READ && waits_is_nothing(&result->reply)) {
-        begin(waits, wait);
     } else {
-        finish(waits, wait, result);
+        wait->found_nothing = true;
+        (wait->is_forwarded ? pause_wait : begin)(waits, wait);
     }
 }
 
@@ -192,9 +265,8 @@ void stream_waits_add(struct stream_waits *waits, const struct request *request,
     list_init(&wait->ready);
     list_push(&waits->all, &wait->all);
     hash_table_insert(&waits->waits, &wait->node, id);
-    set_deadline(waits, wait, wait->until_ms == 0 ? 0 : wait->until_ms + LEADER_TIME_MS);
     request->caller->wait = id;
-    read_all(waits, wait, STREAM_FIRST_READ);
+    read_first(waits, wait);
 }
 
 /* Ends the wait in the next turn. Without a text, the client is gone. */
@@ -224,9 +296,10 @@ bool stream_waits_refuse(struct stream_waits *waits, const struct caller *caller
 bool stream_waits_time_out(struct stream_waits *waits, const struct caller *caller)
 {
     struct stream_wait *wait = find(waits, caller->wait);
-    if (wait != NULL && wait->state == STREAM_WAITS) {
-        heap_remove(&waits->deadlines, &wait->deadline);
-        heap_push(&waits->deadlines, &wait->deadline, 0);
+    if (wait != NULL && wait->found_nothing && wait->state != STREAM_LAST_READ) {
+        const bool is_reading = wait->state != STREAM_WAITS && wait->state != STREAM_PAUSED;
+        wait->until_ms = shared_now_ms(waits->shared);
+        set_deadline(waits, wait, wait->until_ms + (is_reading ? LEADER_TIME_MS : 0));
         waits->shared->more_work = true;
     }
     return wait != NULL;
@@ -235,7 +308,7 @@ bool stream_waits_time_out(struct stream_waits *waits, const struct caller *call
 bool stream_waits_is_blocked(const struct stream_waits *waits, const struct caller *caller)
 {
     const struct stream_wait *wait = find(waits, caller->wait);
-    return wait != NULL && wait->key_count > 0;
+    return wait != NULL && wait->found_nothing;
 }
 
 /* ---- the turn ---- */
@@ -291,7 +364,7 @@ static bool read_key(struct stream_waits *waits, struct stream_wait *wait, size_
         CHECK(command_decode(buf_slice(&one), &command) == 0);
     }
     kv_query(waits->machine->kv, &command, LOCAL_REPLY_SIZE_MAX, &result.reply);
-    const bool has_answer = !waits_is_nothing(&result.reply) && !is_error(&result.reply);
+    const bool has_answer = !waits_is_nothing(&result.reply) && !waits_is_error(&result.reply);
     if (has_answer) {
         request_note(&wait->request, STEP_OFFERED, waits->shared->config->id);
         finish(waits, wait, &result);
@@ -323,16 +396,28 @@ static void read_again(struct stream_waits *waits, struct stream_wait *wait)
 
 static void go_on(struct stream_waits *waits, struct stream_wait *wait)
 {
-    const uint64_t now_ms = shared_now_ms(waits->shared);
-    const bool is_over = wait->until_ms != 0 && wait->until_ms <= now_ms;
-    if (wait->state == STREAM_PAUSED && !is_over) {
-        set_deadline(waits, wait, wait->until_ms == 0 ? 0 : wait->until_ms + LEADER_TIME_MS);
-        read_all(waits, wait, STREAM_FIRST_READ);
-    } else if (wait->state == STREAM_WAITS) {
-        set_deadline(waits, wait, now_ms + LEADER_TIME_MS);
+    const bool is_paused = wait->state == STREAM_PAUSED;
+    if (is_paused && !is_over(waits, wait)) {
+        read_first(waits, wait);
+    } else if (wait->state == STREAM_WAITS || (is_paused && wait->found_nothing)) {
+        set_deadline(waits, wait, shared_now_ms(waits->shared) + LEADER_TIME_MS);
         read_all(waits, wait, STREAM_LAST_READ);
     } else {
         fail(waits, wait, KV_ERR_NO_LEADER);
+    }
+}
+
+/* A server that is far behind would not see new entries in its own state. */
+static void pause_if_behind(struct stream_waits *waits)
+{
+    const bool was_behind = waits->is_behind;
+    waits->is_behind = reads_need_leader(waits->caller.node);
+    for (struct list *at = waits->all.next; waits->is_behind && !was_behind && at != &waits->all;
+         at = at->next) {
+        struct stream_wait *wait = CONTAINER_OF(at, struct stream_wait, all);
+        if (wait->state == STREAM_WAITS && needs_leader(waits, wait)) {
+            pause_wait(waits, wait);
+        }
     }
 }
 
@@ -349,6 +434,7 @@ void stream_waits_step(struct stream_waits *waits)
     if (!is_used) {
         return;
     }
+    pause_if_behind(waits);
     take_written(waits);
     for (struct list *at = list_pop(&waits->ready); at != NULL; at = list_pop(&waits->ready)) {
         read_again(waits, CONTAINER_OF(at, struct stream_wait, ready));

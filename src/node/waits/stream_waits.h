@@ -7,6 +7,9 @@
  *                                      └── time is up ──► linearizable read ──► answer, or null
  *
  * "$" stands for the last id of a stream. It is replaced by this id when the wait begins.
+ *
+ * A server that is far behind (reads_need_leader) has no state to wait for. It forwards the reads
+ * to the leader, and repeats them every few heartbeats until it has caught up.
  */
 #ifndef NODE_WAITS_STREAM_WAITS_H
 #define NODE_WAITS_STREAM_WAITS_H
@@ -28,6 +31,7 @@ struct stream_waits {
     struct list all;         /* struct stream_wait */
     struct list ready;       /* the same: to be read again, or to be ended */
     const struct kv *kv;     /* the state machine at the last turn */
+    bool is_behind;          /* This server was far behind at the last turn. */
     bool notes_written;      /* see kv_note_written */
 };
 

@@ -201,7 +201,7 @@ static void decide(struct waits *waits, struct own_wait *wait)
         own_wait_finish_with_error(
             waits, wait,
             slice_of_string(state == GROUP_LOST ? wait_lost_group_text : wait_lost_stream_text));
-    } else if (has_element && wait->meets_wrong_type) {
+    } else if ((has_element || wait->had_element) && wait->meets_wrong_type) {
         own_wait_finish_with_error(waits, wait, buf_slice(&wait->error));
     } else if (has_element) {
         wait->found_nothing = true;
@@ -217,6 +217,25 @@ static void decide(struct waits *waits, struct own_wait *wait)
 }
 
 /* ---- answers ---- */
+
+/* Whether the command moves its element to another key. */
+static bool has_destination(const struct own_wait *wait)
+{
+    struct command command;
+    CHECK(command_decode(buf_slice(&wait->command), &command) == 0);
+    return command_row_fixed_keys(call_row(command.number)).last > 0;
+}
+
+/* WRONGTYPE does not say which key it is about. If the source has an element, it is about the
+ * destination. That must be noted now: the next client in the queue will take the element. */
+void own_wait_refused(struct waits *waits, struct own_wait *wait)
+{
+    enum group_state state = GROUP_HAS_NOTHING;
+    if (has_destination(wait)) {
+        (void)find_key(waits, wait, 1, &state);
+    }
+    wait->had_element = state == GROUP_HAS_ENTRIES;
+}
 
 /* The command was refused although the client had waited. In Redis, a client that waits for a list
  * ignores keys with values of other types, unless one is its destination. */
@@ -235,15 +254,18 @@ static void take_error(struct waits *waits, struct own_wait *wait, const struct 
     } else if (row->waits_for == TYPE_STREAM &&
                slice_has_prefix(error.bytes, slice_of_string("NOGROUP"))) {
         own_wait_finish_with_error(waits, wait, slice_of_string(wait_lost_group_text));
-    } else if (!is_wrong_type || wait->is_final) {
+    } else if (is_wrong_type && !wait->is_final && !has_destination(wait)) {
+        queue(waits, wait, result->reply.revision);
+    } else if (!is_wrong_type || wait->is_final || wait->had_element ||
+               reads_need_leader(waits->caller.node)) {
+        /* A server that is far behind cannot tell the keys apart. The source was a list a moment
+         * ago, so it blames the destination. */
         own_wait_finish(waits, wait, result);
-    } else if (command_row_fixed_keys(row).last > 0) {
+    } else {
         wait->meets_wrong_type = true;
         buf_clear(&wait->error);
         buf_append_slice(&wait->error, error.bytes);
         check(waits, wait);
-    } else {
-        queue(waits, wait, result->reply.revision);
     }
 }
 
@@ -262,7 +284,7 @@ static void take_answer(struct waits *waits, struct own_wait *wait, const struct
         } else {
             queue(waits, wait, reply->revision);
         }
-    } else if (reply->status == 0 && wait->found_nothing && reply->data.data[0] == VALUE_ERROR) {
+    } else if (wait->found_nothing && waits_is_error(reply)) {
         take_error(waits, wait, result);
     } else {
         wait->is_queued = wait->is_queued && (reply->status != 0 || wait->is_final);

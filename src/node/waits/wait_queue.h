@@ -73,7 +73,8 @@ bool wait_queue_answers(struct wait_queue *queue, const struct request *request,
 uint64_t wait_queue_written(struct wait_queue *queue, uint64_t index);
 
 /* An entry that was to serve a wait is applied. */
-void wait_queue_applied(struct wait_queue *queue, uint64_t id, uint64_t index, bool is_served);
+void wait_queue_applied(struct wait_queue *queue, uint64_t id, uint64_t index,
+                        const struct reply *reply);
 
 /* Returns the lowest entry whose elements are being given to waiting clients; UINT64_MAX: there is
  * none. */

@@ -400,14 +400,18 @@ bool wait_queue_has_key(const struct wait_queue *queue, uint8_t database, struct
            waited_key_find(queue, database, TYPE_STREAM, key) != NULL;
 }
 
-void wait_queue_applied(struct wait_queue *queue, uint64_t id, uint64_t index, bool is_served)
+void wait_queue_applied(struct wait_queue *queue, uint64_t id, uint64_t index,
+                        const struct reply *reply)
 {
+    const bool is_served = !waits_is_nothing(reply);
     struct queued_wait *wait = queued_wait_find(queue, id);
     if (is_served) {
         served_waits_add(&queue->served, id, index);
     }
     if (wait != NULL && is_served) {
-        wait->cause = NO_CAUSE; /* No other wait has to be served because of that entry. */
+        /* After an error the element is still there, and its writer waits for the next client. */
+        const bool has_taken = reply->status == 0 && !waits_is_error(reply);
+        wait->cause = has_taken ? NO_CAUSE : wait->cause;
         queued_wait_remove(queue, wait);
     } else if (wait != NULL) {
         queued_wait_not_served(queue, wait);

@@ -88,6 +88,11 @@ bool waits_is_nothing(const struct reply *reply)
            (reply->data.data[0] == VALUE_NULL || reply->data.data[0] == VALUE_NULL_ARRAY);
 }
 
+bool waits_is_error(const struct reply *reply)
+{
+    return reply->status == 0 && reply->data.size > 0 && reply->data.data[0] == VALUE_ERROR;
+}
+
 /* ---- beginning and giving up ---- */
 
 /* Returns the command with the number of the wait, by which the leader recognises it. */
@@ -211,15 +216,18 @@ uint64_t waits_applied(struct waits *waits, uint64_t index, const struct reply *
     const uint64_t cause =
         waits->queue.notes_written ? wait_queue_written(&waits->queue, index) : 0;
     const uint64_t id = kv_served_wait(waits->machine->kv);
-    if (id != 0) {
-        wait_queue_applied(&waits->queue, id, index, !waits_is_nothing(reply));
+    if (id == 0) {
+        return cause;
     }
-    if (MUTATION(take_unasked) && id != 0 && !waits_is_nothing(reply)) {
-        struct own_wait *wait = own_wait_find(waits, id);
+    wait_queue_applied(&waits->queue, id, index, reply);
+    struct own_wait *wait = own_wait_find(waits, id);
+    if (wait != NULL && waits_is_error(reply)) {
+        own_wait_refused(waits, wait);
+    }
+    if (MUTATION(take_unasked) && wait != NULL && wait->state == WAIT_QUEUED &&
+        !waits_is_nothing(reply)) {
         const struct result result = {.reply = *reply};
-        if (wait != NULL && wait->state == WAIT_QUEUED) {
-            own_wait_finish(waits, wait, &result);
-        }
+        own_wait_finish(waits, wait, &result);
     }
     return cause;
 }

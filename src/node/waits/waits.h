@@ -99,4 +99,7 @@ void waits_stop(struct waits *waits);
 struct result waits_nothing(const struct kv *kv);
 bool waits_is_nothing(const struct reply *reply);
 
+/* Whether a command has answered with an error, such as WRONGTYPE. */
+bool waits_is_error(const struct reply *reply);
+
 #endif
