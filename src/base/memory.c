@@ -60,7 +60,7 @@ static void find_memory(size_t size)
     }
 }
 
-/* Whether tests let the next allocation succeed. */
+/* Whether the pauser lets the next allocation succeed. */
 static bool may_allocate(void)
 {
     if (pausing.allocations > 0) {

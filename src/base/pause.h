@@ -20,8 +20,10 @@ struct pauser {
     /* An allocation of `size` bytes has failed, and is tried again when this function returns.
      * NULL: the work cannot wait. */
     void (*wait_for_memory)(struct pauser *pauser, size_t size);
-    int64_t budget;      /* units of work until the next pause, of about a nanosecond each */
-    int64_t allocations; /* how many may still succeed: for tests and simulated machines */
+    int64_t budget; /* units of work until the next pause, of about a nanosecond each */
+    /* How many allocations may still succeed. A server allows none while its reserve of memory is
+     * not full; the simulator chooses any number. */
+    int64_t allocations;
 };
 
 /* What the thread does now. It is no parameter, because every function that allocates memory or

@@ -372,15 +372,16 @@ def a_source_includes_its_own_header_first(tree):
 
 
 def every_folder_is_explained(tree):
-    """By its own README or that of the folder above it."""
+    """By its own README, or by one above it, which names each file with its subfolder."""
     wrong = []
     for folder in sorted({"/".join(path.split("/")[:2]) for path in sources(tree)}):
         if folder + "/README.md" not in tree:
             wrong.append("%s: no README.md" % folder)
     for path in sources(tree, "src/*.c"):
-        folder, name = path.rsplit("/", 1)
+        folder = os.path.dirname(path)
         while folder not in ("src", "") and folder + "/README.md" not in tree:
             folder = os.path.dirname(folder)
+        name = path[len(folder) + 1:]
         if name not in tree.get(folder + "/README.md", name):
             wrong.append("%s/README.md: says nothing of %s" % (folder, name))
     return wrong
@@ -633,6 +634,7 @@ RULES = [
                                               "src/kv/a.h": HEADER % ""}),
     (every_folder_is_explained, {"src/kv/a.c": "int a(void);\n"}),
     (every_folder_is_explained, {"src/kv/a.c": "", "src/kv/README.md": "It is.\n"}),
+    (every_folder_is_explained, {"src/kv/b/a.c": "", "src/kv/README.md": "`a.c` is.\n"}),
     (folders_are_small, {"test/a/%d.py" % name: "" for name in range(FOLDER_NAMES_MAX + 1)}),
     (every_test_is_known_to_meson, {"test/a/test_b.c": "", "test/a/meson.build": "'b': 'c'"}),
     (every_test_is_known_to_meson, {"test/a/test_b.py": "", "test/a/meson.build": "['b']"}),
