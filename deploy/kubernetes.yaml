@@ -1,5 +1,5 @@
 # Made from deploy/chart by ./dev manifests. docs/KUBERNETES.md explains both.
-# Checksum of the chart: cbad8a727ad4e14ac39b6e903a69c2fe04c318bb67b6f0afa5c64901e0db898b
+# Checksum of the chart: 2c89e63dfd53d25d54d6095152e96e37a096eb92a2da4d53669a8bbe017412a1
 ---
 # Source: kvapp/templates/servers.yaml
 apiVersion: policy/v1
@@ -12,7 +12,6 @@ metadata:
     app.kubernetes.io/version: 0.4.0
 spec:
   maxUnavailable: 1
-  unhealthyPodEvictionPolicy: AlwaysAllow # A pod that cannot start holds up no drain.
   selector:
     matchLabels:
       app.kubernetes.io/name: kvapp

@@ -50,7 +50,7 @@ backup:
   schedule: "" # as for cron, such as "0 3 * * *": jobs then take the backups at these times
   keep: 24
   annotations: {} # of the pods
-  extraEnv: [] # such as [{name: HTTPS_PROXY, value: "http://proxy:3128"}]
+  extraEnv: [] # They replace those of the chart, as for a secret with other keys.
   # Backups go to a volume:
   size: 10Gi
   class: ""

@@ -4,8 +4,9 @@ and that every object has only fields that Kubernetes knows, with values of the 
 
 Needs Helm, as chart.py says, and Go, which fetches the types of Kubernetes.
 """
-# packages: git golang-go python3-yaml
+# packages: git golang-go prometheus python3-yaml
 
+import json
 import os
 import re
 import shutil
@@ -204,6 +205,34 @@ def prometheus_gets_what_the_servers_ask_for(_env):
     own = endpoint(tlsConfig={"caFile": "/ca"}, relabelings=[{"targetLabel": "team"}])
     expect_equal(own["tlsConfig"], {"caFile": "/ca"})
     expect_equal([one["targetLabel"] for one in own["relabelings"]], ["cluster", "team"])
+
+
+@case()
+def an_alert_fires_if_prometheus_never_finds_the_release(env):
+    def fires(namespace, count):
+        return {"interval": "1m",
+                "input_series": [{"series": 'up{job="kvapp", namespace="%s", cluster="kvapp"}'
+                                            % namespace, "values": "1x30"}],
+                "promql_expr_test": [{
+                    "expr": 'count(ALERTS{alertname="KvappNotScraped", alertstate="firing"})',
+                    "eval_time": "20m", "exp_samples": [{"labels": "{}", "value": 1}] * count}]}
+
+    rules = find(objects(MONITORED, "--namespace", "shop"), "PrometheusRule")["spec"]
+    tests = {"rule_files": ["rules.yml"], "tests": [fires("shop", 0), fires("other", 1)]}
+    for name, content in (("rules.yml", rules), ("tests.yml", tests)):
+        with open(os.path.join(env.folder, name), "w", encoding="utf-8") as file:
+            json.dump(content, file)
+    done = subprocess.run(["promtool", "test", "rules", "tests.yml"], cwd=env.folder,
+                          capture_output=True, check=False)
+    expect_equal(done.returncode, 0, "status of promtool, which said %r" % done.stderr)
+
+
+@case()
+def all_pods_keep_to_the_chosen_nodes_and_servers_still_avoid_each_other(_env):
+    nodes = {"preferredDuringSchedulingIgnoredDuringExecution": [{"weight": 1, "preference": {}}]}
+    found = pods({**EVERYTHING, "affinity": {"nodeAffinity": nodes}})
+    expect_equal([pod["spec"]["affinity"]["nodeAffinity"] for pod in found.values()], [nodes] * 5)
+    expect("podAntiAffinity" in found["server"]["spec"]["affinity"], "the servers' own affinity")
 
 
 @case(timeout=600)

@@ -261,6 +261,13 @@ class Pods:
         self.wait_ready()
         return ended - begun
 
+    def admit(self, number, pod):
+        """Does what the log of a new pod asks for."""
+        wait_until(lambda: "member add N=" in pod.log(), 20, "what to do")
+        done = self.client("member", "add", "%d=%s" % (number, pod.environment["KVAPP_BIND"]))
+        expect_equal(done.returncode, 0, "status of member add")
+        wait_until(pod.is_ready, 30, "it is ready")
+
     def ids(self):
         done = self.client("--json", "member", "list")
         return sorted(member["id"] for member in json.loads(done.stdout)["members"])
@@ -376,10 +383,7 @@ def pods_of_kubectl_scale_wait_until_they_are_added(env):
         for pod in pods.all[3:]:
             pod.start()
         for number, pod in enumerate(pods.all[3:], 4):
-            wait_until(lambda pod=pod: "member add N=" in pod.log(), 20, "what to do")
-            done = pods.client("member", "add", "%d=%s" % (number, pod.environment["KVAPP_BIND"]))
-            expect_equal(done.returncode, 0, "status of member add")
-            wait_until(pod.is_ready, 30, "it is ready")
+            pods.admit(number, pod)
         expect_equal(pods.all[4].stop(), 0, "exit status")
         pods.all[4].start()
         pods.wait_ready()
@@ -472,11 +476,29 @@ def two_lost_volumes_change_nothing_until_a_person_decides(env):
             pod.start()
         wait_until(left.is_ready, 30, "it leads alone")
         for number, pod in enumerate(pods.all[:2], 1):
-            wait_until(lambda pod=pod: "member add N=" in pod.log(), 20, "what to do next")
-            done = pods.client("member", "add", "%d=%s" % (number, pod.environment["KVAPP_BIND"]))
-            expect_equal(done.returncode, 0, "status of member add")
-            wait_until(pod.is_ready, 30, "it is ready")
+            pods.admit(number, pod)
         expect_equal(pods.ids(), [3, 1001, 1002], "members")
+        expect_equal(pods.client("get", "planet").stdout, b"earth\n", "the value")
+
+
+@case(timeout=120)
+def a_backup_from_a_pod_is_restored_as_the_manual_says(env):
+    with Pods(env) as pods:
+        pods.start_all()
+        pods.client("put", "planet", "earth")
+        backup = pods.all[1].execute("client", "backup", "-").stdout
+        for pod in pods.all:
+            pod.stop()
+            pod.lose_volume()
+        first = pods.all[0]
+        done = env.run("restore", "-", "--data-dir", first.volume, "--cluster",
+                       first.environment["KVAPP_BIND"], stdin=backup)
+        expect_equal(done.returncode, 0, "status of restore, which said %r" % done.stderr)
+        for pod in pods.all:
+            pod.start()
+        wait_until(first.is_ready, 30, "it leads alone")
+        pods.admit(2, pods.all[1])
+        pods.admit(3, pods.all[2])
         expect_equal(pods.client("get", "planet").stdout, b"earth\n", "the value")
 
 

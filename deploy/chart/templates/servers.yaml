@@ -131,9 +131,6 @@ kind: PodDisruptionBudget
 {{ include "kvapp.metadata" (dict "root" . "suffix" "") }}
 spec:
   maxUnavailable: 1
-  {{- if include "kvapp.since" (list . 27) }}
-  unhealthyPodEvictionPolicy: AlwaysAllow # A pod that cannot start holds up no drain.
-  {{- end }}
   selector:
     matchLabels:
       {{- include "kvapp.selector" (list . "server") | nindent 6 }}
