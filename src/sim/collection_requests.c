@@ -108,8 +108,9 @@ static void put_timeout(const struct collection_request *request, char text[TIME
     }
 }
 
-static void add_wait(struct simulation *simulation, struct collection_request *request)
+static void add_wait(const struct collection_requests *requests, struct collection_request *request)
 {
+    struct simulation *simulation = requests->simulation;
     const char *queue = queues[request->queue];
     char timeout[TIMEOUT_SIZE];
     draw_timeout(simulation, request);
@@ -117,6 +118,8 @@ static void add_wait(struct simulation *simulation, struct collection_request *r
     const uint64_t drawn = simulation_draw(simulation, 0, 2);
     if (has_scores(request->queue)) {
         add(request, "BZPOPMIN %s %s%" PRIu64 " %s", queue, mark, request->number, timeout);
+    } else if (drawn == 0 && requests->has_marks && simulation_chance(simulation, 30)) {
+        add(request, "BLMOVE %s %s LEFT RIGHT %s", queue, marks, timeout);
     } else if (drawn == 0) {
         add(request, "BLMOVE %s %s%" PRIu64 " LEFT RIGHT %s", queue, mark, request->number,
             timeout);
@@ -212,7 +215,7 @@ struct collection_request *collection_request_new(struct collection_requests *re
     if (kind == REQUEST_PUSH) {
         add_push(simulation, request);
     } else if (kind == REQUEST_WAIT) {
-        add_wait(simulation, request);
+        add_wait(requests, request);
     } else {
         add(request, "MULTI");
         add(request, "HSET %s client-%zu %" PRIu64, marks, client, request->number);
@@ -267,6 +270,10 @@ static void end_with_error(struct collection_requests *requests, struct collecti
         simulation_reached(requests->simulation, REACHED_WAIT_REFUSED);
     }
     request->outcome = OUTCOME_NOT;
+    if (request->has_met_hash && redis_reply_starts_with(error, "WRONGTYPE")) {
+        simulation_reached(requests->simulation, REACHED_WAIT_WRONG_TARGET);
+        return;
+    }
     request->is_too_new = redis_reply_starts_with(error, "ERR node");
     if (request->logged != 0) {
         fail(requests, request, "exactly-once", "it failed, but it was applied");
@@ -291,6 +298,8 @@ static void end_without_element(struct collection_requests *requests,
     simulation_reached(requests->simulation, REACHED_WAITED_IN_VAIN);
     if (request->logged != 0) {
         fail(requests, request, "exactly-once", "it got nothing, but an element was taken for it");
+    } else if (request->has_met_hash) {
+        fail(requests, request, "waits", "it was not told of its wrong target");
     } else if (request->timeout_ms == 0 || waited_us * 5 / 4 < request->timeout_ms * 1000) {
         fail(requests, request, "redis", "it should have waited longer");
     } else if (since != 0 && since <= request->index_min) {
@@ -526,6 +535,14 @@ bool collection_requests_applied(struct collection_requests *requests, uint64_t 
     if (is_null) {
         return true; /* Another client was faster, so the wait goes on. */
     }
+    if (request->has_met_hash) {
+        fail(requests, request, "waits", "it went on waiting with its wrong target");
+    }
+    if (request->kind == REQUEST_WAIT && reply->data.data[0] == VALUE_ERROR) {
+        request->has_met_hash = true;
+        return true;
+    }
+    requests->has_marks = requests->has_marks || request->kind == REQUEST_TRANSACTION;
     if (request->logged != 0) {
         fail(requests, request, "exactly-once", "it is applied twice");
     } else if (request->outcome == OUTCOME_NOT) {

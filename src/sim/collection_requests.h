@@ -5,6 +5,7 @@
  *     RPUSH queue-a 17                            the element is the number
  *     BLPOP queue-a mark:18 2.5                   a second key that never exists
  *     BLMOVE queue-a mark:19 LEFT LEFT 0          the target is a list for this request only
+ *     BLMOVE queue-a marks LEFT LEFT 0e21         the target is a hash, which is an error
  *     MULTI, HSET marks client-1 20, ..., EXEC    the first command writes the number
  *
  * The model (model_collections.h) computes the reply to each entry, and the client must get exactly
@@ -36,10 +37,11 @@ struct collection_request {
     uint64_t logged;     /* index of the entry that has executed it; 0: none has */
     struct buf expected; /* the last reply, as that entry says */
     enum outcome outcome;
-    bool is_too_new; /* A member of the cluster does not know collections. */
-    unsigned pushed; /* elements of a PUSH */
-    bool is_owed;    /* The server was asked to stop, and must first deliver the element that it has
-                        taken. */
+    bool is_too_new;   /* A member of the cluster does not know collections. */
+    bool has_met_hash; /* A BLMOVE has found an element, and a hash as its target. */
+    unsigned pushed;   /* elements of a PUSH */
+    bool is_owed; /* The server was asked to stop, and must first deliver the element that it has
+                     taken. */
     uint64_t silent_us; /* the wall time when the server began to hang; 0: it does not hang */
 };
 
@@ -55,6 +57,7 @@ struct collection_requests {
     size_t count;
     size_t capacity;
     struct collection_queue queues[QUEUES];
+    bool has_marks; /* A transaction has made the hash `marks`. */
 };
 
 void collection_requests_done(struct collection_requests *requests);

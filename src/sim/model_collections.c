@@ -285,6 +285,11 @@ static void lmove(struct model_call *call)
         reply_put_null(call->reply);
         return;
     }
+    if (target->count > 0 && target->elements[0].value.size > 0) { /* Only fields have values. */
+        reply_put_error(call->reply,
+                        "WRONGTYPE Operation against a key holding the wrong kind of value");
+        return;
+    }
     const size_t from = is_left(call->arguments[2]) ? 0 : source->count - 1;
     const struct model_element moved = take(source, from);
     insert(target, is_left(call->arguments[3]) ? 0 : target->count, moved);

@@ -121,6 +121,7 @@ const char *simulation_fault_word(enum simulation_fault fault);
     X(WAITED_AGAIN, "the same, under another leader than before")                                  \
     X(WAITED_IN_VAIN, "a client that waited until its time was up")                                \
     X(WAIT_REFUSED, "a client that cannot wait, since memory is full")                             \
+    X(WAIT_WRONG_TARGET, "a client that waits to move an element to a hash")                       \
     X(WAIT_STOPPED, "a server stopped while its clients wait")                                     \
     X(WAIT_HUNG, "a server that hangs while its clients wait")
 

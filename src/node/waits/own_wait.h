@@ -34,7 +34,7 @@ struct own_wait {
     bool is_final;          /* The client gets the answer to the command, whatever it is. */
     bool is_ended;          /* It is in waits.ended. */
     bool meets_wrong_type;  /* The command was refused, perhaps for its destination. */
-    bool had_element;       /* Its key had an element when the command was refused. */
+    bool has_wrong_source;  /* No: it was refused for its source. */
     uint32_t key;           /* which key of the command has an element, counted from 0 */
     uint64_t applied_index; /* Continue only when this entry is applied. */
     struct buf error;       /* what the client gets */

@@ -201,9 +201,9 @@ static void decide(struct waits *waits, struct own_wait *wait)
         own_wait_finish_with_error(
             waits, wait,
             slice_of_string(state == GROUP_LOST ? wait_lost_group_text : wait_lost_stream_text));
-    } else if ((has_element || wait->had_element) && wait->meets_wrong_type) {
+    } else if (wait->meets_wrong_type && !wait->has_wrong_source) {
         own_wait_finish_with_error(waits, wait, buf_slice(&wait->error));
-    } else if (has_element) {
+    } else if (has_element && wait->is_timed_out) {
         wait->found_nothing = true;
         wait->key = place;
         send_final(waits, wait);
@@ -211,6 +211,7 @@ static void decide(struct waits *waits, struct own_wait *wait)
         finish_without_element(waits, wait);
     } else {
         wait->meets_wrong_type = false;
+        wait->has_wrong_source = false;
         buf_clear(&wait->error);
         queue(waits, wait, 0);
     }
@@ -227,14 +228,12 @@ static bool has_destination(const struct own_wait *wait)
 }
 
 /* WRONGTYPE does not say which key it is about. If the source has an element, it is about the
- * destination. That must be noted now: the next client in the queue will take the element. */
+ * destination. That must be noted now: the next client in the queue will take the element. A server
+ * that does not apply the entry in time blames the destination, as the source was just a list. */
 void own_wait_refused(struct waits *waits, struct own_wait *wait)
 {
     enum group_state state = GROUP_HAS_NOTHING;
-    if (has_destination(wait)) {
-        (void)find_key(waits, wait, 1, &state);
-    }
-    wait->had_element = state == GROUP_HAS_ENTRIES;
+    wait->has_wrong_source = has_destination(wait) && find_key(waits, wait, 1, &state) != 0;
 }
 
 /* The command was refused although the client had waited. In Redis, a client that waits for a list
@@ -256,10 +255,7 @@ static void take_error(struct waits *waits, struct own_wait *wait, const struct 
         own_wait_finish_with_error(waits, wait, slice_of_string(wait_lost_group_text));
     } else if (is_wrong_type && !wait->is_final && !has_destination(wait)) {
         queue(waits, wait, result->reply.revision);
-    } else if (!is_wrong_type || wait->is_final || wait->had_element ||
-               reads_need_leader(waits->caller.node)) {
-        /* A server that is far behind cannot tell the keys apart. The source was a list a moment
-         * ago, so it blames the destination. */
+    } else if (!is_wrong_type || wait->is_final || reads_need_leader(waits->caller.node)) {
         own_wait_finish(waits, wait, result);
     } else {
         wait->meets_wrong_type = true;
