@@ -2,10 +2,11 @@
 Job queues and a chat, as people run them, through a server that only learns, while the leader is
 killed every ten seconds: whatever was added is done, and done once.
 
-Each program in queues/ adds numbered jobs until its input ends. It prints "added 7" when the queue
-has taken job 7, and whoever works prints "done 7". None of them handles errors: there are none.
+Each program in queues/ adds numbered jobs until its input ends; Redisson's reads the numbers there.
+It prints "added 7" when the queue has taken job 7, and whoever works prints "done 7". None of them
+handles errors: there are none.
 """
-# packages: python3-celery python3-redis ruby-sidekiq nodejs npm
+# packages: python3-celery python3-redis ruby-sidekiq nodejs npm default-jdk-headless maven
 
 import collections
 import os
@@ -17,6 +18,8 @@ import time
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, os.path.join(HERE, "..", "lib"))
 
+import libraries
+import native
 import npm
 from cluster import die_with_parent
 from tap import case, expect, expect_equal, run, wait_until
@@ -49,6 +52,10 @@ class Program:
                 self.numbers[what].append(int(number))
             else:
                 self.others.append(line)
+
+    def add(self, numbers):
+        self.process.stdin.write(b"".join(b"%d\n" % number for number in numbers))
+        self.process.stdin.flush()
 
     def stop_quietly(self):
         self.process.kill()
@@ -115,6 +122,35 @@ def celery_does_each_task_once(env):
 def sidekiq_does_each_job_once(env):
     check_nothing_is_lost(env, ["ruby", "sidekiq_jobs.rb"],
                           ["sidekiq", "-r", "./sidekiq_jobs.rb", "-c", "2"])
+
+
+@case(timeout=600)
+def redisson_does_each_scheduled_job_once(env):
+    """
+    A script stores a job, and announces it with a message only if no earlier job waits. So if that
+    message is lost, no job is ever done again. The leader is killed when it has logged the
+    script for the first of 20 jobs.
+    """
+    with open(os.path.join(QUEUES, "redisson_jobs.java"), encoding="utf-8") as file:
+        words = libraries.java(env, file.read(), "org.redisson:redisson:4.8.0")
+    cluster = env.cluster()
+    learner = start_learner(env, cluster)
+    program = Program(env, words, dict(os.environ, REDIS_URL="redis://" + learner.client_address))
+    done = program.numbers["done"]
+    program.add([0])
+    wait_until(lambda: done, PATIENCE_S, "a job is done")
+    for first in range(1, 101, 20):
+        leader = cluster.wait_settled()
+        with native.Connection(leader.client_address) as connection:
+            before = connection.status().last_index
+            program.add(range(first, first + 20))
+            while connection.status().last_index == before:
+                pass
+        leader.kill()
+        wait_until(lambda last=first + 19: len(set(done)) > last, PATIENCE_S,
+                   "the jobs from %d on are done" % first)
+        leader.start()
+    expect_equal(sorted(done), list(range(101)), "the jobs that were done")
 
 
 run()
