@@ -1,6 +1,7 @@
 #include "app/backup_file.h"
 
 #include "base/memory.h"
+#include "cli/backup/place.h"
 #include "io/io.h"
 
 #include <errno.h>
@@ -30,8 +31,37 @@ static bool spool_input(struct backup_file *file, int input, char *error, size_t
     return true;
 }
 
+static bool download(struct backup_file *file, const char *url, char *error, size_t error_size)
+{
+    struct backup_place place;
+    *file = (struct backup_file){0};
+    if (!backup_place_init(&place, url)) {
+        (void)snprintf(error, error_size, "%s", place.error);
+        return false;
+    }
+    file->spooled = spool_open(&file->spool, error, error_size);
+    if (file->spooled) {
+        place.s3.progress = isatty(STDERR_FILENO) == 1 ? backup_progress_show : NULL;
+        file->url = backup_place_download(&place, file->spool.file);
+        if (place.s3.progress != NULL) {
+            backup_progress_end();
+        }
+        if (file->url == NULL) {
+            (void)snprintf(error, error_size, "%s", place.error);
+            spool_close(&file->spool);
+        }
+    }
+    backup_place_done(&place);
+    file->name = file->url;
+    file->path = file->spool.path;
+    return file->url != NULL;
+}
+
 bool backup_file_open(struct backup_file *file, const char *word, char *error, size_t error_size)
 {
+    if (s3_is_url(word)) {
+        return download(file, word, error, error_size);
+    }
     *file = (struct backup_file){.name = strcmp(word, "-") == 0 ? "standard input" : word,
                                  .path = word};
     struct stat about;
@@ -68,6 +98,7 @@ void backup_file_close(struct backup_file *file)
     if (file->spooled) {
         spool_close(&file->spool);
     }
+    free(file->url);
 }
 
 void backup_file_name_it(const struct backup_file *file, char *sentence, size_t size)

@@ -31,11 +31,11 @@ static const char *environment(void *context, const char *name)
     return getenv(name);
 }
 
-static bool read_backup_facts(const char *path, struct backup_facts *ret_facts)
+static bool read_backup_facts(struct slice bytes, struct backup_facts *ret_facts)
 {
-    char error[OPTIONS_ERROR_SIZE];
+    STATIC_CHECK((int)BACKUP_HEADER_SIZE == (int)SNAPSHOT_HEADER_SIZE, "a backup is a snapshot");
     struct snapshot_header header;
-    if (backup_header(path, &header, error, sizeof error) != 0) {
+    if (bytes.size < SNAPSHOT_HEADER_SIZE || snapshot_header_decode(bytes.data, &header) != 0) {
         return false;
     }
     *ret_facts = (struct backup_facts){.cluster_id = header.cluster_id, .index = header.index};

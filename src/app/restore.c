@@ -175,6 +175,10 @@ static int finish(struct restoring *restoring)
     printf("%s: server %" PRIu64 " of the new cluster %016" PRIx64
            ", with everything up to revision %" PRIu64 "\n",
            restoring->directory, identity.node_id, identity.cluster_id, restoring->header.index);
+    if (restoring->file.url != NULL) {
+        /* A newer backup may arrive before the next member is restored. */
+        printf("Its file: %s\n", restoring->file.url);
+    }
     print_members(&restoring->config.members);
     if (restoring->config.members.count > 1) {
         printf("Restore the other members from the same file with the same --cluster, then start "

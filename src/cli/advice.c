@@ -56,7 +56,8 @@ bool advice_is_leader_out_of_reach(const char *detail)
 
 const char *advice_for(int status, const char *detail, bool in_shell)
 {
-    const char *about_access = find_access_advice(detail);
+    /* TLS with a bucket fails in the same words, and has other cures. */
+    const char *about_access = strstr(detail, "s3://") != NULL ? NULL : find_access_advice(detail);
     if (about_access != NULL) {
         return about_access;
     }

@@ -6,6 +6,8 @@
 #include "cli/password.h"
 #include "kvapp/client.h"
 
+enum { BACKUP_HEADER_SIZE = 512 };
+
 struct backup_facts {
     uint64_t cluster_id;
     uint64_t index; /* of the last log entry in the backup */
@@ -17,8 +19,8 @@ struct backup_functions {
     /* Checks every byte. Returns 0, or KV_ERR_DAMAGED, KV_ERR_VERSION or KV_ERR_IO with a message
      * that names the file. */
     int (*verify)(const char *path, char *error, size_t error_size);
-    /* Reads the header. Returns false if there is none. */
-    bool (*read)(const char *path, struct backup_facts *ret_facts);
+    /* Reads the header in the first bytes of a backup. Returns false if there is none. */
+    bool (*read)(struct slice bytes, struct backup_facts *ret_facts);
 };
 
 int cli_client_main(const struct options *options, const struct backup_functions *backups);
@@ -40,6 +42,9 @@ struct cli_connection {
     char address[ADDRESS_SIZE_MAX]; /* of the only server, if there is no list */
     char password[PASSWORD_SIZE];
     char reason[512]; /* why kvapp_client_new failed */
+    const struct options *given;
+    bool has_password_file; /* It can be read again. */
+    uint64_t files_stamp;   /* changes with the files of the password and of TLS */
 };
 
 /* Fills it in, and asks for a password if one is missing. Returns false with a message in `reason`.

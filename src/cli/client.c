@@ -11,6 +11,7 @@
 #include "cli/steps.h"
 #include "cli/text_encoding.h"
 
+#include "base/hash.h"
 #include "base/limits.h"
 #include "base/memory.h"
 
@@ -19,6 +20,7 @@
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 enum { READ_SIZE = 65536 }; /* bytes to read from standard input at once */
@@ -95,10 +97,38 @@ static void find_address(const struct options *options, char ret_address[ADDRESS
                    port == address ? "" : "127.0.0.1:", port);
 }
 
+/* Returns whether the option names a regular file. A pipe can be read only once. */
+static bool look_at_file(const struct options *options, enum option_id id, struct stat *ret_about)
+{
+    const char *path = options_string(options, id);
+    return path != NULL && stat(path, ret_about) == 0 && S_ISREG(ret_about->st_mode);
+}
+
+static uint64_t stamp_files(const struct options *options)
+{
+    static const enum option_id files[] = {OPTION_PASSWORD_FILE, OPTION_TLS_CA, OPTION_TLS_CERT,
+                                           OPTION_TLS_KEY};
+    uint64_t stamp = 0;
+    for (size_t i = 0; i < sizeof files / sizeof files[0]; i++) {
+        struct stat about;
+        if (look_at_file(options, files[i], &about)) {
+            const int64_t facts[] = {(int64_t)about.st_ino, about.st_size, about.st_ctim.tv_sec,
+                                     about.st_ctim.tv_nsec};
+            stamp = hash_bytes_seeded(facts, sizeof facts, stamp);
+        }
+    }
+    return stamp;
+}
+
 bool cli_connection_init(struct cli_connection *connection, const struct options *options)
 {
     const char *cluster = options_string(options, OPTION_CLUSTER);
-    *connection = (struct cli_connection){.reason = ""};
+    struct stat about;
+    *connection = (struct cli_connection){
+        .given = options,
+        .has_password_file = look_at_file(options, OPTION_PASSWORD_FILE, &about),
+        .files_stamp = stamp_files(options),
+    };
     if (!password_find(options, connection->password, connection->reason,
                        sizeof connection->reason)) {
         return false;
@@ -252,6 +282,48 @@ static bool is_interrupted(void *context)
     return interrupt_pending() || (cli->give_up_ns != 0 && clock_now_ns() >= cli->give_up_ns);
 }
 
+static void use_client(struct cli *cli, struct kvapp_client *client)
+{
+    cli->client = client;
+    kvapp_client_interrupt_when(client, is_interrupted, cli);
+    if (options_number(cli->connection->given, OPTION_TRACE) != 0) {
+        steps_begin(cli);
+    }
+}
+
+/* As long as the files are the same, the client stays: it has learned where the other servers
+ * are. */
+void cli_read_login_again(struct cli *cli)
+{
+    struct cli_connection *connection = cli->connection;
+    const uint64_t stamp = connection == NULL ? 0 : stamp_files(connection->given);
+    if (connection == NULL || stamp == connection->files_stamp) {
+        return;
+    }
+    struct kvapp_client *client;
+    const bool has_password = !connection->has_password_file ||
+                              password_find(connection->given, connection->password,
+                                            connection->reason, sizeof connection->reason);
+    connection->options.password = connection->password[0] == '\0' ? NULL : connection->password;
+    if (!has_password || kvapp_client_new(&connection->options, &client) != 0) {
+        (void)fprintf(cli->remarks, "Note: the login from before stays in use: %s\n",
+                      connection->reason);
+        return;
+    }
+    connection->files_stamp = stamp;
+    kvapp_client_free(cli->client);
+    use_client(cli, client);
+}
+
+/* A session takes entries in the log, for which a full disk may have no room. */
+static bool needs_no_session(const struct options *options)
+{
+    struct cli_row_command scratch;
+    const struct cli_command *command =
+        options->argument_count == 0 ? NULL : cli_command_find(options->arguments[0], &scratch);
+    return command != NULL && command->needs_no_session;
+}
+
 /* Names variables that look like mistyped options, such as KVAPP_CLUSTR: the client may have asked
  * other servers than the user meant. */
 static void explain_variables(FILE *out)
@@ -310,6 +382,8 @@ int cli_client_main(const struct options *options, const struct backup_functions
         return EXIT_USAGE;
     }
     enum exit_status exit_status;
+    connection.options.no_session = needs_no_session(options);
+    cli.connection = &connection;
     cli.uses_tls = connection.options.tls;
     /* Ctrl-C still ends the process. */
     int err = kvapp_client_new(&connection.options, &cli.client);
@@ -319,10 +393,7 @@ int cli_client_main(const struct options *options, const struct backup_functions
         output_failure(&cli.output, slice_of(NULL, 0), &reply, connection.reason);
         exit_status = output_exit_status(err);
     } else {
-        kvapp_client_interrupt_when(cli.client, is_interrupted, &cli);
-        if (options_number(options, OPTION_TRACE) != 0) {
-            steps_begin(&cli);
-        }
+        use_client(&cli, cli.client);
         exit_status = one_shot ? run_once(&cli, options) : shell_run(&cli);
     }
     exit_status = finish(&cli, exit_status);

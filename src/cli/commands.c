@@ -1,9 +1,9 @@
 #include "cli/commands.h"
 
 #include "cli/advice.h"
+#include "cli/backup/commands_backup.h"
 #include "cli/clock.h"
 #include "cli/command_help.h"
-#include "cli/commands_backup.h"
 #include "cli/commands_config.h"
 #include "cli/commands_health.h"
 #include "cli/commands_member.h"
@@ -109,34 +109,6 @@ static enum exit_status run_delete_if(struct cli *cli, const struct cli_call *ca
     struct slice key = call->arguments[0];
     reply.status = kvapp_delete_if(cli->client, key.data, key.size, expected, &reply);
     return cli_show_reply(cli, key, &reply, output_ok);
-}
-
-/* ---- writes with an unknown outcome ---- */
-
-static enum exit_status query_outcome(struct cli *cli, const struct cli_call *call,
-                                      int (*query)(struct kvapp_client *client, uint64_t session,
-                                                   uint64_t sequence,
-                                                   struct kvapp_reply *ret_reply))
-{
-    uint64_t session;
-    uint64_t sequence;
-    if (!cli_parse_number(cli, OPTION_U64, "the session", call->arguments[0], &session) ||
-        !cli_parse_number(cli, OPTION_U64, "the sequence", call->arguments[1], &sequence)) {
-        return EXIT_USAGE;
-    }
-    struct kvapp_reply reply = {0};
-    reply.status = query(cli->client, session, sequence, &reply);
-    return output_outcome(&cli->output, &reply, kvapp_client_error(cli->client));
-}
-
-static enum exit_status run_outcome(struct cli *cli, const struct cli_call *call)
-{
-    return query_outcome(cli, call, kvapp_outcome);
-}
-
-static enum exit_status run_cancel(struct cli *cli, const struct cli_call *call)
-{
-    return query_outcome(cli, call, kvapp_cancel);
 }
 
 /* ---- the cluster and the shell ---- */
@@ -355,7 +327,7 @@ static const struct cli_command own_commands[] = {
         .help = "Show whether a write with an unknown outcome was applied",
         .arguments_min = 2,
         .arguments_max = 2,
-        .run = run_outcome,
+        .run = commands_write_outcome,
     },
     {
         .name = "cancel",
@@ -363,12 +335,21 @@ static const struct cli_command own_commands[] = {
         .help = "Make sure that a write with an unknown outcome is not applied later",
         .arguments_min = 2,
         .arguments_max = 2,
-        .run = run_cancel,
+        .run = commands_write_cancel,
     },
     {
         .name = "backup",
         .arguments = "<file> [--force] | <folder> [--every 1h] [--keep 24]",
         .help = "Save all acknowledged writes to a file; -: to standard output",
+        .details =
+            "In place of the folder, s3://BUCKET/PREFIX names a bucket. Its settings are the "
+            "variables AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_SESSION_TOKEN, "
+            "AWS_REGION, AWS_ENDPOINT_URL and AWS_CA_BUNDLE, or stand in the file that "
+            "AWS_SHARED_CREDENTIALS_FILE names.\n\n"
+            "With --every, the command may run on several machines: one takes the backups, "
+            "and another one takes over when it is gone. `health` says how old the newest "
+            "backup is.",
+        .needs_no_session = true,
         .options = OWNER_BACKUP,
         .arguments_min = 1,
         .arguments_max = 1,

@@ -12,6 +12,7 @@
 /* The state that all commands share. */
 struct cli {
     struct kvapp_client *client;
+    struct cli_connection *connection; /* what `client` was made of; NULL in tests */
     struct output output;
     uint32_t timeout_ms;
     bool uses_tls;    /* The connections are encrypted. */
@@ -30,6 +31,10 @@ static inline bool cli_is_interrupted(const struct cli *cli)
 {
     return cli->interrupted != NULL && cli->interrupted();
 }
+
+/* For commands that run for months: replaces the client if the file of the password, or one of TLS,
+ * has changed. While the new files are not usable, it says so and keeps the old client. */
+void cli_read_login_again(struct cli *cli);
 
 struct cli_command;
 
@@ -53,8 +58,9 @@ struct cli_command {
                             NULL: none */
     size_t arguments_min;
     size_t arguments_max;
-    bool ignores_case; /* The name may be in capitals, like the names of Redis's commands. */
-    bool prints_value; /* with its arguments and -x, the command prints exact bytes */
+    bool ignores_case;     /* The name may be in capitals, like the names of Redis's commands. */
+    bool prints_value;     /* with its arguments and -x, the command prints exact bytes */
+    bool needs_no_session; /* Its writes may be applied twice. */
     enum option_owner options; /* the command's own options, such as OWNER_RANGE; 0: none */
     enum exit_status (*run)(struct cli *cli, const struct cli_call *call);
 };

@@ -108,3 +108,31 @@ enum exit_status commands_write_ttl(struct cli *cli, const struct cli_call *call
     output_age(&cli->output, &reply);
     return EXIT_DONE;
 }
+
+/* ---- writes with an unknown outcome ---- */
+
+static enum exit_status query_outcome(struct cli *cli, const struct cli_call *call,
+                                      int (*query)(struct kvapp_client *client, uint64_t session,
+                                                   uint64_t sequence,
+                                                   struct kvapp_reply *ret_reply))
+{
+    uint64_t session;
+    uint64_t sequence;
+    if (!cli_parse_number(cli, OPTION_U64, "the session", call->arguments[0], &session) ||
+        !cli_parse_number(cli, OPTION_U64, "the sequence", call->arguments[1], &sequence)) {
+        return EXIT_USAGE;
+    }
+    struct kvapp_reply reply = {0};
+    reply.status = query(cli->client, session, sequence, &reply);
+    return output_outcome(&cli->output, &reply, kvapp_client_error(cli->client));
+}
+
+enum exit_status commands_write_outcome(struct cli *cli, const struct cli_call *call)
+{
+    return query_outcome(cli, call, kvapp_outcome);
+}
+
+enum exit_status commands_write_cancel(struct cli *cli, const struct cli_call *call)
+{
+    return query_outcome(cli, call, kvapp_cancel);
+}

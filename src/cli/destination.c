@@ -9,7 +9,6 @@
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/file.h>
 #include <unistd.h>
 
 enum {
@@ -198,7 +197,9 @@ bool destination_sync_name(const struct destination *destination)
     char *path = memory_copy_string(destination->path);
     const int folder = open(dirname(path), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     free(path);
-    const bool synced = folder >= 0 && fsync(folder) == 0;
+    /* SMB and some file systems of FUSE cannot sync a directory; their servers keep the names. */
+    const bool synced =
+        folder >= 0 && (fsync(folder) == 0 || errno == EINVAL || errno == EOPNOTSUPP);
     if (folder >= 0) {
         (void)close(folder);
     }
@@ -222,6 +223,17 @@ static bool has_its_path(const struct unfinished_file *unfinished)
            S_ISREG(named.st_mode) && open.st_dev == named.st_dev && open.st_ino == named.st_ino;
 }
 
+/*
+ * Returns false if another program has the lock. By SMB a lock keeps all other descriptors from the
+ * locked bytes, also those that verify the file, so it locks one byte far behind the end. A file
+ * system without locks must take files, too.
+ */
+static bool lock(int file)
+{
+    struct flock byte = {.l_type = F_WRLCK, .l_start = (off_t)1 << 62, .l_len = 1};
+    return fcntl(file, F_OFD_SETLK, &byte) == 0 || (errno != EAGAIN && errno != EACCES);
+}
+
 /* Opens and locks the file. Then it checks that the path still leads to this file, which another
  * program may have finished and renamed before the lock was free. */
 static bool open_locked(struct unfinished_file *unfinished, char *error, size_t error_size)
@@ -238,10 +250,11 @@ static bool open_locked(struct unfinished_file *unfinished, char *error, size_t 
                                    "instead of its name");
         return false;
     }
-    if (flock(file, LOCK_EX | LOCK_NB) == 0 && has_its_path(unfinished)) {
+    if (lock(file) && has_its_path(unfinished)) {
         return ftruncate(file, 0) == 0 || fail(path, "emptying it", error, error_size);
     }
     (void)snprintf(error, error_size, "%s: another program is writing it", path);
+    errno = EBUSY;
     return false;
 }
 

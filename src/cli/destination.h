@@ -53,7 +53,7 @@ struct unfinished_file {
     bool (*interrupted)(void);
 };
 
-/* Creates the file, empty. Returns false with a message in `error`. */
+/* Creates the file, empty. Returns false with a message in `error`, and with errno set. */
 bool unfinished_file_create(struct unfinished_file *unfinished,
                             const struct destination *destination, char *error, size_t error_size);
 

@@ -1,6 +1,6 @@
 cli_sources = files(
-    'advice.c', 'backup_rotation.c', 'client.c', 'command_help.c', 'commands.c',
-    'commands_backup.c', 'commands_config.c', 'commands_health.c', 'commands_member.c',
+    'advice.c', 'client.c', 'command_help.c', 'commands.c',
+    'commands_config.c', 'commands_health.c', 'commands_member.c',
     'commands_range.c', 'commands_types.c', 'commands_users.c', 'commands_write.c', 'completion.c',
     'destination.c', 'editor.c', 'editor_static.c', 'escape.c', 'interrupt.c', 'line_input.c',
     'member_output.c', 'other_tools.c', 'output.c', 'output_result.c', 'password.c', 'shell.c',
@@ -11,18 +11,21 @@ cli_sources = files(
     'options/options_environment.c', 'options/options_help.c', 'options/options_names.c',
     'options/options_read.c', 'options/options_table.c', 'options/options_value.c',
     'options/subcommand_table.c',
+    'backup/commands_backup.c',
+    'backup/job.c', 'backup/notes.c', 'backup/place.c', 'backup/rotation.c', 'backup/schedule.c',
+    's3/http_response.c', 's3/request.c', 's3/s3.c', 's3/settings.c', 's3/signature.c',
 )
 cli_lib = static_library(
     'cli',
     cli_sources,
     include_directories: inc,
     implicit_include_directories: false,
-    dependencies: [base, commands, jansson, libedit],
+    dependencies: [base, commands, io, jansson, libedit, openssl],
 )
 cli = declare_dependency(
     link_with: cli_lib,
     include_directories: inc,
-    dependencies: [base, commands, client, jansson, libedit],
+    dependencies: [base, commands, client, io, jansson, libedit, openssl],
 )
 
 # Lets editor_static.c answer what libedit asks the C library and libtinfo.

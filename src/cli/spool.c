@@ -12,34 +12,49 @@
 
 enum { FILL_SIZE = 256 * 1024 };
 
-/* Returns the directory for temporary files. The default is not /tmp, which is in memory on many
- * systems, because a backup may be large. */
-static const char *spool_folder(void)
+static bool is_set(const char *variable)
 {
-    const char *chosen = getenv("TMPDIR");
-    return chosen != NULL && chosen[0] != '\0' ? chosen : "/var/tmp";
+    return variable != NULL && variable[0] != '\0';
 }
 
-static void explain(char *error, size_t error_size)
+void spool_explain(const struct spool *spool, int number, char *error, size_t error_size)
 {
     (void)snprintf(error, error_size,
                    "the backup needs a temporary file in %s, which failed: %s; set TMPDIR to use "
                    "another directory",
-                   spool_folder(), strerror(errno));
+                   spool->folder, strerror(number));
 }
 
-bool spool_open(struct spool *spool, char *error, size_t error_size)
+/* Returns 0 or an errno. */
+static int create_in(struct spool *spool, const char *folder)
 {
     char name[PATH_MAX];
-    (void)snprintf(name, sizeof name, "%s/kvapp-backup-XXXXXX", spool_folder());
-    spool->file = mkostemp(name, O_CLOEXEC);
-    if (spool->file < 0) {
-        explain(error, error_size);
-    } else {
-        (void)unlink(name);
-        (void)snprintf(spool->path, sizeof spool->path, "/proc/self/fd/%d", spool->file);
+    (void)snprintf(name, sizeof name, "%s/kvapp-backup-XXXXXX", folder);
+    const int file = mkostemp(name, O_CLOEXEC);
+    if (file < 0) {
+        return errno;
     }
-    return spool->file >= 0;
+    (void)unlink(name);
+    *spool = (struct spool){.file = file, .folder = folder};
+    (void)snprintf(spool->path, sizeof spool->path, "/proc/self/fd/%d", file);
+    return 0;
+}
+
+/* A container may be able to write only to its data directory. /tmp comes last, because it is in
+ * memory on many systems, and a backup may be large. */
+bool spool_open(struct spool *spool, char *error, size_t error_size)
+{
+    const char *chosen = getenv("TMPDIR");
+    const char *data = getenv("KVAPP_DATA_DIR");
+    *spool = (struct spool){.file = -1, .folder = is_set(chosen) ? chosen : "/var/tmp"};
+    const int number = create_in(spool, spool->folder);
+    const bool is_open =
+        number == 0 || (!is_set(chosen) && ((is_set(data) && create_in(spool, data) == 0) ||
+                                            create_in(spool, "/tmp") == 0));
+    if (!is_open) {
+        spool_explain(spool, number, error, error_size);
+    }
+    return is_open;
 }
 
 void spool_close(struct spool *spool)
@@ -59,7 +74,7 @@ bool spool_fill(struct spool *spool, int from, char *error, size_t error_size)
             (void)snprintf(error, error_size, "reading failed: %s", strerror(errno));
             filled = false;
         } else if (size > 0 && !destination_write(spool->file, slice_of(bytes, (size_t)size))) {
-            explain(error, error_size);
+            spool_explain(spool, errno, error, error_size);
             filled = false;
         }
     }

@@ -133,3 +133,8 @@ void kv_backups(const struct kv *kv, struct backup_summary *ret_summary)
         backups_summarize(&kv->store.map, ret_summary);
     }
 }
+
+uint64_t kv_index_before_notes(const struct kv *kv)
+{
+    return kv->last_note == kv_applied_index(kv) ? kv->before_notes : kv_applied_index(kv);
+}

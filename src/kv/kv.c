@@ -142,6 +142,13 @@ static int decode_write(struct slice bytes, struct command *command)
     return err;
 }
 
+static void count_note(struct kv *kv)
+{
+    const uint64_t before = kv->store.map.applied - 1;
+    kv->before_notes = kv->last_note == before ? kv->before_notes : before;
+    kv->last_note = kv->store.map.applied;
+}
+
 /* Removes expired keys before it executes the command. A PURGE does nothing else. */
 static void apply_command(struct kv *kv, struct slice bytes, struct reply *reply)
 {
@@ -156,6 +163,9 @@ static void apply_command(struct kv *kv, struct slice bytes, struct reply *reply
     }
     (void)map_purge(&kv->store.map, EXPIRED_PER_ENTRY);
     if (err == 0) {
+        if (command.number == BACKUP_NUMBER && command.operation == OPERATION_CALL) {
+            count_note(kv);
+        }
         apply_write(kv, &command, reply);
     } else {
         reply->status = err;

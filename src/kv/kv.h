@@ -172,6 +172,10 @@ bool kv_needs_no_password(const struct kv *kv);
 /* Returns what the cluster remembers of its backups: commands/dump/backups.h. */
 void kv_backups(const struct kv *kv, struct backup_summary *ret_summary);
 
+/* Returns the last applied entry that is no note of a backup, or a later one. A snapshot with this
+ * entry has all that clients have written. */
+uint64_t kv_index_before_notes(const struct kv *kv);
+
 /*
  * Returns a 64-bit digest of the whole state: keys with values, revisions and expiries, sessions
  * with their replies, and the cluster time. It is updated with each change, so this call is cheap.

@@ -34,6 +34,9 @@ struct kv {
     struct kv_figures figures;
     struct backup_summary backups; /* a figure, too; it is kept only when it has changed */
     uint64_t backups_digest;
+    /* The last run of entries that were notes of backups: the entry before it, and its last one. */
+    uint64_t before_notes;
+    uint64_t last_note;
 };
 
 /* Returns the digest of the state, given those of all databases and sessions. */

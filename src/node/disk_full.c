@@ -265,7 +265,7 @@ bool disk_full_rejects(struct disk_full *full, const struct request *request, st
         disk_full_refuse(full, request);
         return true;
     }
-    /* After the note of a backup, the next backup would need a new snapshot, and so space. */
+    /* The room that is left in the log is for deletes, and notes of backups would use it up. */
     if (!disk_full_concerns(bytes) && !(is_full && backups_is_note(bytes))) {
         return false;
     }

@@ -19,6 +19,7 @@ from released import case_for_each
 import resp
 from surface import check_holds, use_client
 from cluster import check_all_there, die_with_parent, environment_of, fill, members
+from regular_backups import RegularBackups
 from tap import Skip, case, expect, expect_equal, run, wait_until
 
 # Much longer than a leader's handover takes, and shorter than a client's patience.
@@ -506,6 +507,19 @@ def a_backup_of_either_version_is_restored_by_the_other(env, release):
         expect_equal(done.returncode, 0, "exit status of restore: %r" % done.stderr)
         restored.start()
         check_all_there(restored, written)
+
+
+@case_for_each(timeout=60)
+def regular_backups_of_an_older_cluster_work_and_leave_the_way_back_open(env, release):
+    old = old_binary(env, release)
+    cluster = env.cluster(size=1, binary=old)
+    folder = os.path.join(env.folder, "backups")
+    os.mkdir(folder)
+    with RegularBackups(env, cluster, "--every", "1s", "--keep", "1", folder) as regular:
+        for binary in (env.binary, old):
+            regular.wait_for_more(2)
+            exchange(cluster, cluster.servers[0], binary, [])
+        regular.wait_for_more()
 
 
 run()

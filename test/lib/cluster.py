@@ -53,7 +53,8 @@ def die_with_parent():
 
 def environment_of(**more):
     """The environment for the binary: without options that whoever runs the tests may have set."""
-    kept = {name: value for name, value in os.environ.items() if not name.startswith("KVAPP_")}
+    kept = {name: value for name, value in os.environ.items()
+            if not name.startswith(("KVAPP_", "AWS_"))}
     # AddressSanitizer keeps freed memory for a while, which is not the server's own growth.
     kept["ASAN_OPTIONS"] = ":".join(filter(None, [kept.get("ASAN_OPTIONS"),
                                                   "quarantine_size_mb=16"]))

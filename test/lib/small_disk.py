@@ -18,25 +18,31 @@ DISK_MIB = 64
 
 
 @contextlib.contextmanager
-def small_disks(cluster):
-    """The cluster's directories as file systems of DISK_MIB."""
-    folders = [server.data for server in cluster.servers]
-    mounted = []
+def small_disk(folder):
+    """A new folder that is a file system of DISK_MIB."""
+    os.makedirs(folder)
+    done = subprocess.run(
+        ["mount", "-t", "tmpfs", "-o", "size=%dM" % DISK_MIB, "kvapp-test", folder],
+        capture_output=True, check=False)
+    if done.returncode != 0:
+        raise Skip("no file system can be mounted: %s" % done.stderr.decode().strip())
     try:
-        for folder in folders:
-            os.makedirs(folder)
-            done = subprocess.run(
-                ["mount", "-t", "tmpfs", "-o", "size=%dM" % DISK_MIB, "kvapp-test", folder],
-                capture_output=True, check=False)
-            if done.returncode != 0:
-                raise Skip("no file system can be mounted: %s" % done.stderr.decode().strip())
-            mounted.append(folder)
         yield
     finally:
-        for server in cluster.running:
-            server.kill()  # It may be making a segment, and would miss its directory.
-        for folder in mounted:
-            subprocess.run(["umount", "--lazy", folder], check=False)
+        subprocess.run(["umount", "--lazy", folder], check=False)
+
+
+@contextlib.contextmanager
+def small_disks(cluster):
+    """The cluster's directories as such file systems."""
+    with contextlib.ExitStack() as mounted:
+        for server in cluster.servers:
+            mounted.enter_context(small_disk(server.data))
+        try:
+            yield
+        finally:
+            for server in cluster.running:
+                server.kill()  # It may be making a segment, and would miss its directory.
 
 
 def ballast(server):
@@ -45,7 +51,7 @@ def ballast(server):
 
 def fill(server):
     """Takes all the space that is left."""
-    file = os.open(ballast(server), os.O_CREAT | os.O_WRONLY)
+    file = os.open(ballast(server), os.O_CREAT | os.O_WRONLY | os.O_APPEND)
     try:
         while True:
             os.write(file, bytes(4096))

@@ -45,7 +45,7 @@ ARROWS = {
                     "commands", "access", "wire", "io"],
     "server": ["front/redis", "front", "peers", "node", "io"],
     "client": ["access/user.h", "wire", "commands", "io"],
-    "cli": ["client", "commands/call.h", "kvapp/node.h"],
+    "cli": ["client", "commands/call.h", "kvapp/node.h", "io/tls.h"],
     "manual": ["cli"],
     "app": ["node", "server", "cli", "client", "rdb", "values/hash_fields.h", "scripts/library.h",
             "sim", "watch", "pages", "storage", "commands", "kv", "kvapp/raft.h",

@@ -90,7 +90,7 @@ unit_tests = {
     'cli': {
         'tests': [
             'cli_backup_rotation', 'cli_bench', 'cli_commands', 'cli_commands_member', 'cli_commands_types', 'cli_config',
-            'cli_options', 'cli_shell_words', 'cli_top',
+            'cli_options', 'cli_s3', 'cli_shell_words', 'cli_top',
         ],
         'dependencies': [base, jansson],
         'helpers': [cli_lib, fake_client],

@@ -656,12 +656,14 @@ const struct option option_table[OPTION_COUNT] = {
             .name = "every",
             .value_name = "TIME",
             RANGE(1000, YEAR_MS),
-            .help = "Write a new backup into the folder each time this has passed, such as 1h, "
+            .help = "Write a new backup into the folder or bucket each time this has passed, such "
+                    "as 1h, "
                     "until Ctrl-C.",
         },
-    [OPTION_KEEP] = COUNT(OWNER_BACKUP, "keep", "N", RANGE(1, INT64_MAX), NULL,
-                          "Write the backup into the folder, and delete the oldest ones there but "
-                          "N. Other files stay."),
+    [OPTION_KEEP] =
+        COUNT(OWNER_BACKUP, "keep", "N", RANGE(1, INT64_MAX), NULL,
+              "Write the backup into the folder or bucket, and delete the oldest ones there but "
+              "N. Other files stay."),
     [OPTION_ONCE] = FLAG(OWNER_TOP, "once", "Print one report, after a second, and end."),
     [OPTION_LEARNER] = FLAG(OWNER_MEMBER, "learner",
                             "Keep the new member a learner: never make it a voter automatically."),

@@ -178,7 +178,8 @@ const struct subcommand subcommand_table[] = {
             "Reads all files of a data directory and checks every checksum and the order of the\n"
             "entries. For each damaged place, it says what a server that starts there would do.\n"
             "The server may be running, since verify changes nothing. FILE is a backup; - stands\n"
-            "for standard input.\n"
+            "for standard input, and s3://BUCKET/PREFIX[/FILE] for one in a bucket, as in "
+            "restore.\n"
             "\n"
             "Exit status: 0 everything is intact; 1 something is damaged, which includes an\n"
             "incomplete last write; 2 wrong usage, neither a data directory nor a backup, or the\n"
@@ -198,6 +199,9 @@ const struct subcommand subcommand_table[] = {
             "the servers with the same options. The new cluster is independent of the old one,\n"
             "even at the same addresses. The data directory must be empty. If restore is\n"
             "interrupted, run it again.\n"
+            "\n"
+            "s3://BUCKET/PREFIX/FILE is a backup in a bucket; without FILE, the newest one there.\n"
+            "\"kvapp client backup --help\" names the variables with the bucket's settings.\n"
             "\n"
             "Exit status: 0 success; 1 failure; 2 wrong usage.\n",
         .takes_arguments = true,

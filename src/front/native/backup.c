@@ -186,18 +186,22 @@ static void confirm(struct backup *backup)
         }
     } else if (kv_applied_index(node->machine.kv) >= backup->round.index) {
         backup->index = snapshot_ask(&node->snapshot);
+        backup->index_min = kv_index_before_notes(node->machine.kv);
         backup->state = BACKUP_TAKING;
     }
 }
 
+/* The notes of backups are entries, too. They must not end the backups of a full disk. */
 static void wait_for_snapshot(struct backup *backup)
 {
     struct kvapp_node *node = backup->node;
-    if (storage_snapshot_newest(node->core.storage) >= backup->index) {
+    const uint64_t newest = storage_snapshot_newest(node->core.storage);
+    const bool has_failed = node->snapshot.retry_us > io_now_us(node->io);
+    if (newest >= backup->index || (has_failed && newest > 0 && newest >= backup->index_min)) {
         backup->state = BACKUP_OPENING;
         backup->source = (struct storage_snapshot_file){.on_done = on_file_done};
         storage_snapshot_file_open(node->core.storage, &backup->source);
-    } else if (node->snapshot.retry_us > io_now_us(node->io)) {
+    } else if (has_failed) {
         end(backup, KV_ERR_FULL, "the server could not write a snapshot; its log says why");
     }
 }

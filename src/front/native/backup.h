@@ -31,7 +31,8 @@ struct backup {
     enum backup_state state;
     uint64_t term; /* the term in which the heartbeat round was requested */
     struct read_round round;
-    uint64_t index; /* in BACKUP_TAKING: the snapshot must contain this entry */
+    uint64_t index;     /* in BACKUP_TAKING: the snapshot should contain this entry */
+    uint64_t index_min; /* If no snapshot can be written, one with this entry will do. */
     struct storage_snapshot_file source;
     bool reading; /* The storage is reading the bytes for the oldest request. */
     struct backup_request requests[BACKUP_WAITING_MAX]; /* the oldest first */

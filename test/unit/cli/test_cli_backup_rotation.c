@@ -1,5 +1,5 @@
 /* The files of `backup --keep`: which ones are deleted. */
-#include "cli/backup_rotation.h"
+#include "cli/backup/rotation.h"
 
 #include "base/bytes.h"
 
@@ -14,17 +14,12 @@
 static const time_t noon = 1798027200; /* 2026-12-23 12:00 UTC */
 
 /* The files of these tests contain the cluster and the revision, as a backup's header does. */
-static bool read_facts(const char *path, struct backup_facts *ret_facts)
+static bool read_facts(struct slice bytes, struct backup_facts *ret_facts)
 {
-    struct backup_facts facts;
-    FILE *file = fopen(path, "r");
-    assert_non_null(file);
-    const bool complete = fread(&facts, sizeof facts, 1, file) == 1;
-    (void)fclose(file);
-    if (complete) {
-        *ret_facts = facts;
+    if (bytes.size == sizeof *ret_facts) {
+        memcpy(ret_facts, bytes.data, bytes.size);
     }
-    return complete;
+    return bytes.size == sizeof *ret_facts;
 }
 
 static const struct backup_functions functions = {.read = read_facts};
@@ -38,13 +33,11 @@ static void write_file(const char *path, uint64_t cluster_id, uint64_t index)
     (void)fclose(file);
 }
 
-/* Returns the path, which stays valid until the next call. */
+/* Returns the name, which stays valid until the next call. */
 static const char *add(time_t time, uint64_t cluster_id, uint64_t index)
 {
-    static char kept[256];
-    char *path = backup_rotation_path(".", time, index);
-    (void)snprintf(kept, sizeof kept, "%s", path);
-    free(path);
+    static char kept[BACKUP_NAME_SIZE];
+    backup_place_write_name(kept, time, index);
     write_file(kept, cluster_id, index);
     return kept;
 }
@@ -69,10 +62,27 @@ static int tear_down(void **state)
 
 static int trim(const char *newest, uint64_t keep)
 {
-    char error[256] = "";
-    const int deleted = backup_rotation_trim(newest, keep, &functions, error, sizeof error);
-    assert_string_equal(error, "");
+    struct backup_place place;
+    assert_true(backup_place_init(&place, "."));
+    const struct backup_rotation rotation = {&place, &functions, .cluster_id = 1};
+    const int deleted = backup_rotation_trim(&rotation, newest, keep);
+    assert_string_equal(place.error, "");
+    backup_place_done(&place);
     return deleted;
+}
+
+/* Returns 0 if there is no backup. */
+static time_t newest_time(time_t until)
+{
+    struct backup_place place;
+    struct placed_backups list;
+    assert_true(backup_place_init(&place, "."));
+    assert_true(backup_place_list(&place, &list));
+    const struct placed_backup *newest = placed_backups_newest(&list, until);
+    const time_t time = newest == NULL ? 0 : newest->time;
+    free(list.at);
+    backup_place_done(&place);
+    return time;
 }
 
 static void the_oldest_backups_of_the_same_cluster_are_deleted(void **state)
@@ -82,7 +92,7 @@ static void the_oldest_backups_of_the_same_cluster_are_deleted(void **state)
         (void)add(noon + 3600 * hour, 1, 100 + hour);
     }
     (void)add(noon, 2, 50);
-    assert_int_equal(trim("./kvapp-20261223T160000Z-104.backup", 3), 2);
+    assert_int_equal(trim("kvapp-20261223T160000Z-104.backup", 3), 2);
     assert_int_equal(access("kvapp-20261223T120000Z-100.backup", F_OK), -1);
     assert_int_equal(access("kvapp-20261223T130000Z-101.backup", F_OK), -1);
     assert_int_equal(access("kvapp-20261223T140000Z-102.backup", F_OK), 0);
@@ -121,11 +131,11 @@ static void the_newest_backup_stays_when_the_clock_was_wrong(void **state)
 static void the_time_of_the_newest_backup_is_in_its_name(void **state)
 {
     (void)state;
-    assert_int_equal(backup_rotation_newest(".", noon), 0);
+    assert_int_equal(newest_time(noon), 0);
     (void)add(noon - 7200, 1, 10);
     (void)add(noon - 3600, 1, 11);
     (void)add(noon + 3600, 1, 12);
-    assert_int_equal(backup_rotation_newest(".", noon), noon - 3600);
+    assert_int_equal(newest_time(noon), noon - 3600);
 }
 
 #define IN_FOLDER(test) cmocka_unit_test_setup_teardown(test, set_up, tear_down)

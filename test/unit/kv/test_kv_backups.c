@@ -143,6 +143,20 @@ static void the_note_survives_flushall_and_is_in_a_snapshot(void **state)
     driver_done(&driver);
 }
 
+static void only_entries_that_are_notes_alone_leave_a_snapshot_complete(void **state)
+{
+    (void)state;
+    struct driver driver = begin();
+    (void)turn(&driver, "s3", "a");
+    const uint64_t written = put(&driver, "key", "value").revision;
+    (void)turn(&driver, "s3", "a");
+    (void)run(&driver, BACKUP_NUMBER, "done s3 3600000 a 0 vault");
+    assert_int_equal(kv_index_before_notes(driver.kv), written);
+    const uint64_t again = put(&driver, "key", "value").revision;
+    assert_int_equal(kv_index_before_notes(driver.kv), again);
+    driver_done(&driver);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -153,6 +167,7 @@ int main(void)
         cmocka_unit_test(many_destinations_take_bounded_memory),
         cmocka_unit_test(wrong_calls_and_forget_leave_nothing),
         cmocka_unit_test(the_note_survives_flushall_and_is_in_a_snapshot),
+        cmocka_unit_test(only_entries_that_are_notes_alone_leave_a_snapshot_complete),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,0 +1,282 @@
+/*
+ * Nothing that looks like a backup exists before all of it is verified:
+ *
+ *     cluster ──► FILE.unfinished ──verify──► renamed
+ *     cluster ──► temporary file ───verify──► a pipe or a bucket
+ */
+#include "cli/backup/job.h"
+
+#include "cli/backup/notes.h"
+#include "cli/backup/rotation.h"
+#include "cli/clock.h"
+#include "cli/spool.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+/* One attempt to store the backup. */
+struct attempt {
+    struct kvapp_backup backup;
+    const struct backup_job *job;
+    uint64_t began_ns;
+    const char *temporary; /* a path that opens `file` */
+    int file;
+    uint64_t written;
+    uint64_t cluster_id;         /* 0: no header has come yet */
+    char name[BACKUP_NAME_SIZE]; /* in the job's place */
+    bool shows_progress;         /* standard error is a terminal */
+    bool is_interrupted;
+    bool is_full;                     /* The destination has no room. */
+    char sentence[BACKUP_ERROR_SIZE]; /* why storing has failed, or empty */
+};
+
+static bool errno_means_full(void)
+{
+    return errno == ENOSPC || errno == EDQUOT;
+}
+
+/* Stores the message for errno, and returns false. */
+static bool fail(struct attempt *attempt, const char *what)
+{
+    attempt->is_full = errno_means_full();
+    (void)snprintf(attempt->sentence, sizeof attempt->sentence, "%s: %s failed: %s",
+                   attempt->temporary, what, strerror(errno));
+    return false;
+}
+
+/* ---- fetching ---- */
+
+static bool begin_file(struct kvapp_backup *backup)
+{
+    struct attempt *attempt = CONTAINER_OF(backup, struct attempt, backup);
+    attempt->written = 0;
+    return (ftruncate(attempt->file, 0) == 0 && lseek(attempt->file, 0, SEEK_SET) == 0) ||
+           fail(attempt, "emptying it");
+}
+
+static bool write_piece(struct kvapp_backup *backup, const void *bytes, size_t size)
+{
+    struct attempt *attempt = CONTAINER_OF(backup, struct attempt, backup);
+    const struct cli *cli = attempt->job->cli;
+    struct backup_facts facts;
+    if (attempt->written == 0 && attempt->job->place != NULL &&
+        cli->backups->read(slice_of(bytes, size), &facts)) {
+        attempt->cluster_id = facts.cluster_id;
+    }
+    if (!destination_write(attempt->file, slice_of(bytes, size))) {
+        return fail(attempt, "writing");
+    }
+    attempt->written += size;
+    if (attempt->shows_progress) {
+        backup_progress_show(attempt->written, backup->size);
+    }
+    attempt->is_interrupted = cli_is_interrupted(cli);
+    return !attempt->is_interrupted;
+}
+
+/* Writes the backup to the open file, verifies it and names it. Returns 0 or KV_ERR_*. */
+static int fetch(struct attempt *attempt, int file, const char *path)
+{
+    const struct cli *cli = attempt->job->cli;
+    attempt->file = file;
+    attempt->temporary = path;
+    const int err = kvapp_backup(cli->client, &attempt->backup);
+    if (attempt->sentence[0] != '\0') {
+        return KV_ERR_IO;
+    }
+    backup_place_write_name(attempt->name, time(NULL), attempt->backup.index);
+    return err != 0 ? err : cli->backups->verify(path, attempt->sentence, sizeof attempt->sentence);
+}
+
+/* ---- storing ---- */
+
+static int save(struct attempt *attempt, const struct destination *destination)
+{
+    const struct backup_place *place = attempt->job->place;
+    struct unfinished_file unfinished;
+    char *error = attempt->sentence;
+    if (!unfinished_file_create(&unfinished, destination, error, sizeof attempt->sentence)) {
+        attempt->is_full = errno_means_full();
+        return KV_ERR_IO;
+    }
+    int err = fetch(attempt, unfinished.file, unfinished.path);
+    if (err == 0) {
+        /* The name has the time and the log index. So a file that already has this name has the
+         * same content, and may be replaced. */
+        char *path = place == NULL ? NULL : backup_place_path(place, attempt->name);
+        if (!unfinished_file_finish(&unfinished, path, error, sizeof attempt->sentence)) {
+            attempt->is_full = errno_means_full(); /* A network's file system tells it late. */
+            err = KV_ERR_IO;
+        }
+        free(path);
+    }
+    unfinished_file_done(&unfinished);
+    return err;
+}
+
+/* Until it is complete, each backup in a folder has the same name, so nothing piles up if this
+ * process is killed. */
+static int save_in_folder(struct attempt *attempt)
+{
+    char *path = backup_place_path(attempt->job->place, "kvapp");
+    const int err = save(attempt, &(struct destination){.stream = -1, .path = path});
+    free(path);
+    return err;
+}
+
+static bool send_to_stream(struct attempt *attempt, int file)
+{
+    const struct backup_job *job = attempt->job;
+    if (destination_send(job->destination, file, job->cli->interrupted)) {
+        return true;
+    }
+    attempt->is_interrupted = errno == EINTR;
+    (void)snprintf(attempt->sentence, sizeof attempt->sentence,
+                   "not all of the backup could be written: %s", strerror(errno));
+    return false;
+}
+
+static bool send_to_bucket(struct attempt *attempt, int file)
+{
+    struct backup_place *place = attempt->job->place;
+    place->s3.progress = attempt->shows_progress ? backup_progress_show : NULL;
+    if (backup_place_upload(place, attempt->name, file, attempt->backup.size)) {
+        return true;
+    }
+    attempt->is_full = place->s3.failure == S3_FULL;
+    memcpy(attempt->sentence, place->error, sizeof place->error);
+    return false;
+}
+
+static int spool_and_send(struct attempt *attempt, bool (*send)(struct attempt *attempt, int file))
+{
+    struct spool spool;
+    if (!spool_open(&spool, attempt->sentence, sizeof attempt->sentence)) {
+        return KV_ERR_IO;
+    }
+    int err = fetch(attempt, spool.file, spool.path);
+    if (attempt->is_full) {
+        attempt->is_full = false; /* The temporary file lacks room, and not the destination. */
+        spool_explain(&spool, ENOSPC, attempt->sentence, sizeof attempt->sentence);
+    } else if (err == 0 && !send(attempt, spool.file)) {
+        err = KV_ERR_IO;
+    }
+    spool_close(&spool);
+    return err;
+}
+
+static int store(const struct backup_job *job, struct attempt *attempt)
+{
+    const struct output *output = &job->cli->output;
+    *attempt = (struct attempt){
+        .backup = {.begin = begin_file, .piece = write_piece},
+        .job = job,
+        .began_ns = clock_now_ns(),
+        .shows_progress = isatty(STDERR_FILENO) == 1 && !output->json && !output->quiet,
+    };
+    int err;
+    if (job->place != NULL) {
+        err = job->place->is_bucket ? spool_and_send(attempt, send_to_bucket)
+                                    : save_in_folder(attempt);
+    } else {
+        err = job->destination->stream >= 0 ? spool_and_send(attempt, send_to_stream)
+                                            : save(attempt, job->destination);
+    }
+    if (attempt->shows_progress) {
+        backup_progress_end();
+    }
+    return err;
+}
+
+/* ---- old backups ---- */
+
+static struct backup_rotation rotation_of(const struct attempt *attempt)
+{
+    return (struct backup_rotation){
+        .place = attempt->job->place,
+        .functions = attempt->job->cli->backups,
+        .cluster_id = attempt->cluster_id,
+    };
+}
+
+/* The newest data matter more than the oldest. Returns whether there is more room now. */
+static bool make_room(struct backup_job *job, const struct attempt *attempt)
+{
+    const struct backup_rotation rotation = rotation_of(attempt);
+    const int deleted = backup_rotation_make_room(&rotation, attempt->backup.size);
+    if (deleted < 0) {
+        (void)fprintf(job->cli->remarks, "Note: %s\n", job->place->error);
+    } else if (deleted > 0) {
+        (void)fprintf(job->cli->remarks,
+                      "Note: %s is full, and has no space for %" PRIu64 " backups, so the oldest "
+                      "%s deleted early (%d); enlarge it, or lower --keep\n",
+                      job->place->name, job->keep, deleted == 1 ? "one was" : "ones were", deleted);
+    }
+    job->has_made_room = deleted > 0;
+    return job->has_made_room;
+}
+
+static void add_cure_for_full(const struct backup_job *job, struct attempt *attempt)
+{
+    const size_t size = strlen(attempt->sentence);
+    (void)snprintf(attempt->sentence + size, sizeof attempt->sentence - size, "; enlarge %.200s%s",
+                   job->place->name,
+                   job->keep == 0 ? ", or let --keep delete old backups"
+                                  : ": it must hold two backups besides other files");
+}
+
+static int trim(struct attempt *attempt)
+{
+    const struct backup_job *job = attempt->job;
+    const struct backup_rotation rotation = rotation_of(attempt);
+    if (job->keep == 0 || backup_rotation_trim(&rotation, attempt->name, job->keep) >= 0) {
+        return 0;
+    }
+    memcpy(attempt->sentence, job->place->error, sizeof job->place->error);
+    return KV_ERR_IO;
+}
+
+/* ---- the job ---- */
+
+static void print_success(const struct backup_job *job, const struct attempt *attempt)
+{
+    struct output *output = &job->cli->output;
+    char *path = job->place == NULL ? NULL : backup_place_path(job->place, attempt->name);
+    if (path != NULL && !output->json) {
+        (void)fprintf(output->out, "%s: ", path);
+    }
+    output_backup(output, path != NULL ? path : job->name, attempt->backup.size,
+                  attempt->backup.index);
+    (void)fflush(output->out);
+    free(path);
+}
+
+enum exit_status backup_job_run(struct backup_job *job)
+{
+    struct cli *cli = job->cli;
+    struct attempt attempt;
+    int err = store(job, &attempt);
+    if (attempt.is_full && job->keep > 0 && job->may_make_room && make_room(job, &attempt)) {
+        err = store(job, &attempt);
+    }
+    if (attempt.is_full && job->place != NULL) {
+        add_cure_for_full(job, &attempt);
+    }
+    job->is_stored = err == 0;
+    if (job->is_stored) {
+        backup_notes_done(cli, job->place == NULL ? "" : job->place->identity, job->every_ms,
+                          attempt.began_ns);
+        print_success(job, &attempt);
+        err = trim(&attempt);
+    }
+    if (err != 0) {
+        const char *detail =
+            attempt.sentence[0] != '\0' ? attempt.sentence : kvapp_client_error(cli->client);
+        output_failure(&cli->output, slice_of(NULL, 0), &(struct kvapp_reply){.status = err},
+                       attempt.is_interrupted ? "interrupted" : detail);
+        (void)fflush(cli->output.out);
+    }
+    return output_exit_status(err);
+}

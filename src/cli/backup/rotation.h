@@ -1,0 +1,30 @@
+/*
+ * Which old backups `kvapp client backup --keep N` deletes. A file counts as one of them only if it
+ * has the name of a backup (place.h), and if its header has the same revision and the same cluster:
+ * other files are never touched.
+ */
+#ifndef CLI_BACKUP_ROTATION_H
+#define CLI_BACKUP_ROTATION_H
+
+#include "cli/backup/place.h"
+#include "cli/cli.h"
+
+struct backup_rotation {
+    struct backup_place *place;
+    const struct backup_functions *functions;
+    uint64_t cluster_id; /* 0: that of the newest backup there */
+};
+
+/* Deletes the oldest backups until `keep` (at least 1) are left. `newest` is the name of the one
+ * that was just verified, and always stays. Returns how many it has deleted, or -1 with a message
+ * in the place. */
+int backup_rotation_trim(const struct backup_rotation *rotation, const char *newest, uint64_t keep);
+
+/*
+ * The place had no room for a backup of `size` bytes; 0: its size is not known. Deletes the oldest
+ * backups until it fits, but never the last one, and none if it would not fit even then. Returns as
+ * backup_rotation_trim does.
+ */
+int backup_rotation_make_room(const struct backup_rotation *rotation, uint64_t size);
+
+#endif

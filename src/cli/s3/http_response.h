@@ -1,0 +1,39 @@
+/* Reads an HTTP/1.1 response from bytes that arrive in any pieces. Pure. */
+#ifndef CLI_S3_HTTP_RESPONSE_H
+#define CLI_S3_HTTP_RESPONSE_H
+
+#include "base/bytes.h"
+
+enum http_response_state {
+    RESPONSE_STATUS,
+    RESPONSE_HEADERS,
+    RESPONSE_BODY,
+    RESPONSE_CHUNK_SIZE,
+    RESPONSE_CHUNK,
+    RESPONSE_CHUNK_END,
+    RESPONSE_COMPLETE,
+    RESPONSE_MALFORMED,
+};
+
+/* It begins with zeros. */
+struct http_response {
+    enum http_response_state state;
+    unsigned status;
+    uint64_t size; /* of the body, once the headers are there; UINT64_MAX: not told */
+    char etag[128];
+    char region[64]; /* where the bucket is, if the server says so */
+    bool is_chunked;
+    uint64_t left;   /* bytes of the body or of the chunk */
+    struct buf line; /* the incomplete one */
+};
+
+/* Consumes `bytes` up to the next piece of the body, and returns that piece. Returns an empty one
+ * when the bytes are used up, and once the response is complete or malformed. */
+struct slice http_response_next(struct http_response *response, struct reader *bytes);
+
+/* The server has closed the connection in an orderly way, which ends a body without a size. */
+void http_response_close(struct http_response *response);
+
+void http_response_done(struct http_response *response);
+
+#endif

@@ -1,0 +1,34 @@
+/* One request to S3. It waits for the response, and tries again after a passing failure. */
+#ifndef CLI_S3_REQUEST_H
+#define CLI_S3_REQUEST_H
+
+#include "cli/s3/http_response.h"
+#include "cli/s3/s3.h"
+#include "cli/s3/signature.h"
+
+struct s3_request {
+    struct s3_target target;
+    /* The body is `text`, or `size` bytes of `file` from `offset` on. */
+    struct slice text;
+    int file;
+    uint64_t offset;
+    uint64_t size;
+    /* An object that is fetched goes into `file`. Other responses go into `answer`. */
+    bool fills_file;
+    size_t first_bytes; /* asks only for so many bytes of the object; 0: for all */
+    bool is_brief;      /* It only tidies up, so it gets one attempt with a short timeout. */
+
+    struct http_response response;
+    struct buf answer; /* ends with a zero byte, which does not count */
+};
+
+/* Returns whether the server has done it; otherwise see s3->failure and s3->error. Call
+ * s3_request_done in both cases. */
+bool s3_request_run(struct s3 *s3, struct s3_request *request);
+void s3_request_done(struct s3_request *request);
+
+/* Finds the next element with this name in XML from *at on, moves *at behind it, and returns its
+ * text, which the caller frees; NULL: there is none. */
+char *s3_xml_next(const char **at, const char *name);
+
+#endif

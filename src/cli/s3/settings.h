@@ -1,0 +1,39 @@
+/*
+ * Where a bucket is, and the keys for it. They come from the variables that all tools for S3 read,
+ * and from the file that AWS_SHARED_CREDENTIALS_FILE names; a variable wins. No other place is
+ * asked, and no message has a key.
+ */
+#ifndef CLI_S3_SETTINGS_H
+#define CLI_S3_SETTINGS_H
+
+#include "base/limits.h"
+
+#include <stdbool.h>
+#include <stddef.h>
+
+enum s3_setting {
+    S3_KEY_ID,
+    S3_SECRET,
+    S3_TOKEN,
+    S3_REGION,
+    S3_ENDPOINT,
+    S3_AUTHORITIES,
+    S3_SETTING_COUNT,
+};
+
+struct s3_settings {
+    char *values[S3_SETTING_COUNT]; /* NULL: not set. There always are keys and a region. */
+    bool uses_tls;
+    char host[ADDRESS_SIZE_MAX];      /* without port and brackets */
+    char address[ADDRESS_SIZE_MAX];   /* "host:port" */
+    char authority[ADDRESS_SIZE_MAX]; /* as the header Host has it */
+    char *root;                       /* the path of the bucket, without a slash at its end */
+};
+
+/* Reads the settings for a bucket. Returns false with a message in `error`; there is nothing to
+ * release then. */
+bool s3_settings_init(struct s3_settings *settings, const char *bucket, char *error,
+                      size_t error_size);
+void s3_settings_done(struct s3_settings *settings);
+
+#endif

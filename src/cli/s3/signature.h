@@ -1,0 +1,28 @@
+/* The head of a request to S3, signed by AWS Signature Version 4. Pure: the caller has the time. */
+#ifndef CLI_S3_SIGNATURE_H
+#define CLI_S3_SIGNATURE_H
+
+#include "base/bytes.h"
+#include "cli/s3/settings.h"
+
+#include <time.h>
+
+enum { S3_SHA256_SIZE = 32, S3_PARAMETERS_MAX = 3 };
+
+struct s3_parameter {
+    const char *name; /* NULL: there are no more */
+    const char *value;
+};
+
+struct s3_target {
+    const char *method;
+    const char *key;                              /* of an object; NULL: the bucket itself */
+    struct s3_parameter query[S3_PARAMETERS_MAX]; /* sorted by name; not encoded */
+};
+
+/* Appends the request line and the signed headers, each with its line end. `body_hash` is the
+ * SHA-256 of the body, which the server compares with what it has received. */
+void s3_signature_put_head(const struct s3_settings *settings, const struct s3_target *target,
+                           const uint8_t body_hash[S3_SHA256_SIZE], time_t now, struct buf *out);
+
+#endif

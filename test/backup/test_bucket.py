@@ -1,0 +1,196 @@
+"""Backups in a bucket, which test/lib/bucket.py imitates."""
+
+import os
+import sys
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
+
+from bucket import Bucket, Refusal
+from certificates import Authority
+from cluster import check_all_there, fill
+from regular_backups import RegularBackups, write_file
+from tap import case, expect, expect_equal, run, wait_until
+
+URL = "s3://vault/main"
+
+
+def back_up(env, cluster, variables, *words, status=0):
+    """Gives all that the command has printed."""
+    done = env.run("client", "--cluster", cluster.text, "backup", *words, environment=variables,
+                   timeout=60)
+    text = (done.stdout + done.stderr).decode()
+    expect_equal(done.returncode, status, "exit status, after %r" % text)
+    return text
+
+
+def fill_randomly(cluster, mib):
+    with cluster.client() as client:
+        for number in range(2 * mib):
+            client.put(b"random%d" % number, os.urandom(512 * 1024))
+
+
+@case(timeout=60)
+def the_newest_backup_is_restored_verified_and_exported_over_tls(env):
+    authority = Authority(env.folder)
+    cluster = env.cluster(size=1)
+    url = "s3://vault//über all/a&b+c/"
+    with Bucket(authority.sign("bucket")) as bucket:
+        text = back_up(env, cluster, bucket.variables(), url, status=3)
+        expect(text.endswith("in AWS_CA_BUNDLE\n"), "the cure", text)
+        bucket.token, bucket.region = "a/token+==", "eu-north-1"
+        variables = bucket.variables(AWS_CA_BUNDLE=authority.path, AWS_REGION="eu-north-1",
+                                     AWS_SESSION_TOKEN=bucket.token + "\n")
+        first = back_up(env, cluster, variables, url).split(": OK")[0]
+        written = fill(cluster, 10, 100)
+        for _ in range(4):
+            newest = back_up(env, cluster, variables, url).split(": OK")[0]
+        expect_equal({key.rsplit("/", 1)[0] for key in bucket.keys()}, {"über all/a&b+c"}, "prefix")
+        for word, meant in ((url, newest), (first, first)):
+            done = env.run("verify", word, environment=variables)
+            expect(done.stdout.decode().startswith(meant + ": a backup, and all is right"),
+                   "what verify says", done)
+        done = env.run("export", "--backup", url, "-", environment=variables)
+        expect(done.stdout.startswith(b"REDIS"), "an export", done.stderr)
+        copy = env.cluster(size=1, start=False)
+        done = env.run("restore", url, "--cluster", copy.text, "--node-id", "1", "--data-dir",
+                       copy.servers[0].data, environment=variables)
+        expect("Its file: " + newest in done.stdout.decode(), "restore names the file", done)
+    copy.start()
+    check_all_there(copy, written)
+
+
+@case(timeout=60)
+def old_backups_of_the_same_cluster_and_prefix_are_deleted_and_nothing_else(env):
+    cluster = env.cluster(size=1)
+    with Bucket() as bucket:
+        back_up(env, env.cluster(size=1), bucket.variables(), URL)
+        back_up(env, cluster, bucket.variables(), URL + "/kvapp-deeper")
+        back_up(env, cluster, bucket.variables(), URL + "2")
+        bucket.objects["main/kvapp-20200101T000000Z-3.backup"] = b"not by this command"
+        others = bucket.keys()
+        urls = [back_up(env, cluster, bucket.variables(), "--keep", "2", URL).split(": OK")[0]
+                for _ in range(5)]
+        newest = [url[len("s3://vault/"):] for url in urls[-2:]]
+        expect_equal(bucket.keys(), sorted(others + newest), "what stays")
+
+
+@case(timeout=120)
+def a_large_backup_goes_in_parts_of_which_none_stay_behind(env):
+    cluster = env.cluster(size=1)
+    fill_randomly(cluster, 18)
+    refusals = {"2": [Refusal(503, "SlowDown"), Refusal(403, "AccessDenied")]}
+
+    def refuse(_method, query):
+        if refusals.get(query.get("partNumber")):
+            raise refusals[query["partNumber"]].pop()
+
+    with Bucket() as bucket:
+        bucket.uploads["of a killed program"] = ("main/kvapp-20200101T000000Z-3.backup", {})
+        bucket.uploads["of another program"] = ("main/kvapp-notes", {})
+        bucket.on_request = refuse
+        expect("AccessDenied" in back_up(env, cluster, bucket.variables(), URL, status=3), "cause")
+        expect_equal((bucket.keys(), len(bucket.uploads)), ([], 2), "objects and uploads")
+        back_up(env, cluster, bucket.variables(), URL)
+        expect_equal((refusals, list(bucket.uploads)), ({"2": []}, ["of another program"]))
+        expect_equal(env.run("verify", URL, environment=bucket.variables()).returncode, 0, "verify")
+
+
+@case(timeout=60)
+def messages_name_the_cause_and_never_a_key(env):
+    cluster = env.cluster(size=1)
+    fill_randomly(cluster, 4)  # The refusal comes while the body is being sent.
+    with Bucket() as bucket:
+        with_login = bucket.url.replace("//", "//me:hidden@")
+        for url, variables, status, cure in (
+                (URL, {"AWS_ACCESS_KEY_ID": "hidden"}, 3, "see AWS_ACCESS_KEY_ID"),
+                (URL, {"AWS_SECRET_ACCESS_KEY": "hidden"}, 3, "see AWS_SECRET_ACCESS_KEY"),
+                (URL, {"AWS_SESSION_TOKEN": "hidden"}, 3, "see AWS_SESSION_TOKEN"),
+                (URL, {"AWS_SESSION_TOKEN": "hidden\nx: y"}, 2, "contains a line break"),
+                (URL, {"AWS_REGION": "eu-west-1"}, 3, "set AWS_REGION=us-east-1"),
+                (URL, {"AWS_SECRET_ACCESS_KEY": ""}, 2, "needs AWS_ACCESS_KEY_ID and"),
+                (URL, {"AWS_SHARED_CREDENTIALS_FILE": "key = hidden"}, 2, "cannot be read"),
+                (URL, {"AWS_ENDPOINT_URL": with_login}, 2, "AWS_ENDPOINT_URL is not like"),
+                (URL, {"AWS_ENDPOINT_URL": bucket.url[len("http://"):]}, 3, "begin with http://"),
+                ("s3://other", {}, 3, "create the bucket"),
+                ("s3://me:hidden@vault/main", {}, 2, "the name of a bucket")):
+            text = back_up(env, cluster, bucket.variables(**variables), url, status=status)
+            expect(cure in text, "it says %r" % cure, text)
+            expect(not any(key in text for key in ("hidden", bucket.key_id, bucket.secret)),
+                   "no key", text)
+        done = env.run("verify", URL, environment=bucket.variables())
+        expect(b"no backup below it" in done.stderr, "an empty prefix", done)
+    expect_equal(env.json(cluster, "health")["backup"], None, "what the cluster remembers")
+
+
+@case(timeout=60)
+def a_key_that_may_only_write_is_enough_without_keep(env):
+    cluster = env.cluster(size=1)
+
+    def only_write(method, _query):
+        if method != "PUT":
+            raise Refusal(403, "AccessDenied")
+
+    with Bucket() as bucket:
+        bucket.on_request = only_write
+        back_up(env, cluster, bucket.variables(), URL)
+        text = back_up(env, cluster, bucket.variables(), "--keep", "1", URL, status=3)
+        expect(": OK" in text and "cannot be listed" in text, "both results", text)
+        expect_equal(len(bucket.keys()), 2, "backups")
+
+
+@case(timeout=60)
+def a_bucket_at_its_quota_gets_the_newest_backup(env):
+    cluster = env.cluster(size=1)
+    fill_randomly(cluster, 1)
+    with Bucket() as bucket:
+        bucket.quota = 3.5 * 1024 * 1024
+        texts = [back_up(env, cluster, bucket.variables(), "--keep", "24", URL) for _ in range(5)]
+        expect("is full" in "".join(texts), "the cause", texts)
+        kept = [any(key in text for key in bucket.keys()) for text in texts]
+        expect_equal(kept[:2] + kept[-2:], [False, False, True, True], "which ones are kept")
+
+
+@case(timeout=90)
+def regular_backups_outlast_an_outage_and_read_new_keys_from_the_file(env):
+    cluster = env.cluster(size=1)
+    path = os.path.join(env.folder, "credentials")
+
+    def refuse(_method, _query):
+        raise Refusal(503, "ServiceUnavailable")
+
+    with Bucket() as bucket:
+        write_file(path, "\ufeff[other]\r\naws_access_key_id = wrong\r\n[default]\r\n# mine\r\n"
+                   "aws_access_key_id = %s\r\naws_secret_access_key=%s\r\n"
+                   % (bucket.key_id, bucket.secret))
+        variables = {"AWS_ENDPOINT_URL": bucket.url, "AWS_SHARED_CREDENTIALS_FILE": path}
+        with RegularBackups(env, cluster, "--every", "1s", URL, variables=variables) as regular:
+            regular.wait_for_more()
+            usual, bucket.on_request = bucket.on_request, refuse
+            regular.wait_for_text("ServiceUnavailable")
+            bucket.secret = "another secret"
+            write_file(path, "export AWS_ACCESS_KEY_ID=%s\nexport AWS_SECRET_ACCESS_KEY='%s'\n"
+                       % (bucket.key_id, bucket.secret))
+            bucket.on_request = usual
+            regular.wait_for_more()
+
+
+@case(timeout=60)
+def sigterm_ends_an_upload_to_a_silent_server(env):
+    cluster = env.cluster(size=1)
+    requests = []
+
+    def keep_silent(method, _query):
+        requests.append(method)
+        wait_until(lambda: not requests, 60, "the end of the case")
+
+    with Bucket() as bucket:
+        bucket.on_request = keep_silent
+        with RegularBackups(env, cluster, "--every", "1h", URL,
+                            variables=bucket.variables()) as regular:
+            wait_until(lambda: requests, 30, "the upload")
+        requests.clear()
+        expect("interrupted" in regular.output(), "what it says", regular.output())
+
+
+if __name__ == "__main__":
+    run()

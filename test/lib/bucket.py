@@ -1,0 +1,220 @@
+"""
+An imitation of S3 on loopback, with one bucket in memory. It checks the signature and the checksums
+of each request, and its lists have short pages.
+
+    with Bucket() as bucket:
+        env.run("verify", "s3://vault/prefix", environment=bucket.variables())
+"""
+
+import base64
+import hashlib
+import hmac
+import http.server
+import re
+import ssl
+import threading
+import urllib.parse
+from xml.sax.saxutils import escape
+
+NAME = "vault"
+PAGE = 3
+PART_SIZE_MIN = 5 * 1024 * 1024
+
+
+class Refusal(Exception):
+    """What S3 answers instead."""
+
+    def __init__(self, status, code):
+        super().__init__(code)
+        self.status, self.code = status, code
+
+
+def encoded(text, safe=""):
+    return urllib.parse.quote(text, safe=safe)
+
+
+def element(name, *content):
+    return "<%s>%s</%s>" % (name, "".join(str(part) for part in content), name)
+
+
+def etag_of(body):
+    return '"%s"' % hashlib.md5(body).hexdigest()
+
+
+class Handler(http.server.BaseHTTPRequestHandler):
+    protocol_version = "HTTP/1.1"
+
+    def log_message(self, *_):
+        pass
+
+    def check_signature(self, path, query):
+        bucket = self.server.bucket
+        found = re.fullmatch(r"AWS4-HMAC-SHA256 Credential=([^/]+)/(\S+), ?SignedHeaders=(\S+), ?"
+                             r"Signature=(\w+)", self.headers.get("Authorization", ""))
+        if not found or found.group(1) != bucket.key_id:
+            raise Refusal(403, "InvalidAccessKeyId")
+        _, scope, names, signature = found.groups()
+        if scope.split("/")[1] != bucket.region:
+            raise Refusal(400, "AuthorizationHeaderMalformed")
+        if self.headers.get("x-amz-security-token") != bucket.token:
+            raise Refusal(400, "InvalidToken")
+        canonical = [self.command, encoded(path, "/"),
+                     "&".join("%s=%s" % (name, encoded(query[name])) for name in sorted(query))]
+        canonical += ["%s:%s" % (name, self.headers[name]) for name in names.split(";")]
+        canonical += ["", names, self.headers["x-amz-content-sha256"]]
+        text = "\n".join(["AWS4-HMAC-SHA256", self.headers["x-amz-date"], scope,
+                          hashlib.sha256("\n".join(canonical).encode()).hexdigest()])
+        key = b"AWS4" + bucket.secret.encode()
+        for part in scope.split("/") + [text]:
+            key = hmac.digest(key, part.encode(), "sha256")
+        needed = {name.lower() for name in self.headers if name.lower().startswith("x-amz-")}
+        if key.hex() != signature or not needed | {"host"} <= set(names.split(";")):
+            raise Refusal(403, "SignatureDoesNotMatch")
+
+    def read_body(self):
+        body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
+        md5 = base64.b64encode(hashlib.md5(body).digest()).decode()
+        if (hashlib.sha256(body).hexdigest() != self.headers["x-amz-content-sha256"]
+                or self.headers.get("Content-MD5", md5) != md5):
+            raise Refusal(400, "BadDigest")
+        return body
+
+    def serve(self):
+        bucket = self.server.bucket
+        path, _, query = self.path.partition("?")
+        path = urllib.parse.unquote(path)
+        query = dict(urllib.parse.parse_qsl(query, keep_blank_values=True))
+        name, _, key = path[1:].partition("/")
+        try:
+            # As S3 does, it refuses a request before it has read the body.
+            self.check_signature(path, query)
+            if name != NAME:
+                raise Refusal(404, "NoSuchBucket")
+            bucket.on_request(self.command, query)
+            body = self.read_body()
+            with bucket.lock:
+                answer = bucket.answer(self.command, key, query, body)
+            status = 204 if self.command == "DELETE" else 200
+            if "Range" in self.headers:
+                status, answer = 206, answer[:int(self.headers["Range"].split("-")[1]) + 1]
+        except Refusal as refusal:
+            status, body = refusal.status, b""
+            answer = element("Error", element("Code", refusal.code), element(
+                "Message", "for ", escape(self.headers.get("Authorization", "")[:60]),
+                self.headers.get("x-amz-security-token", "")))
+        self.send(status, answer, etag_of(body))
+
+    def send(self, status, answer, etag):
+        """Texts go in chunks, and objects with their size."""
+        self.send_response(status)
+        self.send_header("Connection", "close")
+        self.send_header("ETag", etag)
+        self.send_header("x-amz-bucket-region", self.server.bucket.region)
+        if isinstance(answer, str):
+            self.send_header("Transfer-Encoding", "chunked")
+            text = answer.encode()
+            chunks = [text[at:at + 100] for at in range(0, len(text), 100)] + [b""]
+            answer = b"".join(b"%x\r\n%s\r\n" % (len(chunk), chunk) for chunk in chunks)
+        elif status != 204:
+            self.send_header("Content-Length", len(answer))
+        self.end_headers()
+        self.wfile.write(answer)
+
+    do_GET = do_PUT = do_POST = do_DELETE = serve
+
+
+class Server(http.server.ThreadingHTTPServer):
+    bucket = None
+
+    def handle_error(self, request, client_address):
+        """Tests kill clients in the middle of requests, and let them refuse certificates."""
+
+
+class Bucket:
+    """A test may change the keys, `quota` and `on_request`, which can wait or raise a Refusal."""
+
+    def __init__(self, certificate=None):
+        self.key_id, self.secret, self.token = "IMITATEDKEYID", "imitated/secret+key", None
+        self.region = "us-east-1"
+        self.quota = None
+        self.on_request = lambda method, query: None
+        self.objects = {}
+        self.uploads = {}  # id: (key, {number: bytes})
+        self.lock = threading.Lock()
+        self.server = Server(("127.0.0.1", 0), Handler)
+        self.server.bucket = self
+        if certificate:
+            context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+            context.load_cert_chain(certificate)
+            self.server.socket = context.wrap_socket(self.server.socket, server_side=True)
+        self.url = "http%s://127.0.0.1:%d" % ("s" if certificate else "", self.server.server_port)
+
+    def __enter__(self):
+        threading.Thread(target=self.server.serve_forever, args=(0.05,), daemon=True).start()
+        return self
+
+    def __exit__(self, *_):
+        self.server.shutdown()
+        self.server.server_close()
+
+    def variables(self, **more):
+        return {"AWS_ENDPOINT_URL": self.url, "AWS_ACCESS_KEY_ID": self.key_id,
+                "AWS_SECRET_ACCESS_KEY": self.secret, **more}
+
+    def keys(self):
+        with self.lock:
+            return sorted(self.objects)
+
+    def answer(self, method, key, query, body):
+        if not key:
+            return self.list_uploads(query) if "uploads" in query else self.list_objects(query)
+        if "uploads" in query:
+            upload = "up+load/%s=" % hashlib.md5(key.encode()).hexdigest()
+            self.uploads[upload] = (key, {})
+            return element("InitiateMultipartUploadResult", element("UploadId", upload))
+        if "uploadId" in query:
+            return self.continue_upload(method, query, body)
+        if method == "PUT":
+            self.store(key, body)
+        elif method == "DELETE":
+            self.objects.pop(key, None)
+        elif key not in self.objects:
+            raise Refusal(404, "NoSuchKey")
+        return self.objects[key] if method == "GET" else b""
+
+    def store(self, key, body):
+        if self.quota and sum(map(len, self.objects.values())) + len(body) > self.quota:
+            raise Refusal(403, "QuotaExceeded")
+        self.objects[key] = body
+
+    def continue_upload(self, method, query, body):
+        if query["uploadId"] not in self.uploads:
+            raise Refusal(404, "NoSuchUpload")
+        key, parts = self.uploads[query["uploadId"]]
+        if method == "PUT":
+            parts[query["partNumber"]] = body
+            return b""
+        if method == "POST":
+            named = re.findall(r"<PartNumber>(\d+)</PartNumber><ETag>(.*?)</ETag>", body.decode())
+            if (any(etag_of(parts[number]) != etag for number, etag in named)
+                    or any(len(parts[number]) < PART_SIZE_MIN for number, _ in named[:-1])):
+                raise Refusal(400, "InvalidPart")
+            self.store(key, b"".join(parts[number] for number, _ in named))
+        del self.uploads[query["uploadId"]]
+        return b""
+
+    def list_objects(self, query):
+        after = base64.b64decode(query.get("continuation-token", "")).decode()
+        keys = [key for key in sorted(self.objects)
+                if key.startswith(query["prefix"]) and key > after]
+        parts = [element("Contents", element("Key", escape(key)),
+                         element("Size", len(self.objects[key]))) for key in keys[:PAGE]]
+        if len(keys) > PAGE:
+            token = base64.b64encode(keys[PAGE - 1].encode()).decode()
+            parts += [element("IsTruncated", "true"), element("NextContinuationToken", token)]
+        return element("ListBucketResult", *parts)
+
+    def list_uploads(self, query):
+        return element("ListMultipartUploadsResult", *(
+            element("Upload", element("Key", escape(key)), element("UploadId", upload))
+            for upload, (key, _) in self.uploads.items() if key.startswith(query["prefix"])))
