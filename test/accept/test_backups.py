@@ -9,6 +9,8 @@ rules on the metrics that the servers had in each imitated minute.
 # packages: prometheus
 
 import calendar
+import contextlib
+import glob
 import json
 import os
 import re
@@ -29,6 +31,7 @@ MINUTE = 0.4
 INTERVAL = 15 * MINUTE
 OUTAGE = 60 * MINUTE
 KILLS = 3
+SIZE = 18 * 1024 * 1024  # two parts
 URL = "s3://vault/main"
 SERIES = 'kvapp_problem{problem="backup_overdue"'
 ALERT = ('ALERTS{alertname="KvappBackupOverdue", alertstate="firing", severity="warning", '
@@ -89,8 +92,16 @@ class Scraper(threading.Thread):
         expect_equal(done.returncode, 0, "promtool's exit status, after %r" % (done,))
 
 
+def fetched(program):
+    """The bytes in its temporary file, which it has only while it takes a backup."""
+    for path in glob.glob("/proc/%d/fd/*" % program.process.pid):
+        with contextlib.suppress(OSError):
+            if "kvapp-backup-" in os.readlink(path):
+                return os.stat(path).st_size
+    return 0
+
+
 def kill_the_program_that_uploads(bucket, programs):
-    """Only it has a temporary file."""
     uploads, killed = threading.Event(), threading.Event()
 
     def hold(_method, query):
@@ -98,14 +109,9 @@ def kill_the_program_that_uploads(bucket, programs):
             uploads.set()
             killed.wait(30)
 
-    def has_temporary_file(program):
-        listing = subprocess.run(["ls", "-l", "/proc/%d/fd" % program.process.pid],
-                                 capture_output=True, check=False)
-        return b"kvapp-backup-" in listing.stdout
-
     usual, bucket.on_request = bucket.on_request, hold
     expect(uploads.wait(4 * INTERVAL), "an upload begins")
-    program = next(filter(has_temporary_file, programs))
+    program = max(programs, key=fetched)
     program.kill()
     bucket.on_request = usual
     killed.set()
@@ -113,20 +119,16 @@ def kill_the_program_that_uploads(bucket, programs):
     program.start()
 
 
-def kill_the_server_that_sends(bucket, cluster):
-    """Returns whether that happened before it had sent everything."""
+def kill_the_server_that_sends(bucket, cluster, programs):
     leader = cluster.wait_leader()
-    before = len(leader.log())
-    deadline = time.monotonic() + 4 * INTERVAL
-    while "a backup of the snapshot" not in leader.log()[before:]:
+    deadline = time.monotonic() + 10 * INTERVAL
+    while not any(0 < fetched(program) < SIZE / 2 for program in programs):
         expect(time.monotonic() < deadline, "a backup begins")
         time.sleep(0.002)
     leader.kill()
-    was_sending = "a backup has ended" not in leader.log()[before:].split("of the snapshot")[-1]
     bucket.wait_for_more()
     leader.start()
     cluster.wait_settled()
-    return was_sending
 
 
 def refuse_for_an_hour(bucket):
@@ -148,7 +150,7 @@ def the_newest_backup_stays_young_or_the_alert_fires(env):
     cluster = env.cluster()
     with cluster.client() as client:
         for number in range(36):
-            client.put(b"%d" % number, os.urandom(512 * 1024))
+            client.put(b"%d" % number, os.urandom(SIZE // 36))
     password = os.path.join(env.folder, "password")
 
     def set_password(word):
@@ -170,9 +172,8 @@ def the_newest_backup_stays_young_or_the_alert_fires(env):
             kill_the_program_that_uploads(bucket, (first, second))
         bucket.wait_for_more()
         set_password("two")  # Each killed server then forces a new login.
-        kills = 0
-        while kills < KILLS:
-            kills += kill_the_server_that_sends(bucket, cluster)
+        for _ in range(KILLS):
+            kill_the_server_that_sends(bucket, cluster, (first, second))
         outage = refuse_for_an_hour(bucket)
         bucket.wait_for_more()
         expect_equal(env.run("verify", URL, environment=bucket.variables()).returncode, 0, "verify")
