@@ -206,6 +206,15 @@ bool destination_sync_name(const struct destination *destination)
     return synced;
 }
 
+/* By SMB a lock keeps all other descriptors from the locked bytes, also those of this program. So
+ * this locks one byte far behind the end. */
+bool destination_lock(int file, bool waits)
+{
+    struct flock byte = {.l_type = F_WRLCK, .l_start = (off_t)1 << 62, .l_len = 1};
+    return fcntl(file, waits ? F_OFD_SETLKW : F_OFD_SETLK, &byte) == 0 ||
+           (errno != EAGAIN && errno != EACCES && errno != EINTR);
+}
+
 /* ---- a new regular file ---- */
 
 /* Stores the message for errno, and returns false. */
@@ -221,17 +230,6 @@ static bool has_its_path(const struct unfinished_file *unfinished)
     struct stat named;
     return fstat(unfinished->file, &open) == 0 && lstat(unfinished->path, &named) == 0 &&
            S_ISREG(named.st_mode) && open.st_dev == named.st_dev && open.st_ino == named.st_ino;
-}
-
-/*
- * Returns false if another program has the lock. By SMB a lock keeps all other descriptors from the
- * locked bytes, also those that verify the file, so it locks one byte far behind the end. A file
- * system without locks must take files, too.
- */
-static bool lock(int file)
-{
-    struct flock byte = {.l_type = F_WRLCK, .l_start = (off_t)1 << 62, .l_len = 1};
-    return fcntl(file, F_OFD_SETLK, &byte) == 0 || (errno != EAGAIN && errno != EACCES);
 }
 
 /* Opens and locks the file. Then it checks that the path still leads to this file, which another
@@ -250,7 +248,7 @@ static bool open_locked(struct unfinished_file *unfinished, char *error, size_t 
                                    "instead of its name");
         return false;
     }
-    if (lock(file) && has_its_path(unfinished)) {
+    if (destination_lock(file, false) && has_its_path(unfinished)) {
         return ftruncate(file, 0) == 0 || fail(path, "emptying it", error, error_size);
     }
     (void)snprintf(error, error_size, "%s: another program is writing it", path);

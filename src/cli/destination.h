@@ -41,6 +41,10 @@ bool destination_write(int file, struct slice bytes);
  * error, with errno set. */
 bool destination_sync_name(const struct destination *destination);
 
+/* Locks a file that is open for writing, until it is closed. Returns false if another program has
+ * the lock, and true on a file system without locks. */
+bool destination_lock(int file, bool waits);
+
 /* ---- a new regular file ---- */
 
 /* Until it is complete, the file has the suffix ".unfinished", and is locked, so that no two

@@ -6,6 +6,7 @@
 #include "cli/editor.h"
 
 #include "cli/completion.h"
+#include "cli/destination.h"
 #include "cli/interrupt.h"
 
 #include "base/memory.h"
@@ -17,7 +18,6 @@
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -166,7 +166,7 @@ static void save_line(const char *path, const char *text)
 {
     const int file = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
     History *saved = file < 0 ? NULL : history_init();
-    if (saved != NULL && flock(file, LOCK_EX) == 0) {
+    if (saved != NULL && destination_lock(file, true)) {
         HistEvent event;
         (void)history(saved, &event, H_SETSIZE, HISTORY_SIZE);
         (void)history(saved, &event, H_SETUNIQUE, 1);

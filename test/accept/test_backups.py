@@ -3,7 +3,7 @@ Two programs take regular backups into a bucket, while everything goes wrong in 
 good backup is never older than two intervals plus the outage of the bucket, and the alert says so
 in time.
 
-The clock is imitated: an interval of 15 minutes lasts six seconds. Promtool evaluates the unchanged
+The clock is imitated: an interval of 15 minutes lasts 7.5 seconds. Promtool evaluates the unchanged
 rules on the metrics that the servers had in each imitated minute.
 """
 # packages: prometheus
@@ -27,7 +27,7 @@ from bucket import Bucket, Refusal
 from regular_backups import RegularBackups, write_file
 from tap import case, expect, expect_equal, run, wait_until
 
-MINUTE = 0.4
+MINUTE = 0.5
 INTERVAL = 15 * MINUTE
 OUTAGE = 60 * MINUTE
 KILLS = 3

@@ -210,6 +210,20 @@ def a_full_volume_loses_its_oldest_backups_but_only_if_that_helps(env):
         expect_equal(sorted(os.listdir(folder)), kept, "files")
 
 
+@case(timeout=60)
+def a_volume_without_room_for_another_name_keeps_the_backups_of_other_clusters(env):
+    other, cluster = env.cluster(size=1), env.cluster(size=1)
+    folder = os.path.join(env.folder, "backups")
+    with small_disk(folder):
+        subprocess.run(["mount", "-o", "remount,nr_inodes=5", folder], check=True)
+        with other.client() as client:
+            for _ in range(20):
+                client.put(b"key", b"value")
+        paths = [succeed(env, which, "backup", "--keep", "24", folder).split(": OK")[0]
+                 for which in (other, other, cluster, cluster, cluster)]
+        expect_equal([os.path.exists(path) for path in paths], [True, True, False, True, True])
+
+
 @case()
 def a_backup_goes_through_a_pipe_where_only_the_data_directory_is_writable(env):
     cluster = env.cluster(size=1)

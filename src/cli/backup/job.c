@@ -201,10 +201,27 @@ static struct backup_rotation rotation_of(const struct attempt *attempt)
     };
 }
 
+/* Returns 0 if there is no leader. */
+static uint64_t ask_cluster_id(struct cli *cli)
+{
+    struct kvapp_member members[MEMBERS_MAX];
+    size_t count = 0;
+    uint64_t cluster_id = 0;
+    (void)cli_get_status(cli, members, &count);
+    for (size_t i = 0; i < count; i++) {
+        const bool has_leader = members[i].reachable && members[i].leader != 0;
+        cluster_id = has_leader ? members[i].cluster_id : cluster_id;
+    }
+    return cluster_id;
+}
+
 /* The newest data matter more than the oldest. Returns whether there is more room now. */
 static bool make_room(struct backup_job *job, const struct attempt *attempt)
 {
-    const struct backup_rotation rotation = rotation_of(attempt);
+    struct backup_rotation rotation = rotation_of(attempt);
+    if (rotation.cluster_id == 0) { /* There was no room even for an empty file. */
+        rotation.cluster_id = ask_cluster_id(job->cli);
+    }
     const int deleted = backup_rotation_make_room(&rotation, attempt->backup.size);
     if (deleted < 0) {
         (void)fprintf(job->cli->remarks, "Note: %s\n", job->place->error);

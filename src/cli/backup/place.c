@@ -196,7 +196,9 @@ bool backup_place_delete(struct backup_place *place, const char *name)
     const bool is_gone = place->is_bucket
                              ? s3_delete(&place->s3, name) || place->s3.failure == S3_MISSING
                              : unlink(path) == 0 || errno == ENOENT;
-    (void)(is_gone || fail(place, name, "is an old backup that cannot be deleted"));
+    if (!is_gone) {
+        (void)fail(place, name, "is an old backup that cannot be deleted");
+    }
     free(path);
     return is_gone;
 }
@@ -222,7 +224,9 @@ bool backup_place_upload(struct backup_place *place, const char *name, int file,
     if (!s3_put(&place->s3, name, file, size)) {
         return fail(place, name, "cannot be written");
     }
-    s3_delete_parts(&place->s3, NAME_START, is_given_up);
+    if (size > S3_PART_SIZE) {
+        s3_delete_parts(&place->s3, NAME_START, is_given_up);
+    }
     return true;
 }
 

@@ -18,7 +18,6 @@ static int compare_age(const void *left, const void *right)
 static bool choose_own(const struct backup_rotation *rotation, const char *except,
                        struct placed_backups *list)
 {
-    uint64_t cluster_id = rotation->cluster_id;
     struct buf header = {0};
     bool is_read = true;
     size_t count = 0;
@@ -32,8 +31,7 @@ static bool choose_own(const struct backup_rotation *rotation, const char *excep
         is_read = strcmp(backup.name, except) == 0 ||
                   backup_place_read(rotation->place, backup.name, BACKUP_HEADER_SIZE, &header);
         if (rotation->functions->read(buf_slice(&header), &facts) && facts.index == backup.index &&
-            (cluster_id == 0 || facts.cluster_id == cluster_id)) {
-            cluster_id = facts.cluster_id;
+            facts.cluster_id == rotation->cluster_id) {
             list->at[count++] = backup;
         }
     }

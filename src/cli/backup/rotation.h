@@ -12,7 +12,7 @@
 struct backup_rotation {
     struct backup_place *place;
     const struct backup_functions *functions;
-    uint64_t cluster_id; /* 0: that of the newest backup there */
+    uint64_t cluster_id;
 };
 
 /* Deletes the oldest backups until `keep` (at least 1) are left. `newest` is the name of the one

@@ -91,7 +91,9 @@ static bool add_up(struct s3 *s3, const struct s3_request *request, struct check
     (void)EVP_DigestUpdate(sha256, request->text.data, request->text.size);
     while (done < request->size && read_block(s3, request, done, &block)) {
         (void)EVP_DigestUpdate(sha256, block.data, block.size);
-        (void)(has_md5 && EVP_DigestUpdate(md5, block.data, block.size) == 1);
+        if (has_md5) {
+            (void)EVP_DigestUpdate(md5, block.data, block.size);
+        }
         done += block.size;
         buf_clear(&block);
     }

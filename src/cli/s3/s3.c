@@ -9,8 +9,6 @@
 #include <strings.h>
 
 enum {
-    /* What is sent again after a failure. A part is read from its file, and is never in memory. */
-    PART_SIZE_MIN = 16 * 1024 * 1024,
     PARTS_MAX = 10000, /* the limit of S3 */
     PAGES_MAX = 10000, /* of a list, with 1,000 objects each */
 };
@@ -144,7 +142,9 @@ static char *begin_upload(struct s3 *s3, const char *name)
     if (ask(s3, name, &request, &answer)) {
         const char *at = (const char *)answer.data;
         upload = s3_xml_next(&at, "UploadId");
-        (void)(upload != NULL || is_not_s3(s3));
+        if (upload == NULL) {
+            (void)is_not_s3(s3);
+        }
     }
     buf_done(&answer);
     return upload;
@@ -153,7 +153,7 @@ static char *begin_upload(struct s3 *s3, const char *name)
 static bool put_parts(struct s3 *s3, const char *name, const char *upload, int file)
 {
     const uint64_t size = s3->upload_size;
-    const uint64_t part_size = PART_SIZE_MIN * (size / PART_SIZE_MIN / PARTS_MAX + 1);
+    const uint64_t part_size = S3_PART_SIZE * (size / S3_PART_SIZE / PARTS_MAX + 1);
     struct buf parts = {0};
     bool is_stored = true;
     buf_print(&parts, "<CompleteMultipartUpload>");
@@ -195,7 +195,7 @@ static void abort_upload(const struct s3 *s3, const char *name, const char *uplo
 bool s3_put(struct s3 *s3, const char *name, int file, uint64_t size)
 {
     s3->upload_size = size;
-    if (size <= PART_SIZE_MIN) {
+    if (size <= S3_PART_SIZE) {
         return put_part(s3, name, &(struct s3_request){.file = file, .size = size});
     }
     char *upload = begin_upload(s3, name);

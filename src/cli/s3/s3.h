@@ -9,6 +9,10 @@
 #include "base/bytes.h"
 #include "cli/s3/settings.h"
 
+/* Larger objects go in parts, of which only one is sent again after a failure. A part is read from
+ * its file, and is never in memory. */
+enum { S3_PART_SIZE = 16 * 1024 * 1024 };
+
 enum s3_failure {
     S3_REFUSED,
     S3_PASSING, /* The server was not reached, or is in trouble. */

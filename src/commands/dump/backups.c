@@ -19,7 +19,7 @@
 #include "commands/arguments.h"
 #include "commands/call.h"
 
-enum { SCHEDULES_MAX = 16, LEASE_MARGIN_MS = 1000 };
+enum { SCHEDULES_MAX = 16, MARGIN_MS_MIN = 1000, MARGIN_MS_MAX = 30 * 1000 };
 
 static const int64_t TIME_MS_MAX = 10LL * 366 * 24 * 3600 * 1000;
 
@@ -133,6 +133,11 @@ static uint64_t later(uint64_t a, uint64_t b)
     return a > b ? a : b;
 }
 
+static uint64_t sooner(uint64_t a, uint64_t b)
+{
+    return a < b ? a : b;
+}
+
 /* Moves the destination's schedule to the front. A new one may replace the last. */
 static struct schedule *use_schedule(struct backups *backups, uint64_t destination)
 {
@@ -153,11 +158,12 @@ static struct schedule *use_schedule(struct backups *backups, uint64_t destinati
     return &backups->schedules[0];
 }
 
-/* Long enough for a backup, and short enough that the next one comes within two intervals. */
+/* Long enough for a backup. It is no longer, because a program that is started again, perhaps with
+ * corrected settings, waits for the lease of its predecessor. */
 static uint64_t lease_ms(const struct schedule *schedule, uint64_t every_ms)
 {
-    const uint64_t wanted_ms = later(every_ms / 8, 2 * schedule->took_ms + LEASE_MARGIN_MS);
-    return wanted_ms < every_ms ? wanted_ms : every_ms;
+    const uint64_t margin_ms = sooner(later(every_ms / 8, MARGIN_MS_MIN), MARGIN_MS_MAX);
+    return sooner(2 * schedule->took_ms + margin_ms, every_ms);
 }
 
 /* From now on, backups are overdue if they do not keep the interval of this program. */

@@ -45,7 +45,7 @@ static void the_program_that_took_the_last_backup_takes_the_next(void **state)
     driver_done(&driver);
 }
 
-static void others_take_over_from_programs_that_fail_within_two_intervals(void **state)
+static void others_take_over_from_programs_that_fail_within_minutes(void **state)
 {
     (void)state;
     struct driver driver = begin();
@@ -58,7 +58,7 @@ static void others_take_over_from_programs_that_fail_within_two_intervals(void *
         assert_int_equal(turn(&driver, "s3", programs[i]), 0);
         assert_true(turn(&driver, "s3", programs[i - 1]) > 0);
     }
-    assert_true(driver.time_ms < START + 2 * HOUR);
+    assert_true(driver.time_ms < START + HOUR + 5 * MINUTE);
     driver_done(&driver);
 }
 
@@ -161,7 +161,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_program_that_took_the_last_backup_takes_the_next),
-        cmocka_unit_test(others_take_over_from_programs_that_fail_within_two_intervals),
+        cmocka_unit_test(others_take_over_from_programs_that_fail_within_minutes),
         cmocka_unit_test(the_newest_backup_is_the_one_that_began_last),
         cmocka_unit_test(the_shortest_interval_that_is_in_use_counts),
         cmocka_unit_test(many_destinations_take_bounded_memory),
