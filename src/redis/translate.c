@@ -4,6 +4,7 @@
 #include "redis/translate.h"
 
 #include "base/assert.h"
+#include "base/pause.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -37,6 +38,8 @@ bool redis_translate(const struct command_row *row, const struct resp_request *r
 static void put_value(const struct resp_writer *writer, const struct reply_value *value)
 {
     const size_t count = (size_t)value->integer;
+    /* A script that reads a large collection must not stop the server. */
+    pause_point(PAUSE_COMPARE + value->bytes.size / PAUSE_COPIED_BYTES);
     switch (value->kind) {
     case VALUE_NULL:
         resp_null(writer);

@@ -10,6 +10,7 @@
  */
 #include "base/assert.h"
 #include "base/hash.h"
+#include "base/pause.h"
 
 #include <limits.h>
 #include <lua.h>
@@ -50,10 +51,9 @@ struct thread {
     struct global_state *global;
 };
 
-/* Both raise a Lua error if there is no memory. */
+/* Raises a Lua error if there is no memory. */
 void *resize_block(struct thread *lua, void *block, size_t old_size,
                    size_t size) __asm__("luaM_realloc_");
-void resize_table(struct thread *lua, int chain_count) __asm__("luaS_resize");
 
 struct string *find_string(struct thread *lua, const uint8_t *bytes,
                            size_t size) __asm__("__wrap_luaS_newlstr");
@@ -77,14 +77,38 @@ static struct string **chain_of(const struct global_state *global, uint32_t hash
     return &global->chains[hash & (uint32_t)(global->chain_count - 1)];
 }
 
+static void link_string(struct global_state *global, struct string *string)
+{
+    struct string **chain = chain_of(global, string->hash);
+    string->next = *chain;
+    *chain = string;
+}
+
+/* Doubles the number of chains. Unlike Lua's own function, it can pause. */
+static void grow_table(struct thread *lua)
+{
+    struct global_state *global = lua->global;
+    struct string **old = global->chains;
+    const size_t count = (size_t)global->chain_count;
+    const size_t size = count * sizeof(struct string *);
+    global->chains = memset(resize_block(lua, NULL, 0, 2 * size), 0, 2 * size);
+    global->chain_count *= 2;
+    for (size_t i = 0; i < count; i++) {
+        for (struct string *string = old[i], *next; string != NULL; string = next) {
+            next = string->next;
+            link_string(global, string);
+        }
+        pause_point(PAUSE_COMPARE);
+    }
+    (void)resize_block(lua, old, size, 0);
+}
+
 static struct string *add_string(struct thread *lua, struct slice text, uint32_t hash)
 {
     struct global_state *global = lua->global;
     struct string *string = resize_block(lua, NULL, 0, sizeof *string + text.size + 1);
-    struct string **chain = chain_of(global, hash);
     uint8_t *bytes = (uint8_t *)(string + 1);
     *string = (struct string){
-        .next = *chain,
         .type = LUA_TSTRING,
         .marks = global->white & WHITES,
         .hash = hash,
@@ -94,11 +118,11 @@ static struct string *add_string(struct thread *lua, struct slice text, uint32_t
         memcpy(bytes, text.data, text.size);
     }
     bytes[text.size] = 0;
-    *chain = string;
+    link_string(global, string);
     global->string_count++;
     if (global->string_count > (uint32_t)global->chain_count &&
         global->chain_count <= INT_MAX / 2) {
-        resize_table(lua, 2 * global->chain_count);
+        grow_table(lua);
     }
     return string;
 }
