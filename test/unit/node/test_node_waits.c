@@ -151,7 +151,8 @@ static void its_end_is_confirmed_when_entries_of_earlier_leaders_are_applied(voi
     assert_int_equal(tell(leader, TERM, true), 1);
     expect_confirmed(leader, false);
     /* An entry found nothing for the wait. The next one may find something. */
-    wait_queue_applied(&leader->node.waits.queue, WAIT_ID, 1, false);
+    const struct result nothing = waits_nothing(leader->node.machine.kv);
+    wait_queue_applied(&leader->node.waits.queue, WAIT_ID, 1, &nothing.reply);
     expect_confirmed(leader, false);
     wait_queue_applied(&leader->node.waits.queue, WAIT_ID, 2, &(struct reply){0});
     assert_int_equal(leader->node.waits.queue.waits.count, 0);
