@@ -28,14 +28,16 @@ enum {
     SESSION_WINDOW_MAX = 4096,   /* writes of one session, from its oldest unanswered one to its
                                     newest; servers keep the replies to this number of writes */
     ANSWER_SIZE_MAX = 64 * 1024, /* bytes of a script's answer in the log: storage/entry.h */
-    MEMBERS_MAX = 9,             /* servers in one cluster */
-    ADDRESS_SIZE_MAX = 264,      /* "host:port" with its NUL: 255 + 1 + 5, rounded up */
+    LOGGED_MESSAGES_SIZE_MAX = 512 * 1024, /* bytes of a script's messages in the log */
+    MEMBERS_MAX = 9,                       /* servers in one cluster */
+    ADDRESS_SIZE_MAX = 264,                /* "host:port" with its NUL: 255 + 1 + 5, rounded up */
 };
 
 STATIC_CHECK(COMMAND_SIZE_MAX > VALUE_SIZE_MAX + 2 * KEY_SIZE_MAX + 256, "a put fits an entry");
 STATIC_CHECK(REPLY_SIZE_MAX > VALUE_SIZE_MAX, "every value fits a reply");
 STATIC_CHECK(REPLY_SIZE_MAX > BATCH_COUNT_MAX * 64, "every batch has room for its empty replies");
-STATIC_CHECK(APPEND_SIZE_MAX > COMMAND_SIZE_MAX + ANSWER_SIZE_MAX + 64, "an entry fits an append");
+STATIC_CHECK(APPEND_SIZE_MAX > COMMAND_SIZE_MAX + ANSWER_SIZE_MAX + LOGGED_MESSAGES_SIZE_MAX + 64,
+             "an entry fits an append");
 STATIC_CHECK(FRAME_SIZE_MAX >= APPEND_SIZE_MAX + 4096, "an append fits a frame");
 
 #endif

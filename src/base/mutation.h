@@ -47,6 +47,9 @@ enum mutation {
     MUTATION_forget_waits = 34,    /* tell only the first leader of a wait */
     MUTATION_element_out_of_snapshot = 35,
     MUTATION_repeat_orphans = 36, /* send writes again that the next leader may still commit */
+    MUTATION_trust_old_users =
+        37, /* take writes that a server has checked against outdated users */
+    MUTATION_unlogged_messages = 38, /* leave the messages of scripts out of the log */
 };
 
 #ifndef KVAPP_MUTATION

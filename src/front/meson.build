@@ -23,7 +23,7 @@ front_redis_lib = static_library(
     'redis/execute.c', 'redis/info_cluster.c', 'redis/info_server.c', 'redis/info_stats.c',
     'redis/login.c', 'redis/login_native.c', 'redis/login_redis.c', 'redis/members.c',
     'redis/pipeline_batch.c', 'redis/pubsub.c', 'redis/pubsub_events.c', 'redis/pubsub_peers.c',
-    'redis/replies.c', 'redis/script_run.c', 'redis/sentinel.c',
+    'redis/replies.c', 'redis/script_messages.c', 'redis/script_run.c', 'redis/sentinel.c',
     'redis/sentinel_role.c', 'redis/server/cmd_admin.c',
     'redis/server/cmd_config.c', 'redis/server/cmd_debug.c', 'redis/server/config_of_cluster.c',
     'redis/server/client_limits.c', 'redis/server/kept_parameters.c', 'redis/server_stats.c',

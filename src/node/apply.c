@@ -103,12 +103,17 @@ static void end_entry(struct kvapp_node *node, struct reply reply)
     apply_count_keys(&node->apply, is_client);
     if (kv_last_events(node->machine.kv).size > 0) {
         node->shared.callbacks->notify(node, kv_last_events(node->machine.kv));
+        reads_announce_commit(&node->reads, entry.index);
     }
+    if (entry.kind == ENTRY_PUBLISHING) {
+        node->shared.callbacks->publish(node, &entry);
+    }
+    const bool changes_users = user_changes_applied(node, entry.index);
     const uint64_t served_for = waits_applied(&node->waits, entry.index, &reply);
     const struct caller *writer = is_client ? request.caller : NULL;
-    if (entry.kind == ENTRY_FORWARDED) {
-        const struct caller *forwarder =
-            node->shared.callbacks->on_forwarded_applied(node, entry.payload, &reply);
+    if (entry.kind >= ENTRY_FORWARDED) {
+        const struct caller *forwarder = node->shared.callbacks->on_forwarded_applied(
+            node, entry_forwarded(entry.kind, entry.payload), &reply);
         writer = forwarder != NULL ? forwarder : writer;
     }
     node->apply.term = entry.term;
@@ -117,7 +122,9 @@ static void end_entry(struct kvapp_node *node, struct reply reply)
         /* The next turn serves clients that wait for what was written. */
         node->shared.more_work = true;
     }
-    if (is_client && !held_replies_add(&node->waits.queue, served_for, &request, &reply)) {
+    if (is_client && changes_users) {
+        held_replies_hold(&node->user_changes.held, entry.index, &request, &reply);
+    } else if (is_client && !held_replies_add(&node->waits.queue, served_for, &request, &reply)) {
         const struct result result = {.reply = reply};
         request_finish(&request, &result);
     }

@@ -10,6 +10,7 @@
 #include "kvapp/raft.h"
 
 struct caller;
+struct entry;
 struct kvapp_node;
 struct peers;
 struct request;
@@ -61,6 +62,8 @@ struct node_callbacks {
     /* ---- clients ---- */
     /* Tells clients what happened to keys: kv_last_events. */
     void (*notify)(struct kvapp_node *node, struct slice events);
+    /* An entry of kind ENTRY_PUBLISHING is applied: hands its messages to subscribers. */
+    void (*publish)(struct kvapp_node *node, const struct entry *entry);
     /* Tells clients with copies which keys an entry has written (WRITES_FOR_COPIES). `writer`: who
      * has made the request, only to be compared; NULL: not known. */
     void (*on_written)(struct kvapp_node *node, uint64_t index, const struct caller *writer);

@@ -107,3 +107,11 @@ void read_index_answer(struct reads *reads, const struct buf *questions, uint64_
         }
     }
 }
+
+void reads_announce_commit(struct reads *reads, uint64_t index)
+{
+    if (reads->core->role == RAFT_LEADER && index > reads->announced_index) {
+        reads->urgent_index = index;
+        reads->shared->more_work = true;
+    }
+}

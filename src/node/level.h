@@ -31,6 +31,9 @@ enum feature_level {
     LEVEL_REPORTS = 6,  /* Servers tell each other how they are, for the web page. */
     LEVEL_ADMISSION = 6,     /* A server without data asks to be admitted in place of a lost one. */
     LEVEL_LARGE_ANSWERS = 7, /* The answer to a forwarded script may come in parts. */
+    LEVEL_MESSAGES = 7,      /* The log has the messages of scripts: ENTRY_PUBLISHING. */
+    LEVEL_RIGHTS = 7,        /* Servers tell the leader which users they know: user_changes.h. */
+    LEVEL_MIXED = 7,         /* A leader runs scripts, commands and transactions in one request. */
     LEVEL_NEWEST = PEER_PROTOCOL_MAX,
 };
 

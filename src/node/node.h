@@ -47,6 +47,7 @@
 #include "node/state_machine.h"
 #include "node/step.h"
 #include "node/tls.h"
+#include "node/waits/user_changes.h"
 #include "node/waits/waits.h"
 #include "node/write_phases.h"
 
@@ -113,6 +114,7 @@ struct kvapp_node {
     struct write_phases write_phases;
     struct reads reads;
     struct waits waits;
+    struct user_changes user_changes;
     struct admin admin;
 };
 

@@ -108,18 +108,24 @@ static void stage(const struct core *core, uint64_t index, uint64_t time_ms, str
     stage_kind(core, index, time_ms, ENTRY_COMMAND, command);
 }
 
-/* Stages a command that another server has forwarded: with the tag of its request, and with the
- * answer if a script has written the command. */
-static void stage_forwarded(const struct core *core, uint64_t index, uint64_t time_ms,
-                            struct slice command, const struct request *request)
+/* Stages a command with what other servers need to know of its request: the tag and the answer of a
+ * script if it was forwarded, and the messages that a script has published. */
+static void stage_request(const struct core *core, uint64_t index, uint64_t time_ms,
+                          struct slice command, struct slice messages,
+                          const struct request *request)
 {
     struct forwarded_command forwarded = {.tag = request->tag, .command = command};
-    if (request->prepared != NULL && request->prepared->size <= ANSWER_SIZE_MAX) {
+    if (request->tag != 0 && request->prepared != NULL &&
+        request->prepared->size <= ANSWER_SIZE_MAX) {
         forwarded.answer = buf_slice(request->prepared);
     }
     struct buf payload = {0};
+    if (messages.size > 0) {
+        buf_put_sized(&payload, messages);
+    }
     forwarded_command_encode(&forwarded, &payload);
-    stage_kind(core, index, time_ms, ENTRY_FORWARDED, buf_slice(&payload));
+    stage_kind(core, index, time_ms, messages.size > 0 ? ENTRY_PUBLISHING : ENTRY_FORWARDED,
+               buf_slice(&payload));
     buf_done(&payload);
 }
 
@@ -176,17 +182,17 @@ static bool needs_no_entry(struct kvapp_node *node, const struct request *reques
 }
 
 void propose_stage(struct proposer *proposer, uint64_t index, uint64_t time_ms,
-                   struct slice command, const struct request *request)
+                   struct slice command, struct slice messages, const struct request *request)
 {
     if (proposer->level->used < LEVEL_DATABASES &&
         level_of(&raft_membership(proposer->core->raft)->membership) < LEVEL_DATABASES) {
         stage_for_one_database(proposer->core, index, time_ms, command);
-    } else if (request != NULL && request->tag != 0) {
-        stage_forwarded(proposer->core, index, time_ms, command, request);
+    } else if (request != NULL && (request->tag != 0 || messages.size > 0)) {
+        stage_request(proposer->core, index, time_ms, command, messages, request);
     } else {
         stage(proposer->core, index, time_ms, command);
     }
-    disk_full_staged(proposer->disk_full, command.size);
+    disk_full_staged(proposer->disk_full, command.size + messages.size);
     if (request == NULL) {
         return;
     }
@@ -227,7 +233,8 @@ static uint64_t stage_writes(struct kvapp_node *node, uint64_t room)
                 break;
             }
             command = held_replies_cut(&node->waits.queue, command, &scratch);
-            propose_stage(&node->proposer, first + count, time_ms, command, &request);
+            propose_stage(&node->proposer, first + count, time_ms, command, slice_of(NULL, 0),
+                          &request);
             count++;
         }
         take_first(&node->proposer);
@@ -283,7 +290,8 @@ static void propose(struct kvapp_node *node)
     write_delay_batch_begun(&node->proposer.delay, io_now_us(node->io));
     const struct raft_event event = {.type = RAFT_PROPOSED, .propose_count = count};
     CHECK(step_event(node, event) == 0);
-    if (node->proposer.submitted_us != UINT64_MAX) { /* A client waits for it. */
+    node->reads.announced_index = node->core.commit_index; /* The appends carry it. */
+    if (node->proposer.submitted_us != UINT64_MAX) {       /* A client waits for it. */
         write_phases_proposed(&node->write_phases, node->proposer.submitted_us, count);
     }
 }

@@ -41,9 +41,10 @@ struct proposer {
 void request_submit(const struct request *request, struct slice command);
 void propose_batch(struct kvapp_node *node);
 /* Stages `command` as the log entry `index`. `request` ends when the entry is applied; NULL: this
- * entry is not the last one of a script, and the request ends with the last one. */
+ * entry is not the last one of a script, and the request ends with the last one. `messages`: what
+ * a script has published, only with a request. */
 void propose_stage(struct proposer *proposer, uint64_t index, uint64_t time_ms,
-                   struct slice command, const struct request *request);
+                   struct slice command, struct slice messages, const struct request *request);
 /* The node stops: ends everything that is still queued. */
 void propose_stop(struct kvapp_node *node);
 

@@ -307,6 +307,7 @@ static void request_round(struct kvapp_node *node)
 {
     struct reads *reads = &node->reads;
     reads->core_tag = reads->next_tag++;
+    reads->announced_index = node->core.commit_index;
     const struct raft_event event = {.type = RAFT_READ_ASKED, .read_tag = reads->core_tag};
     int err = step_event(node, event);
     /* step_time ran before in this turn, so the core still leads. */
@@ -364,6 +365,9 @@ void reads_request_index(struct kvapp_node *node)
         use_lease(&node->reads);
         if (!is_delayed(&node->reads)) {
             begin_round(node);
+        }
+        if (node->reads.urgent_index > node->reads.announced_index) {
+            request_round(node);
         }
         return;
     }
@@ -423,6 +427,7 @@ void reads_reply_ready(struct kvapp_node *node)
             batch->kind == READ_REMOTE || reads_reply(&node->reads, &batch->bytes);
         if (batch->kind == READ_REMOTE) {
             read_index_answer(&node->reads, &batch->bytes, kv_applied_index(node->machine.kv));
+            reads_announce_commit(reads, kv_applied_index(node->machine.kv));
         }
         put_spare(reads, batch);
         if (!has_ended) {

@@ -74,6 +74,11 @@ struct reads {
     uint64_t core_tag;       /* the newest tag for which the Raft core was asked for a read index */
     struct read_delay delay; /* leader */
 
+    /* Leader: followers should learn at once that this entry is committed, and have been told of
+     * that one. */
+    uint64_t urgent_index;
+    uint64_t announced_index;
+
     /* The applied state was the newest one at this time. UINT64_MAX: not known */
     uint64_t fresh_ms;
     uint64_t refresh_ms;
@@ -133,5 +138,8 @@ int read_index_frame(struct reads *reads, uint64_t from, const struct frame *fra
 void read_index_ask(struct reads *reads, uint64_t tag);
 /* Replies to the followers' questions in a batch's bytes; index 0: this server does not lead. */
 void read_index_answer(struct reads *reads, const struct buf *questions, uint64_t index);
+/* Leader: tells the followers in the next turn that this entry is committed. Otherwise they learn
+ * it with the next write or heartbeat. */
+void reads_announce_commit(struct reads *reads, uint64_t index);
 
 #endif

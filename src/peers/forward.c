@@ -120,6 +120,11 @@ static uint32_t missing_level(const struct kvapp_node *node, struct slice comman
 
 bool forward_send(const struct request *client, struct slice command)
 {
+    return forward_send_checked(client, command, NULL);
+}
+
+bool forward_send_checked(const struct request *client, struct slice command, const uint64_t *users)
+{
     struct kvapp_node *node = client->caller->node;
     struct forwards *forwards = &node->peers->forwards;
     uint32_t slot = 0;
@@ -145,6 +150,11 @@ bool forward_send(const struct request *client, struct slice command)
     struct buf older = {0};
     struct forward_request request = {
         .tag = forwarded->tag, .command = command, .term = forwarded->term};
+    if (users != NULL && request.term != 0 &&
+        level_is_spoken_by(&node->shared, forwarded->to, LEVEL_RIGHTS)) {
+        request.has_users = true;
+        request.users = *users;
+    }
     if (!client->is_script && node->level.used < LEVEL_DATABASES &&
         level_of_peer(&node->level, node->core.leader) < LEVEL_DATABASES) {
         request.command = command_for_one_database(command, &older);
@@ -561,6 +571,10 @@ static int take_request(struct kvapp_node *node, uint64_t from, struct slice pay
         request_fail(&taken, KV_ERR_NOT_LEADER, NULL);
     } else if (node_is_busy(node) || is_early) {
         request_fail(&taken, KV_ERR_BUSY, NULL);
+    } else if (request.has_users && !user_changes_are_known(node, request.users)) {
+        request_fail(&taken, KV_ERR_BUSY,
+                     "this server has not yet applied the newest change of a user: try again, or "
+                     "use another server");
     } else {
         request_submit(&taken, request.command);
     }

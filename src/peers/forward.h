@@ -62,6 +62,11 @@ bool forward_has_way(struct kvapp_node *node);
  * sent, since there is no such leader or too many requests wait for a response. */
 bool forward_send(const struct request *client, struct slice command);
 
+/* The same for a client whose rights this server has checked. The leader answers KV_ERR_BUSY if
+ * `*users`, the users_digest at that time, is outdated: node/waits/user_changes.h. */
+bool forward_send_checked(const struct request *client, struct slice command,
+                          const uint64_t *users);
+
 /* Takes a forwarded request, or a response. */
 int forward_frame(struct kvapp_node *node, uint64_t from, const struct frame *frame);
 

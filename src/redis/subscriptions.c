@@ -156,6 +156,7 @@ void subscriptions_add(struct subscriptions *subscriptions, struct subscriber *s
     struct subscription *subscription = memory_new(1, sizeof *subscription);
     subscription->channel = channel;
     subscription->subscriber = subscriber;
+    subscription->after_index = UINT64_MAX;
     list_init(&subscription->of_channel);
     list_init(&subscription->of_subscriber);
     list_push(&channel->subscriptions, &subscription->of_channel);
@@ -166,6 +167,21 @@ void subscriptions_add(struct subscriptions *subscriptions, struct subscriber *s
     subscriber->counts[kind]++;
     channel->subscriber_count++;
     note_change(subscriptions, channel);
+}
+
+void subscriber_confirm(struct subscriber *subscriber, uint64_t after_index)
+{
+    for (size_t kind = 0; kind < CHANNEL_KINDS; kind++) {
+        const struct list *all = &subscriber->subscriptions[kind];
+        for (struct list *at = all->prev; at != all; at = at->prev) {
+            struct subscription *subscription =
+                CONTAINER_OF(at, struct subscription, of_subscriber);
+            if (subscription->after_index != UINT64_MAX) {
+                break;
+            }
+            subscription->after_index = after_index;
+        }
+    }
 }
 
 static void remove_subscription(struct subscriptions *subscriptions,

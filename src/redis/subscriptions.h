@@ -62,6 +62,9 @@ struct subscription {
     struct list of_subscriber;
     struct channel *channel;
     struct subscriber *subscriber;
+    /* The messages in log entries up to this one are older than the subscription. UINT64_MAX: it is
+     * not confirmed yet. */
+    uint64_t after_index;
 };
 
 /* Another server, as far as it has told what its clients have subscribed to. */
@@ -100,6 +103,9 @@ static inline struct slice channel_name(const struct channel *channel)
 /* ---- clients of this server ---- */
 
 void subscriber_init(struct subscriber *subscriber);
+
+/* Sets after_index of the subscriptions that are not confirmed yet. */
+void subscriber_confirm(struct subscriber *subscriber, uint64_t after_index);
 
 /* Whether the subscriber may have these subscriptions in addition. */
 bool subscriptions_have_room(const struct subscriptions *subscriptions,

@@ -159,6 +159,7 @@ static const struct node_callbacks callbacks = {
     .forward = forward_send,
     .on_forwarded_applied = forward_applied,
     .notify = pubsub_notify,
+    .publish = script_messages_applied,
     .on_written = tracking_written,
     .run_scripts = script_run_batch,
     .kill_script = script_run_kill,
@@ -232,6 +233,7 @@ static void init_node(struct kvapp_node *node, const struct node_config *config,
     log_init(&node->log, write_line, node);
     reads_init(&node->reads);
     waits_init(&node->waits, node);
+    list_init(&node->user_changes.held.all);
     memory_limit_init(&node->memory);
     snapshot_init(&node->snapshot);
     state_machine_init(&node->machine, &node->shared);

@@ -32,6 +32,7 @@ static void end_requests(struct kvapp_node *node)
     reads_stop(&node->reads);
     forward_stop(node);
     waits_stop(&node->waits);
+    held_replies_release(&node->user_changes.held, UINT64_MAX);
     redis_stop(node);
 }
 
@@ -161,6 +162,7 @@ static void run_stages(struct kvapp_node *node)
     disk_full_step(node);
     redis_retry(node);
     waits_step(&node->waits);
+    user_changes_step(node);
     propose_batch(node);
     reads_request_index(node);
     backups_ask(node);

@@ -19,7 +19,7 @@ STATIC_CHECK(ENTRY_HEADER_SIZE == AT_ZERO + 3, "the reserved bytes end the heade
 void entry_encode(const struct entry *entry, uint8_t *at)
 {
     CHECK(entry->payload.size <= ENTRY_PAYLOAD_MAX);
-    CHECK(entry->kind <= ENTRY_FORWARDED);
+    CHECK(entry->kind < ENTRY_KINDS);
     put_u64(at + AT_INDEX, entry->index);
     put_u64(at + AT_TERM, entry->term);
     put_u64(at + AT_TIME, entry->time_ms);
@@ -41,7 +41,7 @@ int entry_decode(struct slice bytes, struct entry *ret_entry, size_t *ret_size)
     const uint8_t *at = bytes.data;
     uint32_t payload_size = get_u32(at + AT_SIZE);
     uint8_t kind = at[AT_KIND];
-    if (payload_size > ENTRY_PAYLOAD_MAX || kind > ENTRY_FORWARDED) {
+    if (payload_size > ENTRY_PAYLOAD_MAX || kind >= ENTRY_KINDS) {
         return KV_ERR_MALFORMED;
     }
     if (at[AT_ZERO] != 0 || at[AT_ZERO + 1] != 0 || at[AT_ZERO + 2] != 0) {
@@ -59,7 +59,9 @@ int entry_decode(struct slice bytes, struct entry *ret_entry, size_t *ret_size)
     }
     const struct slice payload = slice_of(at + ENTRY_HEADER_SIZE, payload_size);
     struct forwarded_command forwarded;
-    if (kind == ENTRY_FORWARDED && forwarded_command_decode(payload, &forwarded) != 0) {
+    if (kind >= ENTRY_FORWARDED &&
+        forwarded_command_decode(entry_forwarded((enum entry_kind)kind, payload), &forwarded) !=
+            0) {
         return KV_ERR_MALFORMED;
     }
     *ret_entry = (struct entry){
@@ -95,10 +97,25 @@ int forwarded_command_decode(struct slice payload, struct forwarded_command *ret
 
 struct slice entry_command(enum entry_kind kind, struct slice payload)
 {
-    struct forwarded_command forwarded = {0};
-    if (kind == ENTRY_FORWARDED) {
-        (void)forwarded_command_decode(payload, &forwarded);
-        return forwarded.command;
+    if (kind == ENTRY_COMMAND) {
+        return payload;
     }
-    return kind == ENTRY_COMMAND ? payload : slice_of(NULL, 0);
+    struct forwarded_command forwarded = {0};
+    (void)forwarded_command_decode(entry_forwarded(kind, payload), &forwarded);
+    return forwarded.command;
+}
+
+struct slice entry_messages(enum entry_kind kind, struct slice payload)
+{
+    struct reader reader = reader_of(payload);
+    return kind == ENTRY_PUBLISHING ? reader_sized(&reader) : slice_of(NULL, 0);
+}
+
+struct slice entry_forwarded(enum entry_kind kind, struct slice payload)
+{
+    struct reader reader = reader_of(payload);
+    if (kind == ENTRY_PUBLISHING) {
+        (void)reader_sized(&reader);
+    }
+    return kind < ENTRY_FORWARDED ? slice_of(NULL, 0) : reader_bytes(&reader, reader.left);
 }

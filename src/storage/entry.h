@@ -30,6 +30,10 @@ enum entry_kind {
     ENTRY_COMMAND = 1,    /* payload: a command of commands/command.h */
     ENTRY_MEMBERSHIP = 2, /* payload: a membership of wire/membership.h */
     ENTRY_FORWARDED = 3,  /* payload: a struct forwarded_command */
+    /* payload: the messages that a script has published (size u32, bytes), then as ENTRY_FORWARDED.
+     * The tag is 0 if the script's client is connected to the leader. */
+    ENTRY_PUBLISHING = 4,
+    ENTRY_KINDS,
 };
 
 /*
@@ -46,7 +50,7 @@ struct forwarded_command {
 };
 
 enum {
-    ENTRY_PAYLOAD_MAX = 8 + 4 + ANSWER_SIZE_MAX + COMMAND_SIZE_MAX,
+    ENTRY_PAYLOAD_MAX = 4 + LOGGED_MESSAGES_SIZE_MAX + 8 + 4 + ANSWER_SIZE_MAX + COMMAND_SIZE_MAX,
 };
 
 struct entry {
@@ -82,7 +86,9 @@ void forwarded_command_encode(const struct forwarded_command *forwarded, struct 
 /* Returns 0 or KV_ERR_MALFORMED. */
 int forwarded_command_decode(struct slice payload, struct forwarded_command *ret_forwarded);
 
-/* Returns the command of an entry that was decoded before; empty: it has none. */
+/* These return a part of an entry that was decoded before; empty: it has no such part. */
 struct slice entry_command(enum entry_kind kind, struct slice payload);
+struct slice entry_messages(enum entry_kind kind, struct slice payload);
+struct slice entry_forwarded(enum entry_kind kind, struct slice payload); /* still encoded */
 
 #endif

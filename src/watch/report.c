@@ -173,7 +173,6 @@ static void describe_command(struct slice bytes, char text[LABEL_SIZE])
 static void describe(const struct record *record, char text[LABEL_SIZE])
 {
     struct entry entry;
-    struct forwarded_command forwarded;
     size_t size = 0;
     (void)snprintf(text, LABEL_SIZE, "?");
     if (record->encoded.size == 0 || entry_decode(record->encoded, &entry, &size) != 0) {
@@ -186,13 +185,8 @@ static void describe(const struct record *record, char text[LABEL_SIZE])
     case ENTRY_MEMBERSHIP:
         (void)snprintf(text, LABEL_SIZE, "members");
         return;
-    case ENTRY_COMMAND:
-        describe_command(entry.payload, text);
-        return;
-    case ENTRY_FORWARDED:
-        if (forwarded_command_decode(entry.payload, &forwarded) == 0) {
-            describe_command(forwarded.command, text);
-        }
+    default:
+        describe_command(entry_command(entry.kind, entry.payload), text);
         return;
     }
 }

@@ -8,6 +8,9 @@ void forward_request_encode(const struct forward_request *request, struct buf *o
     if (request->term != 0) {
         buf_put_u64(out, request->term);
     }
+    if (request->has_users) {
+        buf_put_u64(out, request->users);
+    }
     frame_end(out, mark);
 }
 
@@ -18,6 +21,8 @@ int forward_request_decode(struct slice payload, struct forward_request *ret_req
     request.command = reader_sized(&reader);
     const bool has_term = reader.left > 0;
     request.term = has_term ? reader_u64(&reader) : 0;
+    request.has_users = reader.left > 0;
+    request.users = request.has_users ? reader_u64(&reader) : 0;
     if (!reader_finished(&reader) || (has_term && request.term == 0)) {
         return KV_ERR_MALFORMED;
     }

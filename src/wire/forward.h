@@ -3,7 +3,7 @@
  * send on connections that they opened: the request uses the follower's connection to the leader,
  * and the response uses the leader's connection to the follower.
  *
- *     request    tag u64 │ command (size u32, bytes) │ [term u64]
+ *     request    tag u64 │ command (size u32, bytes) │ [term u64] │ [users u64]
  *     response   tag u64 │ reply (size u32, bytes) │ sentence (size u32, bytes)
  *
  * Data of more than REPLY_SIZE_MAX bytes come in several responses. Each but the last has exactly
@@ -23,8 +23,10 @@ enum { FORWARD_REPLICAS = 252 }; /* no operation of the store has this number, a
 struct forward_request {
     uint64_t tag; /* chosen by the follower, which never uses a tag twice, even after a restart */
     struct slice command;
-    uint64_t term; /* The leader logs the tag with the command, and only in this term. 0: the
-                      cluster is too old for that */
+    uint64_t term;  /* The leader logs the tag with the command, and only in this term. 0: the
+                       cluster is too old for that */
+    bool has_users; /* The follower has checked the rights of its client. Only with a term. */
+    uint64_t users; /* the users_digest of the users that it knew then */
 };
 
 struct forward_response {

@@ -77,6 +77,7 @@ enum frame_type {
     /* Between servers: wire/admission.h. */
     FRAME_ADMISSION_REQUEST = 43,
     FRAME_ADMISSION_RESPONSE = 44,
+    FRAME_USERS_APPLIED = 45, /* Between servers: wire/peer.h. */
 };
 
 struct frame {

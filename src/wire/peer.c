@@ -252,22 +252,43 @@ int state_digest_decode(struct slice payload, struct state_digest *ret_digest)
 
 /* ---- clocks ---- */
 
+/* These two are for frames that consist of one number. */
+static void number_encode(uint8_t type, uint64_t number, struct buf *out)
+{
+    size_t mark = frame_begin(out, type);
+    buf_put_u64(out, number);
+    frame_end(out, mark);
+}
+
+static int number_decode(struct slice payload, uint64_t *ret_number)
+{
+    struct reader reader = reader_of(payload);
+    const uint64_t number = reader_u64(&reader);
+    if (!reader_finished(&reader)) {
+        return KV_ERR_MALFORMED;
+    }
+    *ret_number = number;
+    return 0;
+}
+
 void peer_clock_encode(uint64_t wall_ms, struct buf *out)
 {
-    size_t mark = frame_begin(out, FRAME_CLOCK);
-    buf_put_u64(out, wall_ms);
-    frame_end(out, mark);
+    number_encode(FRAME_CLOCK, wall_ms, out);
 }
 
 int peer_clock_decode(struct slice payload, uint64_t *ret_wall_ms)
 {
-    struct reader reader = reader_of(payload);
-    uint64_t wall_ms = reader_u64(&reader);
-    if (!reader_finished(&reader)) {
-        return KV_ERR_MALFORMED;
-    }
-    *ret_wall_ms = wall_ms;
-    return 0;
+    return number_decode(payload, ret_wall_ms);
+}
+
+void users_applied_encode(uint64_t index, struct buf *out)
+{
+    number_encode(FRAME_USERS_APPLIED, index, out);
+}
+
+int users_applied_decode(struct slice payload, uint64_t *ret_index)
+{
+    return number_decode(payload, ret_index);
 }
 
 /* ---- memory ---- */

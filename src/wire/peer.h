@@ -139,6 +139,11 @@ int state_digest_decode(struct slice payload, struct state_digest *ret_digest);
 void peer_clock_encode(uint64_t wall_ms, struct buf *out);
 int peer_clock_decode(struct slice payload, uint64_t *ret_wall_ms);
 
+/* A follower tells the leader the index of an entry that it has applied, and that changed a user.
+ */
+void users_applied_encode(uint64_t index, struct buf *out);
+int users_applied_decode(struct slice payload, uint64_t *ret_index);
+
 /* The limit on a server's memory that it will reach first. */
 enum peer_memory_kind {
     PEER_MEMORY_MACHINE = 0,

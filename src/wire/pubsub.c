@@ -2,8 +2,8 @@
  *     Subscriptions         tag u64 │ first u32 │ count u32 │ changes
  *     SubscriptionChange    subscribers u32 │ kind u32 │ name (size u32, bytes)
  *     Publication           position u64 │ kind u32 │ channel (size u32, bytes)
- *                           │ message (size u32, bytes)
- *     PubsubProgress        tag u64 │ position u64
+ *                           │ message (size u32, bytes) │ [index u64 │ number u32]
+ *     PubsubProgress        tag u64 │ position u64 │ [applied u64]
  */
 #include "wire/pubsub.h"
 
@@ -71,6 +71,10 @@ void publication_encode(const struct publication *publication, struct buf *out)
     buf_put_u32(out, publication->kind);
     buf_put_sized(out, publication->channel);
     buf_put_sized(out, publication->message);
+    if (publication->index != 0) {
+        buf_put_u64(out, publication->index);
+        buf_put_u32(out, publication->number);
+    }
     frame_end(out, mark);
 }
 
@@ -82,7 +86,13 @@ int publication_decode(struct slice payload, struct publication *ret_publication
     publication.kind = (enum channel_kind)kind;
     publication.channel = reader_sized(&reader);
     publication.message = reader_sized(&reader);
-    if (!reader_finished(&reader) || (kind != CHANNEL_PLAIN && kind != CHANNEL_SHARD)) {
+    const bool is_logged = reader.left > 0;
+    if (is_logged) {
+        publication.index = reader_u64(&reader);
+        publication.number = reader_u32(&reader);
+    }
+    if (!reader_finished(&reader) || is_logged != (publication.index != 0) ||
+        (kind != CHANNEL_PLAIN && kind != CHANNEL_SHARD)) {
         return KV_ERR_MALFORMED;
     }
     *ret_publication = publication;
@@ -94,17 +104,20 @@ void pubsub_progress_encode(const struct pubsub_progress *progress, struct buf *
     size_t mark = frame_begin(out, FRAME_PUBSUB_PROGRESS);
     buf_put_u64(out, progress->tag);
     buf_put_u64(out, progress->position);
+    if (progress->applied != 0) {
+        buf_put_u64(out, progress->applied);
+    }
     frame_end(out, mark);
 }
 
 int pubsub_progress_decode(struct slice payload, struct pubsub_progress *ret_progress)
 {
     struct reader reader = reader_of(payload);
-    const struct pubsub_progress progress = {
-        .tag = reader_u64(&reader),
-        .position = reader_u64(&reader),
-    };
-    if (!reader_finished(&reader)) {
+    struct pubsub_progress progress = {.tag = reader_u64(&reader)};
+    progress.position = reader_u64(&reader);
+    const bool has_applied = reader.left > 0;
+    progress.applied = has_applied ? reader_u64(&reader) : 0;
+    if (!reader_finished(&reader) || has_applied != (progress.applied != 0)) {
         return KV_ERR_MALFORMED;
     }
     *ret_progress = progress;

@@ -34,12 +34,15 @@ struct publication {
     enum channel_kind kind; /* not CHANNEL_PATTERN */
     struct slice channel;
     struct slice message;
+    uint64_t index;  /* of the log entry that has this message of a script; 0: none has it */
+    uint32_t number; /* of the message in that entry, from 0 */
 };
 
 /* What the sender has processed of what the receiver sent. */
 struct pubsub_progress {
     uint64_t tag;      /* of the newest struct subscriptions_message; 0: none */
     uint64_t position; /* of the newest publication */
+    uint64_t applied;  /* the sender's applied index; 0: the receiver is too old to be told */
 };
 
 /* These follow the rules of native.h. */

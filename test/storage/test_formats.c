@@ -78,7 +78,7 @@ static void an_impossible_entry_is_refused_before_its_bytes_are_there(void **sta
     assert_int_equal(entry_decode(slice_of(bytes, sizeof bytes), &entry, &decoded),
                      KV_ERR_INCOMPLETE);
     make_entry(1, 1, "", bytes);
-    bytes[ENTRY_KIND_OFFSET] = ENTRY_FORWARDED + 1;
+    bytes[ENTRY_KIND_OFFSET] = ENTRY_KINDS;
     assert_int_equal(entry_decode(slice_of(bytes, sizeof bytes), &entry, &decoded),
                      KV_ERR_MALFORMED);
     make_entry(1, 1, "", bytes);

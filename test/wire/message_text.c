@@ -405,6 +405,30 @@ static void forward_text(const struct forward_request *request, struct buf *out)
     if (request->term != 0) {
         NUMBER(request, term);
     }
+    if (request->has_users) {
+        NUMBER(request, users);
+    }
+}
+
+static void publication_text(const struct publication *publication, struct buf *out)
+{
+    NUMBER(publication, position);
+    NUMBER(publication, kind);
+    BYTES(publication, channel);
+    BYTES(publication, message);
+    if (publication->index != 0) {
+        NUMBER(publication, index);
+        NUMBER(publication, number);
+    }
+}
+
+static void progress_text(const struct pubsub_progress *progress, struct buf *out)
+{
+    NUMBER(progress, tag);
+    NUMBER(progress, position);
+    if (progress->applied != 0) {
+        NUMBER(progress, applied);
+    }
 }
 
 static void peer_text(const struct message *message, struct buf *out)
@@ -452,14 +476,13 @@ static void peer_text(const struct message *message, struct buf *out)
         subscriptions_text(&message->subscriptions, out);
         return;
     case MESSAGE_PUBLICATION:
-        NUMBER(&message->publication, position);
-        NUMBER(&message->publication, kind);
-        BYTES(&message->publication, channel);
-        BYTES(&message->publication, message);
+        publication_text(&message->publication, out);
         return;
     case MESSAGE_PUBSUB_PROGRESS:
-        NUMBER(&message->progress, tag);
-        NUMBER(&message->progress, position);
+        progress_text(&message->progress, out);
+        return;
+    case MESSAGE_USERS_APPLIED:
+        NUMBER(message, applied_index);
         return;
     case MESSAGE_WAIT:
         wait_text(&message->wait, out);

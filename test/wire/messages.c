@@ -375,6 +375,8 @@ static void any_read(struct prng *prng, struct buf *arena, struct message *messa
         message->forward.tag = any_u64(prng);
         message->forward.command = any_bytes(prng, arena, 0, 300);
         message->forward.term = any_u64(prng);
+        message->forward.has_users = message->forward.term != 0 && any_bool(prng);
+        message->forward.users = message->forward.has_users ? any_u64(prng) : 0;
         break;
     case MESSAGE_FORWARD_RESPONSE:
         message->forward_answer.tag = any_u64(prng);
@@ -455,8 +457,12 @@ static void any_pubsub(struct prng *prng, struct buf *arena, struct message *mes
         message->publication.kind = any_bool(prng) ? CHANNEL_PLAIN : CHANNEL_SHARD;
         message->publication.channel = any_bytes(prng, arena, 0, 30);
         message->publication.message = any_bytes(prng, arena, 0, 300);
+        if (any_bool(prng)) {
+            message->publication.index = any_id(prng);
+            message->publication.number = (uint32_t)any_u64(prng);
+        }
     } else {
-        message->progress = (struct pubsub_progress){any_u64(prng), any_u64(prng)};
+        message->progress = (struct pubsub_progress){any_u64(prng), any_u64(prng), any_u64(prng)};
     }
 }
 
@@ -467,6 +473,8 @@ static void any_standing(struct prng *prng, struct message *message)
         message->digest = (struct state_digest){any_id(prng), any_u64(prng)};
     } else if (message->kind == MESSAGE_CLOCK) {
         message->wall_ms = any_u64(prng);
+    } else if (message->kind == MESSAGE_USERS_APPLIED) {
+        message->applied_index = any_u64(prng);
     } else {
         message->memory.kind =
             (enum peer_memory_kind)prng_between(prng, 0, PEER_MEMORY_KIND_COUNT - 1);
@@ -671,6 +679,7 @@ void message_random(struct prng *prng, enum message_kind kind, struct buf *arena
         break;
     case MESSAGE_STATE_DIGEST:
     case MESSAGE_CLOCK:
+    case MESSAGE_USERS_APPLIED:
     case MESSAGE_MEMORY:
         any_standing(prng, ret_message);
         break;
@@ -709,6 +718,8 @@ static void encode_standing(const struct message *message, struct buf *out)
         state_digest_encode(&message->digest, out);
     } else if (message->kind == MESSAGE_CLOCK) {
         peer_clock_encode(message->wall_ms, out);
+    } else if (message->kind == MESSAGE_USERS_APPLIED) {
+        users_applied_encode(message->applied_index, out);
     } else {
         peer_memory_encode(&message->memory, out);
     }
@@ -817,11 +828,11 @@ static void encode_snapshot(const struct message *message, struct buf *out)
 
 void message_encode(const struct message *message, struct buf *out)
 {
-    if (message->kind >= MESSAGE_WAIT) {
+    if (message->kind >= MESSAGE_WAIT && message->kind != MESSAGE_USERS_APPLIED) {
         encode_newest(message, out);
         return;
     }
-    if (message->kind >= MESSAGE_SUBSCRIPTIONS) {
+    if (message->kind >= MESSAGE_SUBSCRIPTIONS && message->kind < MESSAGE_WAIT) {
         encode_pubsub(message, out);
         return;
     }
@@ -854,6 +865,7 @@ void message_encode(const struct message *message, struct buf *out)
         return;
     case MESSAGE_STATE_DIGEST:
     case MESSAGE_CLOCK:
+    case MESSAGE_USERS_APPLIED:
     case MESSAGE_MEMORY:
         encode_standing(message, out);
         return;
@@ -913,6 +925,8 @@ static int decode_peer_message(const struct frame *frame, struct message *ret_me
         return state_digest_decode(frame->payload, &ret_message->digest);
     case MESSAGE_CLOCK:
         return peer_clock_decode(frame->payload, &ret_message->wall_ms);
+    case MESSAGE_USERS_APPLIED:
+        return users_applied_decode(frame->payload, &ret_message->applied_index);
     case MESSAGE_MEMORY:
         return peer_memory_decode(frame->payload, &ret_message->memory);
     case MESSAGE_SUBSCRIPTIONS:

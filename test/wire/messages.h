@@ -65,6 +65,7 @@ enum message_kind {
     MESSAGE_ACTIVITY_RESPONSE,
     MESSAGE_ADMISSION_REQUEST,
     MESSAGE_ADMISSION_RESPONSE,
+    MESSAGE_USERS_APPLIED,
     MESSAGE_KIND_COUNT,
 };
 
@@ -100,6 +101,7 @@ struct message {
         struct config_response config_answer;
         struct subscriptions_message subscriptions;
         struct publication publication;
+        uint64_t applied_index; /* of UsersApplied */
         struct pubsub_progress progress;
         struct wait_message wait;
         struct wait_end_message wait_end;

@@ -518,6 +518,8 @@ static void record_snapshot(struct buf *out)
     record(out, "state_digest", "the state of a leader that has applied entry 1000", &message);
     message = (struct message){.kind = MESSAGE_CLOCK, .wall_ms = 1700000000123};
     record(out, "clock", "a voter's wall clock, late on 14 November 2023", &message);
+    message = (struct message){.kind = MESSAGE_USERS_APPLIED, .applied_index = 1000};
+    record(out, "users_applied", "a follower has applied the change of a user", &message);
     message = (struct message){.kind = MESSAGE_MEMORY};
     message.memory = (struct peer_memory){
         .kind = PEER_MEMORY_GROUP, .size = 1000000, .available = 150000, .state_max = 900000};

@@ -283,6 +283,8 @@ static bool ends_open(const struct message *message)
 {
     return message->kind == MESSAGE_CLIENT_REQUEST || message->kind == MESSAGE_READ_REQUEST ||
            message->kind == MESSAGE_TRACE_REQUEST || message->kind == MESSAGE_FORWARD_REQUEST ||
+           (message->kind == MESSAGE_PUBLICATION && message->publication.index != 0) ||
+           (message->kind == MESSAGE_PUBSUB_PROGRESS && message->progress.applied != 0) ||
            (message->kind == MESSAGE_MEMORY && message->memory.disk != PEER_DISK_HAS_SPACE) ||
            (message->kind == MESSAGE_APPEND_REQUEST && message->entries.size > 0);
 }

@@ -113,6 +113,9 @@ static void subscribe(struct client_connection *connection, enum channel_kind ki
         put_confirmation(subscriber, kind, what, &names[i], writer);
     }
     redis->pubsub->version = subscriptions->version;
+    if (redis->is_executing_local || pubsub_peers_know(connection->node, subscriptions->version)) {
+        pubsub_confirm(redis->pubsub);
+    }
     pubsub_update_mode(redis);
     connection->node->shared.more_work = true; /* pubsub_step tells the other servers. */
 }

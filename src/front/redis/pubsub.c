@@ -42,6 +42,14 @@ struct pubsub_client *pubsub_client_of(struct redis_connection *redis)
     return redis->pubsub;
 }
 
+void pubsub_confirm(struct pubsub_client *client)
+{
+    const struct kvapp_node *node = client->redis->connection->node;
+    const uint64_t here = kv_applied_index(node->machine.kv);
+    const uint64_t elsewhere = pubsub_of(node)->applied_elsewhere;
+    subscriber_confirm(&client->subscriber, here > elsewhere ? here : elsewhere);
+}
+
 static void leave_behind(struct pubsub *pubsub, struct pubsub_client *client)
 {
     if (!list_empty(&client->behind)) {
@@ -253,8 +261,8 @@ static void deliver(struct kvapp_node *node, struct pubsub_client *client,
     note_unsent(pubsub_of(node), client);
 }
 
-static void encode_message(const struct channel *receiver, enum channel_kind kind,
-                           struct slice channel, struct slice message, struct buf *out)
+static void encode_message(const struct channel *receiver, const struct publication *publication,
+                           struct buf *out)
 {
     const struct resp_writer writer = {.out = out, .version = 2};
     buf_clear(out);
@@ -264,27 +272,29 @@ static void encode_message(const struct channel *receiver, enum channel_kind kin
         resp_bulk(&writer, channel_name(receiver));
     } else {
         resp_array(&writer, 3);
-        resp_bulk_string(&writer, kind == CHANNEL_SHARD ? "smessage" : "message");
+        resp_bulk_string(&writer, publication->kind == CHANNEL_SHARD ? "smessage" : "message");
     }
-    resp_bulk(&writer, channel);
-    resp_bulk(&writer, message);
+    resp_bulk(&writer, publication->channel);
+    resp_bulk(&writer, publication->message);
 }
 
 /* Hands a message to this server's subscribers of one channel or pattern. */
 static void deliver_all(struct kvapp_node *node, const struct channel *receiver,
-                        enum channel_kind kind, struct slice channel, struct slice message)
+                        enum message_source source, const struct publication *publication)
 {
     struct pubsub *pubsub = pubsub_of(node);
     if (receiver->subscriber_count == 0) {
         return;
     }
-    encode_message(receiver, kind, channel, message, &pubsub->text);
+    encode_message(receiver, publication, &pubsub->text);
     struct encoded_message encoded = {.bytes = buf_slice(&pubsub->text)};
     const struct list *all = &receiver->subscriptions;
     for (const struct list *at = all->next; at != all; at = at->next) {
-        struct subscriber *subscriber =
-            CONTAINER_OF(at, struct subscription, of_channel)->subscriber;
-        deliver(node, CONTAINER_OF(subscriber, struct pubsub_client, subscriber), &encoded);
+        const struct subscription *subscription = CONTAINER_OF(at, struct subscription, of_channel);
+        if (source != FROM_LOG || publication->index > subscription->after_index) {
+            deliver(node, CONTAINER_OF(subscription->subscriber, struct pubsub_client, subscriber),
+                    &encoded);
+        }
     }
     for (size_t i = 0; i < 2; i++) {
         if (encoded.shared[i] != NULL) {
@@ -299,14 +309,14 @@ static void deliver_all(struct kvapp_node *node, const struct channel *receiver,
 /* ---- publishing ---- */
 
 /* Publishes to the clients of this server. */
-static uint64_t publish_here(struct kvapp_node *node, enum channel_kind kind, struct slice channel,
-                             struct slice message)
+static uint64_t publish_here(struct kvapp_node *node, enum message_source source,
+                             const struct publication *publication)
 {
     struct pubsub *pubsub = pubsub_of(node);
     const struct channel *receiver = NULL;
     uint64_t count = 0;
-    while ((receiver = subscriptions_match(&pubsub->subscriptions, kind, channel, receiver)) !=
-           NULL) {
+    while ((receiver = subscriptions_match(&pubsub->subscriptions, publication->kind,
+                                           publication->channel, receiver)) != NULL) {
         count += receiver->subscriber_count;
         for (struct list *at = receiver->remotes.next; at != &receiver->remotes; at = at->next) {
             const struct remote_channel *remote =
@@ -314,25 +324,22 @@ static uint64_t publish_here(struct kvapp_node *node, enum channel_kind kind, st
             CONTAINER_OF(remote->server, struct pubsub_remote, server)->receivers +=
                 remote->subscriber_count;
         }
-        deliver_all(node, receiver, kind, channel, message);
+        deliver_all(node, receiver, source, publication);
     }
     pubsub->work += 1 + pubsub->subscriptions.active_count[CHANNEL_PATTERN] / 16;
     return count;
 }
 
-uint64_t pubsub_publish(struct kvapp_node *node, enum channel_kind kind, struct slice channel,
-                        struct slice message)
+static uint64_t publish_everywhere(struct kvapp_node *node, const struct publication *publication)
 {
     const struct list *remotes = &pubsub_of(node)->remotes;
     for (const struct list *at = remotes->next; at != remotes; at = at->next) {
         CONTAINER_OF(at, struct pubsub_remote, link)->receivers = 0;
     }
-    uint64_t count = publish_here(node, kind, channel, message);
+    uint64_t count = publish_here(node, FROM_HERE, publication);
     for (const struct list *at = remotes->next; at != remotes; at = at->next) {
         const struct pubsub_remote *remote = CONTAINER_OF(at, struct pubsub_remote, link);
-        const struct publication publication = {
-            .kind = kind, .channel = channel, .message = message};
-        if (remote->receivers > 0 && pubsub_peers_send(node, remote->id, publication)) {
+        if (remote->receivers > 0 && pubsub_peers_send(node, remote->id, *publication)) {
             count += remote->receivers;
         }
     }
@@ -340,15 +347,22 @@ uint64_t pubsub_publish(struct kvapp_node *node, enum channel_kind kind, struct 
     return count;
 }
 
-void pubsub_queue(struct kvapp_node *node, uint64_t from, const struct publication *publication)
+/* A message in the queue. Its channel and its text follow. */
+struct queued_message {
+    enum message_source source;
+    uint64_t sender;
+    struct publication publication; /* Only the sizes of its slices are valid. */
+};
+
+void pubsub_queue(struct kvapp_node *node, enum message_source source, uint64_t sender,
+                  const struct publication *publication)
 {
     struct pubsub *pubsub = pubsub_of(node);
-    buf_put_u64(&pubsub->queue, from);
-    buf_put_u64(&pubsub->queue, publication->position);
-    buf_put_u32(&pubsub->queue, publication->kind);
-    buf_put_sized(&pubsub->queue, publication->channel);
-    buf_put_sized(&pubsub->queue, publication->message);
-    pubsub->queued_scripts += from == 0;
+    const struct queued_message queued = {source, sender, *publication};
+    buf_append(&pubsub->queue, &queued, sizeof queued);
+    buf_append_slice(&pubsub->queue, publication->channel);
+    buf_append_slice(&pubsub->queue, publication->message);
+    pubsub->queued_scripts += source == FROM_SCRIPT;
 }
 
 /* Notes for a server that its messages up to this one were handed to clients. */
@@ -367,25 +381,22 @@ static void publish_queued(struct kvapp_node *node)
 {
     struct pubsub *pubsub = pubsub_of(node);
     while (pubsub->queue_at < pubsub->queue.size && pubsub->work < WORK_MAX) {
-        struct reader reader = reader_of(
-            slice_of(pubsub->queue.data + pubsub->queue_at, pubsub->queue.size - pubsub->queue_at));
-        const uint64_t from = reader_u64(&reader);
-        const uint64_t position = reader_u64(&reader);
-        const enum channel_kind kind = (enum channel_kind)reader_u32(&reader);
-        const struct slice channel = reader_sized(&reader);
-        const struct slice message = reader_sized(&reader);
-        CHECK(!reader.failed);
-        if (from == 0 && pubsub_peers_are_full(node)) {
+        struct queued_message queued;
+        struct publication *publication = &queued.publication;
+        memcpy(&queued, pubsub->queue.data + pubsub->queue_at, sizeof queued);
+        if (queued.source == FROM_SCRIPT && pubsub_peers_are_full(node)) {
             break; /* A turn after their next progress continues. */
         }
-        pubsub->queue_at = pubsub->queue.size - reader.left;
-        if (from == 0) {
-            (void)pubsub_publish(node, kind, channel, message);
+        publication->channel.data = pubsub->queue.data + pubsub->queue_at + sizeof queued;
+        publication->message.data = publication->channel.data + publication->channel.size;
+        pubsub->queue_at += sizeof queued + publication->channel.size + publication->message.size;
+        if (queued.source == FROM_SCRIPT) {
+            (void)publish_everywhere(node, publication);
             pubsub->queued_scripts--;
-        } else {
-            (void)publish_here(node, kind, channel, message);
-            note_progress(pubsub, from, position);
+        } else if (queued.source != FROM_NOWHERE) {
+            (void)publish_here(node, queued.source, publication);
         }
+        note_progress(pubsub, queued.sender, publication->position);
     }
     node->shared.more_work = node->shared.more_work || pubsub->work >= WORK_MAX;
     if (pubsub->queue_at >= pubsub->queue.size / 2) {
@@ -395,48 +406,18 @@ static void publish_queued(struct kvapp_node *node)
     }
 }
 
+uint64_t pubsub_publish(struct kvapp_node *node, enum channel_kind kind, struct slice channel,
+                        struct slice message)
+{
+    const struct publication publication = {.kind = kind, .channel = channel, .message = message};
+    publish_queued(node); /* A script before the request may have published something. */
+    return publish_everywhere(node, &publication);
+}
+
 bool pubsub_is_busy(struct kvapp_node *node)
 {
     const struct pubsub *pubsub = pubsub_of(node);
     return pubsub->work >= WORK_MAX || pubsub->queued_scripts > 0 || pubsub_peers_are_full(node);
-}
-
-/* ---- messages of scripts ---- */
-
-/* A script whose entry is not applied yet. */
-struct publishing_script {
-    struct request request;
-    struct buf messages;
-};
-
-static void on_script_done(struct caller *caller, const struct request *request,
-                           const struct result *result)
-{
-    struct publishing_script *script = (struct publishing_script *)(uintptr_t)request->id;
-    struct reader reader = reader_of(buf_slice(&script->messages));
-    while (result->reply.status == 0 && reader.left > 0) {
-        struct publication publication = {.kind = (enum channel_kind)reader_u32(&reader)};
-        publication.channel = reader_sized(&reader);
-        publication.message = reader_sized(&reader);
-        pubsub_queue(caller->node, 0, &publication);
-    }
-    script->request.term = request->term;
-    script->request.caller->on_done(script->request.caller, &script->request, result);
-    buf_done(&script->messages);
-    free(script);
-}
-
-struct request pubsub_publish_later(struct kvapp_node *node, const struct request *request,
-                                    struct buf *messages)
-{
-    struct publishing_script *script = memory_new(1, sizeof *script);
-    script->request = *request;
-    script->messages = *messages;
-    *messages = (struct buf){0};
-    struct request wrapped = *request;
-    wrapped.caller = &pubsub_of(node)->scripts;
-    wrapped.id = (uintptr_t)script;
-    return wrapped;
 }
 
 /* ---- the turn ---- */
@@ -474,6 +455,7 @@ static void confirm(struct client_connection *connection)
     struct pubsub_client *client = redis->pubsub;
     list_remove(&redis->waiting);
     redis->state = REDIS_IDLE;
+    pubsub_confirm(client);
     pubsub_add_confirmation(redis, &client->held);
     redis_reply_without_store(connection, 0);
     redis_mark_ready(connection);
@@ -523,8 +505,7 @@ void pubsub_init(struct kvapp_node *node)
     list_init(&pubsub->waiting);
     list_init(&pubsub->remotes);
     list_init(&pubsub->lost);
-    caller_init(&pubsub->scripts, node, on_script_done);
-    pubsub->scripts.has_many_clients = true;
+    script_messages_init(node);
     node->peers->events = &pubsub_peer_events;
 }
 
@@ -533,7 +514,7 @@ void pubsub_done(struct kvapp_node *node)
     struct pubsub *pubsub = pubsub_of(node);
     pubsub_peers_done(node);
     subscriptions_done(&pubsub->subscriptions);
-    caller_done(&pubsub->scripts);
+    script_messages_done(node);
     buf_done(&pubsub->queue);
     buf_done(&pubsub->text);
 }

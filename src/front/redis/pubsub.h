@@ -5,7 +5,7 @@
 #ifndef FRONT_REDIS_PUBSUB_H
 #define FRONT_REDIS_PUBSUB_H
 
-#include "node/request.h"
+#include "front/redis/script_messages.h"
 #include "peers/peers.h"
 #include "redis/subscriptions.h"
 
@@ -63,7 +63,8 @@ struct pubsub {
     size_t queue_at;       /* the first record that was not published yet */
     size_t queued_scripts; /* records of scripts in the queue */
     struct buf text;       /* scratch space: a message as clients get it */
-    struct caller scripts; /* of scripts that publish */
+    struct script_messages scripts;
+    uint64_t applied_elsewhere; /* the highest applied index that another server has told */
     struct pubsub_peer peers[OUTBOUNDS_MAX];
     size_t peer_count; /* places that are or were in use */
     struct list remotes;
@@ -94,9 +95,20 @@ void pubsub_add_confirmation(struct redis_connection *redis, struct buf *bytes);
 uint64_t pubsub_publish(struct kvapp_node *node, enum channel_kind kind, struct slice channel,
                         struct slice message);
 
-/* Queues a message that another server or a script has published. `from`: the server, whose message
- * only goes to clients of this one; 0: a script. */
-void pubsub_queue(struct kvapp_node *node, uint64_t from, const struct publication *publication);
+/* Where a queued message comes from. That decides who gets it. */
+enum message_source {
+    FROM_SCRIPT,  /* that has run here: for the subscribers of all servers */
+    FROM_HERE,    /* for those of this server */
+    FROM_LOG,     /* for those of this server that had subscribed before the message's entry */
+    FROM_NOWHERE, /* for nobody, since subscribers have the message from the log */
+};
+
+/* Queues a message. `sender`: the server that has sent it, and waits for progress; 0: none. */
+void pubsub_queue(struct kvapp_node *node, enum message_source source, uint64_t sender,
+                  const struct publication *publication);
+
+/* The client gets the confirmation of its new subscriptions now. */
+void pubsub_confirm(struct pubsub_client *client);
 
 /* Queues messages about keys for the clients of this server that have subscribed to them. See
  * `notify` in node/callbacks.h. */
@@ -104,13 +116,6 @@ void pubsub_notify(struct kvapp_node *node, struct slice events);
 
 /* Whether a client should wait until the messages so far are on their way. */
 bool pubsub_is_busy(struct kvapp_node *node);
-
-/*
- * Returns the request of a script with another caller, which publishes the script's messages once
- * the script's entry is applied and then calls the first one. Takes the memory of the messages.
- */
-struct request pubsub_publish_later(struct kvapp_node *node, const struct request *request,
-                                    struct buf *messages);
 
 /* ---- pubsub_peers.c: the other servers ---- */
 

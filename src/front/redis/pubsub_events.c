@@ -20,7 +20,7 @@ static void queue(struct kvapp_node *node, const char *kind, unsigned database, 
     buf_append_slice(&channel, name);
     const struct publication publication = {
         .kind = CHANNEL_PLAIN, .channel = buf_slice(&channel), .message = message};
-    pubsub_queue(node, node->config.id, &publication);
+    pubsub_queue(node, FROM_HERE, 0, &publication);
     buf_done(&channel);
 }
 

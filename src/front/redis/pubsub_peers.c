@@ -179,6 +179,9 @@ static int take_progress(struct kvapp_node *node, uint64_t from, struct slice pa
     if (peer == NULL) {
         return err;
     }
+    if (progress.applied > pubsub->applied_elsewhere) {
+        pubsub->applied_elsewhere = progress.applied;
+    }
     if (progress.tag >= peer->first_version && progress.tag <= pubsub->subscriptions.version &&
         progress.tag > peer->known_version) {
         peer->known_version = progress.tag;
@@ -257,7 +260,8 @@ static int take_publication(struct kvapp_node *node, uint64_t from, struct slice
     struct publication publication;
     int err = publication_decode(payload, &publication);
     if (err == 0) {
-        pubsub_queue(node, from, &publication);
+        const bool is_new = script_messages_receive(node, &publication);
+        pubsub_queue(node, is_new ? FROM_HERE : FROM_NOWHERE, from, &publication);
     }
     return err;
 }
@@ -279,6 +283,8 @@ static void tell_progress(struct kvapp_node *node, struct pubsub_remote *remote)
     struct send_buffer *out =
         remote->owes_progress ? peers_reply_buffer(node->peers, remote->id) : NULL;
     if (out != NULL) {
+        const bool is_told = level_is_spoken_by(&node->shared, remote->id, LEVEL_MESSAGES);
+        remote->progress.applied = is_told ? kv_applied_index(node->machine.kv) : 0;
         pubsub_progress_encode(&remote->progress, send_buffer_begin(out));
         send_buffer_end(out);
         remote->owes_progress = false;

@@ -63,10 +63,11 @@ static bool needs_level(struct kvapp_node *node, struct slice entries)
 }
 
 static bool is_rejected(struct kvapp_node *node, const struct request *request,
-                        struct slice entries)
+                        struct slice entries, size_t messages_size)
 {
     struct reader reader = reader_of(entries);
-    if ((node->disk_full.is_full && !disk_full_has_room(&node->disk_full, entries.size)) ||
+    if ((node->disk_full.is_full &&
+         !disk_full_has_room(&node->disk_full, entries.size + messages_size)) ||
         node->disk_full.quorum == PEER_DISK_PACKED) {
         disk_full_refuse(&node->disk_full, request);
         return true;
@@ -101,13 +102,12 @@ static void stage(struct script_runner *runner, struct request request)
 {
     struct kvapp_node *node = runner->node;
     struct caller *caller = request.caller;
-    if (runner->state.messages.size > 0) {
-        request = pubsub_publish_later(node, &request, &runner->state.messages);
-    }
+    const struct slice messages = script_messages_stage(node, &runner->state.messages, &request);
     struct reader entries = reader_of(buf_slice(&runner->entries));
     while (entries.left > 0) {
         const struct slice command = reader_sized(&entries);
         propose_stage(&node->proposer, runner->next_index, runner->state.now_ms, command,
+                      entries.left > 0 ? slice_of(NULL, 0) : messages,
                       entries.left > 0 ? NULL : &request);
         caller->write_index = runner->next_index;
         runner->next_index++;
@@ -121,6 +121,7 @@ static bool run(struct script_runner *runner, struct request request)
     struct kvapp_node *node = runner->node;
     struct buf *entries = &runner->entries;
     buf_clear(entries);
+    buf_clear(&runner->state.messages);
     buf_clear(&runner->state.calls.records);
     buf_clear(&node->front->redis->monitors.of_calls);
     if (rejects_transaction(node, &request, buf_slice(&runner->script))) {
@@ -145,7 +146,7 @@ static bool run(struct script_runner *runner, struct request request)
     request_queue_take(&node->proposer.scripts);
     server_stats_add_calls(&node->front->redis->stats, &runner->state.calls);
     monitor_show_calls(node);
-    if (is_rejected(node, &request, buf_slice(entries))) {
+    if (is_rejected(node, &request, buf_slice(entries), runner->state.messages.size)) {
         return false; /* The state has changes that will not be logged. */
     }
     if (entries->size == 0) {

@@ -36,7 +36,7 @@ static void publish(struct kvapp_node *node, const char *channel, const struct b
 {
     const struct publication publication = {
         .kind = CHANNEL_PLAIN, .channel = slice_of_string(channel), .message = buf_slice(text)};
-    pubsub_queue(node, node->config.id, &publication);
+    pubsub_queue(node, FROM_HERE, 0, &publication);
 }
 
 static void tell(struct kvapp_node *node, const char *name, const struct member_address *before,

@@ -17,29 +17,26 @@ struct held_reply {
     struct buf data; /* of the reply */
 };
 
-bool held_replies_add(struct wait_queue *queue, uint64_t cause, const struct request *request,
-                      const struct reply *reply)
+void held_replies_hold(struct held_replies *replies, uint64_t cause, const struct request *request,
+                       const struct reply *reply)
 {
-    if (cause == 0 || queue->shared->state != NODE_SERVING || queue->is_local) {
-        return false;
-    }
+    struct shared *shared = &request->caller->node->shared;
     struct held_reply *held = memory_new(1, sizeof *held);
     held->cause = cause;
-    held->until_ms = shared_now_ms(queue->shared) + HELD_MS_MAX;
+    held->until_ms = shared_now_ms(shared) + HELD_MS_MAX;
     held->request = *request;
     if (request->timeline != NULL) {
-        const uint64_t now_us = io_clock_us(queue->shared->io);
+        const uint64_t now_us = io_clock_us(shared->io);
         request_look_up(request, now_us, request->timeline);
-        timeline_add(request->timeline, STEP_HELD, queue->shared->config->id, now_us);
+        timeline_add(request->timeline, STEP_HELD, shared->config->id, now_us);
         held->request.index = 0; /* It has been looked up. */
     }
     held->reply = *reply;
     buf_append_slice(&held->data, reply->data);
     held->reply.data = buf_slice(&held->data);
     list_init(&held->link);
-    list_push(&queue->held.all, &held->link);
-    queue->shared->more_work = true;
-    return true;
+    list_push(&replies->all, &held->link);
+    shared->more_work = true;
 }
 
 static void end(struct held_reply *held)
@@ -51,28 +48,43 @@ static void end(struct held_reply *held)
     free(held);
 }
 
-void held_replies_step(struct wait_queue *queue)
+void held_replies_release(struct held_replies *replies, uint64_t oldest)
 {
-    struct list *all = &queue->held.all;
-    if (list_empty(all)) {
-        return;
-    }
-    const uint64_t oldest = wait_queue_oldest_cause(queue);
-    const uint64_t now_ms = shared_now_ms(queue->shared);
+    struct list *all = &replies->all;
     struct list ended;
     struct list *next;
     list_init(&ended);
     for (struct list *at = all->next; at != all; at = next) {
         const struct held_reply *held = CONTAINER_OF(at, struct held_reply, link);
+        const struct shared *shared = &held->request.caller->node->shared;
         next = at->next;
-        if (held->cause < oldest || held->until_ms <= now_ms ||
-            queue->shared->state != NODE_SERVING) {
+        if (held->cause < oldest || held->until_ms <= shared_now_ms(shared) ||
+            shared->state != NODE_SERVING) {
             list_remove(at);
             list_push(&ended, at);
         }
     }
     while (!list_empty(&ended)) {
         end(CONTAINER_OF(ended.next, struct held_reply, link));
+    }
+}
+
+/* ---- writes for which clients wait ---- */
+
+bool held_replies_add(struct wait_queue *queue, uint64_t cause, const struct request *request,
+                      const struct reply *reply)
+{
+    const bool is_held = cause != 0 && queue->shared->state == NODE_SERVING && !queue->is_local;
+    if (is_held) {
+        held_replies_hold(&queue->held, cause, request, reply);
+    }
+    return is_held;
+}
+
+void held_replies_step(struct wait_queue *queue)
+{
+    if (!list_empty(&queue->held.all)) {
+        held_replies_release(&queue->held, wait_queue_oldest_cause(queue));
     }
 }
 

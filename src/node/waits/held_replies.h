@@ -18,6 +18,14 @@ struct held_replies {
     struct list all; /* struct held_reply */
 };
 
+/* Keeps the reply to a write, because of the entry `cause`. node/waits/user_changes.h does that,
+ * too. */
+void held_replies_hold(struct held_replies *replies, uint64_t cause, const struct request *request,
+                       const struct reply *reply);
+
+/* Sends the replies whose cause is before the entry `oldest`, and those whose time is up. */
+void held_replies_release(struct held_replies *replies, uint64_t oldest);
+
 /* Keeps the reply to a write. `cause`: the entry for which waits are being served. Returns false if
  * the reply need not be held. */
 bool held_replies_add(struct wait_queue *queue, uint64_t cause, const struct request *request,

@@ -1,0 +1,41 @@
+/*
+ * A change of a user holds at every server as soon as it is answered. Each server checks the rights
+ * of its own clients, against its own state. So the leader holds the reply until the followers have
+ * applied the change:
+ *
+ *     leader     applies ACL SETUSER ──commit index──►  follower: applies it
+ *     OK ◄────── all have it ◄──────── UsersApplied ──────┘
+ *
+ * The leader waits for a second at most, and not for servers that it does not hear. Such a server
+ * still has the old users, but cannot use them for keys: its reads wait for the change, and the
+ * leader refuses its writes (user_changes_are_known).
+ */
+#ifndef NODE_WAITS_USER_CHANGES_H
+#define NODE_WAITS_USER_CHANGES_H
+
+#include "base/limits.h"
+#include "node/waits/held_replies.h"
+
+struct user_changes {
+    uint64_t digest; /* users_digest after the last applied entry */
+    struct held_replies held;
+    /* Leader: the newest change that each follower has applied. */
+    struct {
+        uint64_t id;
+        uint64_t index;
+    } followers[MEMBERS_MAX];
+};
+
+/* Call it after each entry. Returns whether the entry has changed a user. */
+bool user_changes_applied(struct kvapp_node *node, uint64_t index);
+
+/* Takes the UsersApplied of a follower. */
+int user_changes_received(struct kvapp_node *node, uint64_t from, struct slice payload);
+
+/* Sends the replies that need not be held any longer. */
+void user_changes_step(struct kvapp_node *node);
+
+/* Leader: whether users with this users_digest have every change that was answered. */
+bool user_changes_are_known(const struct kvapp_node *node, uint64_t digest);
+
+#endif
