@@ -53,12 +53,24 @@ static void execute(struct store *store, const struct command *command, struct s
     fork_note(store, &before, bytes, reply);
 }
 
-static void add_reply(struct buf *replies, const struct reply *reply)
+void batch_add_reply(struct buf *replies, const struct reply *reply)
 {
     buf_put_u32(replies, (uint32_t)(EMPTY_REPLY_SIZE - 4 + reply->data.size));
     size_t before = replies->size;
     reply_encode(reply, replies);
     CHECK(replies->size - before == EMPTY_REPLY_SIZE - 4 + reply->data.size);
+}
+
+uint64_t batch_skip(const struct command *guard, struct reader *commands, struct buf *replies)
+{
+    uint64_t count = 0;
+    for (; count < (uint64_t)guard->number && commands->left > 0; count++) {
+        (void)reader_sized(commands);
+        if (replies != NULL) {
+            batch_add_reply(replies, &(struct reply){.status = KV_ERR_CONDITION});
+        }
+    }
+    return count;
 }
 
 /* Counts results for the reply to a batch with a session. */
@@ -111,30 +123,25 @@ void batch_execute(struct store *store, const struct command *batch, struct repl
     struct reader commands = reader_of(batch->commands);
     struct command command;
     struct tally tally = {0};
-    uint64_t skipped = 0; /* number of the next commands that a failed guard skips */
+    struct buf *replies = batch->session == 0 ? &store->replies : NULL;
     const bool is_alone = left == 1;
     store->work.shared = is_alone && store->notes == NULL ? UINT64_MAX : WORK_SHARED_MAX;
     for (const uint8_t *from = commands.at; command_next(&commands, &command); from = commands.at) {
         struct reply one = {0};
         store->room = room - store->replies.size - left * EMPTY_REPLY_SIZE;
         store->work.own = WORK_OWN_MAX;
-        if (skipped > 0) {
-            one.status = KV_ERR_CONDITION;
-            skipped--;
-        } else {
-            execute(store, &command, slice_of(from, (size_t)(commands.at - from)), &one);
-            if (ends_early(batch, &one, is_alone)) {
-                break;
-            }
-            tally_add(&tally, command.operation, &one);
-            bool fails = command.operation == OPERATION_GUARD && one.status != 0;
-            skipped = fails ? (uint64_t)command.number : 0;
+        execute(store, &command, slice_of(from, (size_t)(commands.at - from)), &one);
+        if (ends_early(batch, &one, is_alone)) {
+            break;
         }
-        if (batch->session == 0) {
-            add_reply(&store->replies, &one);
+        tally_add(&tally, command.operation, &one);
+        if (replies != NULL) {
+            batch_add_reply(replies, &one);
         }
-        reply->count++;
-        left--;
+        const bool fails = command.operation == OPERATION_GUARD && one.status != 0;
+        const uint64_t count = 1 + (fails ? batch_skip(&command, &commands, replies) : 0);
+        reply->count += count;
+        left -= count;
     }
     CHECK(store->replies.size <= room);
     if (batch->session != 0) {

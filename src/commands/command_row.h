@@ -38,6 +38,8 @@ enum command_row_flag {
     /* the command may become more calls than one log entry has room for; then the leader executes
      * it as a script (front/redis/cmd_scripting.c) */
     ROW_MAY_BE_LARGE = 1 << 17,
+    /* the reply depends on the requests before it, so these get their replies first */
+    ROW_BEGINS_BATCH = 1 << 18,
     /* an argument has texts of libraries, which the log has with their functions */
     ROW_HAS_LIBRARY = 1 << 19,
     /* an argument is the cursor of a SCAN, which this server turns into a place among its keys */

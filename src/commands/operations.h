@@ -42,6 +42,15 @@ void operation_read(struct store *store, const struct command *command, struct r
 /* Executes the commands of a BATCH or READ_BATCH in order. */
 void batch_execute(struct store *store, const struct command *command, struct reply *reply);
 
+/* These two are also for transactions with scripts, which the leader executes piece by piece. */
+
+/* Appends the reply to one command of a batch. */
+void batch_add_reply(struct buf *replies, const struct reply *reply);
+
+/* A guard has failed: skips the commands that it covers, and appends their replies unless `replies`
+ * is NULL. Returns their number. */
+uint64_t batch_skip(const struct command *guard, struct reader *commands, struct buf *replies);
+
 /* ---- call.c ---- */
 
 /* Executes a command by the function of its row. */

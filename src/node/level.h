@@ -33,7 +33,6 @@ enum feature_level {
     LEVEL_LARGE_ANSWERS = 7, /* The answer to a forwarded script may come in parts. */
     LEVEL_MESSAGES = 7,      /* The log has the messages of scripts: ENTRY_PUBLISHING. */
     LEVEL_RIGHTS = 7,        /* Servers tell the leader which users they know: user_changes.h. */
-    LEVEL_MIXED = 7,         /* A leader runs scripts, commands and transactions in one request. */
     LEVEL_NEWEST = PEER_PROTOCOL_MAX,
 };
 

@@ -44,6 +44,9 @@ struct request {
     bool is_read;
     bool is_script;
     bool waits_for_outcome; /* a write that waits for its outcome if this server loses leadership */
+    /* A forwarded write whose caller gets the result when this server has applied it, too; at the
+     * latest after a second, and at once if this server is far behind. */
+    bool waits_until_applied;
     bool fails_without_leader; /* a read that fails if there is no leader for a few seconds: see
                                   leader_deadline_ms */
     bool may_go_to_leader;     /* a read that fails with KV_ERR_NOT_LEADER if this server is so far

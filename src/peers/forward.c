@@ -51,6 +51,7 @@ enum {
     SLOTS_MIN = 64,
     CHECK_MS = 100, /* how often deadlines are checked */
     TIMEOUT_MS = 10 * 1000,
+    HELD_MS = 1000,           /* for this server to apply a write: waits_until_applied */
     DEPOSED_TIMEOUT_MS = 500, /* for a response of the previous leader */
 };
 
@@ -208,6 +209,22 @@ static void give_up_leader(const struct kvapp_node *node, struct forwarded *forw
     }
 }
 
+/* Keeps the leader's reply if the request waits until this server has applied it. The count in the
+ * reply to a script is that of its changes. */
+static bool hold(struct kvapp_node *node, struct forwarded *forwarded, const struct reply *reply)
+{
+    if (!forwarded->client.waits_until_applied || !is_traceable(forwarded) || reply->status != 0 ||
+        reply->revision <= kv_applied_index(node->machine.kv) ||
+        (forwarded->client.is_script && reply->count == 0) || reads_need_leader(node)) {
+        return false;
+    }
+    forwarded->is_applied = true;
+    forwarded->held_index = reply->revision;
+    forwarded->deadline_ms = state_machine_request_ms(&node->machine) + HELD_MS;
+    reply_encode(reply, &forwarded->reply);
+    return true;
+}
+
 static int take_response(struct kvapp_node *node, uint64_t from, struct slice payload)
 {
     struct forward_response response;
@@ -235,7 +252,9 @@ static int take_response(struct kvapp_node *node, uint64_t from, struct slice pa
     const struct result result = {.reply = response.reply,
                                   .sentence = sentence.size == 0 ? NULL : text};
     request_note(&forwarded->client, STEP_LEADER_ANSWERED, from);
-    end(node, forwarded, &result);
+    if (!hold(node, forwarded, &response.reply)) {
+        end(node, forwarded, &result);
+    }
     return 0;
 }
 
@@ -270,6 +289,14 @@ static bool leader_answers(struct kvapp_node *node, const struct forwarded *forw
            forward_has_way(node);
 }
 
+/* Ends a request with the reply that was kept. */
+static void end_applied(struct kvapp_node *node, struct forwarded *forwarded)
+{
+    struct result result = {0};
+    CHECK(reply_decode(buf_slice(&forwarded->reply), &result.reply) == 0);
+    end(node, forwarded, &result);
+}
+
 const struct caller *forward_applied(struct kvapp_node *node, struct slice payload,
                                      const struct reply *reply)
 {
@@ -284,7 +311,10 @@ const struct caller *forward_applied(struct kvapp_node *node, struct slice paylo
     if (forwarded->client.is_script) {
         result.reply.data = reply->status == 0 ? logged.answer : slice_of(NULL, 0);
     }
-    if (forwarded->client.is_script && reply->status == 0 && logged.answer.size == 0) {
+    if (forwarded->held_index != 0) {
+        request_note(&forwarded->client, STEP_APPLIED, node->config.id);
+        end_applied(node, forwarded);
+    } else if (forwarded->client.is_script && reply->status == 0 && logged.answer.size == 0) {
         forwarded->is_applied = true; /* The leader knows the answer. */
     } else if (may_be_held(logged.command) && leader_answers(node, forwarded)) {
         forwarded->is_applied = true;
@@ -294,14 +324,6 @@ const struct caller *forward_applied(struct kvapp_node *node, struct slice paylo
         end(node, forwarded, &result);
     }
     return caller;
-}
-
-/* Ends a request whose leader is lost, with the reply that the log has given. */
-static void end_applied(struct kvapp_node *node, struct forwarded *forwarded)
-{
-    struct result result = {0};
-    CHECK(reply_decode(buf_slice(&forwarded->reply), &result.reply) == 0);
-    end(node, forwarded, &result);
 }
 
 static void end_refused(struct kvapp_node *node, struct forwarded *forwarded)
@@ -335,7 +357,10 @@ static void end_expired(struct kvapp_node *node, uint64_t until_ms, const char *
         if (forwarded->tag != 0 && forwarded->level != 0) {
             end_refused(node, forwarded);
         } else if (forwarded->reply.size > 0 &&
-                   (forwarded->deadline_ms <= until_ms || !leader_answers(node, forwarded))) {
+                   (forwarded->deadline_ms <= until_ms ||
+                    (forwarded->held_index == 0
+                         ? !leader_answers(node, forwarded)
+                         : forwarded->held_index <= kv_applied_index(node->machine.kv)))) {
             end_applied(node, forwarded);
         } else if (forwarded->client.is_read && forwarded->deadline_ms <= until_ms) {
             end_to_send_again(node, forwarded);
@@ -515,8 +540,6 @@ void forward_stop(struct kvapp_node *node)
                 "this server stops, outcome unknown: the write may or may not have taken effect");
 }
 
-/* ---- the leader ---- */
-
 void forwards_start(struct kvapp_node *node, uint64_t random)
 {
     struct forwards *forwards = &node->peers->forwards;
@@ -526,63 +549,8 @@ void forwards_start(struct kvapp_node *node, uint64_t random)
     forwards->next_count = (random >> SLOT_BITS) / 2 + 1;
 }
 
-static int take_request(struct kvapp_node *node, uint64_t from, struct slice payload)
-{
-    struct forward_request request;
-    struct command command;
-    bool is_read = false;
-    int err = forward_request_decode(payload, &request);
-    if (err == 0 && request.command.size == 1 && request.command.data[0] == FORWARD_REPLICAS) {
-        forward_tell_replicas(node, from, request.tag);
-        return 0;
-    }
-    const bool is_script = err == 0 && script_is_request(request.command);
-    if (is_script) {
-        err = script_request_check(request.command);
-    } else if (err == 0) {
-        err = command_decode(request.command, &command);
-        if (err == 0) {
-            is_read = !operation_is_write(command.operation);
-            err = command_check(&command);
-        }
-    }
-    if (err != 0) {
-        return err; /* No kvapp server sends such a request. */
-    }
-    const struct request taken = {
-        .caller = &node->peers->forwards.caller,
-        .id = request.tag,
-        .context = from,
-        .tag = request.term != 0 && !is_read ? request.tag : 0,
-        .reads = KVAPP_READS_LEADER,
-        .is_read = is_read,
-        .started_us = io_now_us(node->io),
-        .size = (uint32_t)request.command.size,
-        .is_script = is_script,
-        .waits_for_outcome = true,
-        .has_large_reply =
-            is_script && level_is_spoken_by(&node->shared, from, LEVEL_LARGE_ANSWERS),
-    };
-    request_accept(&taken);
-    const bool is_late = request.term != 0 && request.term != raft_term(node->core.raft);
-    const bool is_early = request.term != 0 && node->level.used < LEVEL_FORWARDED;
-    if (node->shared.state != NODE_SERVING || raft_role(node->core.raft) != RAFT_LEADER ||
-        is_late) {
-        request_fail(&taken, KV_ERR_NOT_LEADER, NULL);
-    } else if (node_is_busy(node) || is_early) {
-        request_fail(&taken, KV_ERR_BUSY, NULL);
-    } else if (request.has_users && !user_changes_are_known(node, request.users)) {
-        request_fail(&taken, KV_ERR_BUSY,
-                     "this server has not yet applied the newest change of a user: try again, or "
-                     "use another server");
-    } else {
-        request_submit(&taken, request.command);
-    }
-    return 0;
-}
-
 int forward_frame(struct kvapp_node *node, uint64_t from, const struct frame *frame)
 {
-    return frame->type == FRAME_FORWARD_REQUEST ? take_request(node, from, frame->payload)
+    return frame->type == FRAME_FORWARD_REQUEST ? forward_take_request(node, from, frame->payload)
                                                 : take_response(node, from, frame->payload);
 }

@@ -13,11 +13,13 @@ enum { FORWARDED_MAX = 1 << 14 }; /* requests without a reply, at a time */
 struct forwarded {
     uint64_t tag; /* 0: the slot is free */
     struct request client;
-    uint64_t to;      /* the leader at that time */
-    uint64_t term;    /* in which alone the leader may log it; 0: in any one */
-    uint64_t skips;   /* node->apply.skips at that time */
-    bool is_applied;  /* The leader still has to answer. */
-    struct buf reply; /* that of the log, encoded; empty: this server does not know it */
+    uint64_t to;         /* the leader at that time */
+    uint64_t term;       /* in which alone the leader may log it; 0: in any one */
+    uint64_t skips;      /* node->apply.skips at that time */
+    bool is_applied;     /* The leader still has to answer. */
+    uint64_t held_index; /* not 0: the leader has answered, and this entry is not applied here */
+    struct buf
+        reply; /* of the log or of the leader, encoded; empty: this server does not know it */
     struct buf parts; /* of the data of a response that is larger than a frame */
     uint64_t deadline_ms;
     uint32_t level; /* not 0: not sent, since the leader does not understand this feature level */
@@ -83,6 +85,8 @@ void forward_expire(struct kvapp_node *node);
 void forward_stop(struct kvapp_node *node);
 
 /* ---- forward_respond.c ---- */
+
+int forward_take_request(struct kvapp_node *node, uint64_t from, struct slice payload);
 
 /* Ends a forwarded request. Its context is the id of the server that forwarded it. */
 void forward_respond(struct caller *caller, const struct request *request,

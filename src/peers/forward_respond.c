@@ -1,8 +1,9 @@
-/* The leader's response to a request that another server has forwarded: see forward.c. */
+/* The leader takes a request that another server has forwarded, and responds: see forward.c. */
 #include "peers/forward.h"
 
 #include "node/node.h"
 #include "peers/peers.h"
+#include "scripts/script.h"
 #include "wire/forward.h"
 
 #include <stdio.h>
@@ -41,4 +42,59 @@ void forward_respond(struct caller *caller, const struct request *request,
     }
     forward_response_encode(&response, send_buffer_begin(out));
     send_buffer_end(out);
+}
+
+int forward_take_request(struct kvapp_node *node, uint64_t from, struct slice payload)
+{
+    struct forward_request request;
+    struct command command;
+    bool is_read = false;
+    int err = forward_request_decode(payload, &request);
+    if (err == 0 && request.command.size == 1 && request.command.data[0] == FORWARD_REPLICAS) {
+        forward_tell_replicas(node, from, request.tag);
+        return 0;
+    }
+    const bool is_script = err == 0 && script_is_request(request.command);
+    if (is_script) {
+        err = script_request_check(request.command);
+    } else if (err == 0) {
+        err = command_decode(request.command, &command);
+        if (err == 0) {
+            is_read = !operation_is_write(command.operation);
+            err = command_check(&command);
+        }
+    }
+    if (err != 0) {
+        return err; /* No kvapp server sends such a request. */
+    }
+    const struct request taken = {
+        .caller = &node->peers->forwards.caller,
+        .id = request.tag,
+        .context = from,
+        .tag = request.term != 0 && !is_read ? request.tag : 0,
+        .reads = KVAPP_READS_LEADER,
+        .is_read = is_read,
+        .started_us = io_now_us(node->io),
+        .size = (uint32_t)request.command.size,
+        .is_script = is_script,
+        .waits_for_outcome = true,
+        .has_large_reply =
+            is_script && level_is_spoken_by(&node->shared, from, LEVEL_LARGE_ANSWERS),
+    };
+    request_accept(&taken);
+    const bool is_late = request.term != 0 && request.term != raft_term(node->core.raft);
+    const bool is_early = request.term != 0 && node->level.used < LEVEL_FORWARDED;
+    if (node->shared.state != NODE_SERVING || raft_role(node->core.raft) != RAFT_LEADER ||
+        is_late) {
+        request_fail(&taken, KV_ERR_NOT_LEADER, NULL);
+    } else if (node_is_busy(node) || is_early) {
+        request_fail(&taken, KV_ERR_BUSY, NULL);
+    } else if (request.has_users && !user_changes_are_known(node, request.users)) {
+        request_fail(&taken, KV_ERR_BUSY,
+                     "this server has not yet applied the newest change of a user: try again, or "
+                     "use another server");
+    } else {
+        request_submit(&taken, request.command);
+    }
+    return 0;
 }

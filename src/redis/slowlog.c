@@ -1,8 +1,6 @@
 /*
  * An entry has the texts that SLOWLOG GET shows, each with its size: the arguments, the client's
- * address, and its name. Behind them are the steps. Only a reply shows that its request took long,
- * so the arguments of every request are kept until then: their number u32, and for the first ones
- * the size u32 and at most TEXT_SIZE_MAX bytes.
+ * address, and its name. Behind them are the steps.
  */
 #include "redis/slowlog.h"
 
@@ -31,68 +29,36 @@ static size_t smaller(size_t one, size_t other)
     return one < other ? one : other;
 }
 
-/* ---- arguments ---- */
-
-void slowlog_keep(const struct resp_request *request, struct buf *out)
-{
-    const size_t count = smaller(request->count, ARGUMENTS_MAX);
-    uint8_t *at = buf_reserve(out, 4 + count * (4 + TEXT_SIZE_MAX));
-    put_u32(at, (uint32_t)request->count);
-    at += 4;
-    for (size_t i = 0; i < count; i++) {
-        const struct slice argument = request->arguments[i];
-        const size_t size = smaller(argument.size, TEXT_SIZE_MAX);
-        put_u32(at, (uint32_t)argument.size);
-        memcpy(at + 4, argument.data, size);
-        at += 4 + size;
-    }
-    out->size = (size_t)(at - out->data);
-}
-
 /* ---- adding ---- */
 
-/* Appends an argument, of which the first bytes are known, and the size. */
-static void put_argument(struct slice argument, size_t full_size, struct buf *out)
+/* Appends an argument; of a long one the first bytes and how many more there are. */
+static void put_argument(struct slice argument, struct buf *out)
 {
     char text[TEXT_SIZE_MAX + 48];
-    const size_t size = argument.size;
-    if (size == full_size) {
+    if (argument.size <= TEXT_SIZE_MAX) {
         buf_put_sized(out, argument);
         return;
     }
-    memcpy(text, argument.data, size);
-    const int more =
-        snprintf(text + size, sizeof text - size, "... (%zu more bytes)", full_size - size);
-    CHECK(more > 0 && (size_t)more < sizeof text - size);
-    buf_put_sized(out, slice_of(text, size + (size_t)more));
+    memcpy(text, argument.data, TEXT_SIZE_MAX);
+    const int more = snprintf(text + TEXT_SIZE_MAX, sizeof text - TEXT_SIZE_MAX,
+                              "... (%zu more bytes)", argument.size - TEXT_SIZE_MAX);
+    buf_put_sized(out, slice_of(text, TEXT_SIZE_MAX + (size_t)more));
 }
 
-/* Appends the texts for a request's arguments, and returns their number. If they were not kept,
- * there is only the command's name. */
-static size_t put_arguments(const struct slow_request *request, struct buf *out)
+/* Appends the texts for a request's arguments, and returns their number. */
+static size_t put_arguments(const struct resp_request *request, struct buf *out)
 {
-    struct slice arguments[ARGUMENTS_MAX];
-    struct reader kept = reader_of(request->arguments);
-    const uint32_t count = reader_u32(&kept);
-    const size_t shown = count > ARGUMENTS_MAX ? ARGUMENTS_MAX - 1 : count;
-    if (count == 0) {
-        buf_put_sized(out, slice_of_string(request->row->name));
-        return 1;
-    }
+    const size_t shown = request->count > ARGUMENTS_MAX ? ARGUMENTS_MAX - 1 : request->count;
     for (size_t i = 0; i < shown; i++) {
-        const size_t size = reader_u32(&kept);
-        arguments[i] = reader_bytes(&kept, smaller(size, TEXT_SIZE_MAX));
-        if (redis_is_secret(arguments, i)) {
-            buf_put_sized(out, slice_of_string("(redacted)"));
-        } else {
-            put_argument(arguments[i], size, out);
-        }
+        put_argument(redis_is_secret(request->arguments, i) ? slice_of_string("(redacted)")
+                                                            : request->arguments[i],
+                     out);
     }
-    if (shown == count) {
+    if (shown == request->count) {
         return shown;
     }
     char text[64];
-    (void)snprintf(text, sizeof text, "... (%zu more arguments)", count - shown);
+    (void)snprintf(text, sizeof text, "... (%zu more arguments)", request->count - shown);
     buf_put_sized(out, slice_of_string(text));
     return shown + 1;
 }
@@ -117,7 +83,7 @@ void slowlog_add(struct slowlog *slowlog, const struct slow_request *request, si
     entry->id = slowlog->next_id++;
     entry->time_s = request->time_s;
     entry->duration_us = request->duration_us;
-    entry->argument_count = put_arguments(request, &entry->texts);
+    entry->argument_count = put_arguments(&request->request, &entry->texts);
     buf_put_sized(&entry->texts, slice_of_string(request->address));
     buf_put_sized(&entry->texts, request->name);
     buf_append_slice(&entry->texts, request->steps);

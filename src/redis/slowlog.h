@@ -16,9 +16,8 @@ struct slowlog {
 
 /* A request that took long. All strings are borrowed. */
 struct slow_request {
-    const struct command_row *row;
-    struct slice arguments; /* from slowlog_keep; others may follow; empty: they were not kept */
-    uint64_t time_s;        /* Unix time */
+    struct resp_request request;
+    uint64_t time_s; /* Unix time */
     uint64_t duration_us;
     const char *address; /* of the client */
     struct slice name;   /* that the client has set */
@@ -26,9 +25,6 @@ struct slow_request {
      * the request was received. */
     struct slice steps;
 };
-
-/* Appends what an entry would need of a request's arguments. */
-void slowlog_keep(const struct resp_request *request, struct buf *out);
 
 /* Removes all entries. Later ones get higher ids all the same. */
 void slowlog_clear(struct slowlog *slowlog);

@@ -102,7 +102,7 @@ uint32_t script_request_level(struct slice request)
         return LEVEL_FUNCTIONS;
     }
     if (request.data[0] != SCRIPT_REQUEST) {
-        return commands_level(slice_of(request.data + 1, request.size - 1));
+        return script_transaction_level(request);
     }
     if (decode(request, &script) != 0) {
         return 0;

@@ -22,8 +22,9 @@
  *
  * With SCRIPT_IS_FUNCTION the text is the name of a function that FCALL runs.
  *
- * Scripts that a client sends in a pipeline are SCRIPT_PIPELINE u8 and then the same. The leader
- * runs only the first ones if all would take too long.
+ * The requests of a pipeline are SCRIPT_PIPELINE u8 and then the same. A request with several
+ * commands is one SCRIPT_TRANSACTION there. The leader runs only the first ones if all would take
+ * too long. Before LEVEL_MIXED it takes only scripts in a pipeline.
  *
  * SCRIPT_KILL u8 │ u8, 1 for a function, else 0: ends what runs at the moment. The answer comes at
  * once, and nothing is logged.
@@ -36,6 +37,9 @@ enum {
     SCRIPT_REQUEST = 255,
     SCRIPT_TEXT_MAX = 128 * 1024, /* bytes; every run compiles the script */
 };
+
+/* The feature level of leaders that take commands and transactions in a SCRIPT_PIPELINE. */
+enum { LEVEL_MIXED = 7 };
 
 enum script_flag {
     SCRIPT_READ_ONLY = 1 << 0,
@@ -56,11 +60,16 @@ static inline bool script_is_request(struct slice bytes)
     return bytes.size > 0 && bytes.data[0] >= SCRIPT_KILL;
 }
 
-/* Whether the request consists of commands and other script requests. */
-static inline bool script_has_parts(struct slice request)
-{
-    return request.data[0] == SCRIPT_PIPELINE || request.data[0] == SCRIPT_TRANSACTION;
-}
+/* The single commands and scripts of a request, which may also be one of these itself. */
+struct script_parts {
+    struct slice single;
+    struct reader outer;
+    struct reader inner; /* of a transaction in a pipeline */
+};
+
+struct script_parts script_parts_of(struct slice request);
+/* Returns false at the end. The request has passed its check. */
+bool script_parts_next(struct script_parts *parts, struct slice *ret_part);
 
 /* Returns 0 or KV_ERR_MALFORMED. */
 int script_request_check(struct slice request);

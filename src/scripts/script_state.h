@@ -12,13 +12,12 @@
 #define SCRIPTS_SCRIPT_STATE_H
 
 #include "base/prng.h"
+#include "kv/kv.h"
 #include "redis/accounts.h"
 #include "redis/command_table.h"
 #include "redis/subscriptions.h"
 #include "redis/translate.h"
 #include "scripts/script_calls.h"
-
-struct kv;
 
 struct script_state {
     struct kv *kv;    /* the fork */
@@ -58,6 +57,7 @@ struct script_state {
     /* Hears of each request that the script may make, with the database that it uses then; NULL:
      * nobody wants to know. */
     void (*on_call)(struct script_state *state, const struct resp_request *request);
+    struct map_counts reads;   /* what reads outside of scripts have found, for INFO */
     struct script_calls calls; /* of scripts whose changes are not logged yet */
     /* What scripts have published: records with the kind as u32, channel and message, both sized.
      * The owner of the state publishes it when the changes are committed. */

@@ -2,179 +2,246 @@
 
 #include "base/assert.h"
 #include "base/limits.h"
+#include "commands/call.h"
+#include "commands/operations.h"
 #include "kv/kv.h"
 #include "scripts/script.h"
 
 /* steps of all scripts and commands of a transaction: 0.3 to 1.5 s */
 enum { STEPS_MAX = 15 * 1000 * 1000 };
 
-/* What the scripts of a pipeline may do together. */
+/* What the requests of a pipeline may do together. */
 enum {
     PIPELINE_STEPS = 300 * 1000,
     PIPELINE_EFFECTS = 10 * 1000,
-    PIPELINE_SIZE = 512 * 1024, /* bytes of effects */
+    PIPELINE_SIZE = 512 * 1024, /* bytes of effects, and of messages */
 };
 
-static struct reader commands_of(struct slice request)
+/* ---- the parts of a request ---- */
+
+static bool has_parts(struct slice request)
+{
+    return request.data[0] == SCRIPT_PIPELINE || request.data[0] == SCRIPT_TRANSACTION;
+}
+
+static struct reader parts_of(struct slice request)
 {
     return reader_of(slice_of(request.data + 1, request.size - 1));
 }
 
-/* Returns the next command or script request. *ret_batch has the same bytes with their size in
- * front, which is the content of a batch with one command. */
-static struct slice next(struct reader *commands, struct slice *ret_batch)
+/* Returns a part with its size in front, which is the content of a batch with one command. */
+static struct slice as_batch(struct slice part)
 {
-    const uint8_t *from = commands->at;
-    struct slice one = reader_sized(commands);
-    *ret_batch = slice_of(from, (size_t)(commands->at - from));
-    return one;
+    return slice_of(part.data - sizeof(uint32_t), part.size + sizeof(uint32_t));
+}
+
+struct script_parts script_parts_of(struct slice request)
+{
+    return has_parts(request) ? (struct script_parts){.outer = parts_of(request)}
+                              : (struct script_parts){.single = request};
+}
+
+bool script_parts_next(struct script_parts *parts, struct slice *ret_part)
+{
+    struct slice part = parts->single;
+    parts->single = slice_of(NULL, 0);
+    if (parts->inner.left == 0 && parts->outer.left > 0) {
+        part = reader_sized(&parts->outer);
+        if (part.size > 1 && part.data[0] == SCRIPT_TRANSACTION) {
+            parts->inner = parts_of(part);
+        }
+    }
+    if (parts->inner.left > 0) {
+        part = reader_sized(&parts->inner);
+    }
+    *ret_part = part;
+    return part.size > 0;
 }
 
 int script_transaction_check(struct slice request)
 {
-    struct reader commands = commands_of(request);
-    int err = commands.left == 0 ? KV_ERR_MALFORMED : 0;
-    while (commands.left > 0 && err == 0) {
-        struct slice batch;
-        struct slice one = next(&commands, &batch);
-        const struct command command = {.operation = OPERATION_BATCH, .commands = batch};
-        const bool is_nested = script_is_request(one) && one.data[0] != SCRIPT_REQUEST;
-        if (commands.failed || one.size == 0 || is_nested) {
-            err = KV_ERR_MALFORMED;
-        } else {
-            err = script_is_request(one) ? script_request_check(one) : command_check(&command);
+    struct script_parts parts = script_parts_of(request);
+    struct slice part;
+    int err = 0;
+    do {
+        if (!script_parts_next(&parts, &part) ||
+            (script_is_request(part) && part.data[0] != SCRIPT_REQUEST) ||
+            (parts.inner.at != NULL && request.data[0] != SCRIPT_PIPELINE)) {
+            return KV_ERR_MALFORMED;
         }
-    }
+        const struct command command = {.operation = OPERATION_BATCH, .commands = as_batch(part)};
+        err = script_is_request(part) ? script_request_check(part) : command_check(&command);
+    } while (err == 0 && parts.outer.left + parts.inner.left > 0);
     return err;
 }
 
-static void put_reply(const struct reply *reply, struct buf *replies)
+uint32_t script_transaction_level(struct slice request)
 {
-    struct buf bytes = {0};
-    reply_encode(reply, &bytes);
-    buf_put_sized(replies, buf_slice(&bytes));
-    buf_done(&bytes);
+    struct script_parts parts = script_parts_of(request);
+    uint32_t level = 0;
+    for (struct slice part; script_parts_next(&parts, &part);) {
+        const bool is_mixed = request.data[0] == SCRIPT_PIPELINE &&
+                              (!script_is_request(part) || parts.inner.at != NULL);
+        const uint32_t own =
+            script_is_request(part) ? script_request_level(part) : commands_level(as_batch(part));
+        level = own > level ? own : level;
+        level = is_mixed && level < LEVEL_MIXED ? LEVEL_MIXED : level;
+    }
+    return level;
 }
+
+/* ---- replies ---- */
 
 /* Every command gets the status as its reply, except command `number` if a script was stopped: that
  * is the script, and `stopped` is its own reply. */
 static void refuse(struct slice request, int status, struct slice stopped, size_t number,
                    struct buf *replies)
 {
-    struct reader commands = commands_of(request);
-    for (size_t i = 0; commands.left > 0; i++) {
+    struct script_parts parts = script_parts_of(request);
+    struct slice part;
+    for (size_t i = 0; script_parts_next(&parts, &part); i++) {
         /* A failed guard would tell the client that a watched key has changed. */
-        const struct slice one = reader_sized(&commands);
-        const bool is_guard = one.size > 0 && one.data[0] == OPERATION_GUARD;
-        const struct reply reply = {.status = is_guard ? 0 : status};
+        const bool holds = part.data[0] == OPERATION_GUARD;
         if (stopped.size > 0 && i == number) {
             buf_append_slice(replies, stopped);
         } else {
-            put_reply(&reply, replies);
-        }
-        if (request.data[0] == SCRIPT_PIPELINE) {
-            break;
+            batch_add_reply(replies, &(struct reply){.status = holds ? 0 : status});
         }
     }
 }
 
 void script_transaction_refuse(struct slice request, int status, struct buf *replies)
 {
-    refuse(request, status, slice_of(NULL, 0), 0, replies);
+    struct reader requests = parts_of(request);
+    refuse(request.data[0] == SCRIPT_PIPELINE ? reader_sized(&requests) : request, status,
+           slice_of(NULL, 0), 0, replies);
 }
 
-/* A transaction that is being executed. */
+/* ---- execution ---- */
+
 struct execution {
     struct lua_interpreter *interpreter;
     struct script_state *state;
     uint32_t seed; /* random seed for the next script */
     struct buf *replies;
-    uint64_t skipped; /* number of commands to skip, because a guard failed */
+    /* Of the present request of a pipeline: */
+    bool has_script;
+    bool is_cramped; /* A command has failed for a limit that it would not meet in the log. */
 };
 
-static bool run_script(struct execution *execution, struct slice script)
+/* Executes the next command or script, and appends its reply. Returns false if a script was
+ * stopped; then its reply says why. */
+static bool execute(struct execution *execution, struct reader *parts)
 {
-    struct buf answer = {0};
-    const bool done =
-        script_answer(execution->interpreter, execution->state, script, execution->seed++, &answer);
-    const struct reply reply = {.data = buf_slice(&answer)};
-    put_reply(&reply, execution->replies);
-    buf_done(&answer);
-    return done;
-}
-
-/* Executes one command on the state and appends its reply. `batch` has the same command, encoded as
- * the content of a batch. */
-static void execute_command(struct execution *execution, struct slice one, struct slice batch)
-{
+    const struct slice part = reader_sized(parts);
     struct script_state *state = execution->state;
-    struct command command;
+    if (script_is_request(part)) {
+        struct buf answer = {0};
+        const bool done =
+            script_answer(execution->interpreter, state, part, execution->seed++, &answer);
+        batch_add_reply(execution->replies, &(struct reply){.data = buf_slice(&answer)});
+        buf_done(&answer);
+        execution->has_script = true;
+        return done;
+    }
     struct reply reply;
-    CHECK(command_decode(one, &command) == 0);
     state->work = 0;
-    script_state_execute(state, batch, false, &reply);
+    script_state_execute(state, as_batch(part), false, &reply);
     state->steps += state->work / WORK_PER_STEP;
     buf_append_slice(execution->replies, reply.data);
+    if (!operation_is_write(part.data[0])) {
+        state->reads.hits += kv_last_counts(state->kv)->hits;
+        state->reads.misses += kv_last_counts(state->kv)->misses;
+    }
     struct reader reader = reader_of(reply.data);
     CHECK(reply_decode(reader_sized(&reader), &reply) == 0);
-    const bool fails = command.operation == OPERATION_GUARD && reply.status != 0;
-    execution->skipped = fails ? (uint64_t)command.number : 0;
-}
-
-/* Executes or skips one command or script. Returns false if the script was stopped; then its reply
- * says why. */
-static bool execute(struct execution *execution, struct slice one, struct slice batch)
-{
-    if (execution->skipped > 0) {
-        const struct reply reply = {.status = KV_ERR_CONDITION};
-        execution->skipped--;
-        put_reply(&reply, execution->replies);
-        return true;
+    execution->is_cramped |=
+        reply.status == KV_ERR_REPLY_TOO_LARGE || reply.status == KV_ERR_TOO_MUCH_WORK;
+    if (part.data[0] == OPERATION_GUARD && reply.status != 0) {
+        struct command guard;
+        CHECK(command_decode(part, &guard) == 0);
+        (void)batch_skip(&guard, parts, execution->replies);
     }
-    if (script_is_request(one)) {
-        return run_script(execution, one);
-    }
-    execute_command(execution, one, batch);
     return true;
 }
 
-/* Whether scripts have done so much that the next one is for another request. */
-static bool is_much(const struct execution *execution, uint64_t steps, size_t replies_size)
-{
-    const struct kv *kv = execution->state->kv;
-    return steps > PIPELINE_STEPS || replies_size > ANSWER_SIZE_MAX ||
-           kv_fork_effects(kv).size > PIPELINE_SIZE || kv_fork_effects_count(kv) > PIPELINE_EFFECTS;
-}
-
-/*
- * Runs the scripts of a pipeline until they have done much. A script that was stopped, or does much
- * behind others, runs again as the first of the next request; those before it keep their effects.
- * So no script fails because it shares a request with others. The pipeline also ends behind a
- * script that has stored something for waiting clients, or was killed, which has its answer.
- */
-static bool run_pipeline(struct execution *execution, struct slice request)
+/* Returns false if the transaction has failed half way, so that its changes must not be logged. */
+static bool run_transaction(struct execution *execution, struct slice request)
 {
     struct script_state *state = execution->state;
     struct buf *replies = execution->replies;
-    struct reader commands = commands_of(request);
+    const size_t before = replies->size;
+    const uint64_t steps_max = state->steps + STEPS_MAX;
+    struct reader parts = parts_of(request);
+    struct buf stopped = {0};
+    size_t number = 0;
+    int status = 0;
+    while (parts.left > 0 && status == 0) {
+        const size_t at = replies->size;
+        if (!execute(execution, &parts)) {
+            buf_append(&stopped, replies->data + at, replies->size - at);
+            number = reader_count_sized(parts_of(request)) - reader_count_sized(parts) - 1;
+            status = KV_ERR_REFUSED;
+        } else if (!script_state_pause(state, 0) || state->steps > steps_max) {
+            status = KV_ERR_TOO_MUCH_WORK;
+        } else if (replies->size - before > REPLY_SIZE_MAX) {
+            status = KV_ERR_REPLY_TOO_LARGE;
+        }
+    }
+    if (status != 0) {
+        replies->size = before;
+        refuse(request, status, buf_slice(&stopped), number, replies);
+    }
+    buf_done(&stopped);
+    return status == 0;
+}
+
+/* Whether requests have done so much that the next one is for another log entry. */
+static bool is_much(const struct script_state *state, uint64_t steps, size_t replies_size)
+{
+    return steps > PIPELINE_STEPS || replies_size > ANSWER_SIZE_MAX ||
+           kv_fork_effects(state->kv).size > PIPELINE_SIZE ||
+           kv_fork_effects_count(state->kv) > PIPELINE_EFFECTS ||
+           state->messages.size > PIPELINE_SIZE;
+}
+
+/*
+ * Runs the requests of a pipeline until they have done much. One that was stopped, or does much
+ * behind others, runs again as the first of the next pipeline; those before it keep their effects.
+ * So none fails because of others. If one without a script meets a limit here, it gets no reply
+ * even as the first, and the client's server sends it alone. The pipeline also ends behind a
+ * request that has stored something for waiting clients, or a script that was killed.
+ */
+static bool run_pipeline(struct execution *execution, struct slice pipeline)
+{
+    struct script_state *state = execution->state;
+    struct buf *replies = execution->replies;
     const size_t begin = replies->size;
     const uint64_t steps = state->steps;
     bool is_full = false;
-    while (commands.left > 0 && !is_full) {
-        struct slice batch;
+    for (struct reader requests = parts_of(pipeline); requests.left > 0 && !is_full;) {
+        const struct slice request = reader_sized(&requests);
         const size_t before = replies->size;
         const size_t messages = state->messages.size;
         const size_t calls = state->calls.records.size;
+        const struct map_counts reads = state->reads;
         const uint64_t effects = kv_fork_effects_count(state->kv);
-        const bool done = run_script(execution, next(&commands, &batch));
-        if (before == begin && !done) {
+        execution->has_script = false;
+        execution->is_cramped = false;
+        struct reader alone = reader_of(as_batch(request));
+        const bool done =
+            has_parts(request) ? run_transaction(execution, request) : execute(execution, &alone);
+        const bool is_for_log = !execution->has_script && (!done || execution->is_cramped);
+        if (before == begin && !done && !is_for_log) {
             return false;
         }
-        is_full = !done || is_much(execution, state->steps - steps, replies->size - begin);
-        if (is_full && before > begin) {
-            replies->size = state->is_killed ? replies->size : before;
+        is_full =
+            !done || is_for_log || is_much(state, state->steps - steps, replies->size - begin);
+        if (is_full && (before > begin || is_for_log)) {
+            replies->size = state->is_killed && !is_for_log ? replies->size : before;
             state->messages.size = messages;
             state->calls.records.size = calls;
+            state->reads = reads;
             kv_fork_keep_effects(state->kv, effects);
             state->is_spent = true;
         }
@@ -186,33 +253,8 @@ static bool run_pipeline(struct execution *execution, struct slice request)
 bool script_transaction_run(struct lua_interpreter *interpreter, struct script_state *state,
                             struct slice request, uint32_t seed, struct buf *replies)
 {
-    struct execution execution = {interpreter, state, seed, replies, 0};
-    if (request.data[0] == SCRIPT_PIPELINE) {
-        return run_pipeline(&execution, request);
-    }
-    struct reader commands = commands_of(request);
-    const size_t before = replies->size;
-    const uint64_t steps_max = state->steps + STEPS_MAX;
-    struct buf stopped = {0};
-    size_t count = 0;
-    int status = 0;
-    for (; commands.left > 0 && status == 0; count++) {
-        struct slice batch;
-        struct slice one = next(&commands, &batch);
-        const size_t at = replies->size;
-        if (!execute(&execution, one, batch)) {
-            buf_append(&stopped, replies->data + at, replies->size - at);
-            status = KV_ERR_REFUSED;
-        } else if (!script_state_pause(state, 0) || state->steps > steps_max) {
-            status = KV_ERR_TOO_MUCH_WORK;
-        } else if (replies->size - before > REPLY_SIZE_MAX) {
-            status = KV_ERR_REPLY_TOO_LARGE;
-        }
-    }
-    if (status != 0) {
-        replies->size = before;
-        refuse(request, status, buf_slice(&stopped), count - 1, replies);
-    }
-    buf_done(&stopped);
-    return status == 0;
+    struct execution execution = {
+        .interpreter = interpreter, .state = state, .seed = seed, .replies = replies};
+    return request.data[0] == SCRIPT_PIPELINE ? run_pipeline(&execution, request)
+                                              : run_transaction(&execution, request);
 }

@@ -1,16 +1,17 @@
 /*
- * A MULTI that contains scripts. A command batch of the store cannot contain scripts. So the leader
- * executes the whole transaction on a script state, and logs its changes as one entry, as for a
- * single script:
+ * Requests in which scripts stand beside commands (script.h). A command batch of the store cannot
+ * have scripts. So the leader runs such a request on a script state, and logs its changes as one
+ * entry, as for a single script:
  *
- *     GET a │ EVAL ... │ INCR b         what the client has queued
+ *     GET a │ EVAL ... │ INCR b         what the client has sent
  *     SET x ...  │ INCR b               what is logged
  *
- * Scripts that a client sends in a pipeline share a request, too, but need not be executed
- * together.
+ * A transaction is executed completely or not at all, and begins with the guards of WATCH. Of a
+ * pipeline, the leader may execute only the first requests. The store's executor (commands/batch.c)
+ * executes each command, skips what a guard covers, and writes the replies.
  *
- * The request has the same commands as a batch would, with the guards of WATCH. Its reply has the
- * form of a reply to a batch. The reply to a script is the data of one of the replies in it.
+ * The reply has the form of a reply to a batch, with one reply for each command and script. That to
+ * a script has its answer as data.
  */
 #ifndef SCRIPTS_SCRIPT_TRANSACTION_H
 #define SCRIPTS_SCRIPT_TRANSACTION_H
@@ -20,13 +21,16 @@
 /* Returns 0 or KV_ERR_MALFORMED. */
 int script_transaction_check(struct slice request);
 
-/* Executes a transaction and appends the replies. Returns false if the transaction took too much
- * work or its replies are too large. Then every reply says so, and the state must not be used any
- * more. */
+/* See script_request_level. */
+uint32_t script_transaction_level(struct slice request);
+
+/* Executes a transaction or a pipeline, and appends the replies. Returns false if its first request
+ * took too much work or has replies that are too large. Then these say so, and the state must not
+ * be used any more. */
 bool script_transaction_run(struct lua_interpreter *interpreter, struct script_state *state,
                             struct slice request, uint32_t seed, struct buf *replies);
 
-/* Appends a reply with this status for every command; in a pipeline, only for the first one. */
+/* Appends a reply with this status for every command; in a pipeline, of the first request only. */
 void script_transaction_refuse(struct slice request, int status, struct buf *replies);
 
 #endif

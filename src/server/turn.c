@@ -160,7 +160,6 @@ static void run_stages(struct kvapp_node *node)
     replace_lost_step(node);
     leadership_transfer_step(node);
     disk_full_step(node);
-    redis_retry(node);
     waits_step(&node->waits);
     user_changes_step(node);
     propose_batch(node);

@@ -126,9 +126,31 @@ class RedisCounter(Counter):
             try:
                 if self.connection is None and self.connect() == self.count + 1:
                     return self.count + 1
-                return self.connection.ask("INCR", self.key)
+                return self.ask()
             except (OSError, resp.Closed):
                 self.connection = None
+
+    def ask(self):
+        return self.connection.ask("INCR", self.key)
+
+
+class PipelineCounter(RedisCounter):
+    """The same between scripts and transactions, which count in another key."""
+
+    SCRIPT = "redis.call('PUBLISH', 'news', 'one') return redis.call('INCR', KEYS[1])"
+
+    def ask(self):
+        other = self.key + "-beside"
+        script = ("EVAL", self.SCRIPT, 1, other)
+        answers = self.connection.pipeline([
+            ("SET", other, 0), script, ("INCR", self.key), script, script,
+            ("MULTI",), ("INCR", other), ("GET", other), ("EXEC",), script])
+        if any(isinstance(answer, resp.Error) for answer in answers):
+            raise resp.Closed("its server stops: %r" % answers)
+        number = answers.pop(2)
+        expect_equal(answers, [b"OK", 1, 2, 3, b"OK", b"QUEUED", b"QUEUED", [4, b"4"], 5],
+                     "replies")
+        return number
 
 
 def exchange(cluster, server, binary, load):
@@ -224,7 +246,7 @@ def servers_are_upgraded_one_by_one_and_back_under_load(env, release):
     old, new = old_binary(env, release), env.binary
     cluster = env.cluster(binary=old, arguments=SNAPSHOTS)
     load = [ShellCounter(old, cluster, "old-client"), ShellCounter(new, cluster, "new-client"),
-            RedisCounter(cluster, "redis")]
+            RedisCounter(cluster, "redis"), PipelineCounter(cluster, "pipeline")]
     writers = env.writers(cluster, count=2)
     # Up to here an old leader can finish an upgrade. The first release knows no levels.
     level = of_version(env, old).json(cluster, "upgrade").get("level")

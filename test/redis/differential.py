@@ -219,7 +219,6 @@ class Comparison:
                 raise AssertionError("FLUSHALL on %s: %r" % (address, answer))
             resp.ask(address, "FUNCTION", "FLUSH")
             resp.ask(address, "ACL", "DELUSER", *commands_acl.USERS, *commands_acl.OTHERS)
-        self.share_users()
 
     def revive(self):
         """Restarts crashed servers. A crash is a difference, whose cause is searched next."""
@@ -262,18 +261,10 @@ class Comparison:
             for _ in range(one.replies):
                 pair.take(one)
                 self.count += 1
-            if one.words and one.words[0].lower() == b"acl":
-                self.share_users()
             if one.closes:
                 self.expect_end(pair, one)
                 pair.close()
                 del self.pairs[step.connection]
-
-    def share_users(self):
-        """Waits until all servers know what one connection has changed."""
-        if len(self.ours.client_addresses) > 1:
-            for address in self.ours.client_addresses:
-                resp.ask(address, "ACL", "USERS")
 
     @staticmethod
     def expect_end(pair, one):

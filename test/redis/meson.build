@@ -25,6 +25,9 @@ redis_suites = {
     'scripts': {
         'timeout': 120, 'priority': 12, 'backends': ['uring', 'portable'], 'quick': 'portable',
     },
+    'pipelines': {
+        'timeout': 120, 'priority': 8, 'backends': ['uring'], 'quick': 'uring', 'folder': 'clients',
+    },
     'functions': {'timeout': 120, 'priority': 6, 'backends': ['portable'], 'quick': 'portable'},
     'differential': {
         'timeout': 240, 'priority': 16, 'backends': ['uring', 'portable'], 'quick': 'portable',

@@ -112,7 +112,7 @@ class Writer:
             (self.senseless, 1.5), (self.leave, 1), (self.reset, 1), (self.huge, 0.3),
             (self.scripts, 8), (self.users, 6), (self.select, 4), (self.subscribe, 4),
             (self.look, 2), (self.wait, 3 if self.make.waiting else 0),
-            (self.collection, 50)))
+            (self.collection, 50), (self.mixed, 15)))
         maker, = self.random.choices(makers, weights)
         return maker(number)
 
@@ -270,6 +270,17 @@ class Writer:
                       if request_keys.knows(one.words[0].lower())]
             self.random.shuffle(parts)
             parts = [part("MULTI")] + parts + [part("EXEC")]
+        return [Step(number, parts)]
+
+    def mixed(self, number):
+        """Sends scripts, transactions and other commands in one pipeline."""
+        parts = []
+        for _ in range(self.random.randrange(2, 7)):
+            if self.random.random() < 0.3:
+                parts += [part("MULTI"), *self.with_waiting(self.some(4)), part("EXEC")]
+            else:
+                parts += [one for step in self.scripts(number) for one in step.parts]
+            parts += self.some(4)
         return [Step(number, parts)]
 
     def huge(self, number):

@@ -6,6 +6,7 @@ every write that they lack, at every server.
 import os
 import random
 import sys
+import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
@@ -281,6 +282,49 @@ class Cache:
 
     def holds(self, **copies):
         return self.hear() == {key.encode(): value for key, value in copies.items()}
+
+
+SLOW_HEARTBEATS = ["--heartbeat-interval", "1000", "--election-timeout-min", "3000",
+                   "--election-timeout-max", "4000"]
+
+
+@case()
+def a_client_hears_of_its_own_write_with_the_reply(env):
+    """Neither that nor the write of another client waits for a heartbeat."""
+    cluster = env.cluster(arguments=SLOW_HEARTBEATS)
+    leader = cluster.wait_leader()
+    cache = Cache(cluster.followers()[0].client_address)
+    begun = time.monotonic()
+    for write in [("SET", "k", 1), ("EVAL", "redis.call('INCR', 'k')", 0), ("DEL", "k")] * 10:
+        cache.read(b"k")
+        cache.connection.send(resp.encode(*write))
+        cache.take()
+        expect(cache.holds(), "no copy after its own write", write)
+        cache.read(b"other")
+        resp.ask(leader.client_address, "INCR", "other")
+        expect_equal(cache.connection.receive(), [b"invalidate", [b"other"]], "another's write")
+        cache.copies.clear()
+    expect(time.monotonic() - begun < 10, "less than a heartbeat each", time.monotonic() - begun)
+
+
+@case()
+def only_writes_behind_a_read_of_a_pipeline_outdate_its_copy(env):
+    cluster = env.cluster()
+    cluster.wait_leader()
+    for server in cluster.servers:
+        resp.ask(server.client_address, "MSET", "a", 0, "b", 0, "c", 0)
+        cache = Cache(server.client_address)
+        cache.read(b"a")
+        requests = [("SET", b"a", 1), ("GET", b"a"), ("GET", b"b"), ("SET", b"b", 1),
+                    ("DEL", b"c"), ("GET", b"c"), ("SET", b"d", 1)]
+        cache.connection.send(b"".join(resp.encode(*words) for words in requests))
+        for words in requests:
+            value = cache.take()
+            if words[0] == "GET":
+                cache.copies[words[1]] = value
+        expect(cache.holds(a=b"1", c=None), "the copies that are the newest", cache.copies)
+        resp.ask(server.client_address, "MSET", "a", 2, "c", 2)
+        wait_until(cache.holds, 5, "both are still tracked")
 
 
 @case()

@@ -60,8 +60,7 @@ def changed_rules_hold_at_once_and_a_deleted_user_is_gone(env):
         listener.ask("SUBSCRIBE", "news")
     expect_equal(admin.ask("ACL", "SETUSER", "bob", "-get"), b"OK", "fewer commands")
     for client in clients:
-        wait_until(lambda: isinstance(
-            client.ask("GET", "k"), resp.Error), 5, "no GET any more")  # pylint: disable=W0640
+        expect_error(client.ask("GET", "k"), "NOPERM", "no GET any more")
         expect_equal(client.ask("SET", "k", "v"), b"OK", "SET")
     expect(not any(listener.is_closed(0.1) for listener in listeners), "listeners stay")
     admin.ask("ACL", "SETUSER", "bob", "resetchannels", "&other")
@@ -69,6 +68,41 @@ def changed_rules_hold_at_once_and_a_deleted_user_is_gone(env):
     expect_equal(admin.ask("ACL", "DELUSER", "bob"), 1, "ACL DELUSER")
     expect(all(client.is_closed() for client in clients), "connections of a deleted user end")
     expect_error(admin.ask("AUTH", "bob", SECRET), "WRONGPASS", "a deleted user")
+
+
+@case()
+def the_next_request_at_any_server_has_the_new_rights(env):
+    cluster = env.cluster()
+    set_user(cluster.servers[0], "bob", "on", ">" + SECRET, "allkeys", "allchannels")
+    clients = [login(server, "bob") for server in cluster.servers]
+    for server in cluster.servers * 3:
+        for request in (("SET", "k", 1), ("GET", "k"), ("PUBLISH", "news", 1)):
+            for client in clients:
+                set_user(server, "bob", "+" + request[0])
+                expect(not isinstance(client.ask(*request), resp.Error), "allowed", request)
+                set_user(server, "bob", "-" + request[0])
+                expect_error(client.ask(*request), "NOPERM", "forbidden")
+
+
+@case()
+def a_server_that_hung_during_a_change_executes_nothing_by_old_rights(env):
+    cluster = env.cluster()
+    leader = cluster.wait_leader()
+    follower = cluster.followers()[0]
+    set_user(leader, "bob", "on", ">" + SECRET, "allkeys", "+@all")
+    pipelines = [[("GET", "k")], [("SET", "k", 1), ("INCR", "n")],
+                 [("MULTI",), ("SET", "k", 1), ("INCR", "m"), ("EXEC",)]]
+    clients = [login(follower, "bob") for _ in pipelines]
+    follower.pause()
+    set_user(leader, "bob", "-get", "-set")
+    for client, requests in zip(clients, pipelines):
+        client.send(b"".join(resp.encode(*words) for words in requests))
+    follower.resume()
+    answers = [[client.receive() for _ in one] for client, one in zip(clients, pipelines)]
+    expect_error(answers[0][0], "NOPERM", "GET")
+    expect_error(answers[1][0], "NOPERM", "SET")
+    expect_error(answers[2][3], "EXECABORT", "a transaction with SET")
+    expect_equal(resp.ask(leader.client_address, "MGET", "k", "n", "m"), [None, b"1", None], "keys")
 
 
 @case()

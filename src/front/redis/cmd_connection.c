@@ -148,16 +148,12 @@ void cmd_reset(struct client_connection *connection, const struct resp_request *
 {
     (void)request;
     struct redis_connection *redis = redis_of(connection);
-    transaction_reset(redis);
     buf_clear(&redis->name);
     redis->version = 2;
     redis->reply_off = false;
     redis->is_never_evicted = false;
     redis->is_no_touch = false;
     redis->database = 0;
-    login_reset(connection);
-    pubsub_reset(redis);
-    monitor_end(redis);
-    tracking_off(redis);
+    FEATURES_CALL(reset, connection)
     resp_status(writer, "RESET");
 }

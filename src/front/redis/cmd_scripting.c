@@ -59,47 +59,52 @@ static bool find_text(struct client_connection *connection, const struct command
     return is_cached;
 }
 
-/* Adds a script, or a function if `row` says so. `arguments` begin with the number of keys. */
-static bool add_script(struct client_connection *connection, const struct command_row *row,
-                       struct slice text, const struct slice *arguments, size_t count,
-                       const struct resp_writer *writer, struct pipeline_batch *batch)
+static void add_request(struct redis_request *record, struct slice request, struct buf *commands)
 {
-    const struct redis_connection *redis = redis_of(connection);
+    buf_put_sized(commands, request);
+    record->kind = REPLY_SCRIPT;
+    record->traits = TRAIT_SCRIPT;
+    record->form.count = 1;
+    record->commands_size = (uint32_t)(sizeof(uint32_t) + request.size);
+}
+
+/* Adds a script, or a function if the request is an FCALL. `arguments` begin with the number of
+ * keys. */
+static bool add_script(struct client_connection *connection, struct slice text,
+                       const struct slice *arguments, size_t count,
+                       const struct resp_writer *writer, struct buf *commands)
+{
+    struct redis_request *record = &redis_of(connection)->request;
+    const struct command_row *row = record->form.row;
     const bool is_limited = !connection->account->is_unlimited && !debug_owns_script(text);
     const struct script_caller caller = {
         .read_only = (row->flags & ROW_READS) != 0,
         .calls_function = is_fcall(row),
-        .database = redis_database(redis),
+        .database = record->database,
         .user = slice_of_string(is_limited ? connection->account->name : ""),
     };
     struct buf script = {0};
     const bool is_valid = script_translate(text, arguments, count, &caller, writer, &script);
     if (is_valid) {
-        const struct pending_reply reply = {.kind = REPLY_SCRIPT, .form.count = 1};
-        buf_put_sized(pipeline_batch_out(batch), buf_slice(&script));
-        batch->command_count++;
-        batch->has_script = true;
-        pipeline_batch_add_reply(batch, redis, reply);
+        add_request(record, buf_slice(&script), commands);
     }
     buf_done(&script);
     return is_valid;
 }
 
-bool eval_translate(struct client_connection *connection, const struct command_row *row,
-                    const struct resp_request *request, const struct resp_writer *writer,
-                    struct pipeline_batch *batch)
+bool eval_translate(struct client_connection *connection, const struct resp_request *request,
+                    const struct resp_writer *writer, struct buf *commands)
 {
     struct slice text = request->arguments[1];
-    return find_text(connection, row, writer, &text) &&
-           add_script(connection, row, text, request->arguments + 2, request->count - 2, writer,
-                      batch);
+    return find_text(connection, redis_of(connection)->request.form.row, writer, &text) &&
+           add_script(connection, text, request->arguments + 2, request->count - 2, writer,
+                      commands);
 }
 
 /* ---- commands that do not fit one log entry ---- */
 
-bool large_translate(struct client_connection *connection, const struct command_row *row,
-                     const struct resp_request *request, const struct resp_writer *writer,
-                     struct pipeline_batch *batch)
+bool large_translate(struct client_connection *connection, const struct resp_request *request,
+                     const struct resp_writer *writer, struct buf *commands)
 {
     enum { OTHER_BYTES = 4096 }; /* what the script takes besides the arguments */
     const size_t others = 3;     /* the number of keys, the command's name, its key */
@@ -107,17 +112,17 @@ bool large_translate(struct client_connection *connection, const struct command_
     struct slice *arguments = memory_new(request->count + others, sizeof *arguments);
     arguments[0] = slice_of_string("1");
     arguments[1] = request->arguments[1];
-    arguments[2] = slice_of_string(row->name);
+    arguments[2] = slice_of_string(redis_of(connection)->request.form.row->name);
     for (size_t i = 2; i < request->count; i++) {
         arguments[i + 1] = request->arguments[i];
         size += request->arguments[i].size;
     }
     const size_t size_max = COMMAND_SIZE_MAX - OTHER_BYTES - KEY_SIZE_MAX;
     const bool is_added =
-        size <= size_max && add_script(connection, row,
+        size <= size_max && add_script(connection,
                                        slice_of_string("return redis.pcall(ARGV[1], KEYS[1], "
                                                        "unpack(ARGV, 2))"),
-                                       arguments, request->count + 1, writer, batch);
+                                       arguments, request->count + 1, writer, commands);
     if (size > size_max) {
         resp_error(writer, "ERR the value has %zu bytes, and %zu are allowed: use `kvapp import`",
                    size, size_max);
@@ -160,25 +165,23 @@ void cmd_script_flush(struct client_connection *connection, const struct resp_re
     }
 }
 
-enum redis_taken script_take_kill(struct client_connection *connection,
-                                  const struct command_row *row)
+/* Takes a SCRIPT KILL or FUNCTION KILL, which the leader answers. */
+static enum redis_taken take_kill(struct client_connection *connection,
+                                  struct resp_request *request, const struct resp_writer *writer)
 {
     struct redis_connection *redis = redis_of(connection);
-    struct pipeline_batch *batch = &redis->batch;
-    const enum redis_id id = redis_id(row);
+    const enum redis_id id = redis_id(redis->request.form.row);
+    (void)request;
+    (void)writer;
     if (id != REDIS_SCRIPT_KILL && id != REDIS_FUNCTION_KILL) {
         return REDIS_NOT_HANDLED;
     }
-    if (batch->command_count > 0) {
+    if (redis->batch.command_count > 0) {
         return REDIS_NEXT_BATCH;
     }
-    const uint8_t request[] = {SCRIPT_KILL, id == REDIS_FUNCTION_KILL};
-    const struct pending_reply reply = {.kind = REPLY_SCRIPT, .form.count = 1};
-    buf_put_sized(pipeline_batch_out(batch), slice_of(request, sizeof request));
-    batch->command_count = 1;
-    batch->has_script = true;
-    batch->is_complete = true;
-    pipeline_batch_add_reply(batch, redis, reply);
+    const uint8_t kill[] = {SCRIPT_KILL, id == REDIS_FUNCTION_KILL};
+    add_request(&redis->request, slice_of(kill, sizeof kill), pipeline_batch_out(&redis->batch));
+    redis->batch.is_complete = true;
     return REDIS_TAKEN;
 }
 
@@ -190,3 +193,14 @@ void cmd_script_kill(struct client_connection *connection, const struct resp_req
     (void)request;
     resp_error(writer, "NOTBUSY No scripts in execution right now.");
 }
+
+static void done(struct kvapp_node *node)
+{
+    struct redis_server *server = node->front->redis;
+    script_cache_clear(&server->script_cache);
+    script_run_done(node);
+    lua_interpreter_done(&server->interpreter);
+    lua_interpreter_done(&server->compiler);
+}
+
+const struct redis_feature scripts_feature = {.done = done, .before = take_kill};

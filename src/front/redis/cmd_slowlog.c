@@ -59,3 +59,76 @@ void cmd_slowlog_reset(struct client_connection *connection, const struct resp_r
     slowlog_clear(&connection->node->front->redis->slowlog);
     resp_status(writer, "OK");
 }
+
+/* ---- requests that took long ---- */
+
+static void put_step(struct buf *steps, const struct step *step)
+{
+    char text[STEP_TEXT_SIZE];
+    step_text(step, text);
+    buf_put_sized(steps, slice_of_string(text));
+    buf_put_u64(steps, step->after_us);
+}
+
+/* Writes down what happened to the batch: all of its requests have the same steps. */
+static void put_steps(const struct redis_answered *answered, struct buf *out)
+{
+    const struct kvapp_node *node = answered->connection->node;
+    struct timeline *timeline = &redis_of(answered->connection)->timeline;
+    if (answered->request != NULL) {
+        request_look_up(answered->request, answered->now_us, timeline);
+    }
+    timeline_add(timeline, STEP_ANSWERED, node->config.id, answered->now_us);
+    struct reader steps = reader_of(buf_slice(&timeline->steps));
+    struct step step = {.kind = STEP_RECEIVED, .server = node->config.id};
+    put_step(out, &step);
+    while (step_next(&steps, &step)) {
+        put_step(out, &step);
+    }
+}
+
+/* Notes the requests of a batch that took long, for SLOWLOG and LATENCY. */
+static void after_replies(const struct redis_answered *answered)
+{
+    struct kvapp_node *node = answered->connection->node;
+    const struct redis_connection *redis = redis_of(answered->connection);
+    const struct kvapp_node_options *options = &node->options;
+    const uint64_t duration_us = answered->duration_us;
+    const bool is_slow = options->slowlog_us >= 0 && duration_us >= (uint64_t)options->slowlog_us;
+    if (!is_slow &&
+        (options->latency_monitor_ms == 0 || duration_us / 1000 < options->latency_monitor_ms)) {
+        return;
+    }
+    char address[ADDRESS_SIZE_MAX];
+    struct buf steps = {0};
+    struct resp_decoder decoder = {0};
+    io_stream_peer(answered->connection->stream, address);
+    put_steps(answered, &steps);
+    for (size_t i = 0; i < answered->count; i++) {
+        const struct redis_request *request = &answered->requests[i];
+        if (request->is_uncounted || request->is_rejected) {
+            continue;
+        }
+        latency_note(&node->latency, LATENCY_COMMAND, duration_us);
+        if (is_slow && (request->form.row->flags & ROW_SKIP_SLOWLOG) == 0) {
+            const struct slow_request slow = {
+                .request = pipeline_batch_arguments(&redis->batch, request, &decoder),
+                .time_s = io_wall_ms(node->io) / 1000,
+                .duration_us = duration_us,
+                .address = address,
+                .name = buf_slice(&redis->name),
+                .steps = buf_slice(&steps),
+            };
+            slowlog_add(&node->front->redis->slowlog, &slow, options->slowlog_entries);
+        }
+    }
+    resp_decoder_done(&decoder);
+    buf_done(&steps);
+}
+
+static void done(struct kvapp_node *node)
+{
+    slowlog_clear(&node->front->redis->slowlog);
+}
+
+const struct redis_feature slowlog_feature = {.done = done, .after_replies = after_replies};

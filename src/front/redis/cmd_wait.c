@@ -33,7 +33,7 @@ static void on_answer(struct caller *caller, const struct request *request,
     struct replicas *replicas = replicas_of(caller->node);
     replicas->is_asking = false;
     if (result->reply.status != 0) {
-        return; /* wait_check asks again. */
+        return; /* is_over asks again. */
     }
     struct reader indexes = reader_of(result->reply.data);
     replicas->answered = request->id;
@@ -43,12 +43,12 @@ static void on_answer(struct caller *caller, const struct request *request,
     }
 }
 
-void replicas_init(struct kvapp_node *node)
+static void init(struct kvapp_node *node)
 {
     caller_init(&replicas_of(node)->caller, node, on_answer);
 }
 
-void replicas_done(struct kvapp_node *node)
+static void done(struct kvapp_node *node)
 {
     caller_done(&replicas_of(node)->caller);
 }
@@ -114,13 +114,13 @@ static bool is_certain(const struct client_connection *connection)
 {
     const struct kvapp_node *node = connection->node;
     return raft_role(node->core.raft) == RAFT_LEADER ||
-           replicas_of(node)->answered >= redis_of(connection)->wanted_answer;
+           replicas_of(node)->answered >= redis_of(connection)->replicas.wanted_answer;
 }
 
 static void put_counted(const struct redis_connection *redis, uint64_t replicas,
                         const struct resp_writer *writer)
 {
-    if (redis->waits_for_disks) {
+    if (redis->replicas.is_for_disks) {
         resp_array(writer, 2);
         resp_integer(writer, 1);
     }
@@ -131,17 +131,55 @@ static void put_count(const struct client_connection *connection, const struct r
 {
     const struct redis_connection *redis = redis_of(connection);
     const uint64_t count = count_replicas(connection->node, redis->write_index);
-    if (count >= redis->wanted_replicas || is_certain(connection)) {
+    if (count >= redis->replicas.wanted || is_certain(connection)) {
         put_counted(redis, count, writer);
     } else if (is_mute(connection->node)) {
         resp_error(writer,
                    "ERR %s cannot be used with replica instances while the leader runs an older "
                    "version of kvapp",
-                   redis->waits_for_disks ? "WAITAOF" : "WAIT");
+                   redis->replicas.is_for_disks ? "WAITAOF" : "WAIT");
     } else {
         redis_error_of(KV_ERR_NO_LEADER, NULL, writer);
     }
 }
+
+/* Whether a waiting client gets its answer now. Otherwise a follower asks the leader again. */
+static bool is_over(struct client_connection *connection)
+{
+    struct kvapp_node *node = connection->node;
+    const struct redis_connection *redis = redis_of(connection);
+    const uint64_t now_ms = shared_now_ms(&node->shared);
+    /* After a short timeout, the leader gets the time to answer. */
+    const bool has_answer =
+        is_certain(connection)
+            ? now_ms >= redis->deadline_ms ||
+                  count_replicas(node, redis->write_index) >= redis->replicas.wanted
+            : now_ms >= redis->deadline_ms && now_ms >= redis->replicas.answer_ms;
+    if (has_answer || connection->ended || redis->replicas.is_unblocked || is_mute(node)) {
+        return true;
+    }
+    if (raft_role(node->core.raft) != RAFT_LEADER) {
+        ask(node);
+    }
+    return false;
+}
+
+static void answer(struct client_connection *connection)
+{
+    struct redis_connection *redis = redis_of(connection);
+    const struct resp_writer writer = {.out = &connection->node->front->redis->text,
+                                       .version = redis->version};
+    if (redis->replicas.is_unblocked) {
+        resp_error(&writer, "%s", client_unblocked_text);
+        redis->replicas.is_unblocked = false;
+    } else {
+        put_count(connection, &writer);
+    }
+    redis_answer_late(connection);
+}
+
+static const struct redis_wait for_replicas = {
+    .is_over = is_over, .end = answer, .is_blocked = true};
 
 /* Reads the timeout and begins to wait. */
 static void wait_for(struct client_connection *connection, int64_t wanted, struct slice timeout,
@@ -158,21 +196,20 @@ static void wait_for(struct client_connection *connection, int64_t wanted, struc
         resp_error(writer, "ERR timeout is negative");
         return;
     }
-    redis->wanted_replicas = wanted < 0 ? 0 : (uint64_t)wanted;
-    redis->wanted_answer = replicas_of(node)->question_count + 1;
+    redis->replicas.wanted = wanted < 0 ? 0 : (uint64_t)wanted;
+    redis->replicas.wanted_answer = replicas_of(node)->question_count + 1;
     const bool is_done = is_certain(connection) &&
-                         count_replicas(node, redis->write_index) >= redis->wanted_replicas;
+                         count_replicas(node, redis->write_index) >= redis->replicas.wanted;
     if (is_done || is_mute(node)) {
         put_count(connection, writer);
     } else if (redis->is_executing_local) { /* EXEC must not wait. */
         put_counted(redis, count_replicas(node, redis->write_index), writer);
     } else {
-        redis->state = REDIS_WAITING_FOR_REPLICAS;
-        redis->deadline_ms =
-            timeout_ms == 0 ? UINT64_MAX : shared_now_ms(&node->shared) + (uint64_t)timeout_ms;
-        redis->retry_ms = leader_deadline_ms(&node->core, shared_now_ms(&node->shared));
+        const uint64_t now_ms = shared_now_ms(&node->shared);
         redis->timeline.waits_since_us = io_now_us(node->io);
-        list_push(&node->front->redis->waiting, &redis->waiting);
+        redis->replicas.answer_ms = leader_deadline_ms(&node->core, now_ms);
+        redis_wait(connection, &for_replicas,
+                   timeout_ms == 0 ? UINT64_MAX : now_ms + (uint64_t)timeout_ms);
         ask(node);
     }
 }
@@ -185,7 +222,7 @@ void cmd_wait(struct client_connection *connection, const struct resp_request *r
         resp_error(writer, "ERR value is not an integer or out of range");
         return;
     }
-    redis_of(connection)->waits_for_disks = false;
+    redis_of(connection)->replicas.is_for_disks = false;
     wait_for(connection, wanted, request->arguments[2], writer);
 }
 
@@ -202,52 +239,21 @@ void cmd_waitaof(struct client_connection *connection, const struct resp_request
     } else if (wanted < 0) {
         resp_error(writer, "ERR value is out of range, must be positive");
     } else {
-        redis_of(connection)->waits_for_disks = true;
+        redis_of(connection)->replicas.is_for_disks = true;
         wait_for(connection, wanted, request->arguments[3], writer);
     }
 }
 
-/* Whether a waiting client gets its answer now. */
-static bool is_over(const struct client_connection *connection)
-{
-    const struct kvapp_node *node = connection->node;
-    const struct redis_connection *redis = redis_of(connection);
-    const uint64_t now_ms = shared_now_ms(&node->shared);
-    if (connection->ended || redis->is_unblocked || is_mute(node)) {
-        return true;
-    }
-    /* After a short timeout, the leader gets the time to answer. */
-    return is_certain(connection)
-               ? now_ms >= redis->deadline_ms ||
-                     count_replicas(node, redis->write_index) >= redis->wanted_replicas
-               : now_ms >= redis->deadline_ms && now_ms >= redis->retry_ms;
-}
-
-void wait_unblock(struct client_connection *connection, bool is_error)
+bool wait_unblock(struct client_connection *connection, bool is_error)
 {
     struct redis_connection *redis = redis_of(connection);
-    redis->is_unblocked = is_error;
+    if (redis->wait != &for_replicas) {
+        return false;
+    }
+    redis->replicas.is_unblocked = is_error;
     redis->deadline_ms = 0;
-    connection->node->shared.more_work = true; /* wait_check answers in the next turn. */
+    connection->node->shared.more_work = true; /* The next turn answers. */
+    return true;
 }
 
-void wait_check(struct client_connection *connection)
-{
-    struct kvapp_node *node = connection->node;
-    struct redis_connection *redis = redis_of(connection);
-    if (!is_over(connection)) {
-        if (raft_role(node->core.raft) != RAFT_LEADER) {
-            ask(node);
-        }
-        return;
-    }
-    const struct resp_writer writer = {.out = &node->front->redis->text, .version = redis->version};
-    list_remove(&redis->waiting);
-    if (redis->is_unblocked) {
-        resp_error(&writer, "%s", client_unblocked_text);
-        redis->is_unblocked = false;
-    } else {
-        put_count(connection, &writer);
-    }
-    redis_answer_late(connection);
-}
+const struct redis_feature replicas_feature = {.init = init, .done = done};

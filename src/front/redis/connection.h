@@ -13,8 +13,8 @@
 #include "front/redis/clients/monitor.h"
 #include "front/redis/clients/pause.h"
 #include "front/redis/clients/tracking.h"
-#include "front/redis/pipeline_batch.h"
-#include "front/redis/pubsub.h"
+#include "front/redis/feature.h"
+#include "front/redis/pubsub/pubsub.h"
 #include "front/redis/sentinel.h"
 #include "front/redis/server/kept_parameters.h"
 #include "front/redis/server_stats.h"
@@ -29,20 +29,18 @@
 
 struct kvapp_node;
 
-/* See the diagram in connection.c. */
-enum redis_state {
-    REDIS_IDLE,
-    REDIS_EXECUTING,                /* The store has the pipeline batch. */
-    REDIS_WAITING_FOR_LEADER,       /* No leader can take the pipeline batch. */
-    REDIS_WAITING_FOR_REPLICAS,     /* WAIT */
-    REDIS_WAITING_FOR_SUBSCRIPTION, /* The other servers do not know of it yet. */
-    REDIS_WAITING_TO_PUBLISH,       /* Earlier messages are on their way. */
-    REDIS_WAITING_TO_LOG_IN,        /* There were wrong passwords from this address: login.c. */
-    REDIS_WAITING_FOR_CHANGE,       /* This server has not applied the client's change of a user. */
-    REDIS_WAITING_TO_REPLY,         /* The same, and later replies of the transaction show it. */
-    REDIS_PAUSED,                   /* CLIENT PAUSE holds the next request back. */
-    REDIS_SLEEPING,                 /* DEBUG SLEEP, or it holds the next request back. */
-    REDIS_WAITING_FOR_ADMIN,        /* SAVE, FAILOVER: server/cmd_admin.c */
+/* What a connection waits for. Meanwhile it takes no request. */
+struct redis_wait {
+    /* Asked once a turn. When it says yes, the connection does not wait any more, and `end` is
+     * called. */
+    bool (*is_over)(struct client_connection *connection);
+    void (*end)(struct client_connection *connection);
+    /* In place of these two: the node has a request of the connection, and this takes its result.
+     */
+    void (*on_result)(struct client_connection *connection, const struct request *request,
+                      const struct result *result);
+    bool is_blocked;  /* CLIENT LIST and INFO call the client blocked. */
+    bool delays_stop; /* A server that stops gives the connection a moment. */
 };
 
 /* Which requests are executed at once. */
@@ -59,83 +57,85 @@ enum read_place {
     READ_HERE,      /* this one, since the reply is too large for the leader to send it */
 };
 
+/* The attempts to have the store execute a batch: submit.c. */
+struct sent_batch {
+    struct batch_command command;
+    enum read_place may_read; /* which server may answer it, if it only reads */
+    bool reads_at_leader;     /* It only reads, and was sent to the leader. */
+    bool is_first_alone;      /* The batch was refused as a whole: send its first request alone. */
+    uint64_t retry_ms;        /* when to look for a leader again, */
+    uint64_t deadline_ms;     /* and when to give up */
+    const char *obstacle;     /* why it cannot be sent although there is a leader; or NULL */
+};
+
+/* MULTI and WATCH: cmd_transactions.c. */
+struct redis_transaction {
+    struct pipeline_batch queued;
+    uint32_t local_count; /* queued requests that the connection executes itself */
+    uint8_t database;     /* that of the next queued request, which follows those in the queue */
+    struct buf watched;   /* records: revision u64, database u8, key (size u32, bytes) */
+    uint32_t watched_count;
+    bool is_aborted;       /* A queued request was wrong, so EXEC fails. */
+    bool has_failed_watch; /* WATCH or KV.FENCE failed, so the next EXEC fails. */
+    bool has_new_rules;    /* The rules of the user have changed since MULTI. */
+};
+
+/* WAIT, WAITAOF: cmd_wait.c. */
+struct replicas_wait {
+    uint64_t wanted;
+    uint64_t wanted_answer; /* the question whose answer must be there: struct replicas */
+    uint64_t answer_ms;     /* The leader has until then for that. */
+    bool is_for_disks;      /* It is a WAITAOF. */
+    bool is_unblocked;      /* CLIENT UNBLOCK has ended it with an error. */
+};
+
 struct redis_connection {
     struct client_connection *connection;
     struct hash_node by_id; /* in redis_server.ids */
-    /* in redis_server.waiting or pubsub.waiting, in one of the waiting states */
-    struct list waiting;
-    struct list ready;   /* in redis_server.ready, while received bytes can be processed */
-    struct list monitor; /* in redis_server.monitors, after MONITOR */
-    enum redis_state state;
+    struct list ready;      /* in redis_server.ready, while received bytes can be processed */
     struct resp_decoder decoder;
     struct buf received; /* bytes that are not decoded yet */
     size_t counted_size; /* what the connection adds to node->shared.waiting_bytes */
+    bool is_ending;      /* after QUIT or malformed bytes: takes no more requests */
 
-    bool waited_for_users; /* The batch was made when this server did not know the present users. */
-    bool is_delay_over;    /* The next answer to AUTH has waited long enough: login_redis.c. */
-    bool has_new_rules;    /* The rules of the user have changed since MULTI. */
+    const struct redis_wait *wait; /* NULL: it takes requests */
+    struct list waiting;           /* in redis_server.waiting, if the wait has `is_over` */
+    uint64_t deadline_ms;          /* of the wait, if it has one */
+
+    /* The newest request, and while it is taken its bytes. Then the batch gets a copy. */
+    struct redis_request request;
+    struct slice request_text;
+    const struct command_row *row_before; /* of the newest request with another command */
+    struct pipeline_batch batch;
+    struct sent_batch sent;
+    struct timeline timeline; /* of the batch */
+    uint64_t active_us;       /* when the batch began, or when its replies were written */
+    uint64_t write_index;     /* of the newest write that was answered */
+    bool is_executing_local;  /* A queued request is executed within EXEC. */
 
     /* What the client has set, and what CLIENT LIST tells. */
     unsigned version; /* of the protocol */
+    enum redis_mode mode;
+    uint8_t database; /* what SELECT has chosen */
     uint64_t id;
     uint64_t opened_ms;
     struct buf name;
     struct buf library;
     struct buf library_version;
-    bool is_never_evicted;    /* CLIENT NO-EVICT */
-    bool is_no_touch;         /* CLIENT NO-TOUCH */
-    uint64_t behind_since_ms; /* for output_limit_is_broken */
+    bool is_never_evicted; /* CLIENT NO-EVICT */
+    bool is_no_touch;      /* CLIENT NO-TOUCH */
     bool reply_off;
     unsigned reply_skip; /* requests without a reply, the current one included */
-    uint32_t request_at; /* where the batch will have the newest request: struct pending_reply */
-    const struct command_row *row; /* of the newest request, NULL: none or unknown */
-    bool is_rejected;              /* The newest request was not executed. */
-    bool is_queued;                /* It was queued for EXEC. */
-    bool is_ending;                /* after QUIT or malformed bytes: takes no more requests */
-    uint8_t database;              /* what SELECT has chosen */
 
-    /* The pipeline batch that is collected or executed, and the command made of it. */
-    struct pipeline_batch batch;
-    struct slice command;     /* of the whole batch, or of its first request alone; in the batch */
-    uint32_t command_count;   /* commands of the batch in it */
-    bool is_command_batch;    /* It is a command batch, even if only of one command. */
-    enum read_place may_read; /* which server may answer it, if it only reads */
-    bool reads_at_leader;     /* It only reads, and was sent to the leader. */
-    bool sends_first_alone;   /* The batch was refused as a whole: send its first request alone. */
-    uint64_t deadline_ms;     /* of the current waiting state */
-    uint64_t retry_ms;        /* when to look for a leader again */
-    struct buf arguments;     /* struct slice: of a REPLY_LOCAL that is being executed */
-    bool is_executing_local;  /* A queued request is executed within EXEC. */
-    struct timeline timeline; /* of the batch, for KV.SLOWLOG */
-
-    /* The store's reply to a transaction, with its data, in REDIS_WAITING_TO_REPLY. */
-    struct reply held_reply;
-    struct buf held_data;
-
-    /* MULTI and WATCH: cmd_transactions.c. */
-    enum redis_mode mode;
-    bool is_aborted;         /* A queued request was wrong, so EXEC fails. */
-    bool has_failed_watch;   /* WATCH or KV.FENCE failed, so the next EXEC fails. */
-    uint8_t queued_database; /* that of the next queued request, which follows those in the queue */
-    struct pipeline_batch queued;
-    uint32_t queued_local_count; /* queued requests that the connection executes itself */
-    struct buf watched;          /* records: revision u64, database u8, key (size u32, bytes) */
-    uint32_t watched_count;
-
-    /* WAIT, WAITAOF: cmd_wait.c. */
-    uint64_t write_index; /* of the newest write that was answered */
-    uint64_t wanted_replicas;
-    uint64_t wanted_answer; /* the question whose answer must be there: struct replicas */
-    bool waits_for_disks;   /* It is a WAITAOF. */
-    bool sleeps;            /* DEBUG SLEEP: it gets OK at the end. */
-    bool is_unblocked;      /* CLIENT UNBLOCK has ended it with an error. */
-
-    /* ROLE: sentinel_role.c. */
-    const struct command_row *row_before; /* of the newest request with another row than `row` */
-    bool sees_sentinel;                   /* The client was told that this server is a sentinel. */
-
+    /* What features keep of the connection. */
+    struct redis_transaction transaction;
+    struct replicas_wait replicas;
+    struct list monitor;              /* in redis_server.monitors, after MONITOR */
     struct pubsub_client *pubsub;     /* NULL: it has never subscribed, nor got other messages */
     struct tracking_client *tracking; /* NULL: CLIENT TRACKING is off */
+    uint64_t behind_since_ms;         /* for output_limit_is_broken */
+    bool sees_sentinel; /* ROLE has told the client that this is a sentinel: sentinel_role.c. */
+    bool is_delay_over; /* The next answer to AUTH has waited long enough: login_redis.c. */
 };
 
 /* Whether this server knows the present users: login.c. */
@@ -161,10 +161,17 @@ struct replicas {
     size_t count;
 };
 
+/* What a CONFIG SET becomes that is a write of the store: server/config_of_cluster.c. */
+struct config_write {
+    struct slice pair[4];  /* the arguments of a CONFIG SET of one parameter */
+    struct slice words[5]; /* the arguments of the write */
+    char password[1 + PASSWORD_HASH_SIZE + 1];
+};
+
 /* What all Redis connections of a server share: front->redis. */
 struct redis_server {
     struct hash_table ids; /* struct redis_connection by id */
-    struct list waiting;   /* struct redis_connection, waiting for a leader or for replicas */
+    struct list waiting;   /* struct redis_connection */
     struct list ready;     /* struct redis_connection, with received bytes to process */
     struct redis_index index;
     struct buf text;           /* scratch space: a reply that is ready at once */
@@ -173,7 +180,6 @@ struct redis_server {
     struct command_stats_table command_stats;
     struct server_stats stats;
     struct slowlog slowlog;
-    char slow_client[ADDRESS_SIZE_MAX]; /* whose slow requests are being answered */
     struct accounts accounts;
     struct user_discovery discovery;
     struct acl_log acl_log;
@@ -189,7 +195,8 @@ struct redis_server {
     struct monitors monitors;
     struct tracking tracking;
     struct kept_parameters kept;
-    uint64_t limits_check_ms; /* when client_limits_step looks at the clients again */
+    struct config_write config_write;
+    uint64_t limits_check_ms; /* when client_limits.c looks at the clients again */
     uint64_t asleep_until_ms; /* DEBUG SLEEP; 0: the server answers */
     struct pubsub pubsub;
     struct sentinel sentinel;
@@ -201,7 +208,7 @@ extern const struct protocol redis_protocol;
 /* The database of the request that is being translated. */
 static inline uint8_t redis_database(const struct redis_connection *redis)
 {
-    return redis->mode == REDIS_MODE_MULTI ? redis->queued_database : redis->database;
+    return redis->mode == REDIS_MODE_MULTI ? redis->transaction.database : redis->database;
 }
 
 static inline struct redis_connection *redis_of(const struct client_connection *connection)
@@ -220,11 +227,8 @@ void redis_write_metrics(struct kvapp_node *node, struct buf *out);
 /* See put_commands there. */
 uint32_t redis_put_commands(const struct kvapp_node *node, struct buf *out);
 
-/* Continues with connections that have received bytes to process. */
+/* Does what is due, once a turn: ends waits, and continues with received bytes. */
 void redis_resume(struct kvapp_node *node);
-
-/* Checks all connections that wait for a leader or for replicas. */
-void redis_retry(struct kvapp_node *node);
 
 /* The node stops: answers the connections that wait. */
 void redis_stop(struct kvapp_node *node);
@@ -242,15 +246,7 @@ void script_run_describe(const struct kvapp_node *node, const struct resp_writer
 void script_run_cancel(struct kvapp_node *node);
 void script_run_done(struct kvapp_node *node);
 
-/* ---- cmd_wait.c ---- */
-
-void replicas_init(struct kvapp_node *node);
-void replicas_done(struct kvapp_node *node);
-
 /* ---- connection.c, for the other files of Redis connections ---- */
-
-/* Waits until a leader can take the command. */
-void redis_wait_for_leader(struct client_connection *connection);
 
 /* Returns the connection of a client that has not left, or NULL. */
 struct redis_connection *redis_find_client(const struct kvapp_node *node, uint64_t id);
@@ -259,19 +255,24 @@ struct redis_connection *redis_find_client(const struct kvapp_node *node, uint64
  * PAUSE. */
 bool redis_is_blocked(const struct client_connection *connection);
 
-/* Ends the wait of a client that may not make its request any more, since its rights have changed.
- */
-void redis_check_wait(struct client_connection *connection);
+/* Begins to wait. A command that does so gives its reply later, by redis_answer_late. */
+void redis_wait(struct client_connection *connection, const struct redis_wait *wait,
+                uint64_t deadline_ms);
 
-/* Whether the command that was sent to the store may write. */
-bool redis_sent_write(const struct redis_connection *redis);
+/* Holds back the request that is being taken: first those before it get their replies, then the
+ * connection waits, and then it is taken again. Returns REDIS_NEXT_BATCH. */
+enum redis_taken redis_delay(struct client_connection *connection, const struct redis_wait *wait,
+                             uint64_t deadline_ms);
 
-/* Whether a read that ended with this status has to be sent again, to the leader or to this server.
- */
-bool redis_reads_elsewhere(struct redis_connection *redis, int status);
+/* For struct redis_wait: whether the deadline is reached, or the client has left. */
+bool redis_wait_is_due(struct client_connection *connection);
 
-/* Whether the command holds several requests, which could also be sent one by one. */
-bool redis_sent_several(const struct redis_connection *redis);
+/* For struct redis_wait: takes a delayed request again, unless its client has left meanwhile. */
+void redis_end_delay(struct client_connection *connection);
+
+/* Sends the reply for which the client has waited, and goes on with its next requests. The reply is
+ * in redis_server.text. */
+void redis_answer_late(struct client_connection *connection);
 
 /* Processes the received bytes in this turn or a later one. */
 void redis_mark_ready(struct client_connection *connection);
@@ -285,25 +286,35 @@ void redis_update_size(struct redis_connection *redis);
 /* Fills the batch with requests from the beginning of `bytes`. Returns how many bytes it used. */
 size_t redis_fill_batch(struct client_connection *connection, struct slice bytes);
 
+/* Appends the commands of the newest request to a batch and its notes to the writer, and fills in
+ * its record. Returns false if the writer has an error instead. redis_untranslate undoes that. */
+bool redis_translate_into(struct client_connection *connection, struct pipeline_batch *batch,
+                          const struct resp_request *request, const struct resp_writer *writer);
+void redis_untranslate(struct redis_connection *redis, struct pipeline_batch *batch,
+                       const struct resp_writer *writer);
+
+/* Whether the newest request can share the batch, whose commands then have so many bytes. */
+bool redis_batch_has_room(const struct redis_connection *redis, size_t commands_size);
+
+/* ---- submit.c ---- */
+
+/* Sends the batch to the store, or answers it if it needs none. */
+void redis_submit(struct client_connection *connection);
+
+/* Waits until a leader can take the batch. */
+void redis_wait_for_leader(struct client_connection *connection);
+
+/* Whether the command that was sent to the store may write. */
+bool redis_sent_write(const struct redis_connection *redis);
+
 /* ---- replies.c ---- */
+
+/* Whether the status is the state machine's reply, and no error of a server on the way to it. */
+bool redis_is_from_store(int status);
 
 /* Sends the replies to the pipeline batch, from the store's result. */
 void redis_reply(struct client_connection *connection, const struct request *request,
                  const struct result *result);
-
-/* Sends the replies that were held back, if it is time. */
-void redis_reply_held(struct client_connection *connection);
-
-/* Whether the reply to the newest request comes later, from redis_answer_late. */
-static inline bool redis_answers_late(const struct redis_connection *redis)
-{
-    return redis->state == REDIS_WAITING_FOR_REPLICAS || redis->state == REDIS_SLEEPING ||
-           redis->state == REDIS_WAITING_FOR_ADMIN;
-}
-
-/* Sends the reply for which the client has waited, and goes on with its next requests. The reply is
- * in redis_server.text. */
-void redis_answer_late(struct client_connection *connection);
 
 /* Sends the replies to a pipeline batch that needs nothing from the store. With a status other than
  * 0, requests that need the store get it as an error. */

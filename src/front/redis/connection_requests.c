@@ -1,49 +1,161 @@
-/* Decodes received bytes into requests. Executes each at once or adds it to the pipeline batch. */
+/*
+ * Decodes received bytes into requests, and puts a record of each into the pipeline batch:
+ *
+ *     bytes ─► redis->request ─► features: before ─► executed, or translated ─► features: taken
+ */
 #include "front/redis/connection.h"
 
+#include "commands/call.h"
 #include "front/front.h"
 #include "node/node.h"
 
 #include "front/redis/execute.h"
-#include "front/redis/login.h"
+#include "scripts/script.h"
 
-enum { STRANGER_BATCH_BYTES_MAX = 4096 /* replies in a batch of a client that must log in */ };
+enum {
+    STRANGER_BATCH_BYTES_MAX = 4096,             /* in a batch of a client that must log in */
+    COMMANDS_SIZE_MAX = COMMAND_SIZE_MAX - 1024, /* leaves room for the command batch's header */
+};
 
-/* Whether the command's reply depends on requests in the batch that are not executed yet. */
-static bool must_wait_for_batch(const struct redis_connection *redis, const struct command_row *row)
+/* ---- requests for the store ---- */
+
+static uint8_t traits_of(const struct command_row *row, struct slice commands)
 {
-    if (redis->batch.replies.size == 0) {
+    const uint32_t changes = ROW_CHANGES_USERS | ROW_CHANGES_SETTINGS;
+    const uint32_t no_fork = changes | ROW_SHOWS_REVISION | ROW_HAS_CURSOR | ROW_HAS_LIBRARY;
+    unsigned traits = ((row->flags & no_fork) != 0 ? TRAIT_NO_FORK : 0) |
+                      ((row->flags & changes) != 0 ? TRAIT_APPLIED_HERE : 0);
+    /* A request that may write can become commands that do not. */
+    for (struct reader reader = reader_of(commands); reader.left > 0;) {
+        traits |= operation_is_write(reader_sized(&reader).data[0]) ? TRAIT_WRITES : 0;
+    }
+    return (uint8_t)traits;
+}
+
+/* Appends the commands of a request, and its notes to the writer. False: that has an error. */
+static bool translate(struct client_connection *connection, const struct resp_request *request,
+                      const struct resp_writer *writer, struct buf *commands)
+{
+    struct kvapp_node *node = connection->node;
+    struct redis_request *record = &redis_of(connection)->request;
+    const struct command_row *row = record->form.row;
+    if (redis_runs_script(row)) {
+        return eval_translate(connection, request, writer, commands);
+    }
+    struct resp_request prepared = *request;
+    if ((connection->limits != NULL &&
+         !accounts_check_sort(&node->front->redis->accounts, connection->account, row, request,
+                              writer)) ||
+        ((row->flags & ROW_HAS_RULES) != 0 && !acl_prepare(connection, &prepared, writer)) ||
+        ((row->flags & ROW_HAS_LIBRARY) != 0 && !function_prepare(connection, &prepared, writer))) {
         return false;
     }
-    switch (redis_id(row)) {
-    case REDIS_WAIT:
-    case REDIS_WAITAOF:
-    case REDIS_DEBUG:
-    case REDIS_FAILOVER:
-    case REDIS_SAVE:
-    case REDIS_SHUTDOWN:
-    case REDIS_CLIENT_KILL:
-    case REDIS_CLIENT_PAUSE:
-    case REDIS_CLIENT_UNBLOCK:
-    case REDIS_INFO:
-    case REDIS_MONITOR:
-    case REDIS_CONFIG_RESETSTAT:
-    case REDIS_LATENCY_HISTOGRAM:
-    case REDIS_SLOWLOG_GET:
-    case REDIS_SLOWLOG_LEN:
-    case REDIS_SLOWLOG_RESET:
+    const uint64_t time_ms =
+        (row->flags & ROW_USES_TIME) != 0 ? cluster_clock_now_ms(&node->clock) : 0;
+    const struct translation_context context = {
+        .random =
+            (row->flags & ROW_USES_RANDOM) != 0 ? prng_next(&node->front->redis->chance) : time_ms,
+        .now_ms = kv_time_ms(node->machine.kv),
+        .database = record->database,
+        .map = kv_map(node->machine.kv),
+    };
+    const size_t before = commands->size;
+    if (!redis_translate(row, &prepared, &context, writer, commands, writer->out, &record->form)) {
+        return false;
+    }
+    record->form.row = row;
+    if ((row->flags & ROW_MAY_BE_LARGE) != 0 && record->form.count > 1) {
+        commands->size = before;
+        buf_clear(writer->out);
+        return large_translate(connection, request, writer, commands);
+    }
+    record->kind = REPLY_STORE;
+    record->traits = traits_of(row, slice_of(commands->data + before, commands->size - before));
+    return true;
+}
+
+void redis_untranslate(struct redis_connection *redis, struct pipeline_batch *batch,
+                       const struct resp_writer *writer)
+{
+    struct redis_request *record = &redis->request;
+    batch->commands.size -= record->commands_size;
+    buf_clear(writer->out);
+    *record = (struct redis_request){.form.row = record->form.row, .database = record->database};
+}
+
+bool redis_translate_into(struct client_connection *connection, struct pipeline_batch *batch,
+                          const struct resp_request *request, const struct resp_writer *writer)
+{
+    struct redis_request *record = &redis_of(connection)->request;
+    struct buf *commands = pipeline_batch_out(batch);
+    const size_t before = commands->size;
+    if (!translate(connection, request, writer, commands)) {
+        record->form.count = 0;
+        return false;
+    }
+    record->commands_size = (uint32_t)(commands->size - before);
+    if (record->commands_size <= COMMANDS_SIZE_MAX && record->form.count <= BATCH_COUNT_MAX) {
         return true;
-    default:
-        return false;
     }
+    redis_untranslate(redis_of(connection), batch, writer);
+    resp_error(writer,
+               "ERR the request is too large: it may have %d keys, and %d bytes of keys and values",
+               BATCH_COUNT_MAX, COMMANDS_SIZE_MAX);
+    return false;
 }
 
-/* Whether the command needs this server's keys while one that takes long is changing them. */
-static bool must_wait_for_keys(const struct client_connection *connection,
-                               const struct command_row *row)
+/* Whether the leader, which may be another server, runs requests with these traits together. */
+static bool leader_runs(const struct kvapp_node *node, unsigned traits, unsigned other)
 {
-    return (row->flags & ROW_HAS_CURSOR) != 0 && kv_is_suspended(connection->node->machine.kv);
+    const uint32_t level = raft_role(node->core.raft) == RAFT_LEADER
+                               ? node->level.understood
+                               : level_of_peer(&node->level, node->core.leader);
+    if (node->level.used >= LEVEL_MIXED || level >= LEVEL_MIXED) {
+        return ((traits | other) & TRAIT_NO_FORK) == 0;
+    }
+    return traits == TRAIT_SCRIPT && other == TRAIT_SCRIPT && node->level.used >= LEVEL_SERIES;
 }
+
+bool redis_batch_has_room(const struct redis_connection *redis, size_t commands_size)
+{
+    const struct pipeline_batch *batch = &redis->batch;
+    const struct redis_request *record = &redis->request;
+    return batch->command_count == 0 ||
+           (batch->command_count + record->form.count <= PIPELINE_BATCH_COMMANDS_MAX &&
+            commands_size <= PIPELINE_BATCH_BYTES_MAX &&
+            (((batch->traits | record->traits) & TRAITS_OF_FORK) == 0 ||
+             leader_runs(redis->connection->node, batch->traits, record->traits)));
+}
+
+static enum redis_taken take_for_store(struct client_connection *connection,
+                                       const struct resp_request *request,
+                                       const struct resp_writer *writer)
+{
+    struct redis_connection *redis = redis_of(connection);
+    struct pipeline_batch *batch = &redis->batch;
+    const struct command_row *row = redis->request.form.row;
+    if (redis_redirect_write(connection, row, request, writer)) {
+        return REDIS_REJECTED;
+    }
+    /* Commands like KEYS scan the whole map, and BLPOP may wait for long, so no other request
+     * should share a batch with them. */
+    const bool is_alone = (row->flags & (ROW_SCANS_KEYS | ROW_BLOCKING)) != 0;
+    if (is_alone && !pipeline_batch_is_empty(batch)) {
+        return REDIS_NEXT_BATCH;
+    }
+    if (!redis_translate_into(connection, batch, request, writer)) {
+        return REDIS_TAKEN;
+    }
+    if (!redis_batch_has_room(redis, pipeline_batch_commands_size(batch))) {
+        redis_untranslate(redis, batch, writer);
+        return REDIS_NEXT_BATCH;
+    }
+    /* The next requests are subject to the new rules and settings. */
+    batch->is_complete = is_alone || (redis->request.traits & TRAIT_APPLIED_HERE) != 0;
+    return REDIS_TAKEN;
+}
+
+/* ---- all requests ---- */
 
 /* A web page can make a browser send an HTTP request to this port, with commands in the body. One
  * of these words begins a line before the body, and ends the connection. */
@@ -52,110 +164,129 @@ static bool is_http(struct slice argument)
     return redis_argument_is(argument, "post") || redis_argument_is(argument, "host:");
 }
 
-static void end_request(struct client_connection *connection)
+/* Whether the request has to wait for those before it, or for this server's keys while a command
+ * that takes long is changing them. */
+static bool must_wait(struct client_connection *connection, const struct command_row *row)
+{
+    if ((row->flags & ROW_HAS_CURSOR) != 0 && kv_is_suspended(connection->node->machine.kv)) {
+        redis_mark_ready(connection); /* for the next turn */
+        return true;
+    }
+    return (row->flags & ROW_BEGINS_BATCH) != 0 &&
+           !pipeline_batch_is_empty(&redis_of(connection)->batch);
+}
+
+/* Checks a request, and executes or translates it. */
+static enum redis_taken handle(struct client_connection *connection,
+                               const struct redis_feature *const *features,
+                               struct resp_request request, const struct resp_writer *writer)
+{
+    const struct reply_form *form = &redis_of(connection)->request.form;
+    if (!redis_check(form->row, &request, writer)) {
+        return REDIS_REJECTED;
+    }
+    if (must_wait(connection, form->row)) {
+        return REDIS_NEXT_BATCH;
+    }
+    for (; *features != NULL; features++) {
+        const enum redis_taken taken = (*features)->before == NULL
+                                           ? REDIS_NOT_HANDLED
+                                           : (*features)->before(connection, &request, writer);
+        if (taken != REDIS_NOT_HANDLED) {
+            return taken;
+        }
+    }
+    if (redis_needs_store(form->row)) {
+        return take_for_store(connection, &request, writer);
+    }
+    redis_execute(connection, form->row, &request, writer);
+    return REDIS_TAKEN;
+}
+
+/* Begins the record of a request. */
+static void begin_request(struct redis_connection *redis, const struct command_row *row,
+                          struct slice text)
+{
+    if (row != redis->request.form.row) {
+        redis->row_before = redis->request.form.row;
+    }
+    redis->request = (struct redis_request){.form.row = row, .database = redis_database(redis)};
+    redis->request_text = text;
+}
+
+/* Puts the record into the batch, with what the writer has. */
+static void end_request(struct client_connection *connection,
+                        const struct redis_feature *const *features,
+                        const struct resp_request *request, const struct resp_writer *writer)
 {
     struct redis_connection *redis = redis_of(connection);
+    struct redis_request *record = &redis->request;
+    record->version = (uint8_t)redis->version;
+    record->is_silent = redis->reply_off || redis->reply_skip > 0;
+    for (; *features != NULL; features++) {
+        if ((*features)->taken != NULL) {
+            (*features)->taken(connection, request, writer);
+        }
+    }
+    pipeline_batch_add(&redis->batch, record, redis->request_text, buf_slice(writer->out));
+    if (record->kind == REPLY_EXEC) {
+        pipeline_batch_move(&redis->batch, &redis->transaction.queued);
+    }
+    if (writer->out->size > 0) {
+        redis_clear_buffer(writer->out);
+    }
     connection->node->front->redis->request_count++;
-    if (redis->reply_skip > 0 && !redis_answers_late(redis)) {
-        redis->reply_skip--;
-    }
+    redis->reply_skip -= redis->reply_skip > 0;
 }
 
-/* Notes what the request's reply will be counted for. */
-static void note_request(struct redis_connection *redis, const struct command_row *row)
+/* The features that want a connection's requests for the store, and behind them NULL. */
+struct watchers {
+    bool are_known;
+    const struct redis_feature *all[FEATURES_MAX + 1];
+};
+
+/* Returns the features that are asked about a request. */
+static const struct redis_feature *const *features_for(const struct redis_connection *redis,
+                                                       struct watchers *watchers)
 {
-    redis->row_before = row == redis->row ? redis->row_before : redis->row;
-    redis->row = row;
-    redis->is_rejected = false;
-    redis->is_queued = false;
+    const struct command_row *row = redis->request.form.row;
+    if (row == NULL || !redis_needs_store(row)) {
+        watchers->are_known = false;
+        return redis_features;
+    }
+    if (!watchers->are_known) {
+        size_t count = 0;
+        for (const struct redis_feature *const *at = redis_features; *at != NULL; at++) {
+            if ((*at)->watches != NULL && (*at)->watches(redis)) {
+                watchers->all[count++] = *at;
+            }
+        }
+        watchers->all[count] = NULL;
+        watchers->are_known = true;
+    }
+    return watchers->all;
 }
 
-/* Executes a request that needs no store. */
-static enum redis_taken execute(struct client_connection *connection, const struct command_row *row,
-                                const struct resp_request *request,
-                                const struct resp_writer *writer)
-{
-    if ((row->flags & ROW_PUBSUB) != 0) {
-        return pubsub_take(connection, row, request, writer);
-    }
-    enum redis_taken taken = login_take(connection, row, request);
-    if (taken == REDIS_NOT_HANDLED) {
-        taken = script_take_kill(connection, row);
-    }
-    if (taken == REDIS_NOT_HANDLED) {
-        redis_execute(connection, row, request, writer);
-        return REDIS_TAKEN;
-    }
-    return taken;
-}
-
-/* Checks the request, and whether the user may make it. Returns false after it has appended an
- * error. */
-static bool check(struct client_connection *connection, const struct command_row *row,
-                  const struct resp_request *request, const struct resp_writer *writer)
-{
-    return redis_check(row, request, writer) &&
-           (connection->limits == NULL || login_allows(connection, row, request, writer)) &&
-           (list_empty(&redis_of(connection)->monitor) || monitor_allows(row, writer));
-}
-
-/* Executes a request or adds it to the batch. False: it must be taken again for the next batch. */
-static bool take_request(struct client_connection *connection, struct resp_request *request)
+/* Returns false if the request must be taken again for the next batch. */
+static bool take_request(struct client_connection *connection, const struct resp_request *request,
+                         struct slice text, struct watchers *watchers)
 {
     struct redis_connection *redis = redis_of(connection);
-    struct pipeline_batch *batch = &redis->batch;
-    struct buf *text = &connection->node->front->redis->text;
-    const struct resp_writer writer = {.out = text, .version = redis->version};
-    struct config_write write;
-    const struct command_row *row =
-        redis_index_find(&connection->node->front->redis->index, request);
+    struct redis_server *server = connection->node->front->redis;
+    const struct resp_writer writer = {.out = &server->text, .version = redis->version};
+    const struct command_row *row = redis_index_find(&server->index, request);
     if (row == NULL && is_http(request->arguments[0])) {
         redis->is_ending = true;
         return true;
     }
-    note_request(redis, row);
-    if (connection->limits != NULL && login_delays(connection, row)) {
-        return false;
-    }
-    bool is_valid = check(connection, row, request, &writer);
-    if (is_valid && (pause_delays(connection, row, request) || sleep_delays(connection))) {
-        return false;
-    }
-    is_valid = is_valid && config_set_others(connection, row, request, &writer, &write);
-    CHECK(row != NULL || !is_valid);
-    if (is_valid) {
-        row = config_set_of_cluster(row, request, &write);
-        row = debug_of_store(connection, row, request);
-        redis->row = row;
-    }
-    enum redis_taken taken = REDIS_TAKEN;
-    if (!is_valid) {
-        redis->is_rejected = true;
-        transaction_note_error(redis, row);
-    } else if (must_wait_for_batch(redis, row)) {
-        return false;
-    } else if (must_wait_for_keys(connection, row)) {
-        redis_mark_ready(connection); /* for the next turn */
-        return false;
-    } else {
-        taken = transaction_take(connection, row, request, &writer);
-        if (taken == REDIS_NOT_HANDLED && !redis_needs_store(row)) {
-            taken = execute(connection, row, request, &writer);
-        } else if (taken == REDIS_NOT_HANDLED) {
-            taken = pipeline_batch_add_request(connection, batch, row, request, &writer);
-        }
-    }
+    begin_request(redis, row, text);
+    const struct redis_feature *const *features = features_for(redis, watchers);
+    const enum redis_taken taken = handle(connection, features, *request, &writer);
     if (taken == REDIS_NEXT_BATCH) {
         return false;
     }
-    if (monitors_look(&connection->node->front->redis->monitors) && !redis->is_rejected) {
-        monitor_note(connection, row, request, text);
-    }
-    if (redis->tracking != NULL) {
-        tracking_end_request(redis, row, request);
-    }
-    pipeline_batch_add_bytes(batch, redis, text);
-    end_request(connection);
+    redis->request.is_rejected = taken == REDIS_REJECTED;
+    end_request(connection, features, request, &writer);
     return true;
 }
 
@@ -165,20 +296,17 @@ static void refuse_request(struct client_connection *connection, const struct re
                            int err)
 {
     struct redis_connection *redis = redis_of(connection);
-    struct buf *text = &connection->node->front->redis->text;
-    const struct resp_writer writer = {.out = text, .version = 2};
-    if (err == KV_ERR_VALUE_TOO_LARGE) {
+    const struct resp_writer writer = {.out = &connection->node->front->redis->text, .version = 2};
+    const bool is_too_large = err == KV_ERR_VALUE_TOO_LARGE;
+    begin_request(redis, is_too_large ? redis_find(request) : NULL, slice_of(NULL, 0));
+    if (is_too_large) {
         resp_error(&writer, "ERR the request is larger than %d bytes", RESP_REQUEST_SIZE_MAX);
-        note_request(redis, redis_find(request));
-        transaction_note_error(redis, redis->row);
     } else {
-        note_request(redis, NULL);
         resp_error(&writer, "ERR %s", redis->decoder.error);
         redis->is_ending = true;
     }
-    redis->is_rejected = true;
-    pipeline_batch_add_bytes(&redis->batch, redis, text);
-    end_request(connection);
+    redis->request.is_rejected = true;
+    end_request(connection, redis_features, &(struct resp_request){0}, &writer);
 }
 
 static bool is_batch_complete(const struct redis_connection *redis)
@@ -186,50 +314,27 @@ static bool is_batch_complete(const struct redis_connection *redis)
     const struct pipeline_batch *batch = &redis->batch;
     const size_t bytes_max =
         redis->connection->must_log_in ? STRANGER_BATCH_BYTES_MAX : PIPELINE_BATCH_BYTES_MAX;
-    return batch->is_complete || pipeline_batch_commands(batch).size >= PIPELINE_BATCH_BYTES_MAX ||
-           batch->bytes.size >= bytes_max || redis->is_ending || redis->state != REDIS_IDLE;
-}
-
-/* Keeps the newest request for SLOWLOG, between MULTI and EXEC with those that are queued. */
-static void keep_request(struct redis_connection *redis, const struct resp_request *request)
-{
-    struct pipeline_batch *batch = redis->is_queued ? &redis->queued : &redis->batch;
-    if (redis->is_queued) {
-        struct pending_reply reply;
-        uint8_t *at = batch->replies.data + batch->replies.size - sizeof reply;
-        memcpy(&reply, at, sizeof reply);
-        reply.request_at = (uint32_t)batch->requests.size;
-        memcpy(at, &reply, sizeof reply);
-    }
-    if ((batch->replies.size > 0 || redis_answers_late(redis)) &&
-        batch->requests.size < PIPELINE_BATCH_REQUESTS_MAX) {
-        slowlog_keep(request, &batch->requests);
-    }
+    return batch->is_complete || batch->commands.size >= PIPELINE_BATCH_BYTES_MAX ||
+           batch->bytes.size >= bytes_max || redis->is_ending || redis->wait != NULL;
 }
 
 size_t redis_fill_batch(struct client_connection *connection, struct slice bytes)
 {
     struct redis_connection *redis = redis_of(connection);
+    struct watchers watchers;
     size_t used = 0;
-    redis->batch.started_us = io_now_us(connection->node->io);
-    timeline_begin(&redis->timeline, redis->batch.started_us);
-    /* SLOWLOG may need the requests: a server learns only at a reply that it took long. */
-    const bool is_kept = connection->node->options.slowlog_us >= 0;
+    watchers.are_known = false;
+    redis->active_us = io_now_us(connection->node->io);
+    timeline_begin(&redis->timeline, redis->active_us);
     while (used < bytes.size && !is_batch_complete(redis)) {
+        const struct slice rest = slice_of(bytes.data + used, bytes.size - used);
         struct resp_request request;
         size_t size = 0;
-        redis->request_at = is_kept ? (uint32_t)redis->batch.requests.size : NO_REQUEST;
         redis->decoder.is_stranger = connection->must_log_in;
-        int err = resp_decode(&redis->decoder, slice_of(bytes.data + used, bytes.size - used),
-                              &request, &size);
-        if (err == 0 && request.count > 0) {
-            const struct resp_request received = request;
-            if (!take_request(connection, &request)) {
-                break;
-            }
-            if (is_kept) {
-                keep_request(redis, &received);
-            }
+        const int err = resp_decode(&redis->decoder, rest, &request, &size);
+        if (err == 0 && request.count > 0 &&
+            !take_request(connection, &request, slice_of(rest.data, size), &watchers)) {
+            break;
         }
         used += size;
         if (err == KV_ERR_INCOMPLETE) {
@@ -239,6 +344,5 @@ size_t redis_fill_batch(struct client_connection *connection, struct slice bytes
             refuse_request(connection, &request, err);
         }
     }
-    redis->request_at = NO_REQUEST;
     return used;
 }

@@ -124,9 +124,6 @@ extern redis_function cmd_lastsave;
 extern redis_function cmd_save;
 extern redis_function cmd_shutdown;
 
-/* Answers a client in the state REDIS_WAITING_FOR_ADMIN. */
-void admin_reply(struct client_connection *connection, const struct result *result);
-
 /* Returns when this server took its newest snapshot, as Unix time. Without one, that is when it
  * started, as in Redis. */
 uint64_t last_save_s(const struct kvapp_node *node);
@@ -135,55 +132,16 @@ uint64_t last_save_s(const struct kvapp_node *node);
 
 extern redis_function cmd_debug;
 
-/* Whether DEBUG SLEEP holds the request back. It must then be taken again later. */
-bool sleep_delays(struct client_connection *connection);
-
-/* Goes on with a connection in the state REDIS_SLEEPING if the time is over. */
-void sleep_check(struct client_connection *connection);
-
-/* Some DEBUG commands are scripts. Puts that EVAL into the request, and returns its row. Returns
- * `row` for others. The request is valid until the next one. */
-const struct command_row *debug_of_store(struct client_connection *connection,
-                                         const struct command_row *row,
-                                         struct resp_request *request);
-
-/* Whether debug_of_store has put this text into a request. It runs without the limits of the user,
+/* Whether DEBUG has put this text into a request. It runs without the limits of the user,
  * who needs only the right to use DEBUG. */
 bool debug_owns_script(struct slice text);
 
-/* ---- server/client_limits.c ---- */
-
-/* Closes the connections of clients that are idle or use too much memory. Call it once a turn. */
-void client_limits_step(struct kvapp_node *node);
-
-/* ---- server/cmd_config.c, server/config_of_cluster.c ---- */
+/* ---- server/cmd_config.c ---- */
 
 extern redis_function cmd_config_get;
 extern redis_function cmd_config_resetstat;
 extern redis_function cmd_config_rewrite;
 extern redis_function cmd_config_set;
-
-struct config_write {
-    struct slice pair[4];  /* the arguments of a CONFIG SET of one parameter */
-    struct slice words[5]; /* the arguments of the write */
-    char password[1 + PASSWORD_HASH_SIZE + 1];
-};
-
-/*
- * Several parameters can be set together. If one of them holds for the whole cluster, this function
- * sets the others, and leaves that one in the request. Returns false after it has appended an
- * error; then nothing is set.
- */
-bool config_set_others(struct client_connection *connection, const struct command_row *row,
-                       struct resp_request *request, const struct resp_writer *writer,
-                       struct config_write *ret_write);
-
-/* Two parameters hold for the whole cluster: notify-keyspace-events, and requirepass, which is the
- * password of the user `default`. A CONFIG SET of one of them becomes a write of the store: puts
- * that into the request, and returns its row. Returns `row` for others. */
-const struct command_row *config_set_of_cluster(const struct command_row *row,
-                                                struct resp_request *request,
-                                                struct config_write *ret_write);
 
 /* ---- cmd_slowlog.c ---- */
 
@@ -224,18 +182,8 @@ extern redis_function cmd_subscribe;
 extern redis_function cmd_sunsubscribe;
 extern redis_function cmd_unsubscribe;
 
-/* Takes a request of this group that is not queued for EXEC. */
-enum redis_taken pubsub_take(struct client_connection *connection, const struct command_row *row,
-                             const struct resp_request *request, const struct resp_writer *writer);
-
-/* Whether a client with RESP2 that has subscribed may send this command. */
-bool pubsub_allows(const struct command_row *row);
-
 /* Call it after the number of subscriptions or the protocol version has changed. */
 void pubsub_update_mode(struct redis_connection *redis);
-
-/* Ends all subscriptions. */
-void pubsub_reset(struct redis_connection *redis);
 
 /* ---- cmd_cluster.c ---- */
 
@@ -261,11 +209,9 @@ extern redis_function cmd_sentinel_sentinels;
 extern redis_function cmd_wait;
 extern redis_function cmd_waitaof;
 
-/* Answers a waiting WAIT if enough replicas have the writes, or if it has to end. */
-void wait_check(struct client_connection *connection);
-
-/* CLIENT UNBLOCK: ends a waiting WAIT with an error, or as if its time were up. */
-void wait_unblock(struct client_connection *connection, bool is_error);
+/* CLIENT UNBLOCK: ends a waiting WAIT with an error, or as if its time were up. Returns false if
+ * the client is in no WAIT. */
+bool wait_unblock(struct client_connection *connection, bool is_error);
 
 /* ---- cmd_scripting.c ---- */
 
@@ -274,24 +220,18 @@ extern redis_function cmd_script_flush;
 extern redis_function cmd_script_kill;
 extern redis_function cmd_script_load;
 
-/* Takes a SCRIPT KILL or FUNCTION KILL, which the leader answers. */
-enum redis_taken script_take_kill(struct client_connection *connection,
-                                  const struct command_row *row);
-
 /* Whether the command is EVAL or a variant of it, or FCALL. */
 bool redis_runs_script(const struct command_row *row);
 
-/* Adds an EVAL's script request and pending reply to an empty batch. Returns false after it has
- * appended an error. */
-bool eval_translate(struct client_connection *connection, const struct command_row *row,
-                    const struct resp_request *request, const struct resp_writer *writer,
-                    struct pipeline_batch *batch);
+/* Appends the script request of an EVAL to the commands, and fills in its record. Returns false
+ * after it has appended an error. */
+bool eval_translate(struct client_connection *connection, const struct resp_request *request,
+                    const struct resp_writer *writer, struct buf *commands);
 
 /* The same for a command with ROW_MAY_BE_LARGE that became several calls: as a script, whose
  * changes may have several log entries. */
-bool large_translate(struct client_connection *connection, const struct command_row *row,
-                     const struct resp_request *request, const struct resp_writer *writer,
-                     struct pipeline_batch *batch);
+bool large_translate(struct client_connection *connection, const struct resp_request *request,
+                     const struct resp_writer *writer, struct buf *commands);
 
 /* ---- cmd_function.c ---- */
 
@@ -307,21 +247,11 @@ bool function_prepare(struct client_connection *connection, struct resp_request 
 
 extern redis_function cmd_unwatch;
 
-/* Handles MULTI, EXEC, DISCARD, WATCH and KV.FENCE. Between MULTI and EXEC, it queues all other
- * requests. */
-enum redis_taken transaction_take(struct client_connection *connection,
-                                  const struct command_row *row, const struct resp_request *request,
-                                  const struct resp_writer *writer);
+/* Notes the revisions of the keys that a WATCH names, from the store's replies, and answers it. */
+void watch_note_revisions(struct redis_connection *redis, const struct resp_request *request,
+                          struct store_replies *replies, const struct resp_writer *writer);
 
-/* Notes that a request was wrong, so that the open transaction fails, if there is one. `row` is
- * NULL if the command is unknown. */
-void transaction_note_error(struct redis_connection *redis, const struct command_row *row);
-
-/* Notes the revisions of the keys that a WATCH names, from the store's replies. */
-void watch_note_revisions(struct redis_connection *redis, const struct pending_reply *pending,
-                          struct slice keys, struct store_replies *replies);
-
-/* Ends the transaction and forgets the watched keys. */
-void transaction_reset(struct redis_connection *redis);
+/* Appends the reply to an EXEC that was refused with this error. */
+void transaction_put_aborted(struct slice error, const struct resp_writer *writer);
 
 #endif

@@ -73,41 +73,6 @@ void login_close(struct client_connection *connection)
 
 /* ---- changed users ---- */
 
-/* Whether the user may still have everything that the connection has subscribed to. */
-static bool may_listen(const struct pubsub_client *client, const struct user *user)
-{
-    for (unsigned kind = 0; client != NULL && kind < CHANNEL_KINDS; kind++) {
-        const struct list *all = &client->subscriber.subscriptions[kind];
-        for (const struct list *at = all->next; at != all; at = at->next) {
-            const struct subscription *subscription =
-                CONTAINER_OF(at, struct subscription, of_subscriber);
-            if (!user_may_subscribe(user, channel_name(subscription->channel),
-                                    kind == CHANNEL_PATTERN)) {
-                return false;
-            }
-        }
-    }
-    return true;
-}
-
-/* Whether a client that monitors (clients/monitor.h) may go on as this user. */
-static bool may_monitor(const struct client_connection *connection, const struct account *account)
-{
-    const struct slice name = slice_of_string("monitor");
-    const struct resp_request request = {.arguments = &name, .count = 1};
-    size_t place;
-    return (connection->has_logged_in || user_is_open(account->user)) &&
-           accounts_check(login_accounts(connection), account, redis_find(&request), &request,
-                          &place) == USER_MAY;
-}
-
-/* Whether the user may still get what the client gets without asking. */
-static bool may_hear(const struct redis_connection *redis, const struct account *account)
-{
-    return may_listen(redis->pubsub, account->user) &&
-           (list_empty(&redis->monitor) || may_monitor(redis->connection, account));
-}
-
 /* Gives a connection the present rules of its user. */
 static void renew(struct client_connection *connection)
 {
@@ -117,23 +82,20 @@ static void renew(struct client_connection *connection)
     struct account *now = accounts_find(login_accounts(connection), slice_of_string(before->name));
     /* `default` cannot be deleted, but is stored only from its first change on. */
     const bool is_deleted = now == NULL || (now->create != before->create && before->create != 0);
-    if (now == before) {
-        set_account(connection, now);
-        return;
+    if (redis != NULL && (now != before || !connection->has_logged_in)) {
+        redis->batch.has_old_rights = !pipeline_batch_is_empty(&redis->batch);
     }
-    if (is_deleted || (redis != NULL && !may_hear(redis, now))) {
+    if (now != before && (is_deleted || (redis != NULL && !features_may_listen(redis, now)))) {
         if (redis != NULL) {
             redis->is_ending = true;
         }
         connection_end(connection);
         return;
     }
-    if (redis != NULL) {
-        redis->has_new_rules = redis->mode == REDIS_MODE_MULTI;
-    }
     set_account(connection, now);
-    if (redis != NULL) {
-        redis_check_wait(connection);
+    if (now != before && redis != NULL) {
+        redis->transaction.has_new_rules = redis->mode == REDIS_MODE_MULTI;
+        login_check_waiting(connection);
     }
 }
 
@@ -217,6 +179,8 @@ static void discover(struct kvapp_node *node)
 
 void login_init(struct kvapp_node *node)
 {
+    accounts_init(&node->front->redis->accounts);
+    node->front->logins = &native_logins;
     caller_init(&node->front->redis->discovery.caller, node, on_discovered);
     caller_init(&node->front->redis->discovery.leader_caller, node, on_leader_users);
 }
@@ -225,6 +189,8 @@ void login_done(struct kvapp_node *node)
 {
     caller_done(&node->front->redis->discovery.caller);
     caller_done(&node->front->redis->discovery.leader_caller);
+    accounts_done(&node->front->redis->accounts);
+    acl_log_clear(&node->front->redis->acl_log);
 }
 
 void login_update(struct kvapp_node *node)

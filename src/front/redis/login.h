@@ -51,24 +51,8 @@ uint64_t login_delay_ms(const struct client_connection *connection);
 bool login_with(struct client_connection *connection, const struct resp_request *request,
                 struct slice name, struct slice password, const struct resp_writer *writer);
 
-/* Whether a connection with limits may make the request, which has passed redis_check. If not,
- * appends the error. */
-bool login_allows(struct client_connection *connection, const struct command_row *row,
-                  const struct resp_request *request, const struct resp_writer *writer);
-
-/* Lets a command of operators wait until this server knows the present users. Returns false if it
- * need not wait. */
-bool login_delays(struct client_connection *connection, const struct command_row *row);
-
-/* Takes the requests that need the present users, and those that log in. */
-enum redis_taken login_take(struct client_connection *connection, const struct command_row *row,
-                            const struct resp_request *request);
-
-/* Goes on with a connection in one of the two waiting states, if it is time. */
-void login_check_wait(struct client_connection *connection);
-
-/* Lets the connection wait until this server has applied its change of a user. */
-void login_wait_for_change(struct client_connection *connection);
+/* Ends the wait of a client that may not make its request any more, such as BLPOP. */
+void login_check_waiting(struct client_connection *connection);
 
 /* ---- login_native.c ---- */
 

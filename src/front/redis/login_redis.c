@@ -6,8 +6,6 @@
 #include "front/front.h"
 #include "node/node.h"
 
-enum { CHANGE_WAIT_MS = 1000 /* how long a follower may take to apply a change of a user */ };
-
 /* ---- what is not allowed ---- */
 
 static void note_refusal(struct client_connection *connection, const char *reason,
@@ -34,13 +32,14 @@ static void note_refusal(struct client_connection *connection, const char *reaso
 static bool must_know_users(const struct client_connection *connection,
                             const struct command_row *row)
 {
-    /* Commands for the store wait later: send_command in connection.c. */
+    /* Commands for the store wait later: may_use_batch. */
     const bool is_risky = (row->flags & ROW_ADMIN) != 0 && !redis_needs_store(row);
     return is_risky && !login_is_certain(connection) && connection->node->core.leader != 0;
 }
 
-bool login_allows(struct client_connection *connection, const struct command_row *row,
-                  const struct resp_request *request, const struct resp_writer *writer)
+/* Whether a connection with limits may make the request. If not, appends the error. */
+static bool is_allowed(struct client_connection *connection, const struct command_row *row,
+                       const struct resp_request *request, const struct resp_writer *writer)
 {
     if (must_know_users(connection, row)) {
         resp_error(writer, "CLUSTERDOWN %s", login_unlearned_sentence);
@@ -78,6 +77,125 @@ bool login_allows(struct client_connection *connection, const struct command_row
     return false;
 }
 
+/* Checks a request of a connection with limits. A command of operators waits until this server
+ * knows the present users. */
+static enum redis_taken check(struct client_connection *connection, struct resp_request *request,
+                              const struct resp_writer *writer)
+{
+    static const struct redis_wait one_turn = {.is_over = redis_wait_is_due,
+                                               .end = redis_mark_ready};
+    const struct command_row *row = redis_of(connection)->request.form.row;
+    if (connection->limits == NULL) {
+        return REDIS_NOT_HANDLED;
+    }
+    if (must_know_users(connection, row) && !login_discovery_is_late(connection->node)) {
+        return redis_delay(connection, &one_turn, 0);
+    }
+    return is_allowed(connection, row, request, writer) ? REDIS_NOT_HANDLED : REDIS_REJECTED;
+}
+
+/* ---- rights that change while a request is on its way ---- */
+
+/* Checks a request of the batch again, with those that were queued for it. Appends the error. */
+static void check_again(struct client_connection *connection, const struct redis_request *request,
+                        struct buf *error)
+{
+    const struct resp_writer writer = {.out = error, .version = 2};
+    const struct account *account = connection->account;
+    struct resp_decoder decoder = {0};
+    if (accounts_find(login_accounts(connection), slice_of_string(account->name)) != account) {
+        resp_error(&writer, "NOAUTH Authentication required."); /* The connection is ending. */
+    }
+    for (size_t i = 0; i <= request->queued_count && error->size == 0; i++) {
+        if (connection->limits != NULL) {
+            const struct resp_request arguments =
+                pipeline_batch_arguments(&redis_of(connection)->batch, &request[i], &decoder);
+            (void)is_allowed(connection, redis_find(&arguments), &arguments, &writer);
+        }
+    }
+    resp_decoder_done(&decoder);
+}
+
+/* Answers the requests for the store that the user may not make any more. Returns their number. */
+static size_t reject_forbidden(struct client_connection *connection)
+{
+    struct pipeline_batch *batch = &redis_of(connection)->batch;
+    struct redis_request *requests = pipeline_batch_requests(batch);
+    size_t count = 0;
+    for (size_t i = batch->answered; i < pipeline_batch_count(batch);
+         i += 1 + requests[i].queued_count) {
+        struct buf error = {0};
+        struct buf aborted = {0};
+        if (requests[i].form.count > 0) {
+            check_again(connection, &requests[i], &error);
+        }
+        if (error.size > 0) {
+            transaction_put_aborted(buf_slice(&error),
+                                    &(struct resp_writer){.out = &aborted, .version = 2});
+            const bool needs_prefix = requests[i].kind == REPLY_EXEC && error.data[1] != 'E';
+            redis_of(connection)->transaction.has_failed_watch |= requests[i].kind == REPLY_WATCH;
+            pipeline_batch_answer(batch, i, buf_slice(needs_prefix ? &aborted : &error));
+            requests[i].is_rejected = true;
+            count++;
+        }
+        buf_done(&error);
+        buf_done(&aborted);
+    }
+    return count;
+}
+
+/* The store executes only what the present users allow. A read has waited for them, so it is
+ * checked again before its reply. node/waits/user_changes.h has the rest. */
+static bool may_use_batch(struct client_connection *connection)
+{
+    struct kvapp_node *node = connection->node;
+    struct redis_connection *redis = redis_of(connection);
+    login_update(node);
+    const bool is_certain = connection->limits == NULL || login_is_certain(connection);
+    redis->sent.obstacle = is_certain || node->core.leader == 0 ? NULL : login_unlearned_sentence;
+    if (!is_certain || (node->core.role == RAFT_LEADER &&
+                        (redis->batch.traits & (TRAIT_WRITES | TRAIT_SCRIPT)) != 0 &&
+                        !user_changes_are_known(node, login_accounts(connection)->digest))) {
+        redis_wait_for_leader(connection);
+        return false;
+    }
+    const bool has_old_rights = redis->batch.has_old_rights;
+    redis->batch.has_old_rights = false;
+    return !has_old_rights || reject_forbidden(connection) == 0;
+}
+
+void login_check_waiting(struct client_connection *connection)
+{
+    struct buf error = {0};
+    if (connection->caller.wait != 0) {
+        redis_of(connection)->batch.has_old_rights = false;
+        check_again(connection, pipeline_batch_requests(&redis_of(connection)->batch), &error);
+    }
+    if (error.size > 0) {
+        /* Without "-" and the end of the line. */
+        waits_refuse(&connection->node->waits, &connection->caller,
+                     slice_of(error.data + 1, error.size - 3));
+    }
+    buf_done(&error);
+}
+
+static bool has_limits(const struct redis_connection *redis)
+{
+    return redis->connection->limits != NULL;
+}
+
+const struct redis_feature rights_feature = {
+    .init = login_init,
+    .step = login_update,
+    .done = login_done,
+    .opened = login_reset,
+    .reset = login_reset,
+    .closed = login_close,
+    .watches = has_limits,
+    .before = check,
+    .may_use_batch = may_use_batch,
+};
+
 /* ---- logging in ---- */
 
 bool login_with(struct client_connection *connection, const struct resp_request *request,
@@ -112,91 +230,46 @@ static bool find_credentials(const struct command_row *row, const struct resp_re
     return redis_id(row) == REDIS_AUTH;
 }
 
-static void wait_until(struct client_connection *connection, enum redis_state state,
-                       uint64_t deadline_ms)
+static void end_delay(struct client_connection *connection)
 {
-    struct redis_connection *redis = redis_of(connection);
-    redis->state = state;
-    redis->deadline_ms = deadline_ms;
-    list_push(&connection->node->front->redis->waiting, &redis->waiting);
-}
-
-void login_wait_for_change(struct client_connection *connection)
-{
-    if (kv_applied_index(connection->node->machine.kv) < redis_of(connection)->write_index) {
-        wait_until(connection, REDIS_WAITING_FOR_CHANGE,
-                   shared_now_ms(&connection->node->shared) + CHANGE_WAIT_MS);
-    }
-}
-
-bool login_delays(struct client_connection *connection, const struct command_row *row)
-{
-    const bool must_wait = row != NULL && must_know_users(connection, row) &&
-                           !login_discovery_is_late(connection->node);
-    if (must_wait && redis_of(connection)->batch.replies.size == 0) {
-        wait_until(connection, REDIS_WAITING_FOR_CHANGE, 0);
-    }
-    return must_wait;
-}
-
-void login_check_wait(struct client_connection *connection)
-{
-    struct redis_connection *redis = redis_of(connection);
-    struct kvapp_node *node = connection->node;
-    const bool is_applied = redis->state == REDIS_WAITING_FOR_CHANGE &&
-                            kv_applied_index(node->machine.kv) >= redis->write_index;
-    if (is_applied || connection->ended || shared_now_ms(&node->shared) >= redis->deadline_ms) {
-        list_remove(&redis->waiting);
-        redis->is_delay_over = redis->state == REDIS_WAITING_TO_LOG_IN;
-        redis->state = REDIS_IDLE;
-        redis_mark_ready(connection);
-    }
-}
-
-/* Whether the answer to a login has to wait. */
-static bool must_wait(struct client_connection *connection)
-{
-    struct redis_connection *redis = redis_of(connection);
-    const uint64_t delay_ms = login_delay_ms(connection);
-    if (delay_ms == 0 || redis->is_delay_over) {
-        redis->is_delay_over = false;
-        return false;
-    }
-    if (redis->batch.replies.size == 0) {
-        wait_until(connection, REDIS_WAITING_TO_LOG_IN,
-                   shared_now_ms(&connection->node->shared) + delay_ms);
-    }
-    return true;
+    redis_of(connection)->is_delay_over = true;
+    redis_mark_ready(connection);
 }
 
 /* Adds a request that is executed when this server has every change that was answered before. */
-static enum redis_taken take_after_read(struct client_connection *connection,
-                                        const struct resp_request *request)
+static enum redis_taken take_after_read(struct redis_connection *redis)
 {
-    struct redis_connection *redis = redis_of(connection);
     if (redis->batch.command_count > 0) {
         return REDIS_NEXT_BATCH; /* Its writes are executed by the leader. */
     }
     const struct command command = {.operation = OPERATION_COUNT};
-    command_encode_into_batch(&command, pipeline_batch_out(&redis->batch));
-    redis->batch.command_count = 1;
+    struct buf *commands = pipeline_batch_out(&redis->batch);
+    const size_t before = commands->size;
+    command_encode_into_batch(&command, commands);
+    redis->request.kind = REPLY_LOCAL;
+    redis->request.form.count = 1;
+    redis->request.commands_size = (uint32_t)(commands->size - before);
     redis->batch.is_complete = true;
-    pipeline_batch_add_local(&redis->batch, redis, request, REPLY_LOCAL_READ);
     return REDIS_TAKEN;
 }
 
-enum redis_taken login_take(struct client_connection *connection, const struct command_row *row,
-                            const struct resp_request *request)
+/* Takes the requests that need the present users, and those that log in. */
+static enum redis_taken take(struct client_connection *connection, struct resp_request *request,
+                             const struct resp_writer *writer)
 {
+    static const struct redis_wait after_guesses = {.is_over = redis_wait_is_due, .end = end_delay};
+    struct redis_connection *redis = redis_of(connection);
+    const struct command_row *row = redis->request.form.row;
     struct slice name;
     struct slice password;
+    (void)writer;
     switch (redis_id(row)) {
     case REDIS_ACL_DRYRUN:
     case REDIS_ACL_GETUSER:
     case REDIS_ACL_LIST:
     case REDIS_ACL_USERS:
     case REDIS_FUNCTION_STATS:
-        return take_after_read(connection, request);
+        return take_after_read(redis);
     case REDIS_AUTH:
     case REDIS_HELLO:
         break;
@@ -206,12 +279,18 @@ enum redis_taken login_take(struct client_connection *connection, const struct c
     if (!find_credentials(row, request, &name, &password)) {
         return REDIS_NOT_HANDLED;
     }
-    if (must_wait(connection)) {
-        return REDIS_NEXT_BATCH;
+    if (redis->batch.command_count > 0) {
+        return REDIS_NEXT_BATCH; /* The batch may be checked again, so it must have one user. */
     }
-    if (accounts_accept(login_accounts(connection), name, password)) {
-        return REDIS_NOT_HANDLED;
+    const uint64_t delay_ms = redis->is_delay_over ? 0 : login_delay_ms(connection);
+    if (delay_ms > 0) {
+        return redis_delay(connection, &after_guesses,
+                           shared_now_ms(&connection->node->shared) + delay_ms);
     }
+    redis->is_delay_over = false;
     /* Perhaps this server has not heard of the user yet. */
-    return take_after_read(connection, request);
+    return accounts_accept(login_accounts(connection), name, password) ? REDIS_NOT_HANDLED
+                                                                       : take_after_read(redis);
 }
+
+const struct redis_feature login_feature = {.before = take};

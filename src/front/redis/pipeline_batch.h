@@ -1,145 +1,147 @@
 /*
  * A pipeline batch: requests of one connection that are executed together, as one command of the
- * store.
+ * store. Each request has one record, which says where its bytes are:
  *
- *     commands   GET a │ GET b │ SET c          encoded as in a command batch
- *     replies    store (2) │ bytes │ store (1)  one struct pending_reply for each request, in order
- *     bytes      "PONG"                         of those replies that have some, in the same order
- *     requests   MGET a b │ PING │ SET c        as they were received, for SLOWLOG
+ *     requests   MGET a b        │ PING        │ SET c 1     struct redis_request
+ *     bytes      "MGET a b"      │ "PING" PONG │ "SET c 1"   as received, and ready replies
+ *     commands   GET a │ GET b   │             │ PUT c 1     encoded as in a command batch
  *
- * The example is MGET a b, PING, SET c.
+ * The record of EXEC is followed by those of the requests that were queued for it.
  */
 #ifndef FRONT_REDIS_PIPELINE_BATCH_H
 #define FRONT_REDIS_PIPELINE_BATCH_H
 
 #include "redis/translate.h"
 
-struct client_connection;
-struct redis_connection;
-
 enum {
     /* A batch takes no more requests beyond these limits. A single request may be larger. */
     PIPELINE_BATCH_COMMANDS_MAX = 1024,
-    PIPELINE_BATCH_BYTES_MAX = 256 * 1024,   /* of commands, and of ready replies */
-    PIPELINE_BATCH_REQUESTS_MAX = 64 * 1024, /* Of further requests, SLOWLOG has only the name. */
+    PIPELINE_BATCH_BYTES_MAX = 256 * 1024, /* of commands, and of requests with their replies */
 };
 
-#define NO_REQUEST UINT32_MAX
-
-/* How one request will be answered. */
-enum pending_reply_kind {
-    REPLY_BYTES,      /* The reply is ready: the next `size` bytes of the batch. */
-    REPLY_LOCAL,      /* The connection executes the request, whose arguments are the next bytes. */
-    REPLY_LOCAL_READ, /* The same, after a read of the store: this server then has every change that
-                         was answered before. */
-    REPLY_STORE,      /* from the store's replies, rendered as `form` says; the next bytes are the
-                         notes of the translation */
-    REPLY_WATCH,      /* OK, after noting the revisions of `form.count` keys: the next bytes */
-    REPLY_SCRIPT,     /* The store's reply to a script is already in Redis's protocol. */
-    REPLY_EXEC,       /* the replies to `form.count` guards, then the next `size` pending replies */
+/* Where the reply to a request comes from. */
+enum reply_kind {
+    REPLY_READY,  /* It is in the batch. */
+    REPLY_LOCAL,  /* The connection executes the request when the replies before it are written. */
+    REPLY_STORE,  /* The store's replies, rendered as `form` says. The batch has its notes. */
+    REPLY_WATCH,  /* OK, after the connection has noted the revisions that the store has read */
+    REPLY_SCRIPT, /* The store's reply is already in Redis's protocol. */
+    REPLY_EXEC,   /* The replies to the queued requests, if the first form.number commands hold */
 };
 
-struct pending_reply {
-    enum pending_reply_kind kind;
-    uint32_t size;
-    uint8_t version; /* of the protocol that the connection spoke when the request came */
-    bool is_silent;  /* CLIENT REPLY OFF or SKIP */
-    /* What redis/command_stats.h counts. A queued request is counted when EXEC executes it, and not
-     * when it gets the reply QUEUED. */
-    bool is_counted;
-    bool is_rejected;       /* The request was not executed, and the reply says why. */
-    uint32_t tracked_keys;  /* how many of `tracked` the request reads */
-    uint32_t request_at;    /* offset in `requests`; NO_REQUEST: not for SLOWLOG */
-    struct reply_form form; /* Its row is NULL if the command is unknown. */
+/* What the commands of a request mean for their batch. */
+enum batch_trait {
+    TRAIT_WRITES = 1 << 0,
+    TRAIT_SCRIPT = 1 << 1,
+    /* Several commands, of which one writes. The store must not stop between them, as it may in a
+     * command batch. So they share a batch only if the leader runs it like a script. */
+    TRAIT_ATOMIC = 1 << 2,
+    TRAIT_NO_FORK = 1 << 3, /* The leader cannot run them like a script. */
+    /* The reply waits until this server has applied the commands: struct request. */
+    TRAIT_APPLIED_HERE = 1 << 4,
+    TRAITS_OF_FORK = TRAIT_SCRIPT | TRAIT_ATOMIC,
+};
+
+struct redis_request {
+    /* Its row is NULL if the command is unknown. Its count is that of the request's commands, for
+     * EXEC with those that were queued. */
+    struct reply_form form;
+    uint32_t at;            /* in the batch's bytes: the request as it was received, */
+    uint32_t text_size;     /* with so many bytes, */
+    uint32_t reply_size;    /* and behind them its reply or its notes */
+    uint32_t commands_size; /* bytes of its commands */
+    uint16_t queued_count;  /* EXEC: the records that belong to it */
+    uint8_t kind;           /* enum reply_kind */
+    uint8_t traits;         /* enum batch_trait */
+    uint8_t version;        /* of the protocol that the connection spoke when the request came */
+    uint8_t database;
+    bool is_silent : 1;   /* CLIENT REPLY OFF or SKIP */
+    bool is_rejected : 1; /* The request is not executed, and the reply says why. */
+    /* The reply is QUEUED, and another record stands for the request; or its EXEC has failed. */
+    bool is_uncounted : 1;
+    bool is_tracked : 1; /* The client keeps a copy of what the request reads. */
+};
+
+/* What the store gets: the commands of all requests that have no reply yet, or of the first one. */
+struct batch_command {
+    struct slice bytes;
+    size_t end;     /* the first request that it does not cover */
+    uint32_t count; /* of commands in it */
+    uint8_t traits;
+    bool is_list;   /* Its reply is that to a command batch, even if it has only one command. */
+    bool is_shared; /* It has several requests, and the store may execute only the first ones. */
 };
 
 struct pipeline_batch {
-    /* Use pipeline_batch_out and pipeline_batch_commands. Before the first command there is room
-     * for the header with which all of them become one command. */
-    struct buf commands;
-    struct buf replies; /* struct pending_reply, raw */
+    struct buf requests;
     struct buf bytes;
-    struct buf requests;  /* for SLOWLOG: redis/slowlog.h */
-    struct buf tracked;   /* keys that clients/tracking.h tracks, each database u8 and sized key, in
-                             the order of the replies */
-    struct buf monitored; /* of a transaction: lines for MONITOR, each sized */
-    uint32_t command_count;
-    bool has_write;
-    bool has_script;
-    bool is_transaction; /* executed completely or not at all */
-    bool is_complete;    /* takes no more requests, since these depend on its replies */
-    uint64_t started_us; /* when its first request was taken */
+    /* Use pipeline_batch_out. Before the first command there is room for the header with which all
+     * of them become one command. */
+    struct buf commands;
+    struct buf nested;      /* the command, if it is not a part of `commands` */
+    size_t answered;        /* requests that have their replies, */
+    size_t answered_size;   /* and the bytes of their commands */
+    uint32_t command_count; /* of the other requests */
+    uint32_t store_count;   /* those of the other requests that have commands */
+    uint8_t traits;         /* of the other requests */
+    bool is_complete;       /* It takes no more requests, since these depend on its replies. */
+    bool has_old_rights;    /* The user has changed since the requests were checked. */
 };
 
-/* What became of a request. */
-enum redis_taken {
-    REDIS_TAKEN,       /* It is in the batch, or a reply was appended to the writer. */
-    REDIS_NOT_HANDLED, /* The function does not handle this command. */
-    REDIS_NEXT_BATCH,  /* The batch cannot take it: take it again for the next one. */
-};
-
-/* Adds a request that needs the store. It appends errors to the writer. */
-enum redis_taken pipeline_batch_add_request(struct client_connection *connection,
-                                            struct pipeline_batch *batch,
-                                            const struct command_row *row,
-                                            const struct resp_request *request,
-                                            const struct resp_writer *writer);
-
-/* Adds a pending reply, with the connection's protocol version and CLIENT REPLY mode. */
-void pipeline_batch_add_reply(struct pipeline_batch *batch, const struct redis_connection *redis,
-                              struct pending_reply reply);
-
-/* Adds a ready reply, unless it is empty, and clears the buffer. */
-void pipeline_batch_add_bytes(struct pipeline_batch *batch, const struct redis_connection *redis,
-                              struct buf *bytes);
-
-/* Adds a request that the connection executes when the replies before it are written. `kind`:
- * REPLY_LOCAL, or REPLY_LOCAL_READ, for which the caller adds one command. */
-void pipeline_batch_add_local(struct pipeline_batch *batch, const struct redis_connection *redis,
-                              const struct resp_request *request, enum pending_reply_kind kind);
-
-/* Moves everything in `from` to the end of `to`. */
-void pipeline_batch_move(struct pipeline_batch *to, struct pipeline_batch *from);
-
-/* Whether a pending reply is made from replies of the store. */
-static inline bool pending_reply_needs_store(const struct pending_reply *reply)
+static inline struct redis_request *pipeline_batch_requests(const struct pipeline_batch *batch)
 {
-    return reply->kind != REPLY_BYTES && reply->kind != REPLY_LOCAL;
+    return (struct redis_request *)batch->requests.data;
 }
 
-/* Returns how many of the store's commands a pending reply needs. For REPLY_EXEC these are only the
- * guards. */
-uint32_t pending_reply_commands(const struct pending_reply *reply);
+static inline size_t pipeline_batch_count(const struct pipeline_batch *batch)
+{
+    return batch->requests.size / sizeof(struct redis_request);
+}
 
-/* Returns the buffer to which encoded commands are appended. */
+static inline bool pipeline_batch_is_empty(const struct pipeline_batch *batch)
+{
+    return batch->requests.size == 0;
+}
+
+/* Returns the bytes of all commands. */
+static inline size_t pipeline_batch_commands_size(const struct pipeline_batch *batch)
+{
+    return batch->commands.size == 0 ? 0 : batch->commands.size - BATCH_HEADER_MAX;
+}
+
+/* Returns the reply to a request, or its notes. */
+static inline struct slice pipeline_batch_reply(const struct pipeline_batch *batch,
+                                                const struct redis_request *request)
+{
+    return slice_of(batch->bytes.data + request->at + request->text_size, request->reply_size);
+}
+
+/* Returns the arguments of a request that was not rejected. They are valid until the batch or the
+ * decoder changes. The caller frees the decoder, which may serve several requests. */
+struct resp_request pipeline_batch_arguments(const struct pipeline_batch *batch,
+                                             const struct redis_request *request,
+                                             struct resp_decoder *decoder);
+
+/* Returns the buffer to which the commands of the next request are appended. */
 struct buf *pipeline_batch_out(struct pipeline_batch *batch);
 
-/* Returns all encoded commands. */
-static inline struct slice pipeline_batch_commands(const struct pipeline_batch *batch)
-{
-    return batch->commands.size == 0 ? slice_of(NULL, 0)
-                                     : slice_of(batch->commands.data + BATCH_HEADER_MAX,
-                                                batch->commands.size - BATCH_HEADER_MAX);
-}
+/* Adds a request whose commands have been appended. */
+void pipeline_batch_add(struct pipeline_batch *batch, const struct redis_request *request,
+                        struct slice text, struct slice reply);
 
-/* Returns the first `count` commands, encoded. */
-struct slice pipeline_batch_first_commands(const struct pipeline_batch *batch, uint32_t count);
+/* Moves the queued requests behind the newest one, which is their EXEC and counts their commands.
+ */
+void pipeline_batch_move(struct pipeline_batch *to, struct pipeline_batch *queued);
 
-/* Whether one of the encoded commands writes. A request that may write can become commands that do
- * not. */
-bool pipeline_batch_has_write(struct slice commands);
+/* Gives a request that has no reply yet this one, and removes its commands. */
+void pipeline_batch_answer(struct pipeline_batch *batch, size_t index, struct slice reply);
 
-/* How much of a batch has been answered, from its beginning. */
-struct pipeline_batch_progress {
-    size_t replies;
-    size_t bytes;
-    size_t tracked;
-    uint32_t commands;
-};
+/* Makes the command. There must be a request that has commands. */
+struct batch_command pipeline_batch_command(struct pipeline_batch *batch, bool is_first_alone);
 
-/* Removes the answered part. */
-void pipeline_batch_remove(struct pipeline_batch *batch,
-                           const struct pipeline_batch_progress *progress);
+/* Notes that the requests before this one have their replies. Clears the batch after the last. */
+void pipeline_batch_advance(struct pipeline_batch *batch, size_t end);
+
 void pipeline_batch_clear(struct pipeline_batch *batch);
 void pipeline_batch_done(struct pipeline_batch *batch);
 

@@ -80,18 +80,17 @@ static bool is_rejected(struct kvapp_node *node, const struct request *request,
     return false;
 }
 
-/* Rejects a MULTI with scripts if one of its other commands needs space that is not there. Then it
- * has taken the request from the queue. */
-static bool rejects_transaction(struct kvapp_node *node, const struct request *request,
-                                struct slice transaction)
+/* Rejects a request if one of its commands, other than scripts, needs space that is not there. Then
+ * it has taken the request from the queue. */
+static bool rejects_commands(struct kvapp_node *node, const struct request *request,
+                             struct slice bytes)
 {
-    struct reader commands = reader_of(slice_of(transaction.data + 1, transaction.size - 1));
-    while (transaction.data[0] == SCRIPT_TRANSACTION && disk_full_is_reached(&node->disk_full) &&
-           commands.left > 0) {
-        const struct slice command = reader_sized(&commands);
-        if (!script_is_request(command) && disk_full_concerns(command)) {
+    struct script_parts parts = script_parts_of(bytes);
+    struct slice part;
+    while (disk_full_is_reached(&node->disk_full) && script_parts_next(&parts, &part)) {
+        if (!script_is_request(part) && disk_full_concerns(part)) {
             request_queue_take(&node->proposer.scripts);
-            return disk_full_rejects(&node->disk_full, request, command);
+            return disk_full_rejects(&node->disk_full, request, part);
         }
     }
     return false;
@@ -123,8 +122,8 @@ static bool run(struct script_runner *runner, struct request request)
     buf_clear(entries);
     buf_clear(&runner->state.messages);
     buf_clear(&runner->state.calls.records);
-    buf_clear(&node->front->redis->monitors.of_calls);
-    if (rejects_transaction(node, &request, buf_slice(&runner->script))) {
+    runner->state.reads = (struct map_counts){0};
+    if (rejects_commands(node, &request, buf_slice(&runner->script))) {
         return true;
     }
     runner->state.is_full = memory_limit_is_reached(&node->memory);
@@ -139,13 +138,16 @@ static bool run(struct script_runner *runner, struct request request)
     }
     if (runner->state.is_cancelled || needs_level(node, buf_slice(entries))) {
         /* It stays in the queue. */
+        FEATURES_CALL(script_ended, node, false)
         buf_done(request.prepared);
         free(request.prepared);
         return false;
     }
     request_queue_take(&node->proposer.scripts);
     server_stats_add_calls(&node->front->redis->stats, &runner->state.calls);
-    monitor_show_calls(node);
+    node->apply.keys.hits += runner->state.reads.hits;
+    node->apply.keys.misses += runner->state.reads.misses;
+    FEATURES_CALL(script_ended, node, true)
     if (is_rejected(node, &request, buf_slice(entries), runner->state.messages.size)) {
         return false; /* The state has changes that will not be logged. */
     }
@@ -240,8 +242,8 @@ static void on_refused(struct script_state *state, const char *reason, struct sl
 
 static void on_call(struct script_state *state, const struct resp_request *request)
 {
-    monitor_note_call(CONTAINER_OF(state, struct script_runner, state)->node, state->database,
-                      request);
+    struct kvapp_node *node = CONTAINER_OF(state, struct script_runner, state)->node;
+    FEATURES_CALL(script_called, node, state->database, request)
 }
 
 /* In the timing modes for demonstrations, a turn comes only once a period. */
@@ -262,7 +264,7 @@ static void begin(struct script_runner *runner, uint64_t time_ms)
     kv_note_written(state->kv, WAITS_FOR_ELEMENTS, node->waits.queue.notes_written);
     state->on_refused = on_refused;
     state->clock_us = clock_us;
-    state->on_call = monitors_look(&node->front->redis->monitors) ? on_call : NULL;
+    state->on_call = on_call;
     state->accounts = &node->front->redis->accounts;
     state->subscriptions = &node->front->redis->pubsub.subscriptions;
     state->pause = node->config.timing.paced ? NULL : pause;

@@ -58,7 +58,8 @@ static void tell(struct kvapp_node *node, const char *name, const struct member_
     buf_done(&text);
 }
 
-void sentinel_step(struct kvapp_node *node)
+/* Tells the clients of this server if there is another leader. */
+static void step(struct kvapp_node *node)
 {
     struct sentinel *sentinel = &node->front->redis->sentinel;
     const uint64_t membership = raft_membership(node->core.raft)->index;
@@ -78,3 +79,5 @@ void sentinel_step(struct kvapp_node *node)
     }
     node->shared.more_work = true; /* pubsub_step hands out the messages. */
 }
+
+const struct redis_feature sentinel_feature = {.step = step};

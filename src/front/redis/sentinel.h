@@ -29,7 +29,4 @@ struct sentinel {
 /* Notes the name by which a client asks for the leader. */
 void sentinel_note_name(struct sentinel *sentinel, struct slice name);
 
-/* Tells the clients of this server if there is another leader, once a turn. */
-void sentinel_step(struct kvapp_node *node);
-
 #endif

@@ -196,3 +196,17 @@ void server_stats_reset(struct kvapp_node *node)
         };
     }
 }
+
+static void init(struct kvapp_node *node)
+{
+    command_stats_init(&node->front->redis->command_stats);
+    server_stats_init(&node->front->redis->stats);
+}
+
+static void done(struct kvapp_node *node)
+{
+    command_stats_done(&node->front->redis->command_stats);
+    server_stats_done(&node->front->redis->stats);
+}
+
+const struct redis_feature stats_feature = {.init = init, .step = server_stats_step, .done = done};

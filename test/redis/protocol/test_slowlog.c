@@ -10,23 +10,16 @@
 
 #include <cmocka.h>
 
-/* Returns the arguments of the newest entry, separated by "|". Without bytes, the request was not
- * kept. */
-static void show(const char *name, struct slice bytes, char ret_text[1024])
+/* Returns the arguments of the newest entry, separated by "|". */
+static void show(struct slice bytes, char ret_text[1024])
 {
     struct slowlog slowlog = {0};
     struct resp_decoder decoder = {0};
     struct resp_request received;
-    struct buf kept = {0};
     size_t size;
-    if (bytes.size > 0) {
-        assert_int_equal(resp_decode(&decoder, bytes, &received, &size), 0);
-        slowlog_keep(&received, &kept);
-        slowlog_keep(&received, &kept); /* The next request does not matter. */
-    }
+    assert_int_equal(resp_decode(&decoder, bytes, &received, &size), 0);
     const struct slow_request request = {
-        .row = redis_find_name(slice_of_string(name)),
-        .arguments = buf_slice(&kept),
+        .request = received,
         .time_s = 5,
         .duration_us = 7,
         .address = "127.0.0.1:1",
@@ -51,7 +44,6 @@ static void show(const char *name, struct slice bytes, char ret_text[1024])
     }
     assert_non_null(at);
     buf_done(&out);
-    buf_done(&kept);
     resp_decoder_done(&decoder);
     slowlog_clear(&slowlog);
 }
@@ -60,22 +52,20 @@ static void requests_are_shown_as_they_were_sent(void **state)
 {
     (void)state;
     static const struct {
-        const char *name;
         const char *bytes;
         const char *shown;
     } cases[] = {
-        {"get", "*2\r\n$3\r\nGet\r\n$1\r\na\r\n*1\r\n$4\r\nPING\r\n", "Get|a"},
-        {"get", "GET  'a b'\r\nPING\r\n", "GET|a b"},
-        {"set", "*3\r\n$3\r\nSET\r\n$1\r\na\r\n$0\r\n\r\n", "SET|a|"},
-        {"auth", "*3\r\n$4\r\nauth\r\n$1\r\nu\r\n$1\r\np\r\n", "auth|(redacted)|(redacted)"},
-        {"auth", "AUTH p\r\n", "AUTH|(redacted)"},
-        {"hello", "HELLO 3 AUTH u p SETNAME n\r\n", "HELLO|3|AUTH|(redacted)|(redacted)|SETNAME|n"},
-        {"config|set", "CONFIG SET requirepass p\r\n", "CONFIG|SET|requirepass|(redacted)"},
-        {"get", "", "get"},
+        {"*2\r\n$3\r\nGet\r\n$1\r\na\r\n*1\r\n$4\r\nPING\r\n", "Get|a"},
+        {"GET  'a b'\r\nPING\r\n", "GET|a b"},
+        {"*3\r\n$3\r\nSET\r\n$1\r\na\r\n$0\r\n\r\n", "SET|a|"},
+        {"*3\r\n$4\r\nauth\r\n$1\r\nu\r\n$1\r\np\r\n", "auth|(redacted)|(redacted)"},
+        {"AUTH p\r\n", "AUTH|(redacted)"},
+        {"HELLO 3 AUTH u p SETNAME n\r\n", "HELLO|3|AUTH|(redacted)|(redacted)|SETNAME|n"},
+        {"CONFIG SET requirepass p\r\n", "CONFIG|SET|requirepass|(redacted)"},
     };
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         char shown[1024];
-        show(cases[i].name, slice_of_string(cases[i].bytes), shown);
+        show(slice_of_string(cases[i].bytes), shown);
         assert_string_equal(shown, cases[i].shown);
     }
 }
@@ -95,7 +85,7 @@ static void of_large_requests_only_the_beginning_is_shown(void **state)
         size += snprintf(expected + size, sizeof expected - (size_t)size, "|%02d", i);
     }
     (void)snprintf(expected + size, sizeof expected - (size_t)size, "|... (9 more arguments)");
-    show("del", buf_slice(&request), shown);
+    show(buf_slice(&request), shown);
     assert_string_equal(shown, expected);
     buf_done(&request);
 }

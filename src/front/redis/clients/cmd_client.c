@@ -51,10 +51,7 @@ bool client_set_name(struct redis_connection *redis, struct slice name,
 static uint64_t idle_s(const struct redis_connection *redis)
 {
     const struct kvapp_node *node = redis->connection->node;
-    const uint64_t opened_us = redis->opened_ms * 1000;
-    const uint64_t newest_us = redis->batch.started_us;
-    const uint64_t since_us = newest_us > opened_us ? newest_us : opened_us;
-    return redis->state == REDIS_IDLE ? (io_now_us(node->io) - since_us) / 1000000 : 0;
+    return redis->wait == NULL ? (io_now_us(node->io) - redis->active_us) / 1000000 : 0;
 }
 
 static unsigned subscription_count(const struct redis_connection *redis, enum channel_kind kind)
@@ -62,7 +59,7 @@ static unsigned subscription_count(const struct redis_connection *redis, enum ch
     return redis->pubsub == NULL ? 0 : redis->pubsub->subscriber.counts[kind];
 }
 
-enum { FLAGS_MAX = 10 };
+enum { FLAGS_MAX = FEATURES_MAX + 8 };
 
 /* Writes a letter for each fact about the client, in the order of redis-server. */
 static const char *flags_of(const struct redis_connection *redis, char ret_flags[FLAGS_MAX])
@@ -72,8 +69,6 @@ static const char *flags_of(const struct redis_connection *redis, char ret_flags
         char letter;
         bool is_set;
     } flags[] = {
-        {'O', !list_empty(&redis->monitor)},
-        {'P', pubsub_has_subscriptions(redis)},
         {'x', redis->mode == REDIS_MODE_MULTI},
         {'b', redis_is_blocked(redis->connection)},
         {'t', tracking != NULL},
@@ -82,7 +77,7 @@ static const char *flags_of(const struct redis_connection *redis, char ret_flags
         {'e', redis->is_never_evicted},
         {'T', redis->is_no_touch},
     };
-    size_t count = 0;
+    size_t count = features_listened(redis, ret_flags);
     for (size_t i = 0; i < sizeof flags / sizeof flags[0]; i++) {
         if (flags[i].is_set) {
             ret_flags[count++] = flags[i].letter;
@@ -95,17 +90,16 @@ static const char *flags_of(const struct redis_connection *redis, char ret_flags
 /* Returns the number of requests that are queued for EXEC; -1: there is no transaction. */
 static int queued_count(const struct redis_connection *redis)
 {
-    return redis->mode == REDIS_MODE_MULTI
-               ? (int)(redis->queued.replies.size / sizeof(struct pending_reply))
-               : -1;
+    return redis->mode == REDIS_MODE_MULTI ? (int)pipeline_batch_count(&redis->transaction.queued)
+                                           : -1;
 }
 
 /* Appends all of Redis's fields, since some clients fail without one of them. */
 void client_describe(const struct client_connection *connection, struct buf *out)
 {
     const struct redis_connection *redis = redis_of(connection);
-    const struct pipeline_batch *queued = &redis->queued;
-    size_t queued_size = queued->commands.size + queued->replies.size + queued->bytes.size;
+    const struct pipeline_batch *queued = &redis->transaction.queued;
+    size_t queued_size = queued->commands.size + queued->requests.size + queued->bytes.size;
     size_t unsent = send_buffer_size(&connection->out);
     char peer[ADDRESS_SIZE_MAX];
     char flags[FLAGS_MAX];
@@ -125,7 +119,8 @@ void client_describe(const struct client_connection *connection, struct buf *out
               redis->received.capacity - redis->received.size, queued_size, unsent);
     buf_print(out, "tot-mem=%zu events=r cmd=%s user=%s redir=%" PRId64 " resp=%u lib-name=",
               redis->received.capacity + queued_size + unsent,
-              redis->row == NULL ? "NULL" : redis->row->name, connection->account->name,
+              redis->request.form.row == NULL ? "NULL" : redis->request.form.row->name,
+              connection->account->name,
               redis->tracking == NULL ? -1 : (int64_t)redis->tracking->redirect, redis->version);
     buf_append_slice(out, buf_slice(&redis->library));
     buf_print(out, " lib-ver=");

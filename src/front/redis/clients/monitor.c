@@ -1,7 +1,7 @@
 #include "front/redis/clients/monitor.h"
 
 #include "front/front.h"
-#include "front/redis/execute.h"
+#include "front/redis/login.h"
 #include "node/node.h"
 
 #include <inttypes.h>
@@ -9,12 +9,16 @@
 enum {
     CALLS_SIZE_MAX = 8 * 1024 * 1024, /* bytes of lines for one script; its other calls are not
                                          shown */
-    KEPT_SIZE = 16 * 1024,            /* bytes that empty buffers may keep */
 };
 
 static struct monitors *monitors_of(const struct kvapp_node *node)
 {
     return &node->front->redis->monitors;
+}
+
+static bool is_watched(const struct kvapp_node *node)
+{
+    return !list_empty(&monitors_of(node)->all);
 }
 
 /* ---- lines ---- */
@@ -89,77 +93,113 @@ static void show(struct kvapp_node *node, struct slice line, const struct redis_
             pubsub_send(pubsub_client_of(to), buf_slice(&monitors->text));
         }
     }
-    buf_clear(&monitors->text);
-    buf_shrink(&monitors->text, KEPT_SIZE);
+    redis_clear_buffer(&monitors->text);
 }
 
 /* ---- requests ---- */
 
-void monitor_note(struct client_connection *connection, const struct command_row *row,
-                  const struct resp_request *request, struct buf *reply)
+static void show_request(struct client_connection *connection, uint8_t database,
+                         const struct resp_request *request, struct buf *own)
 {
-    struct redis_connection *redis = redis_of(connection);
     char client[ADDRESS_SIZE_MAX];
     struct buf line = {0};
-    if ((row->flags & ROW_ADMIN) != 0) {
+    if ((redis_find(request)->flags & ROW_ADMIN) == 0) {
+        io_stream_peer(connection->stream, client);
+        put_request(database, client, request, &line);
+        show(connection->node, buf_slice(&line), redis_of(connection), own);
+        buf_done(&line);
+    }
+}
+
+/* Shows a request that is executed now. A transaction is shown with its reply, so later requests
+ * wait for that. */
+static void taken(struct client_connection *connection, const struct resp_request *request,
+                  const struct resp_writer *writer)
+{
+    struct redis_connection *redis = redis_of(connection);
+    if (!is_watched(connection->node) || redis->request.is_rejected ||
+        redis->request.is_uncounted) {
         return;
     }
-    io_stream_peer(connection->stream, client);
-    const bool is_exec = redis_id(row) == REDIS_EXEC && redis->batch.is_transaction;
-    put_request(is_exec ? redis->queued_database : redis_database(redis), client, request, &line);
-    if (redis->is_queued) {
-        buf_put_sized(&redis->queued.monitored, buf_slice(&line));
-    } else if (is_exec) {
-        buf_put_sized(&redis->batch.monitored, buf_slice(&line));
+    if (redis->request.kind == REPLY_EXEC) {
+        redis->batch.is_complete = true;
     } else {
-        show(connection->node, buf_slice(&line), redis, reply);
+        show_request(connection, redis_database(redis), request,
+                     redis->request.kind == REPLY_READY ? writer->out : NULL);
     }
-    buf_done(&line);
 }
 
-void monitor_note_exec(struct client_connection *connection, struct slice kept, bool is_executed)
+/* Shows the requests of a transaction if they were executed, and then its EXEC. */
+static void after_replies(const struct redis_answered *answered)
 {
-    struct reader lines = reader_of(kept);
-    while (lines.left > 0) {
-        const struct slice line = reader_sized(&lines);
-        if (is_executed || lines.left == 0) {
-            show(connection->node, line, redis_of(connection), NULL);
+    struct client_connection *connection = answered->connection;
+    const struct pipeline_batch *batch = &redis_of(connection)->batch;
+    for (size_t i = 0; is_watched(connection->node) && i < answered->count; i++) {
+        const struct redis_request *exec = &answered->requests[i];
+        if (exec->kind != REPLY_EXEC) {
+            continue;
         }
+        struct resp_decoder decoder = {0};
+        for (size_t n = 1; n <= exec->queued_count && !exec[n].is_uncounted; n++) {
+            const struct resp_request queued = pipeline_batch_arguments(batch, &exec[n], &decoder);
+            show_request(connection, exec[n].database, &queued, NULL);
+        }
+        const struct resp_request request = pipeline_batch_arguments(batch, exec, &decoder);
+        show_request(connection, exec->database, &request, NULL);
+        resp_decoder_done(&decoder);
     }
 }
 
-void monitor_note_call(struct kvapp_node *node, uint8_t database,
-                       const struct resp_request *request)
+static void script_called(struct kvapp_node *node, uint8_t database,
+                          const struct resp_request *request)
 {
     struct buf line = {0};
     struct buf *lines = &monitors_of(node)->of_calls;
-    if (lines->size < CALLS_SIZE_MAX) {
+    if (is_watched(node) && lines->size < CALLS_SIZE_MAX) {
         put_request(database, "lua", request, &line);
         buf_put_sized(lines, buf_slice(&line));
         buf_done(&line);
     }
 }
 
-void monitor_show_calls(struct kvapp_node *node)
+static void script_ended(struct kvapp_node *node, bool counts)
 {
     struct buf *lines = &monitors_of(node)->of_calls;
-    struct reader reader = reader_of(buf_slice(lines));
-    while (reader.left > 0) {
+    for (struct reader reader = reader_of(buf_slice(lines)); counts && reader.left > 0;) {
         show(node, reader_sized(&reader), NULL, NULL);
     }
-    buf_clear(lines);
-    buf_shrink(lines, KEPT_SIZE);
+    redis_clear_buffer(lines);
 }
 
 /* ---- clients that look ---- */
 
-bool monitor_allows(const struct command_row *row, const struct resp_writer *writer)
+static char listens(const struct redis_connection *redis)
 {
-    const bool is_refused = pause_may_write(row) || (row->flags & ROW_READS) != 0;
-    if (is_refused) {
-        resp_error(writer, "ERR Replica can't interact with the keyspace");
+    return list_empty(&redis->monitor) ? 0 : 'O';
+}
+
+static bool may_listen(const struct redis_connection *redis, const struct account *account)
+{
+    const struct slice name = slice_of_string("monitor");
+    const struct resp_request request = {.arguments = &name, .count = 1};
+    size_t place;
+    return listens(redis) == 0 ||
+           ((redis->connection->has_logged_in || user_is_open(account->user)) &&
+            accounts_check(login_accounts(redis->connection), account, redis_find(&request),
+                           &request, &place) == USER_MAY);
+}
+
+static enum redis_taken before(struct client_connection *connection, struct resp_request *request,
+                               const struct resp_writer *writer)
+{
+    const struct command_row *row = redis_of(connection)->request.form.row;
+    (void)request;
+    if (listens(redis_of(connection)) == 0 ||
+        (!pause_may_write(row) && (row->flags & ROW_READS) == 0)) {
+        return REDIS_NOT_HANDLED;
     }
-    return !is_refused;
+    resp_error(writer, "ERR Replica can't interact with the keyspace");
+    return REDIS_REJECTED;
 }
 
 void cmd_monitor(struct client_connection *connection, const struct resp_request *request,
@@ -176,18 +216,44 @@ void cmd_monitor(struct client_connection *connection, const struct resp_request
     }
 }
 
-void monitor_end(struct redis_connection *redis)
+static bool watches(const struct redis_connection *redis)
 {
-    list_remove(&redis->monitor);
+    return is_watched(redis->connection->node);
 }
 
-void monitors_init(struct monitors *monitors)
+static void opened(struct client_connection *connection)
 {
-    list_init(&monitors->all);
+    list_init(&redis_of(connection)->monitor);
 }
 
-void monitors_done(struct monitors *monitors)
+static void end(struct client_connection *connection)
 {
-    buf_done(&monitors->text);
-    buf_done(&monitors->of_calls);
+    list_remove(&redis_of(connection)->monitor);
 }
+
+static void init(struct kvapp_node *node)
+{
+    list_init(&monitors_of(node)->all);
+}
+
+static void done(struct kvapp_node *node)
+{
+    buf_done(&monitors_of(node)->text);
+    buf_done(&monitors_of(node)->of_calls);
+}
+
+const struct redis_feature monitor_feature = {
+    .init = init,
+    .done = done,
+    .opened = opened,
+    .reset = end,
+    .closed = end,
+    .listens = listens,
+    .may_listen = may_listen,
+    .watches = watches,
+    .before = before,
+    .taken = taken,
+    .after_replies = after_replies,
+    .script_called = script_called,
+    .script_ended = script_ended,
+};

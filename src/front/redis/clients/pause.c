@@ -45,10 +45,8 @@ bool pause_may_write(const struct command_row *row)
 
 static bool may_transaction_write(const struct pipeline_batch *queued)
 {
-    struct pending_reply reply;
-    for (size_t at = 0; at < queued->replies.size; at += sizeof reply) {
-        memcpy(&reply, queued->replies.data + at, sizeof reply);
-        if (reply.form.row != NULL && pause_may_write(reply.form.row)) {
+    for (size_t i = 0; i < pipeline_batch_count(queued); i++) {
+        if (pause_may_write(pipeline_batch_requests(queued)[i].form.row)) {
             return true;
         }
     }
@@ -60,7 +58,7 @@ static bool may_request_write(const struct client_connection *connection,
 {
     const struct redis_connection *redis = redis_of(connection);
     if (redis_id(row) == REDIS_EXEC) {
-        return redis->mode == REDIS_MODE_MULTI && may_transaction_write(&redis->queued);
+        return redis->mode == REDIS_MODE_MULTI && may_transaction_write(&redis->transaction.queued);
     }
     return pause_may_write(row) &&
            !(redis_runs_script(row) && is_reading_script(connection, row, request));
@@ -68,42 +66,35 @@ static bool may_request_write(const struct client_connection *connection,
 
 /* ---- waiting ---- */
 
-bool pause_delays(struct client_connection *connection, const struct command_row *row,
-                  const struct resp_request *request)
+static bool is_over(struct client_connection *connection)
 {
-    struct client_pause *pause = pause_of(connection);
-    struct redis_connection *redis = redis_of(connection);
-    if (pause->until_ms == 0) {
-        return false;
-    }
-    if (shared_now_ms(&connection->node->shared) >= pause->until_ms) {
-        *pause = (struct client_pause){0};
-        return false;
-    }
-    if (!pause->is_for_all && !may_request_write(connection, row, request)) {
-        return false;
-    }
-    if (redis->batch.replies.size == 0) { /* Otherwise the requests before it come first. */
-        redis->state = REDIS_PAUSED;
-        list_push(&connection->node->front->redis->waiting, &redis->waiting);
-    }
-    return true;
+    return connection->ended ||
+           shared_now_ms(&connection->node->shared) >= pause_of(connection)->until_ms;
 }
 
-void pause_check(struct client_connection *connection)
+static enum redis_taken before(struct client_connection *connection, struct resp_request *request,
+                               const struct resp_writer *writer)
 {
-    struct redis_connection *redis = redis_of(connection);
-    if (connection->ended) {
-        /* Nobody waits for the request any more, and it must not be executed much later. */
-        list_remove(&redis->waiting);
-        redis->state = REDIS_IDLE;
-        connection_abort(connection);
-    } else if (shared_now_ms(&connection->node->shared) >= pause_of(connection)->until_ms) {
-        list_remove(&redis->waiting);
-        redis->state = REDIS_IDLE;
-        redis_mark_ready(connection);
+    static const struct redis_wait paused = {
+        .is_over = is_over, .end = redis_end_delay, .is_blocked = true};
+    struct client_pause *pause = pause_of(connection);
+    (void)writer;
+    if (shared_now_ms(&connection->node->shared) >= pause->until_ms) {
+        *pause = (struct client_pause){0};
+        return REDIS_NOT_HANDLED;
     }
+    return pause->is_for_all ||
+                   may_request_write(connection, redis_of(connection)->request.form.row, request)
+               ? redis_delay(connection, &paused, 0)
+               : REDIS_NOT_HANDLED;
 }
+
+static bool is_paused(const struct redis_connection *redis)
+{
+    return pause_of(redis->connection)->until_ms != 0;
+}
+
+const struct redis_feature pause_feature = {.watches = is_paused, .before = before};
 
 /* ---- CLIENT PAUSE, CLIENT UNPAUSE ---- */
 
@@ -138,6 +129,6 @@ void cmd_client_unpause(struct client_connection *connection, const struct resp_
 {
     (void)request;
     *pause_of(connection) = (struct client_pause){0};
-    connection->node->shared.more_work = true; /* The next turn calls pause_check. */
+    connection->node->shared.more_work = true; /* The next turn ends the waits. */
     resp_status(writer, "OK");
 }

@@ -9,9 +9,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-struct client_connection;
 struct command_row;
-struct resp_request;
 
 struct client_pause {
     uint64_t until_ms; /* 0: there is no pause */
@@ -20,12 +18,5 @@ struct client_pause {
 
 /* Whether CLIENT PAUSE WRITE concerns the command. */
 bool pause_may_write(const struct command_row *row);
-
-/* Whether the request has to wait. It must then be taken again later. */
-bool pause_delays(struct client_connection *connection, const struct command_row *row,
-                  const struct resp_request *request);
-
-/* Goes on with a connection in the state REDIS_PAUSED if the pause is over. */
-void pause_check(struct client_connection *connection);
 
 #endif

@@ -70,7 +70,7 @@ void tracking_off(struct redis_connection *redis)
         note_written(tracking, node, false);
         tracked_keys_clear(&tracking->keys);
         buf_done(&tracking->unchecked);
-        node->shared.more_work = true; /* tracking_step frees the keys. */
+        node->shared.more_work = true; /* The next step frees the keys. */
     }
 }
 
@@ -90,10 +90,9 @@ static void tell_broken(struct tracking *tracking, struct tracking_client *clien
     }
 }
 
-/* Tells a client which of its copies are outdated. `keys` is an array as clients get it; empty: all
- * of them. */
-static void tell(struct tracking *tracking, struct tracking_client *client, struct slice keys)
+void tracking_tell(struct tracking_client *client, struct slice keys)
 {
+    struct tracking *tracking = tracking_of(client->redis->connection->node);
     struct redis_connection *to = client->redis;
     if (client->redirect != 0) {
         to = redis_find_client(to->connection->node, client->redirect);
@@ -122,13 +121,14 @@ static void tell(struct tracking *tracking, struct tracking_client *client, stru
     pubsub_send(pubsub_client_of(to), buf_slice(&tracking->text));
 }
 
-static void tell_key(struct tracking *tracking, struct tracking_client *client, struct slice key)
+void tracking_tell_key(struct tracking_client *client, struct slice key)
 {
+    struct tracking *tracking = tracking_of(client->redis->connection->node);
     const struct resp_writer writer = {.out = &tracking->room, .version = 3};
     buf_clear(&tracking->room);
     resp_array(&writer, 1);
     resp_bulk(&writer, key);
-    tell(tracking, client, buf_slice(&tracking->room));
+    tracking_tell(client, buf_slice(&tracking->room));
 }
 
 static void tell_all_to_forget(struct tracking *tracking)
@@ -136,118 +136,15 @@ static void tell_all_to_forget(struct tracking *tracking)
     tracked_keys_clear(&tracking->keys);
     buf_clear(&tracking->unchecked);
     for (const struct list *at = tracking->clients.next; at != &tracking->clients; at = at->next) {
-        tell(tracking, CONTAINER_OF(at, struct tracking_client, link), slice_of(NULL, 0));
+        tracking_tell(CONTAINER_OF(at, struct tracking_client, link), slice_of(NULL, 0));
     }
 }
 
-/* Returns the client with this id if the keys that it reads are tracked, or NULL. */
-static struct tracking_client *find_reader(const struct kvapp_node *node, uint64_t id)
+struct tracking_client *tracking_find_reader(const struct kvapp_node *node, uint64_t id)
 {
     struct redis_connection *redis = redis_find_client(node, id);
     struct tracking_client *client = redis == NULL ? NULL : redis->tracking;
     return client == NULL || client->is_broadcast ? NULL : client;
-}
-
-/* ---- reads ---- */
-
-/* Whether the keys of the client's next request are tracked. */
-static bool is_tracked(const struct tracking_client *client, const struct command_row *row)
-{
-    const bool is_wanted = client->is_opt_in ? client->has_chosen : !client->has_chosen;
-    return !client->is_broadcast && is_wanted &&
-           ((row->flags & ROW_READS) != 0 || redis_runs_script(row));
-}
-
-void tracking_keep_keys(const struct redis_connection *redis, const struct command_row *row,
-                        const struct resp_request *request, struct pipeline_batch *batch)
-{
-    struct pending_reply reply;
-    uint8_t *at = batch->replies.data + batch->replies.size - sizeof reply;
-    if (!is_tracked(redis->tracking, row)) {
-        return;
-    }
-    const struct key_places places = redis_key_places(row, request);
-    const size_t count = key_places_count(&places);
-    for (size_t i = 0; i < count; i++) {
-        buf_put_u8(&batch->tracked, redis_database(redis));
-        buf_put_sized(&batch->tracked, request->arguments[key_places_at(&places, i)]);
-    }
-    memcpy(&reply, at, sizeof reply);
-    reply.tracked_keys = (uint32_t)count;
-    memcpy(at, &reply, sizeof reply);
-}
-
-void tracking_end_request(struct redis_connection *redis, const struct command_row *row,
-                          const struct resp_request *request)
-{
-    struct tracking_client *client = redis->tracking;
-    const bool is_of_client = row != NULL && strncmp(row->name, "client|", 7) == 0;
-    if (row != NULL && redis->is_queued && redis_id(row) == REDIS_CLIENT_CACHING) {
-        client->has_chosen = client->has_chosen ||
-                             (client->is_opt_in && argument_is(request, 2, "yes")) ||
-                             (client->is_opt_out && argument_is(request, 2, "no"));
-    } else if (redis->mode != REDIS_MODE_MULTI && !is_of_client) {
-        client->has_chosen = false;
-    }
-}
-
-size_t tracking_note_read(struct redis_connection *redis, struct slice keys, uint32_t count,
-                          uint64_t index)
-{
-    struct kvapp_node *node = redis->connection->node;
-    struct tracking *tracking = tracking_of(node);
-    const bool is_reader = redis->tracking != NULL && !redis->tracking->is_broadcast;
-    const uint64_t applied = kv_applied_index(node->machine.kv);
-    const bool is_current =
-        index == 0 || index > applied || (index == applied && index != tracking->told_index);
-    struct reader reader = reader_of(keys);
-    for (uint32_t i = 0; i < count; i++) {
-        const uint8_t database = reader_u8(&reader);
-        const struct slice key = reader_sized(&reader);
-        if (is_reader && is_current) {
-            tracked_keys_add(&tracking->keys, key, redis->id);
-        } else if (is_reader) {
-            buf_put_u64(&tracking->unchecked, redis->id);
-            buf_put_u64(&tracking->unchecked, index);
-            buf_put_u8(&tracking->unchecked, database);
-            buf_put_sized(&tracking->unchecked, key);
-            node->shared.more_work = true;
-        }
-    }
-    return keys.size - reader.left;
-}
-
-/* Whether the key exists, and was last written before this entry. */
-static bool is_older(struct kv *kv, uint8_t database, struct slice key, uint64_t index)
-{
-    const struct command command = {.operation = OPERATION_STAT, .database = database, .key = key};
-    struct reply reply;
-    kv_query(kv, &command, REPLY_SIZE_MAX, &reply);
-    return reply.status == 0 && reply.revision < index;
-}
-
-/* Decides about reads whose replies came late. */
-static void check_reads(struct kvapp_node *node)
-{
-    struct tracking *tracking = tracking_of(node);
-    if (tracking->unchecked.size == 0 || kv_is_suspended(node->machine.kv)) {
-        return;
-    }
-    struct reader reader = reader_of(buf_slice(&tracking->unchecked));
-    while (reader.left > 0) {
-        const uint64_t id = reader_u64(&reader);
-        const uint64_t index = reader_u64(&reader);
-        const uint8_t database = reader_u8(&reader);
-        const struct slice key = reader_sized(&reader);
-        struct tracking_client *client = find_reader(node, id);
-        if (client != NULL && is_older(node->machine.kv, database, key, index)) {
-            tracked_keys_add(&tracking->keys, key, id);
-        } else if (client != NULL) {
-            tell_key(tracking, client, key);
-        }
-    }
-    buf_clear(&tracking->unchecked);
-    buf_shrink(&tracking->unchecked, KEPT_SIZE);
 }
 
 /* ---- writes ---- */
@@ -269,11 +166,11 @@ static void invalidate(struct kvapp_node *node, struct slice name, uint64_t inde
     struct tracked_key *key = tracked_keys_find(&tracking->keys, name);
     uint64_t kept = 0;
     for (uint32_t i = 0; key != NULL && i < key->client_count; i++) {
-        struct tracking_client *client = find_reader(node, key->clients[i]);
+        struct tracking_client *client = tracking_find_reader(node, key->clients[i]);
         if (client != NULL && is_own(client, index, writer)) {
             kept = key->clients[i];
         } else if (client != NULL) {
-            tell_key(tracking, client, name);
+            tracking_tell_key(client, name);
         }
     }
     if (kept != 0) {
@@ -298,26 +195,35 @@ static uint64_t find_writer(const struct tracked_prefix *prefix, uint64_t index,
     return 0;
 }
 
+void tracking_tell_readers(struct kvapp_node *node, const struct caller *writer)
+{
+    struct tracking *tracking = tracking_of(node);
+    bool has_cleared = false; /* FLUSHALL clears several databases. */
+    for (struct reader reader = reader_of(tracking->written); reader.left > 0;) {
+        (void)reader_u8(&reader); /* As in Redis, copies have no database. */
+        const struct slice key = reader_sized(&reader);
+        if (key.size > 0) {
+            invalidate(node, key, tracking->told_index, writer);
+        } else if (!has_cleared) {
+            tell_all_to_forget(tracking);
+            has_cleared = true;
+        }
+    }
+}
+
 void tracking_written(struct kvapp_node *node, uint64_t index, const struct caller *writer)
 {
     struct tracking *tracking = tracking_of(node);
-    struct reader reader = reader_of(kv_take_written(node->machine.kv, WRITES_FOR_COPIES));
+    tracking->written = kv_take_written(node->machine.kv, WRITES_FOR_COPIES);
     tracking->told_index = index;
-    bool has_cleared = false; /* FLUSHALL clears several databases. */
-    while (reader.left > 0) {
-        (void)reader_u8(&reader); /* As in Redis, copies have no database. */
+    tracking_tell_readers(node, writer);
+    for (struct reader reader = reader_of(tracking->written); reader.left > 0;) {
+        (void)reader_u8(&reader);
         const struct slice key = reader_sized(&reader);
-        if (key.size == 0) {
-            if (!has_cleared) {
-                tell_all_to_forget(tracking);
-            }
-            has_cleared = true;
-            continue;
-        }
-        invalidate(node, key, index, writer);
         struct tracked_prefix *prefix = NULL;
         size_t place = 0;
-        while ((prefix = tracked_prefixes_match(&tracking->prefixes, key, &place)) != NULL) {
+        while (key.size > 0 &&
+               (prefix = tracked_prefixes_match(&tracking->prefixes, key, &place)) != NULL) {
             tracked_prefix_note(&tracking->prefixes, prefix, key,
                                 find_writer(prefix, index, writer));
         }
@@ -367,7 +273,7 @@ static void broadcast(struct tracking *tracking, struct tracked_prefix *prefix)
             is_common = hears_all;
         }
         if (told > 0) {
-            tell(tracking, client, buf_slice(&array));
+            tracking_tell(client, buf_slice(&array));
         }
     }
     buf_done(&array);
@@ -442,7 +348,7 @@ static void check_contact(struct kvapp_node *node)
     }
 }
 
-void tracking_step(struct kvapp_node *node)
+static void step(struct kvapp_node *node)
 {
     struct tracking *tracking = tracking_of(node);
     if (!tracked_keys_free_step(&tracking->keys, FREED_MAX)) {
@@ -457,7 +363,7 @@ void tracking_step(struct kvapp_node *node)
     }
     check_contact(node);
     ask_for_commits(node);
-    check_reads(node);
+    tracking_check_reads(node);
     for (struct list *at = list_pop(&tracking->prefixes.written); at != NULL;
          at = list_pop(&tracking->prefixes.written)) {
         broadcast(tracking, CONTAINER_OF(at, struct tracked_prefix, written));
@@ -469,7 +375,7 @@ void tracking_step(struct kvapp_node *node)
     buf_shrink(&tracking->room, KEPT_SIZE);
 }
 
-void tracking_init(struct kvapp_node *node)
+static void init(struct kvapp_node *node)
 {
     struct tracking *tracking = tracking_of(node);
     caller_init(&tracking->caller, node, on_answer);
@@ -478,7 +384,7 @@ void tracking_init(struct kvapp_node *node)
     tracked_prefixes_init(&tracking->prefixes);
 }
 
-void tracking_done(struct kvapp_node *node)
+static void done(struct kvapp_node *node)
 {
     struct tracking *tracking = tracking_of(node);
     caller_done(&tracking->caller);
@@ -489,3 +395,36 @@ void tracking_done(struct kvapp_node *node)
     buf_done(&tracking->text);
     buf_done(&tracking->room);
 }
+
+static void closed(struct client_connection *connection)
+{
+    tracking_off(redis_of(connection));
+}
+
+static bool is_on(const struct redis_connection *redis)
+{
+    return redis->tracking != NULL;
+}
+
+/* Any write may outdate a copy of the same program, which can have several connections. */
+static bool may_use_batch(struct client_connection *connection)
+{
+    if (tracking_of(connection->node)->count > 0) {
+        redis_of(connection)->batch.traits |= TRAIT_APPLIED_HERE;
+    }
+    return true;
+}
+
+const struct redis_feature tracking_feature = {
+    .init = init,
+    .step = step,
+    .done = done,
+    .reset = closed,
+    .closed = closed,
+    .watches = is_on,
+    .before = tracking_before,
+    .taken = tracking_taken,
+    .may_use_batch = may_use_batch,
+    .before_replies = tracking_before_replies,
+    .after_replies = tracking_after_replies,
+};

@@ -10,10 +10,14 @@
  * into the table matters:
  *
  * - A read that this server has answered from its state: at once, before the next entry is applied.
- * - A read that was part of a log entry, since its batch also writes: mostly at once, too, as the
- *   reply is written before the writes of that entry count (tracking_written). But the reply may
- *   also come when this server has applied later entries. If the key was written in that entry or
- *   later, as far as the state tells, the client has to forget it at once.
+ * - A read in a batch that also writes: the reply is written when this server has applied the
+ *   batch's entry, just before the writes of that entry count (tracking_written). A copy that no
+ *   later request of the batch can have changed comes into the table only after these writes.
+ * - If the reply comes when this server has applied later entries, the key's revision tells whether
+ *   the client has to forget it at once.
+ *
+ * While clients track keys, a follower answers a write when it has applied it. So a client never
+ * has the reply to a write without the message that its copy is outdated.
  *
  * A server that cannot hear of new writes or apply them for some seconds, or that has loaded a
  * snapshot, tells its clients to forget everything.
@@ -22,6 +26,7 @@
 #define FRONT_REDIS_CLIENTS_TRACKING_H
 
 #include "front/redis/clients/tracked_prefixes.h"
+#include "front/redis/feature.h"
 #include "node/request.h"
 #include "redis/command_table.h"
 #include "redis/tracked_keys.h"
@@ -29,7 +34,6 @@
 struct client_connection;
 struct kv;
 struct kvapp_node;
-struct pipeline_batch;
 struct redis_connection;
 
 /* What a connection has while tracking is on: redis_connection.tracking. */
@@ -52,11 +56,13 @@ struct tracking {
     struct tracked_keys keys;
     struct tracked_prefixes prefixes;
     const struct kv *kv; /* the state that notes written keys; NULL: nobody tracks */
-    /* Reads of earlier entries than the present one: the client's id u64, the entry's index u64,
-     * the database u8, and the key, sized. tracking_step decides about them. */
+    /* Reads of earlier entries than the present one: the client's id u64, the first entry that the
+     * copy may lack u64, the database u8, and the key, sized. */
     struct buf unchecked;
-    uint64_t told_index; /* of the newest entry whose written keys were told */
-    uint64_t goal_index; /* the entry that must be applied before the state counts as new again */
+    uint64_t told_index;  /* of the newest entry whose written keys were told, */
+    struct slice written; /* and these keys, until the next entry: kv_take_written */
+    bool is_told_early;   /* That was before the replies that are being written. */
+    uint64_t goal_index;  /* the entry that must be applied before the state counts as new again */
     uint64_t fresh_ms; /* when the state was last new, or clients were told to forget everything */
     bool is_cut_off;   /* Clients were told to forget everything, and no leader was found since. */
     /* A follower hears with the next message of the leader that an entry is committed. So that its
@@ -67,41 +73,38 @@ struct tracking {
     struct buf room; /* scratch space: struct written_key */
 };
 
-void tracking_init(struct kvapp_node *node);
-void tracking_done(struct kvapp_node *node);
-
 /* Returns the state of a connection, and turns tracking on if it is off. */
 struct tracking_client *tracking_on(struct redis_connection *redis);
 /* Does nothing if tracking is off. */
 void tracking_off(struct redis_connection *redis);
 
-/* ---- requests ---- */
-
-/* Keeps the keys that a request of a client with tracking reads, for tracking_note_read. `batch`:
- * the one to which its reply was just added. */
-void tracking_keep_keys(const struct redis_connection *redis, const struct command_row *row,
-                        const struct resp_request *request, struct pipeline_batch *batch);
-
-/* The request was taken, so that CLIENT CACHING does not concern the next one. */
-void tracking_end_request(struct redis_connection *redis, const struct command_row *row,
-                          const struct resp_request *request);
-
-/*
- * The reply to a request is being written. `keys` begin with the `count` that it reads. `index`: of
- * the log entry that has read them; 0: this server has, from its present state. Returns the size of
- * these keys.
- */
-enum { INDEX_NOT_KNOWN = 1 /* Any key may have been written since. */ };
-size_t tracking_note_read(struct redis_connection *redis, struct slice keys, uint32_t count,
-                          uint64_t index);
-
-/* ---- changes ---- */
-
 /* An entry was applied, and its requests have their replies. See `on_written` in node/callbacks.h.
  */
 void tracking_written(struct kvapp_node *node, uint64_t index, const struct caller *writer);
 
-/* Does what is due, once a turn. */
-void tracking_step(struct kvapp_node *node);
+/* ---- for tracking_reads.c ---- */
+
+/* Tells a client which of its copies are outdated. `keys` is an array as clients get it; empty: all
+ * of them. */
+void tracking_tell(struct tracking_client *client, struct slice keys);
+void tracking_tell_key(struct tracking_client *client, struct slice key);
+
+/* Tells the clients that have read keys which the newest entry has written. */
+void tracking_tell_readers(struct kvapp_node *node, const struct caller *writer);
+
+/* Returns the client with this id if the keys that it reads are tracked, or NULL. */
+struct tracking_client *tracking_find_reader(const struct kvapp_node *node, uint64_t id);
+
+/* ---- tracking_reads.c: see struct redis_feature ---- */
+
+enum redis_taken tracking_before(struct client_connection *connection, struct resp_request *request,
+                                 const struct resp_writer *writer);
+void tracking_taken(struct client_connection *connection, const struct resp_request *request,
+                    const struct resp_writer *writer);
+void tracking_before_replies(const struct redis_answered *answered);
+void tracking_after_replies(const struct redis_answered *answered);
+
+/* Decides about reads whose replies came late. */
+void tracking_check_reads(struct kvapp_node *node);
 
 #endif

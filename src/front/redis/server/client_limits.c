@@ -11,26 +11,19 @@
 
 enum { CHECK_MS = 100 };
 
-static bool listens(const struct redis_connection *redis)
-{
-    return pubsub_has_subscriptions(redis) || !list_empty(&redis->monitor);
-}
-
 static bool is_idle(const struct client_connection *connection, uint64_t now_us)
 {
     const struct redis_connection *redis = redis_of(connection);
-    const uint64_t opened_us = redis->opened_ms * 1000;
-    const uint64_t newest_us = redis->batch.started_us;
-    const uint64_t since_us = newest_us > opened_us ? newest_us : opened_us;
+    char letters[FEATURES_MAX];
     const uint64_t timeout_ms = connection->node->options.client_timeout_ms;
-    return timeout_ms != 0 && now_us - since_us >= timeout_ms * 1000 &&
-           redis->state == REDIS_IDLE && !redis_is_blocked(connection) && !listens(redis);
+    return timeout_ms != 0 && now_us - redis->active_us >= timeout_ms * 1000 &&
+           redis->wait == NULL && features_listened(redis, letters) == 0;
 }
 
 static size_t buffers_size(const struct redis_connection *redis)
 {
     return send_buffer_size(&redis->connection->out) + redis->received.size +
-           redis->queued.commands.size + redis->queued.bytes.size;
+           redis->transaction.queued.commands.size + redis->transaction.queued.bytes.size;
 }
 
 static void cut(struct client_connection *connection, const char *parameter)
@@ -73,7 +66,7 @@ static struct client_connection *check_all(struct kvapp_node *node)
     return size_max != 0 && size > size_max ? largest : NULL;
 }
 
-void client_limits_step(struct kvapp_node *node)
+static void step(struct kvapp_node *node)
 {
     const uint64_t now_ms = shared_now_ms(&node->shared);
     struct redis_server *server = node->front->redis;
@@ -91,3 +84,15 @@ void client_limits_step(struct kvapp_node *node)
         node->shared.more_work = true; /* The next turn sees whether that was enough. */
     }
 }
+
+static void init(struct kvapp_node *node)
+{
+    kept_init(node->front->redis);
+}
+
+static void done(struct kvapp_node *node)
+{
+    kept_done(&node->front->redis->kept);
+}
+
+const struct redis_feature client_limits_feature = {.init = init, .step = step, .done = done};

@@ -13,24 +13,15 @@
 
 /* ---- requests of operators ---- */
 
-static void submit(struct client_connection *connection, const struct admin_request *admin)
+static void on_result(struct client_connection *connection, const struct request *request,
+                      const struct result *result)
 {
-    struct redis_connection *redis = redis_of(connection);
-    const struct request request = {.caller = &connection->caller, .id = redis->id};
-    redis->state = REDIS_WAITING_FOR_ADMIN;
-    connection_accept(connection, &request);
-    audit_expect_admin(connection, &request, admin);
-    admin_submit(&connection->node->admin, &request, admin);
-}
-
-void admin_reply(struct client_connection *connection, const struct result *result)
-{
+    (void)request;
     struct redis_connection *redis = redis_of(connection);
     const struct admin_response *admin = result->admin;
     const int status = admin == NULL ? result->reply.status : admin->status;
     const struct resp_writer writer = {.out = &connection->node->front->redis->text,
                                        .version = redis->version};
-    redis->state = REDIS_IDLE;
     if (connection->stream == NULL || connection->closing) {
         return;
     }
@@ -42,6 +33,17 @@ void admin_reply(struct client_connection *connection, const struct result *resu
         resp_error(&writer, "ERR %.*s", (int)admin->text.size, (const char *)admin->text.data);
     }
     redis_answer_late(connection);
+}
+
+static void submit(struct client_connection *connection, const struct admin_request *admin)
+{
+    static const struct redis_wait for_outcome = {.on_result = on_result};
+    struct redis_connection *redis = redis_of(connection);
+    const struct request request = {.caller = &connection->caller, .id = redis->id};
+    redis_wait(connection, &for_outcome, 0);
+    connection_accept(connection, &request);
+    audit_expect_admin(connection, &request, admin);
+    admin_submit(&connection->node->admin, &request, admin);
 }
 
 /* ---- snapshots ---- */

@@ -4,7 +4,7 @@
  * DEBUG SLEEP imitates a server that hangs: it answers no client of Redis's protocol for that time.
  * It remains a member of the cluster and keeps its leadership, so nothing is lost.
  *
- * Subcommands about keys are scripts (debug_of_store), which see all keys at one moment.
+ * Subcommands about keys are scripts, which see all keys at one moment.
  */
 #include "front/front.h"
 #include "front/redis/execute.h"
@@ -19,49 +19,17 @@ enum { SLEEP_S_MAX = 1000 * 1000 };
 
 /* ---- DEBUG SLEEP ---- */
 
-static void wait_for_end(struct client_connection *connection)
+static bool is_awake(struct client_connection *connection)
 {
-    redis_of(connection)->state = REDIS_SLEEPING;
-    list_push(&connection->node->front->redis->waiting, &redis_of(connection)->waiting);
+    return connection->ended || shared_now_ms(&connection->node->shared) >=
+                                    connection->node->front->redis->asleep_until_ms;
 }
 
-bool sleep_delays(struct client_connection *connection)
+static void wake_up(struct client_connection *connection)
 {
-    struct redis_server *server = connection->node->front->redis;
-    if (server->asleep_until_ms == 0) {
-        return false;
-    }
-    if (shared_now_ms(&connection->node->shared) >= server->asleep_until_ms) {
-        server->asleep_until_ms = 0;
-        return false;
-    }
-    /* Otherwise the requests before it get their replies first. */
-    if (redis_of(connection)->batch.replies.size == 0) {
-        wait_for_end(connection);
-    }
-    return true;
-}
-
-void sleep_check(struct client_connection *connection)
-{
-    struct redis_connection *redis = redis_of(connection);
-    struct redis_server *server = connection->node->front->redis;
-    const bool is_over = shared_now_ms(&connection->node->shared) >= server->asleep_until_ms;
-    if (!is_over && !connection->ended) {
-        return;
-    }
-    list_remove(&redis->waiting);
-    redis->state = REDIS_IDLE;
-    if (!is_over) {
-        connection_abort(connection); /* Nobody waits for the request any more. */
-    } else if (redis->sleeps) {
-        const struct resp_writer writer = {.out = &server->text, .version = redis->version};
-        redis->sleeps = false;
-        resp_status(&writer, "OK");
-        redis_answer_late(connection);
-    } else {
-        redis_mark_ready(connection);
-    }
+    const struct resp_writer writer = {.out = &connection->node->front->redis->text, .version = 2};
+    resp_status(&writer, "OK");
+    redis_answer_late(connection);
 }
 
 static void debug_sleep(struct client_connection *connection, const struct resp_request *request,
@@ -81,8 +49,8 @@ static void debug_sleep(struct client_connection *connection, const struct resp_
     if (redis->is_executing_local) { /* EXEC must not wait. */
         resp_status(writer, "OK");
     } else {
-        redis->sleeps = true;
-        wait_for_end(connection);
+        static const struct redis_wait sleeping = {.is_over = is_awake, .end = wake_up};
+        redis_wait(connection, &sleeping, 0);
     }
 }
 
@@ -324,14 +292,23 @@ static bool is_allowed(const struct client_connection *connection)
            (allowed == KVAPP_DEBUG_LOCAL && address_is_loopback(peer));
 }
 
-const struct command_row *debug_of_store(struct client_connection *connection,
-                                         const struct command_row *row,
-                                         struct resp_request *request)
+/* Holds requests back while the server sleeps. Some DEBUG commands are scripts: puts that EVAL into
+ * the request. */
+static enum redis_taken before(struct client_connection *connection, struct resp_request *request,
+                               const struct resp_writer *writer)
 {
+    static const struct redis_wait delayed = {.is_over = is_awake, .end = redis_end_delay};
+    const struct command_row *row = redis_of(connection)->request.form.row;
+    (void)writer;
+    if (shared_now_ms(&connection->node->shared) <
+        connection->node->front->redis->asleep_until_ms) {
+        return redis_delay(connection, &delayed, 0);
+    }
+    connection->node->front->redis->asleep_until_ms = 0;
     const struct subcommand *found =
         redis_id(row) == REDIS_DEBUG && is_allowed(connection) ? find(request) : NULL;
     if (found == NULL || found->script == NULL) {
-        return row;
+        return REDIS_NOT_HANDLED;
     }
     struct buf *words = &connection->node->front->redis->prepared_words;
     const struct slice begin[] = {slice_of_string(found->command), slice_of_string(found->script),
@@ -341,8 +318,16 @@ const struct command_row *debug_of_store(struct client_connection *connection,
     buf_append(words, request->arguments + 2, (request->count - 2) * sizeof begin[0]);
     *request = (struct resp_request){.arguments = (const struct slice *)words->data,
                                      .count = request->count + 1};
-    return redis_find(request);
+    redis_of(connection)->request.form.row = redis_find(request);
+    return REDIS_NOT_HANDLED;
 }
+
+static bool is_asleep(const struct redis_connection *redis)
+{
+    return redis->connection->node->front->redis->asleep_until_ms != 0;
+}
+
+const struct redis_feature debug_feature = {.watches = is_asleep, .before = before};
 
 bool debug_owns_script(struct slice text)
 {

@@ -4,6 +4,7 @@
  */
 #include "front/front.h"
 #include "front/redis/execute.h"
+#include "node/node.h"
 
 #include "values/events.h"
 
@@ -15,13 +16,15 @@ static bool is_of_cluster(struct slice name)
            redis_argument_is(name, "requirepass");
 }
 
-bool config_set_others(struct client_connection *connection, const struct command_row *row,
-                       struct resp_request *request, const struct resp_writer *writer,
-                       struct config_write *ret_write)
+/* Several parameters can be set together. If one of them holds for the whole cluster, sets the
+ * others, and leaves that one in the request. Returns false after it has appended an error; then
+ * nothing is set. */
+static bool set_others(struct client_connection *connection, struct resp_request *request,
+                       const struct resp_writer *writer, struct config_write *ret_write)
 {
     const struct resp_request all = *request;
-    if (redis_id(row) != REDIS_CONFIG_SET || all.count < 6 || all.count % 2 != 0 ||
-        all.count > 2 + 2 * CHANGES_MAX || redis_of(connection)->mode != REDIS_MODE_NORMAL) {
+    if (all.count < 6 || all.count % 2 != 0 || all.count > 2 + 2 * CHANGES_MAX ||
+        redis_of(connection)->mode != REDIS_MODE_NORMAL) {
         return true;
     }
     struct slice others[2 + 2 * CHANGES_MAX] = {{0}};
@@ -68,14 +71,22 @@ static struct slice password_rule(struct slice password, struct config_write *wr
     return slice_of(write->password, 1 + PASSWORD_HASH_SIZE);
 }
 
-const struct command_row *config_set_of_cluster(const struct command_row *row,
-                                                struct resp_request *request,
-                                                struct config_write *ret_write)
+/* Puts the write of the store into a CONFIG SET of one of the two. */
+static enum redis_taken before(struct client_connection *connection, struct resp_request *request,
+                               const struct resp_writer *writer)
 {
-    if (redis_id(row) != REDIS_CONFIG_SET || request->count != 4) {
-        return row;
+    struct reply_form *form = &redis_of(connection)->request.form;
+    struct config_write *write = &connection->node->front->redis->config_write;
+    if (redis_id(form->row) != REDIS_CONFIG_SET) {
+        return REDIS_NOT_HANDLED;
     }
-    struct slice *words = ret_write->words;
+    if (!set_others(connection, request, writer, write)) {
+        return REDIS_REJECTED;
+    }
+    if (request->count != 4) {
+        return REDIS_NOT_HANDLED;
+    }
+    struct slice *words = write->words;
     const struct slice value = request->arguments[3];
     if (argument_is(request, 2, "notify-keyspace-events")) {
         words[0] = slice_of_string("kv.notify");
@@ -86,8 +97,11 @@ const struct command_row *config_set_of_cluster(const struct command_row *row,
         words[1] = slice_of_string("setuser");
         words[2] = slice_of_string(user_default_name);
         words[3] = slice_of_string("resetpass");
-        words[4] = password_rule(value, ret_write);
+        words[4] = password_rule(value, write);
         *request = (struct resp_request){.arguments = words, .count = 5};
     }
-    return redis_find(request);
+    form->row = redis_find(request);
+    return REDIS_NOT_HANDLED;
 }
+
+const struct redis_feature cluster_config_feature = {.before = before};

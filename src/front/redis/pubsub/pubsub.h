@@ -2,13 +2,14 @@
  * Publish/subscribe on this server: the connections that have subscribed, and the messages for them
  * and for the other servers. README.md describes the way of a message.
  */
-#ifndef FRONT_REDIS_PUBSUB_H
-#define FRONT_REDIS_PUBSUB_H
+#ifndef FRONT_REDIS_PUBSUB_PUBSUB_H
+#define FRONT_REDIS_PUBSUB_PUBSUB_H
 
-#include "front/redis/script_messages.h"
+#include "front/redis/pubsub/script_messages.h"
 #include "peers/peers.h"
 #include "redis/subscriptions.h"
 
+struct client_connection;
 struct kvapp_node;
 struct redis_connection;
 
@@ -23,7 +24,8 @@ struct pubsub_client {
     bool is_cut;              /* The connection is about to be closed. */
     struct buf held;  /* confirmations and messages that cannot be sent yet, since the client waits
                          for a confirmation or gets the reply to an EXEC */
-    uint64_t version; /* The client waits until other servers know the subscriptions up to here. */
+    uint64_t version; /* The client waits until other servers know the subscriptions up to here, */
+    bool is_waiting;  /* and has no confirmation yet. */
 };
 
 /* A server to which this one is connected. */
@@ -55,9 +57,7 @@ struct pubsub {
     struct list unsent; /* struct pubsub_client */
     struct list behind; /* struct pubsub_client */
     size_t behind_count;
-    uint64_t check_ms; /* when to look at `behind` next */
-    /* struct redis_connection, in one of the two states of publish/subscribe */
-    struct list waiting;
+    uint64_t check_ms;     /* when to look at `behind` next */
     uint64_t work;         /* handing messages to clients in this turn: WORK_MAX in pubsub.c */
     struct buf queue;      /* messages of scripts and of other servers, as records */
     size_t queue_at;       /* the first record that was not published yet */
@@ -79,17 +79,13 @@ void pubsub_step(struct kvapp_node *node);
 
 /* Returns the state of a connection, which has none before it first subscribes. */
 struct pubsub_client *pubsub_client_of(struct redis_connection *redis);
-void pubsub_client_free(struct redis_connection *redis);
+void pubsub_client_free(struct client_connection *connection);
 
 /* Whether the connection has subscribed to anything. */
 bool pubsub_has_subscriptions(const struct redis_connection *redis);
 
 /* Sends bytes to a client that has to read them as it reads the messages of subscriptions. */
 void pubsub_send(struct pubsub_client *client, struct slice bytes);
-
-/* Adds confirmations to the batch as a ready reply, which the client gets even if it has turned
- * replies off. Clears the buffer. */
-void pubsub_add_confirmation(struct redis_connection *redis, struct buf *bytes);
 
 /* Publishes a message at once, and returns how many clients of all servers get it. */
 uint64_t pubsub_publish(struct kvapp_node *node, enum channel_kind kind, struct slice channel,

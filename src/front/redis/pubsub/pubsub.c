@@ -1,4 +1,4 @@
-#include "front/redis/pubsub.h"
+#include "front/redis/pubsub/pubsub.h"
 
 #include "base/memory.h"
 #include "front/front.h"
@@ -59,8 +59,9 @@ static void leave_behind(struct pubsub *pubsub, struct pubsub_client *client)
     }
 }
 
-void pubsub_client_free(struct redis_connection *redis)
+void pubsub_client_free(struct client_connection *connection)
 {
+    struct redis_connection *redis = redis_of(connection);
     struct pubsub_client *client = redis->pubsub;
     if (client == NULL) {
         return;
@@ -204,8 +205,7 @@ static void share_message(const struct redis_connection *redis, struct encoded_m
 /* Whether messages would now stand before a confirmation or within the reply to an EXEC. */
 static bool must_hold(const struct pubsub_client *client)
 {
-    return client->held.size > 0 || client->redis->is_executing_local ||
-           client->redis->state == REDIS_WAITING_FOR_SUBSCRIPTION;
+    return client->held.size > 0 || client->redis->is_executing_local;
 }
 
 static bool is_gone(const struct pubsub_client *client)
@@ -436,8 +436,8 @@ static void send_messages(struct kvapp_node *node)
             cut(node, client);
             continue;
         }
-        if (client->held.size > 0 && client->redis->state != REDIS_WAITING_FOR_SUBSCRIPTION &&
-            !connection->closing && connection->stream != NULL) {
+        if (client->held.size > 0 && !client->is_waiting && !connection->closing &&
+            connection->stream != NULL) {
             buf_append_slice(send_buffer_begin(&connection->out), buf_slice(&client->held));
             send_buffer_end(&connection->out);
             buf_done(&client->held);
@@ -448,50 +448,12 @@ static void send_messages(struct kvapp_node *node)
     node->shared.more_work = node->shared.more_work || !list_empty(&pubsub->unsent);
 }
 
-/* Confirms subscriptions that the other servers know. */
-static void confirm(struct client_connection *connection)
-{
-    struct redis_connection *redis = redis_of(connection);
-    struct pubsub_client *client = redis->pubsub;
-    list_remove(&redis->waiting);
-    redis->state = REDIS_IDLE;
-    pubsub_confirm(client);
-    pubsub_add_confirmation(redis, &client->held);
-    redis_reply_without_store(connection, 0);
-    redis_mark_ready(connection);
-}
-
-static void check_waiting(struct kvapp_node *node)
-{
-    struct pubsub *pubsub = pubsub_of(node);
-    if (list_empty(&pubsub->waiting)) {
-        return;
-    }
-    const uint64_t now_ms = shared_now_ms(&node->shared);
-    const bool is_busy = pubsub_is_busy(node);
-    struct list *at = pubsub->waiting.next;
-    while (at != &pubsub->waiting) {
-        struct redis_connection *redis = CONTAINER_OF(at, struct redis_connection, waiting);
-        at = at->next;
-        if (redis->state == REDIS_WAITING_TO_PUBLISH && !is_busy) {
-            list_remove(&redis->waiting);
-            redis->state = REDIS_IDLE;
-            redis_mark_ready(redis->connection);
-        } else if (redis->state == REDIS_WAITING_FOR_SUBSCRIPTION &&
-                   (now_ms >= redis->deadline_ms ||
-                    pubsub_peers_know(node, redis->pubsub->version))) {
-            confirm(redis->connection);
-        }
-    }
-}
-
 void pubsub_step(struct kvapp_node *node)
 {
     struct pubsub *pubsub = pubsub_of(node);
     pubsub->work = 0;
     publish_queued(node);
     pubsub_peers_step(node);
-    check_waiting(node);
     send_messages(node);
     check_behind(node);
 }
@@ -502,7 +464,6 @@ void pubsub_init(struct kvapp_node *node)
     subscriptions_init(&pubsub->subscriptions);
     list_init(&pubsub->unsent);
     list_init(&pubsub->behind);
-    list_init(&pubsub->waiting);
     list_init(&pubsub->remotes);
     list_init(&pubsub->lost);
     script_messages_init(node);

@@ -5,7 +5,7 @@
  *     SET planet earth ─► entry is applied ─┬─► __keyspace@0__:planet  "set"
  *                                           └─► __keyevent@0__:set     "planet"
  */
-#include "front/redis/pubsub.h"
+#include "front/redis/pubsub/pubsub.h"
 
 #include "front/front.h"
 #include "front/redis/connection.h"

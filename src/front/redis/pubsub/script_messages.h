@@ -11,8 +11,8 @@
  * Messages are not logged if a member is too old for that, or if those of one request have more
  * than LOGGED_MESSAGES_SIZE_MAX bytes. Then there is only the first way.
  */
-#ifndef FRONT_REDIS_SCRIPT_MESSAGES_H
-#define FRONT_REDIS_SCRIPT_MESSAGES_H
+#ifndef FRONT_REDIS_PUBSUB_SCRIPT_MESSAGES_H
+#define FRONT_REDIS_PUBSUB_SCRIPT_MESSAGES_H
 
 #include "node/request.h"
 #include "wire/pubsub.h"

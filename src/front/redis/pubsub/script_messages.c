@@ -1,4 +1,4 @@
-#include "front/redis/script_messages.h"
+#include "front/redis/pubsub/script_messages.h"
 
 #include "base/memory.h"
 #include "base/mutation.h"

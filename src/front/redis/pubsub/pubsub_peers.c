@@ -10,7 +10,7 @@
  * When the connection from a server closes, its subscriptions are forgotten. The next connection
  * begins with all of them.
  */
-#include "front/redis/pubsub.h"
+#include "front/redis/pubsub/pubsub.h"
 
 #include "base/memory.h"
 #include "front/front.h"

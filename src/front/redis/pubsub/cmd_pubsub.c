@@ -5,7 +5,7 @@
  * publishes after the confirmation, on any server, reaches the subscriber. Within EXEC nothing can
  * wait, so there the confirmation comes at once.
  */
-#include "front/redis/pubsub.h"
+#include "front/redis/pubsub/pubsub.h"
 
 #include "base/glob.h"
 #include "front/front.h"
@@ -39,8 +39,9 @@ void pubsub_update_mode(struct redis_connection *redis)
     }
 }
 
-void pubsub_reset(struct redis_connection *redis)
+static void reset(struct client_connection *connection)
 {
+    struct redis_connection *redis = redis_of(connection);
     if (redis->pubsub != NULL) {
         subscriptions_remove_all(subscriptions_of(redis->connection), &redis->pubsub->subscriber);
         redis->connection->node->shared.more_work = true;
@@ -48,22 +49,26 @@ void pubsub_reset(struct redis_connection *redis)
     pubsub_update_mode(redis);
 }
 
-bool pubsub_allows(const struct command_row *row)
+static char listens(const struct redis_connection *redis)
 {
-    switch (redis_id(row)) {
-    case REDIS_PING:
-    case REDIS_PSUBSCRIBE:
-    case REDIS_PUNSUBSCRIBE:
-    case REDIS_QUIT:
-    case REDIS_RESET:
-    case REDIS_SSUBSCRIBE:
-    case REDIS_SUBSCRIBE:
-    case REDIS_SUNSUBSCRIBE:
-    case REDIS_UNSUBSCRIBE:
-        return true;
-    default:
-        return false;
+    return pubsub_has_subscriptions(redis) ? 'P' : 0;
+}
+
+/* Whether the user may still have everything that the connection has subscribed to. */
+static bool may_listen(const struct redis_connection *redis, const struct account *account)
+{
+    for (unsigned kind = 0; redis->pubsub != NULL && kind < CHANNEL_KINDS; kind++) {
+        const struct list *all = &redis->pubsub->subscriber.subscriptions[kind];
+        for (const struct list *at = all->next; at != all; at = at->next) {
+            const struct subscription *subscription =
+                CONTAINER_OF(at, struct subscription, of_subscriber);
+            if (!user_may_subscribe(account->user, channel_name(subscription->channel),
+                                    kind == CHANNEL_PATTERN)) {
+                return false;
+            }
+        }
     }
+    return true;
 }
 
 /* ---- subscribing ---- */
@@ -83,6 +88,23 @@ static void put_confirmation(const struct subscriber *subscriber, enum channel_k
     }
     resp_integer(writer, kind == CHANNEL_SHARD ? counts[CHANNEL_SHARD]
                                                : counts[CHANNEL_PLAIN] + counts[CHANNEL_PATTERN]);
+}
+
+static bool is_known_everywhere(struct client_connection *connection)
+{
+    return shared_now_ms(&connection->node->shared) >= redis_of(connection)->deadline_ms ||
+           pubsub_peers_know(connection->node, redis_of(connection)->pubsub->version);
+}
+
+/* Sends the confirmation, and behind it the messages that have come meanwhile. */
+static void confirm(struct client_connection *connection)
+{
+    struct pubsub_client *client = redis_of(connection)->pubsub;
+    pubsub_confirm(client);
+    client->is_waiting = false;
+    buf_append_slice(&connection->node->front->redis->text, buf_slice(&client->held));
+    buf_done(&client->held);
+    redis_answer_late(connection);
 }
 
 static void subscribe(struct client_connection *connection, enum channel_kind kind,
@@ -115,6 +137,15 @@ static void subscribe(struct client_connection *connection, enum channel_kind ki
     redis->pubsub->version = subscriptions->version;
     if (redis->is_executing_local || pubsub_peers_know(connection->node, subscriptions->version)) {
         pubsub_confirm(redis->pubsub);
+        redis->batch.is_complete = true; /* Messages must not come before the confirmation. */
+    } else {
+        static const struct redis_wait for_servers = {.is_over = is_known_everywhere,
+                                                      .end = confirm};
+        buf_append_slice(&redis->pubsub->held, buf_slice(writer->out));
+        buf_clear(writer->out);
+        redis->pubsub->is_waiting = true;
+        redis_wait(connection, &for_servers,
+                   shared_now_ms(&connection->node->shared) + CONFIRMATION_MS);
     }
     pubsub_update_mode(redis);
     connection->node->shared.more_work = true; /* pubsub_step tells the other servers. */
@@ -199,96 +230,85 @@ void cmd_spublish(struct client_connection *connection, const struct resp_reques
 
 /* ---- taking requests ---- */
 
-void pubsub_add_confirmation(struct redis_connection *redis, struct buf *bytes)
+static bool changes_subscriptions(const struct command_row *row)
 {
-    const bool reply_off = redis->reply_off;
-    const unsigned reply_skip = redis->reply_skip;
-    redis->reply_off = false;
-    redis->reply_skip = 0;
-    pipeline_batch_add_bytes(&redis->batch, redis, bytes);
-    redis->reply_off = reply_off;
-    redis->reply_skip = reply_skip;
+    const enum redis_id id = redis_id(row);
+    return id == REDIS_SUBSCRIBE || id == REDIS_PSUBSCRIBE || id == REDIS_SSUBSCRIBE ||
+           id == REDIS_UNSUBSCRIBE || id == REDIS_PUNSUBSCRIBE || id == REDIS_SUNSUBSCRIBE;
 }
 
-static void wait_with(struct redis_connection *redis, enum redis_state state)
+static bool may_publish(struct client_connection *connection)
 {
-    struct kvapp_node *node = redis->connection->node;
-    redis->state = state;
-    redis->deadline_ms = shared_now_ms(&node->shared) + CONFIRMATION_MS;
-    list_push(&node->front->redis->pubsub.waiting, &redis->waiting);
+    return !pubsub_is_busy(connection->node);
 }
 
-static enum redis_taken take_subscribe(struct client_connection *connection,
-                                       const struct command_row *row,
-                                       const struct resp_request *request,
-                                       const struct resp_writer *writer)
+static enum redis_taken take_publish(struct client_connection *connection)
 {
+    static const struct redis_wait for_messages = {.is_over = may_publish, .end = redis_mark_ready};
     struct redis_connection *redis = redis_of(connection);
-    if (redis->batch.replies.size > 0) {
-        return REDIS_NEXT_BATCH; /* Its replies come before the first message. */
-    }
-    redis_execute(connection, row, request, writer);
-    if (writer->out->data[0] == '-') {
-        return REDIS_TAKEN;
-    }
-    if (pubsub_peers_know(connection->node, redis->pubsub->version)) {
-        pubsub_add_confirmation(redis, writer->out);
-        redis->batch.is_complete = true; /* Messages must not come before the confirmation. */
-    } else {
-        buf_append_slice(&redis->pubsub->held, buf_slice(writer->out));
-        buf_clear(writer->out);
-        wait_with(redis, REDIS_WAITING_FOR_SUBSCRIPTION);
-    }
-    return REDIS_TAKEN;
-}
-
-static enum redis_taken take_publish(struct client_connection *connection,
-                                     const struct command_row *row,
-                                     const struct resp_request *request,
-                                     const struct resp_writer *writer)
-{
-    struct redis_connection *redis = redis_of(connection);
-    if (redis->pubsub != NULL && redis->batch.replies.size > 0) {
+    if (pubsub_has_subscriptions(redis) && !pipeline_batch_is_empty(&redis->batch)) {
         return REDIS_NEXT_BATCH; /* The client may get the message, after these replies. */
     }
     if (redis->batch.command_count > 0) {
         /* Subscribers must see the effects of the writes before the message. */
-        pipeline_batch_add_local(&redis->batch, redis, request, REPLY_LOCAL);
+        redis->request.kind = REPLY_LOCAL;
         return REDIS_TAKEN;
     }
-    if (!pubsub_is_busy(connection->node)) {
-        redis_execute(connection, row, request, writer);
-        return REDIS_TAKEN;
+    if (may_publish(connection)) {
+        return REDIS_NOT_HANDLED;
     }
-    if (redis->batch.replies.size == 0) {
-        wait_with(redis, REDIS_WAITING_TO_PUBLISH);
-        connection->node->shared.more_work = true;
-    }
-    return REDIS_NEXT_BATCH;
+    connection->node->shared.more_work = true;
+    return redis_delay(connection, &for_messages, 0);
 }
 
-enum redis_taken pubsub_take(struct client_connection *connection, const struct command_row *row,
-                             const struct resp_request *request, const struct resp_writer *writer)
+static enum redis_taken before(struct client_connection *connection, struct resp_request *request,
+                               const struct resp_writer *writer)
 {
-    switch (redis_id(row)) {
-    case REDIS_PSUBSCRIBE:
-    case REDIS_SSUBSCRIBE:
-    case REDIS_SUBSCRIBE:
-        return take_subscribe(connection, row, request, writer);
-    case REDIS_PUBLISH:
-    case REDIS_SPUBLISH:
-        return take_publish(connection, row, request, writer);
-    case REDIS_PUNSUBSCRIBE:
-    case REDIS_SUNSUBSCRIBE:
-    case REDIS_UNSUBSCRIBE:
-        redis_execute(connection, row, request, writer);
-        pubsub_add_confirmation(redis_of(connection), writer->out);
-        return REDIS_TAKEN;
-    default:
-        redis_execute(connection, row, request, writer);
-        return REDIS_TAKEN;
+    const struct command_row *row = redis_of(connection)->request.form.row;
+    const enum redis_id id = redis_id(row);
+    (void)request;
+    if (redis_of(connection)->mode == REDIS_MODE_SUBSCRIBED && !changes_subscriptions(row) &&
+        id != REDIS_PING && id != REDIS_QUIT && id != REDIS_RESET) {
+        resp_error(writer,
+                   "%s Can't execute '%s': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / "
+                   "RESET are allowed in this context",
+                   id == REDIS_EXEC ? "EXECABORT Transaction discarded because of:" : "ERR",
+                   row->name);
+        return REDIS_REJECTED;
+    }
+    return id == REDIS_PUBLISH || id == REDIS_SPUBLISH ? take_publish(connection)
+                                                       : REDIS_NOT_HANDLED;
+}
+
+/* A client gets confirmations even if it has turned replies off. */
+static void taken(struct client_connection *connection, const struct resp_request *request,
+                  const struct resp_writer *writer)
+{
+    struct redis_request *record = &redis_of(connection)->request;
+    (void)request;
+    if (record->is_silent && !record->is_rejected && !record->is_uncounted &&
+        changes_subscriptions(record->form.row)) {
+        record->is_silent = writer->out->size > 0 && writer->out->data[0] == '-';
     }
 }
+
+static bool is_subscribed(const struct redis_connection *redis)
+{
+    return redis->mode == REDIS_MODE_SUBSCRIBED;
+}
+
+const struct redis_feature pubsub_feature = {
+    .init = pubsub_init,
+    .step = pubsub_step,
+    .done = pubsub_done,
+    .reset = reset,
+    .closed = pubsub_client_free,
+    .listens = listens,
+    .may_listen = may_listen,
+    .watches = is_subscribed,
+    .before = before,
+    .taken = taken,
+};
 
 /* ---- PUBSUB ---- */
 

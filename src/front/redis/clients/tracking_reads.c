@@ -1,0 +1,251 @@
+/* Which keys a client with CLIENT TRACKING has read, and when they come into the table: tracking.h.
+ */
+#include "front/redis/clients/tracking.h"
+
+#include "front/front.h"
+#include "front/redis/execute.h"
+#include "node/node.h"
+
+enum { ANY_INDEX = 1 /* A copy may lack the writes of any entry. */ };
+
+static struct tracking *tracking_of(const struct kvapp_node *node)
+{
+    return &node->front->redis->tracking;
+}
+
+/* ---- requests ---- */
+
+enum redis_taken tracking_before(struct client_connection *connection, struct resp_request *request,
+                                 const struct resp_writer *writer)
+{
+    const struct tracking_client *client = redis_of(connection)->tracking;
+    struct redis_request *record = &redis_of(connection)->request;
+    (void)request;
+    (void)writer;
+    record->is_tracked =
+        client != NULL && !client->is_broadcast && client->is_opt_in == client->has_chosen &&
+        ((record->form.row->flags & ROW_READS) != 0 || redis_runs_script(record->form.row));
+    return REDIS_NOT_HANDLED;
+}
+
+/* CLIENT CACHING concerns only the next request, or the next transaction. */
+void tracking_taken(struct client_connection *connection, const struct resp_request *request,
+                    const struct resp_writer *writer)
+{
+    const struct redis_connection *redis = redis_of(connection);
+    const struct command_row *row = redis->request.form.row;
+    struct tracking_client *client = redis->tracking;
+    (void)writer;
+    if (client == NULL) {
+        return;
+    }
+    const bool is_of_client = row != NULL && strncmp(row->name, "client|", 7) == 0;
+    if (is_of_client && redis->request.is_uncounted && redis_id(row) == REDIS_CLIENT_CACHING) {
+        client->has_chosen = client->has_chosen ||
+                             (client->is_opt_in && argument_is(request, 2, "yes")) ||
+                             (client->is_opt_out && argument_is(request, 2, "no"));
+    } else if (redis->mode != REDIS_MODE_MULTI && !is_of_client) {
+        client->has_chosen = false;
+    }
+}
+
+/* ---- replies ---- */
+
+static bool has_copy(const struct redis_request *request)
+{
+    return request->is_tracked && request->form.count > 0 && !request->is_uncounted;
+}
+
+/* EXEC does not count: its requests have records of their own. */
+static bool may_write(const struct redis_request *request)
+{
+    return (request->traits & (TRAIT_WRITES | TRAIT_SCRIPT)) != 0 && request->kind != REPLY_EXEC &&
+           (request->form.row->flags & ROW_READS) == 0;
+}
+
+/* Returns the log entry of a batch that has written, or 0. */
+static uint64_t entry_of(const struct redis_answered *answered)
+{
+    const bool is_logged = answered->reply != NULL && answered->reply->status == 0 &&
+                           redis_sent_write(redis_of(answered->connection));
+    return is_logged ? answered->reply->revision : 0;
+}
+
+/* If the client reads behind a write, it must hear of that write before it gets the new copy. */
+void tracking_before_replies(const struct redis_answered *answered)
+{
+    struct kvapp_node *node = answered->connection->node;
+    struct tracking *tracking = tracking_of(node);
+    tracking->is_told_early = false;
+    if (redis_of(answered->connection)->tracking == NULL || kv_is_suspended(node->machine.kv) ||
+        entry_of(answered) != kv_applied_index(node->machine.kv) ||
+        !kv_has_written(node->machine.kv, WRITES_FOR_COPIES)) {
+        return;
+    }
+    bool has_written = false;
+    for (size_t i = 0; i < answered->count && !tracking->is_told_early; i++) {
+        tracking->is_told_early = has_written && has_copy(&answered->requests[i]);
+        has_written = has_written || may_write(&answered->requests[i]);
+    }
+    if (tracking->is_told_early) {
+        tracking_written(node, entry_of(answered), &answered->connection->caller);
+    }
+}
+
+/* The copies that a batch has made. Both are records of a database u8 and a sized key. */
+struct copies {
+    struct buf complete; /* They have all writes of the batch. */
+    struct buf doubtful; /* A later request may have changed them. */
+};
+
+/* The writes of a batch, each with the number of its request, from 1. */
+struct writes {
+    struct tracked_keys keys; /* with these numbers in place of clients */
+    size_t last_unnamed;      /* the last request that may write keys that it does not name */
+};
+
+static bool is_written_behind(const struct writes *writes, struct slice key, size_t number)
+{
+    const struct tracked_key *found = tracked_keys_find(&writes->keys, key);
+    return writes->last_unnamed >= number ||
+           (found != NULL && found->clients[found->client_count - 1] > number);
+}
+
+/* Notes the keys that a request writes; or with `copies`, those that it reads. */
+static void note_keys(const struct redis_answered *answered, size_t number, struct writes *writes,
+                      struct copies *copies, struct resp_decoder *decoder)
+{
+    const struct redis_request *request = &answered->requests[number - 1];
+    const struct resp_request arguments =
+        pipeline_batch_arguments(&redis_of(answered->connection)->batch, request, decoder);
+    const struct command_row *row = redis_find(&arguments);
+    const struct key_places places = redis_key_places(row, &arguments);
+    const size_t count = key_places_count(&places);
+    if (copies == NULL &&
+        (count == 0 || request->kind == REPLY_SCRIPT || (row->flags & ROW_STORES) != 0)) {
+        writes->last_unnamed = number;
+    }
+    for (size_t i = 0; i < count; i++) {
+        const struct slice key = arguments.arguments[key_places_at(&places, i)];
+        if (copies == NULL) {
+            tracked_keys_add(&writes->keys, key, number);
+            continue;
+        }
+        struct buf *out =
+            is_written_behind(writes, key, number) ? &copies->doubtful : &copies->complete;
+        buf_put_u8(out, request->database);
+        buf_put_sized(out, key);
+    }
+}
+
+static struct copies find_copies(const struct redis_answered *answered)
+{
+    struct resp_decoder decoder = {0};
+    struct copies copies = {0};
+    struct writes writes = {0};
+    bool has_read = false; /* Writes before the first copy do not matter. */
+    tracked_keys_init(&writes.keys);
+    for (size_t i = 0; i < answered->count; i++) {
+        has_read = has_read || has_copy(&answered->requests[i]);
+        if (has_read && may_write(&answered->requests[i])) {
+            note_keys(answered, i + 1, &writes, NULL, &decoder);
+        }
+    }
+    for (size_t i = 0; i < answered->count; i++) {
+        if (has_copy(&answered->requests[i])) {
+            note_keys(answered, i + 1, &writes, &copies, &decoder);
+        }
+    }
+    tracked_keys_done(&writes.keys);
+    resp_decoder_done(&decoder);
+    return copies;
+}
+
+/* Puts copies into the table. `lacks`: the first entry that may have changed them, if this server
+ * has told of its writes already; else 0. */
+static void add_copies(const struct redis_connection *redis, const struct buf *keys, uint64_t lacks)
+{
+    struct kvapp_node *node = redis->connection->node;
+    struct tracking *tracking = tracking_of(node);
+    for (struct reader reader = reader_of(buf_slice(keys)); reader.left > 0;) {
+        const uint8_t database = reader_u8(&reader);
+        const struct slice key = reader_sized(&reader);
+        if (lacks == 0) {
+            tracked_keys_add(&tracking->keys, key, redis->id);
+            continue;
+        }
+        buf_put_u64(&tracking->unchecked, redis->id);
+        buf_put_u64(&tracking->unchecked, lacks);
+        buf_put_u8(&tracking->unchecked, database);
+        buf_put_sized(&tracking->unchecked, key);
+        node->shared.more_work = true;
+    }
+}
+
+void tracking_after_replies(const struct redis_answered *answered)
+{
+    const struct redis_connection *redis = redis_of(answered->connection);
+    if (redis->tracking == NULL) {
+        return;
+    }
+    struct kvapp_node *node = answered->connection->node;
+    const struct tracking *tracking = tracking_of(node);
+    const uint64_t applied = kv_applied_index(node->machine.kv);
+    const uint64_t index = entry_of(answered);
+    const bool is_script = (redis->sent.command.traits & TRAITS_OF_FORK) != 0;
+    if (index > applied && (!is_script || answered->reply->count > 0) &&
+        !redis->tracking->is_no_loop) {
+        /* This server lags behind, so it cannot tell what the client has just changed. */
+        tracking_tell(redis->tracking, slice_of(NULL, 0));
+    }
+    if (redis->tracking->is_broadcast) {
+        return;
+    }
+    struct copies copies = find_copies(answered);
+    if (tracking->is_told_early) {
+        add_copies(redis, &copies.doubtful, 0);
+        if (copies.doubtful.size > 0) {
+            tracking_tell_readers(node, &answered->connection->caller);
+        }
+        add_copies(redis, &copies.complete, 0);
+    } else if (index == 0) {
+        const bool is_read_here =
+            answered->reply != NULL && !redis_sent_write(redis) && !redis->sent.reads_at_leader;
+        add_copies(redis, &copies.doubtful, is_read_here ? 0 : ANY_INDEX);
+        add_copies(redis, &copies.complete, is_read_here ? 0 : ANY_INDEX);
+    } else {
+        const bool is_told = index < applied || index == tracking->told_index;
+        add_copies(redis, &copies.doubtful, is_told ? index : 0);
+        add_copies(redis, &copies.complete, index < applied ? index + 1 : 0);
+    }
+    buf_done(&copies.complete);
+    buf_done(&copies.doubtful);
+}
+
+/* Whether the key exists, and was last written before this entry. */
+static bool is_older(struct kv *kv, uint8_t database, struct slice key, uint64_t index)
+{
+    const struct command command = {.operation = OPERATION_STAT, .database = database, .key = key};
+    struct reply reply;
+    kv_query(kv, &command, REPLY_SIZE_MAX, &reply);
+    return reply.status == 0 && reply.revision < index;
+}
+
+void tracking_check_reads(struct kvapp_node *node)
+{
+    struct tracking *tracking = tracking_of(node);
+    const bool can_look = !kv_is_suspended(node->machine.kv);
+    for (struct reader reader = reader_of(buf_slice(&tracking->unchecked)); reader.left > 0;) {
+        const uint64_t id = reader_u64(&reader);
+        const uint64_t index = reader_u64(&reader);
+        const uint8_t database = reader_u8(&reader);
+        const struct slice key = reader_sized(&reader);
+        struct tracking_client *client = tracking_find_reader(node, id);
+        if (client != NULL && can_look && is_older(node->machine.kv, database, key, index)) {
+            tracked_keys_add(&tracking->keys, key, id);
+        } else if (client != NULL) {
+            tracking_tell_key(client, key);
+        }
+    }
+    redis_clear_buffer(&tracking->unchecked);
+}

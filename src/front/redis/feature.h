@@ -1,0 +1,100 @@
+/*
+ * A feature is something that takes part in the life of a connection, such as MONITOR or logins. It
+ * is a struct of functions, of which each may be NULL. features.c has the table of all features,
+ * and the connection calls them in that order:
+ *
+ *     opened ─► before ─► taken ─► may_use_batch ─► before_replies ─► after_replies ─► closed
+ *               └── a request ──┘  └───────────────── its batch ─────────────────┘
+ */
+#ifndef FRONT_REDIS_FEATURE_H
+#define FRONT_REDIS_FEATURE_H
+
+#include "front/redis/pipeline_batch.h"
+
+struct account;
+struct client_connection;
+struct kvapp_node;
+struct redis_connection;
+struct request;
+
+/* What became of a request. */
+enum redis_taken {
+    REDIS_NOT_HANDLED, /* The next feature looks at it, and after the last one it is executed. */
+    REDIS_TAKEN,       /* Its record is filled in, or the writer has its reply. */
+    REDIS_REJECTED,    /* It is not executed, and the writer has the error. */
+    REDIS_NEXT_BATCH,  /* The batch cannot take it: take it again for the next one. */
+};
+
+/* The requests of a batch that get their replies now. */
+struct redis_answered {
+    struct client_connection *connection;
+    struct redis_request *requests;
+    size_t count;
+    const struct reply *reply;     /* of the store; NULL: it has executed nothing */
+    const struct request *request; /* to the store, which is ending; NULL: none */
+    uint64_t now_us;
+    uint64_t duration_us; /* of the batch, without what its client chose to wait */
+};
+
+struct redis_feature {
+    /* ---- the server ---- */
+    void (*init)(struct kvapp_node *node);
+    void (*step)(struct kvapp_node *node); /* once a turn */
+    void (*done)(struct kvapp_node *node);
+
+    /* ---- a connection ---- */
+    void (*opened)(struct client_connection *connection);
+    void (*reset)(struct client_connection *connection); /* RESET */
+    void (*closed)(struct client_connection *connection);
+    /* Returns the letter in CLIENT LIST if the client gets something without asking, else 0. */
+    char (*listens)(const struct redis_connection *redis);
+    /* Whether it may go on getting that, now that its user has these rights. */
+    bool (*may_listen)(const struct redis_connection *redis, const struct account *account);
+
+    /* ---- a request, whose record is redis->request ---- */
+    /* Whether the next two functions also want the connection's requests for the store. Only other
+     * requests may change that while a batch is filled. A plain SET thus costs no call. */
+    bool (*watches)(const struct redis_connection *redis);
+    /* The request has passed redis_check. The function may put another one in its place. */
+    enum redis_taken (*before)(struct client_connection *connection, struct resp_request *request,
+                               const struct resp_writer *writer);
+    /* The request was rejected, executed, queued or translated, and is about to enter the batch.
+     * `request` is as it was received; the writer has the reply if that is ready. */
+    void (*taken)(struct client_connection *connection, const struct resp_request *request,
+                  const struct resp_writer *writer);
+
+    /* ---- a batch ---- */
+    /* Its commands are about to be sent, or its reads to be answered. Returns false after it has
+     * changed the batch or begun a wait; then the batch is sent again later. */
+    bool (*may_use_batch)(struct client_connection *connection);
+    void (*before_replies)(const struct redis_answered *answered);
+    void (*after_replies)(const struct redis_answered *answered);
+
+    /* ---- the leader ---- */
+    /* A script has made a request. It counts only if `script_ended` says that the run counts. */
+    void (*script_called)(struct kvapp_node *node, uint8_t database,
+                          const struct resp_request *request);
+    void (*script_ended)(struct kvapp_node *node, bool counts);
+};
+
+enum { FEATURES_MAX = 16 };
+
+/* All features, and behind them NULL. */
+extern const struct redis_feature *const redis_features[];
+
+/* Calls a function of each feature that has it. */
+#define FEATURES_CALL(function, ...)                                                               \
+    for (const struct redis_feature *const *each = redis_features; *each != NULL; each++) {        \
+        if ((*each)->function != NULL) {                                                           \
+            (*each)->function(__VA_ARGS__);                                                        \
+        }                                                                                          \
+    }
+
+/* Writes the letters of all that the client listens to, as a string. Returns their number. */
+size_t features_listened(const struct redis_connection *redis, char ret_letters[FEATURES_MAX]);
+
+/* These return whether all features agree. */
+bool features_may_listen(const struct redis_connection *redis, const struct account *account);
+bool features_may_use_batch(struct client_connection *connection);
+
+#endif

@@ -1,0 +1,60 @@
+/* The table of features (feature.h). Its order is that in which they check a request. */
+#include "front/redis/feature.h"
+
+extern const struct redis_feature rights_feature;
+extern const struct redis_feature monitor_feature;
+extern const struct redis_feature pause_feature;
+extern const struct redis_feature debug_feature;
+extern const struct redis_feature cluster_config_feature;
+extern const struct redis_feature client_limits_feature;
+extern const struct redis_feature sentinel_feature;
+extern const struct redis_feature tracking_feature;
+extern const struct redis_feature transactions_feature;
+extern const struct redis_feature pubsub_feature;
+extern const struct redis_feature login_feature;
+extern const struct redis_feature scripts_feature;
+extern const struct redis_feature replicas_feature;
+extern const struct redis_feature slowlog_feature;
+extern const struct redis_feature stats_feature;
+
+const struct redis_feature *const redis_features[FEATURES_MAX + 1] = {
+    &rights_feature,         &monitor_feature,       &pause_feature,    &debug_feature,
+    &cluster_config_feature, &client_limits_feature, &sentinel_feature, &tracking_feature,
+    &transactions_feature, /* The features behind it see no request that is queued. */
+    &pubsub_feature,       /* Its step sends what those before it have for clients. */
+    &login_feature,          &scripts_feature,       &replicas_feature, &slowlog_feature,
+    &stats_feature,
+};
+
+size_t features_listened(const struct redis_connection *redis, char ret_letters[FEATURES_MAX])
+{
+    size_t count = 0;
+    ret_letters[0] = '\0';
+    for (const struct redis_feature *const *at = redis_features; *at != NULL; at++) {
+        if ((*at)->listens != NULL && (*at)->listens(redis) != 0) {
+            ret_letters[count++] = (*at)->listens(redis);
+            ret_letters[count] = '\0';
+        }
+    }
+    return count;
+}
+
+bool features_may_listen(const struct redis_connection *redis, const struct account *account)
+{
+    for (const struct redis_feature *const *at = redis_features; *at != NULL; at++) {
+        if ((*at)->may_listen != NULL && !(*at)->may_listen(redis, account)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+bool features_may_use_batch(struct client_connection *connection)
+{
+    for (const struct redis_feature *const *at = redis_features; *at != NULL; at++) {
+        if ((*at)->may_use_batch != NULL && !(*at)->may_use_batch(connection)) {
+            return false;
+        }
+    }
+    return true;
+}
