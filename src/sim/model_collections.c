@@ -338,18 +338,26 @@ static void fload(struct model_call *call)
     reply_put_bytes(call->reply, reader_sized(&library));
 }
 
+/* ACL SETUSER with rules that are right. No key shows a user, either. */
+static void setuser(struct model_call *call)
+{
+    reply_put_ok(call->reply);
+}
+
 /* ---- all commands ---- */
 
 static const struct {
     const char *name;
     void (*execute)(struct model_call *call);
 } commands[] = {
-    {"blmove", lmove},        {"blpop", blpop},   {"brpop", brpop},     {"bzpopmin", bzpopmin},
-    {"hdel", remove_names},   {"hget", hget},     {"hgetall", hgetall}, {"hset", hset},
-    {"hpexpire", hpexpire},   {"hsetex", hsetex}, {"lmove", lmove},     {"lpush", lpush},
-    {"lrange", range},        {"rpush", rpush},   {"sadd", sadd},       {"smembers", smembers},
-    {"srem", remove_names},   {"zadd", zadd},     {"zrange", range},    {"zrem", remove_names},
-    {"function|load", fload},
+    {"blmove", lmove},        {"blpop", blpop},       {"brpop", brpop},
+    {"bzpopmin", bzpopmin},   {"hdel", remove_names}, {"hget", hget},
+    {"hgetall", hgetall},     {"hset", hset},         {"hpexpire", hpexpire},
+    {"hsetex", hsetex},       {"lmove", lmove},       {"lpush", lpush},
+    {"lrange", range},        {"rpush", rpush},       {"sadd", sadd},
+    {"smembers", smembers},   {"srem", remove_names}, {"zadd", zadd},
+    {"zrange", range},        {"zrem", remove_names}, {"function|load", fload},
+    {"acl|setuser", setuser},
 };
 
 bool model_collections_call(struct model_collections *collections, const struct command *command,

@@ -44,6 +44,12 @@ void redis_pipeline_add_word(struct redis_pipeline *pipeline, const char *word,
     redis_pipeline_add(pipeline, words, 1, kind);
 }
 
+void redis_pipeline_end_batch(struct redis_pipeline *pipeline)
+{
+    const struct slice words[] = {slice_of_string("INFO"), slice_of_string("nothing")};
+    redis_pipeline_add(pipeline, words, 2, ANSWER_INFO);
+}
+
 static void want(struct redis_pipeline *pipeline, struct operation_note *note,
                  const struct command *command)
 {
@@ -216,6 +222,7 @@ static void put_transaction(struct redis_pipeline *pipeline, size_t actor)
 {
     struct simulation *simulation = pipeline->simulation;
     size_t count = simulation_draw(simulation, 1, 3);
+    redis_pipeline_end_batch(pipeline);
     redis_pipeline_add_word(pipeline, "MULTI", ANSWER_MULTI);
     pipeline->exec_begin = pipeline->command_count;
     if (pipeline->watched != KEYS_ALL) {
@@ -235,6 +242,7 @@ static void put_transaction(struct redis_pipeline *pipeline, size_t actor)
     pipeline->exec_end = pipeline->command_count;
     pipeline->within = count;
     redis_pipeline_add_word(pipeline, "EXEC", ANSWER_EXEC);
+    redis_pipeline_end_batch(pipeline);
 }
 
 struct redis_pipeline *redis_pipeline_new(struct simulation *simulation, size_t actor)

@@ -23,12 +23,13 @@
 enum {
     PIPELINE_NOTES_MAX = 8,
     PIPELINE_COMMANDS_MAX = 2 * PIPELINE_NOTES_MAX + 2,
-    PIPELINE_ANSWERS_MAX = PIPELINE_NOTES_MAX + 8,
+    PIPELINE_ANSWERS_MAX = PIPELINE_NOTES_MAX + 11,
 };
 
 enum answer_kind {
     ANSWER_NOTE, /* the reply to the next request outside the transaction */
     ANSWER_SELECT,
+    ANSWER_INFO,
     ANSWER_WATCH, /* the reply to WATCH */
     ANSWER_MULTI,
     ANSWER_QUEUED,
@@ -83,6 +84,10 @@ void redis_pipeline_add(struct redis_pipeline *pipeline, const struct slice *wor
                         enum answer_kind kind);
 void redis_pipeline_add_word(struct redis_pipeline *pipeline, const char *word,
                              enum answer_kind kind);
+
+/* Appends a request that waits for the replies before it. So a script or a transaction gets an
+ * entry of its own, which has all of its commands. script_clients.h lets them share entries. */
+void redis_pipeline_end_batch(struct redis_pipeline *pipeline);
 
 /* Adds a command that the log must contain, for a request that is no operation_note. */
 void redis_pipeline_want(struct redis_pipeline *pipeline, const struct command *command);

@@ -336,6 +336,9 @@ static int check_next(struct redis_pipeline *pipeline, struct slice bytes, size_
     case ANSWER_MULTI:
         fits = value.kind == '+' && redis_reply_starts_with(&value, "OK");
         break;
+    case ANSWER_INFO:
+        fits = value.kind == '$';
+        break;
     case ANSWER_QUEUED:
         fits = check_word(pipeline, &value, "QUEUED");
         pipeline->queue_failed = pipeline->queue_failed || value.kind == '-';

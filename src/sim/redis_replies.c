@@ -68,6 +68,11 @@ int redis_reply_decode(struct slice bytes, struct redis_reply *ret_value, size_t
     case '-':
         value.text = rest;
         break;
+    case '_':
+        value.null = true;
+        break;
+    case '%':
+    case '>':
     case ':':
     case '*':
     case '$':
@@ -86,6 +91,22 @@ int redis_reply_decode(struct slice bytes, struct redis_reply *ret_value, size_t
         *ret_size = size;
     }
     return err;
+}
+
+size_t redis_replies_decode(struct slice bytes, struct redis_reply *ret_values, size_t count)
+{
+    size_t used = 0;
+    for (size_t i = 0; i < count; i++) {
+        size_t size = 0;
+        const int err = redis_reply_decode(slice_of(bytes.data + used, bytes.size - used),
+                                           &ret_values[i], &size);
+        if (err == KV_ERR_INCOMPLETE) {
+            return 0;
+        }
+        CHECK(err == 0);
+        used += size;
+    }
+    return used;
 }
 
 bool redis_reply_starts_with(const struct redis_reply *value, const char *word)

@@ -1,11 +1,11 @@
-/* Decodes replies in Redis's protocol (RESP2), independently of the server's code. */
+/* Decodes replies in Redis's protocol, independently of the server's code. */
 #ifndef SIM_REDIS_REPLIES_H
 #define SIM_REDIS_REPLIES_H
 
 #include "base/bytes.h"
 
 struct redis_reply {
-    char kind;         /* '+', '-', ':', '$' or '*' */
+    char kind;         /* '+', '-', ':', '$' or '*'; in RESP3 also '_', '%' and '>' */
     bool null;         /* a null string or array */
     int64_t number;    /* the value of ':', or the number of elements that follow '*' */
     struct slice text; /* the text of '+', '-' and '$', borrowed */
@@ -13,6 +13,10 @@ struct redis_reply {
 
 /* Decodes the first value. Returns 0 and its size, KV_ERR_INCOMPLETE or KV_ERR_MALFORMED. */
 int redis_reply_decode(struct slice bytes, struct redis_reply *ret_value, size_t *ret_size);
+
+/* Decodes so many values, of which an array and its elements are one each. Returns their size, or 0
+ * if they are not complete. */
+size_t redis_replies_decode(struct slice bytes, struct redis_reply *ret_values, size_t count);
 
 /* Whether the text begins with this word. */
 bool redis_reply_starts_with(const struct redis_reply *value, const char *word);

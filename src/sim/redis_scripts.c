@@ -5,6 +5,7 @@
 #include "commands/functions.h"
 #include "sim/redis_pipeline.h"
 #include "sim/reference_log.h"
+#include "sim/script_clients.h"
 #include "storage/entry.h"
 
 #include <inttypes.h>
@@ -101,6 +102,7 @@ void redis_scripts_add(struct redis_pipeline *pipeline)
         workload->redis_scripts.asked++;
         return;
     }
+    redis_pipeline_end_batch(pipeline);
     if (workload->note_count % (2 * EVERY) == 0) {
         redis_pipeline_add_word(pipeline, "MULTI", ANSWER_MULTI);
         redis_pipeline_add(pipeline, get, 2, ANSWER_QUEUED);
@@ -151,7 +153,7 @@ bool redis_scripts_wrote(struct slice encoded)
     /* A script that has changed nothing logs a PURGE. */
     return command_decode(entry_command(entry.kind, entry.payload), &command) == 0 &&
            (command.operation == OPERATION_PURGE || (command.options & OPTION_CONTINUES) != 0 ||
-            read_entry(&command, &number));
+            read_entry(&command, &number) || script_clients_wrote(&command));
 }
 
 bool redis_scripts_applied(struct workload *workload, uint64_t index, const struct command *command)

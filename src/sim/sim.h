@@ -117,6 +117,10 @@ const char *simulation_fault_word(enum simulation_fault fault);
     X(SCRIPT, "a script of Redis that was run")                                                    \
     X(FUNCTION, "a function of Redis that was run")                                                \
     X(MESSAGE, "a message published and received")                                                 \
+    X(MIXED, "a script between other commands in a pipeline")                                      \
+    X(SCRIPT_MESSAGE, "a message of a script received at a follower")                              \
+    X(COPY, "a copy that a follower called outdated")                                              \
+    X(RIGHTS, "a write that a follower refused after its right was taken")                         \
     X(WAITED, "a client that waited for an element and got it")                                    \
     X(WAITED_AGAIN, "the same, under another leader than before")                                  \
     X(WAITED_IN_VAIN, "a client that waited until its time was up")                                \

@@ -10,6 +10,8 @@
 #include "sim/redis_link.h"
 #include "sim/redis_pipeline.h"
 #include "sim/reference_log.h"
+#include "sim/rights_clients.h"
+#include "sim/script_clients.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -238,6 +240,7 @@ void workload_applied(struct workload *workload, uint64_t index, struct slice by
 {
     struct command command;
     if (bytes.size == 0 || command_decode(bytes, &command) != 0 ||
+        script_clients_applied(workload, index, &command) || rights_clients_wrote(&command) ||
         collection_requests_applied(collection_clients_requests(workload->collection_clients),
                                     index, &command, reply) ||
         redis_pipeline_applied(workload, index, &command, reply) ||
@@ -520,6 +523,8 @@ struct workload *workload_new(struct simulation *simulation)
     workload->collection_clients = collection_clients_new(workload);
     workload->mortal_count = workload->actor_count + workload->link_count;
     workload->subscription_clients = subscription_clients_new(workload);
+    workload->script_clients = script_clients_new(workload);
+    workload->rights_clients = rights_clients_new(workload);
     return workload;
 }
 
@@ -543,6 +548,8 @@ void workload_begin(struct workload *workload)
     redis_clients_begin(workload->redis_clients);
     collection_clients_begin(workload->collection_clients);
     subscription_clients_begin(workload->subscription_clients);
+    script_clients_begin(workload->script_clients);
+    rights_clients_begin(workload->rights_clients);
     for (size_t i = 0; i < workload->actor_count; i++) {
         start(workload->actors[i]);
         plan(workload->actors[i]);
@@ -558,6 +565,8 @@ void workload_free(struct workload *workload)
     redis_clients_free(workload->redis_clients);
     collection_clients_free(workload->collection_clients);
     subscription_clients_free(workload->subscription_clients);
+    script_clients_free(workload->script_clients);
+    rights_clients_free(workload->rights_clients);
     buf_done(&workload->redis_scripts.answered);
     for (size_t i = 0; i < workload->actor_count; i++) {
         struct actor *actor = workload->actors[i];

@@ -18,7 +18,7 @@
 
 enum {
     ACTORS_MAX = 6,
-    LINKS_MAX = 8,
+    LINKS_MAX = 12,
     WINDOW_MAX = 8,
     KEYS_MAX = 12,
     KEY_COUNTERS = KEYS_MAX + 1, /* keys of Redis clients with numbers */
@@ -77,6 +77,8 @@ struct actor;
 struct collection_clients;
 struct redis_clients;
 struct redis_link;
+struct rights_clients;
+struct script_clients;
 struct subscription_clients;
 struct workload {
     struct simulation *simulation;
@@ -86,6 +88,8 @@ struct workload {
     struct redis_scripts redis_scripts;  /* the scripts of the Redis clients */
     struct collection_clients *collection_clients;
     struct subscription_clients *subscription_clients;
+    struct script_clients *script_clients;
+    struct rights_clients *rights_clients;
     struct redis_link *links[LINKS_MAX]; /* the processes of all clients with Redis's protocol */
     size_t link_count;
     size_t mortal_count; /* the actors and the links after them that workload_crash may kill */
