@@ -8,6 +8,7 @@ KVAPP_RELEASED_PACKAGE names the package of a release to upgrade from; without i
 
 import glob
 import os
+import shutil
 import signal
 import subprocess
 import sys
@@ -15,6 +16,8 @@ import tempfile
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
+from bucket import Bucket
+from certificates import Authority
 from debian_system import Debian, bootstrap, call, needs_of, with_version
 from tap import Skip, case, expect, expect_equal, run, wait_until
 
@@ -321,6 +324,21 @@ def the_service_for_backups_needs_a_destination_and_its_backups_restore(env):
     expect_planet(machine, "after the restore")
     machine.run("dpkg", "--purge", "kvapp")
     expect(machine.has(backup) and not machine.has(BACKUP_SETTINGS), "a purge keeps only backups")
+
+
+@case(timeout=900)
+def the_service_for_backups_writes_to_a_bucket_and_shows_no_key(env):
+    machine = serving()
+    authority = Authority(env.folder)
+    os.chmod(shutil.copy(authority.path, machine.folder + "/etc/bucket.pem"), 0o644)
+    with machine.network(), Bucket(authority.sign("bucket")) as bucket:
+        settings = bucket.variables(DESTINATION="s3://vault/kvapp", AWS_CA_BUNDLE="/etc/bucket.pem")
+        machine.write(BACKUP_SETTINGS, "".join("%s=%s\n" % pair for pair in settings.items()))
+        machine.run("systemctl", "restart", "kvapp-backup")
+        wait_until(bucket.keys, 30, "the bucket has a backup")
+        shown = machine.run("sh", "-c", "ps -efww; journalctl; systemctl show kvapp-backup")
+        expect(bucket.secret not in shown, "the key is shown nowhere")
+        machine.run("systemctl", "stop", "kvapp-backup")
 
 
 @case(timeout=900)

@@ -1,5 +1,7 @@
 """A Debian of its own in a folder, to build in it and to run its systemd. Only root can do it."""
 
+import contextlib
+import ctypes
 import os
 import re
 import shutil
@@ -85,10 +87,24 @@ class Debian:
         call("sh", "-c", 'while grep -q . $(find "$0" -name cgroup.procs); do sleep 0.1; done; '
                          'find "$0" -depth -type d -exec rmdir {} +', self.group)
 
+    def first_process(self):
+        return subprocess.run(["pgrep", "--parent", str(self.process.pid)], capture_output=True,
+                              check=False).stdout.decode().strip() or "0"
+
     def command(self, *words):
-        first = subprocess.run(["pgrep", "--parent", str(self.process.pid)], capture_output=True,
-                               check=False).stdout.decode().strip()
-        return ["nsenter", "--target", first or "0", "--all", "--root", "--wdns=/"] + list(words)
+        return ["nsenter", "--target", self.first_process(), "--all", "--root", "--wdns=/", *words]
+
+    @contextlib.contextmanager
+    def network(self):
+        """The sockets that this thread opens meanwhile are in the network of this system."""
+        with open("/proc/thread-self/ns/net", "rb") as outside, \
+                open("/proc/%s/ns/net" % self.first_process(), "rb") as inside:
+            setns = ctypes.CDLL(None).setns
+            expect_equal(setns(inside.fileno(), 0), 0, "result of setns")
+            try:
+                yield
+            finally:
+                setns(outside.fileno(), 0)
 
     def run(self, *words, **options):
         return call(*self.command(*words), **options).strip()
