@@ -21,6 +21,11 @@ struct account;
 struct client_connection;
 struct front;
 
+struct command_counts {
+    uint64_t reads;
+    uint64_t writes;
+};
+
 /* How a protocol turns bytes into requests, and results into bytes. */
 struct protocol {
     bool (*begins_with)(uint8_t byte);
@@ -50,6 +55,8 @@ struct protocol {
     /* Appends the number of requests of each command, and how long they took, as entries of
      * wire/activity.h. Returns how many entries there are. */
     uint32_t (*put_commands)(const struct kvapp_node *node, struct buf *out);
+    /* Adds how many commands have read and written keys since the start. */
+    void (*count_commands)(const struct kvapp_node *node, struct command_counts *counts);
 };
 
 struct client_connection {

@@ -149,6 +149,25 @@ def each_server_knows_how_all_members_are(env):
                      members[leader.id]["writes"], "writes by their durations")
 
 
+@case()
+def it_counts_the_commands_that_read_and_write(env):
+    cluster = env.cluster(size=1)
+    server = cluster.servers[0]
+
+    def counts():
+        member = members_of(server)[1]
+        return member["client_reads"], member["client_writes"]
+
+    with resp.Connection(server.client_address) as client:
+        for command in (("SET", "a", "x"), ("GET", "a"), ("GET", "b"), ("PING",), ("INCR", "a"),
+                        ("EVAL", "redis.call('del', 'a') return redis.call('ttl', 'a')", 0)):
+            client.ask(*command)
+    wait_until(lambda: counts() == (3, 2), 5, "those of scripts count, and no errors")
+    env.client(cluster, "get", "a")
+    wait_until(lambda: counts() == (4, 2), 5, "a native client counts")
+    expect_equal(json.loads(ask(server, "/cluster")[2])["voters"], [1], "voters")
+
+
 @case(timeout=60)
 def a_member_that_does_not_answer_is_away(env):
     cluster = env.cluster()

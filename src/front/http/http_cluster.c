@@ -72,6 +72,19 @@ static void put_writes(const struct histogram *writes, struct buf *out)
     buf_put_u8(out, ']');
 }
 
+/* Writes how many clients there are, and how many of their commands have read and written keys. */
+static void put_clients(const struct kvapp_node *node, struct buf *out)
+{
+    const struct front *front = node->front;
+    struct command_counts counts = {0};
+    for (size_t i = 0; front->protocols[i] != NULL; i++) {
+        front->protocols[i]->count_commands(node, &counts);
+    }
+    json_put_number(out, "clients", front->count);
+    json_put_number(out, "client_reads", counts.reads);
+    json_put_number(out, "client_writes", counts.writes);
+}
+
 void http_cluster_write_own(struct kvapp_node *node, struct buf *out)
 {
     buf_put_u8(out, '{');
@@ -81,7 +94,7 @@ void http_cluster_write_own(struct kvapp_node *node, struct buf *out)
         put_role(node, out);
     }
     put_resources(node, out);
-    json_put_number(out, "clients", node->front->count);
+    put_clients(node, out);
     put_writes(node->write_phases.writes, out);
     buf_put_u8(out, '}');
 }
@@ -129,6 +142,22 @@ static void put_backup(struct kvapp_node *node, struct buf *out)
     buf_put_u8(out, '}');
 }
 
+/* Writes the ids of the voters. A member that starts or has lost its data does not know that it is
+ * one. */
+static void put_voters(const struct raft_membership *membership, struct buf *out)
+{
+    const char *separator = "";
+    json_put_name(out, "voters");
+    buf_put_u8(out, '[');
+    for (size_t i = 0; membership != NULL && i < membership->count; i++) {
+        if (membership->members[i].voter) {
+            buf_print(out, "%s%" PRIu64, separator, membership->members[i].id);
+            separator = ",";
+        }
+    }
+    buf_put_u8(out, ']');
+}
+
 void http_cluster_write(struct kvapp_node *node, struct buf *out)
 {
     const struct raft_membership *membership =
@@ -136,6 +165,7 @@ void http_cluster_write(struct kvapp_node *node, struct buf *out)
     buf_put_u8(out, '{');
     json_put_number(out, "id", node->config.id);
     put_backup(node, out);
+    put_voters(membership, out);
     json_put_name(out, "members");
     buf_put_u8(out, '[');
     if (membership == NULL || raft_find_member(membership, node->config.id) == NULL) {

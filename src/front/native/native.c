@@ -475,4 +475,5 @@ const struct protocol native_protocol = {
     .partial_size = partial_size,
     .write_metrics = native_stats_write,
     .put_commands = native_stats_put,
+    .count_commands = native_stats_count,
 };

@@ -96,3 +96,12 @@ uint32_t native_stats_put(const struct kvapp_node *node, struct buf *out)
     }
     return count;
 }
+
+void native_stats_count(const struct kvapp_node *node, struct command_counts *counts)
+{
+    for (size_t i = 0; i < NATIVE_OPERATIONS; i++) {
+        const struct histogram *succeeded = node->front->native_stats.durations[i][0];
+        uint64_t *sum = operation_is_write((enum operation)i) ? &counts->writes : &counts->reads;
+        *sum += succeeded == NULL ? 0 : succeeded->count;
+    }
+}

@@ -10,6 +10,7 @@
 #include "base/histogram.h"
 #include "commands/command.h"
 
+struct command_counts;
 struct kvapp_node;
 
 enum {
@@ -43,7 +44,8 @@ void native_stats_end_turn(struct kvapp_node *node);
 /* Appends the durations to the page /metrics. */
 void native_stats_write(struct kvapp_node *node, struct buf *out);
 
-/* See put_commands in front/connections.h. */
+/* See put_commands and count_commands in front/connections.h. */
 uint32_t native_stats_put(const struct kvapp_node *node, struct buf *out);
+void native_stats_count(const struct kvapp_node *node, struct command_counts *counts);
 
 #endif

@@ -60,3 +60,23 @@ uint32_t redis_put_commands(const struct kvapp_node *node, struct buf *out)
     }
     return count;
 }
+
+static void count_commands(const struct command_stats_table *table, struct command_counts *counts)
+{
+    for (size_t i = 0; i < table->row_count; i++) {
+        const struct command_stats *stats = &table->stats[i];
+        const uint64_t count =
+            command_stats_count(stats->executed) - command_stats_count(stats->failed);
+        if ((redis_row(i)->flags & ROW_WRITES) != 0) {
+            counts->writes += count;
+        } else if ((redis_row(i)->flags & ROW_READS) != 0) {
+            counts->reads += count;
+        }
+    }
+}
+
+void redis_count_commands(const struct kvapp_node *node, struct command_counts *counts)
+{
+    count_commands(&node->front->redis->command_stats, counts);
+    count_commands(&node->front->redis->stats.scripts, counts);
+}

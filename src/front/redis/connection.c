@@ -320,6 +320,7 @@ const struct protocol redis_protocol = {
     .partial_size = partial_size,
     .write_metrics = redis_write_metrics,
     .put_commands = redis_put_commands,
+    .count_commands = redis_count_commands,
 };
 
 void redis_server_init(struct kvapp_node *node)

@@ -224,8 +224,9 @@ void redis_server_done(struct kvapp_node *node);
 
 /* Appends to the page /metrics (command_metrics.c). See write_metrics in front/connections.h. */
 void redis_write_metrics(struct kvapp_node *node, struct buf *out);
-/* See put_commands there. */
+/* See put_commands and count_commands there. */
 uint32_t redis_put_commands(const struct kvapp_node *node, struct buf *out);
+void redis_count_commands(const struct kvapp_node *node, struct command_counts *counts);
 
 /* Does what is due, once a turn: ends waits, and continues with received bytes. */
 void redis_resume(struct kvapp_node *node);
