@@ -66,15 +66,19 @@ uint64_t sim_world_hash(const struct sim_world *world);
 /* Writes a line with time and host for each event to `trace`, which is borrowed. NULL: none. */
 void sim_world_trace(struct sim_world *world, const struct trace *trace);
 
+/* Bytes that start on their way. */
+struct sim_sent {
+    uint64_t connection; /* its number */
+    int side;            /* 0: the sender is the one that connected */
+    const struct sim_host *from;
+    const struct sim_host *to;
+    struct slice bytes;
+    uint64_t arrival_us; /* UINT64_MAX: the link is blocked, or the other machine is off */
+};
+
 /* Somebody who sees what hosts send each other, without any influence on it. */
 struct sim_observer {
-    /*
-     * `bytes` start on their way from side `side` (0: the one that connected) of connection number
-     * `connection`. They arrive at `arrival_us`, or at UINT64_MAX while the link is blocked or the
-     * other machine is off.
-     */
-    void (*on_sent)(struct sim_observer *observer, uint64_t connection, int side,
-                    struct slice bytes, uint64_t arrival_us);
+    void (*on_sent)(struct sim_observer *observer, const struct sim_sent *sent);
 };
 
 /* The observer is borrowed. NULL: none. */

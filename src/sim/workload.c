@@ -468,6 +468,11 @@ bool workload_put(struct workload *workload, size_t value_size)
     return slot != NULL;
 }
 
+struct sim_host *workload_put_host(const struct workload *workload)
+{
+    return workload->actors[0]->host;
+}
+
 void workload_probe(struct workload *workload)
 {
     for (size_t i = 0; i < workload->actor_count; i++) {

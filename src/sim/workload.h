@@ -136,6 +136,8 @@ const struct operation_note *workload_send_request(struct workload *workload,
 /* Sends a put of a new value of this size, at least VALUE_HEADER, from the first client. The keys
  * take turns. Returns false if that client has no room for another request. */
 bool workload_put(struct workload *workload, size_t value_size);
+/* Returns the machine of the client that workload_put uses. */
+struct sim_host *workload_put_host(const struct workload *workload);
 /* Makes every running client send a request. */
 void workload_probe(struct workload *workload);
 

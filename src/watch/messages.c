@@ -1,19 +1,21 @@
 /*
  * Each direction of a connection has a reader of its own, since a message may be sent in several
- * parts. Connections of clients have readers, too. Their frames are ignored, and bytes of Redis's
- * protocol are no frames.
+ * parts. Connections of clients have readers, too. Bytes of Redis's protocol are no frames, and
+ * are ignored.
  */
 #include "watch/messages.h"
 
 #include "base/memory.h"
+#include "sim/cluster.h"
 #include "wire/frame_reader.h"
+#include "wire/native.h"
 #include "wire/peer.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { READERS = 512 };
+enum { READERS = 512, KEY_SHOWN = 16 };
 
 struct direction {
     uint64_t connection;
@@ -26,7 +28,8 @@ struct messages {
     message_fn on_message;
     void *context;
     struct direction directions[READERS]; /* a new one replaces an old one */
-    uint64_t arrival_us;                  /* of the present bytes */
+    const struct cluster *cluster;
+    const struct sim_sent *sent; /* the present bytes */
 };
 
 /* ---- names ---- */
@@ -82,12 +85,27 @@ static void name_message(const struct raft_message *message, struct message_seen
     (void)snprintf(seen->name, sizeof seen->name, "%s", name);
 }
 
+static void name_command(const struct command *command, struct message_seen *seen)
+{
+    const struct slice key = command->key;
+    (void)snprintf(seen->name, sizeof seen->name, "%s%s%.*s", operation_name(command->operation),
+                   key.size > 0 ? " " : "", (int)(key.size < KEY_SHOWN ? key.size : KEY_SHOWN),
+                   key.size > 0 ? (const char *)key.data : "");
+}
+
+static void name_status(int status, struct message_seen *seen)
+{
+    const char *name = status == KV_ERR_OUTCOME_UNKNOWN ? "outcome unknown"
+                       : status == KV_ERR_NO_LEADER     ? "no leader"
+                                                        : kvapp_err_name(status);
+    (void)snprintf(seen->name, sizeof seen->name, "%s", name);
+}
+
 /* ---- frames ---- */
 
-static int on_frame(void *context, const struct frame *frame)
+/* Returns false if the frame is no message of Raft. */
+static bool see_peer_frame(const struct frame *frame, struct message_seen *seen)
 {
-    const struct messages *messages = context;
-    struct message_seen seen = {.arrival_us = messages->arrival_us};
     struct raft_message message;
     struct snapshot_offer offer;
     struct slice entries;
@@ -96,13 +114,65 @@ static int on_frame(void *context, const struct frame *frame)
             .type = RAFT_SNAPSHOT_REQUEST, .from = offer.from, .to = offer.to, .term = offer.term};
     } else if (frame->type == FRAME_SNAPSHOT_OFFER ||
                peer_message_decode(frame, &message, &entries) != 0) {
-        return 0;
+        return false;
     }
-    seen.from = message.from;
-    seen.to = message.to;
-    seen.term = message.term;
-    name_message(&message, &seen);
-    messages->on_message(messages->context, &seen);
+    seen->from = message.from;
+    seen->to = message.to;
+    seen->term = message.term;
+    name_message(&message, seen);
+    return true;
+}
+
+/* Returns false if the frame is neither a client's command nor the answer to one. */
+static bool see_client_frame(const struct frame *frame, struct message_seen *seen)
+{
+    struct client_request request;
+    struct client_response response;
+    struct leader_redirect redirect;
+    struct command command;
+    seen->group = "client";
+    if (frame->type == FRAME_CLIENT_REQUEST &&
+        client_request_decode(frame->payload, &request) == 0 &&
+        command_decode(request.command, &command) == 0) {
+        name_command(&command, seen);
+    } else if (frame->type == FRAME_CLIENT_RESPONSE &&
+               client_response_decode(frame->payload, &response) == 0) {
+        name_status(response.reply.status, seen);
+    } else if (frame->type == FRAME_LEADER_REDIRECT &&
+               leader_redirect_decode(frame->payload, &redirect) == 0) {
+        (void)snprintf(seen->name, sizeof seen->name, "ask server %" PRIu64, redirect.leader_id);
+        if (!redirect.has_leader) {
+            name_status(KV_ERR_NO_LEADER, seen);
+        }
+    } else {
+        return false;
+    }
+    return true;
+}
+
+/* Returns the id of the server on this machine, or 0. */
+static uint64_t id_at(const struct cluster *cluster, const struct sim_host *host)
+{
+    for (size_t i = 0; i < cluster->count; i++) {
+        if (cluster->servers[i].host == host) {
+            return i + 1;
+        }
+    }
+    return 0;
+}
+
+static int on_frame(void *context, const struct frame *frame)
+{
+    const struct messages *messages = context;
+    struct message_seen seen = {
+        .from = id_at(messages->cluster, messages->sent->from),
+        .to = id_at(messages->cluster, messages->sent->to),
+        .arrival_us = messages->sent->arrival_us,
+    };
+    const bool is_of_client = seen.from == 0 || seen.to == 0;
+    if (is_of_client ? see_client_frame(frame, &seen) : see_peer_frame(frame, &seen)) {
+        messages->on_message(messages->context, &seen);
+    }
     return 0;
 }
 
@@ -117,13 +187,12 @@ static struct direction *direction_of(struct messages *messages, uint64_t connec
     return direction;
 }
 
-static void on_sent(struct sim_observer *observer, uint64_t connection, int side,
-                    struct slice bytes, uint64_t arrival_us)
+static void on_sent(struct sim_observer *observer, const struct sim_sent *sent)
 {
     struct messages *messages = CONTAINER_OF(observer, struct messages, observer);
-    struct direction *direction = direction_of(messages, connection, side);
-    messages->arrival_us = arrival_us;
-    if (frame_reader_push(&direction->reader, bytes, on_frame, messages) != 0) {
+    struct direction *direction = direction_of(messages, sent->connection, sent->side);
+    messages->sent = sent;
+    if (frame_reader_push(&direction->reader, sent->bytes, on_frame, messages) != 0) {
         frame_reader_done(&direction->reader);
     }
 }
@@ -145,7 +214,8 @@ void messages_free(struct messages *messages)
     free(messages);
 }
 
-void messages_observe(struct messages *messages, struct sim_world *world)
+void messages_observe(struct messages *messages, struct simulation *simulation)
 {
-    sim_world_observe(world, &messages->observer);
+    messages->cluster = simulation->cluster;
+    sim_world_observe(simulation->world, &messages->observer);
 }

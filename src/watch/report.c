@@ -3,6 +3,9 @@
  *
  *     "state": "up", "starting", "paused", "down" or "removed"
  *     "role", "term", "vote", "leader"      0: no vote, no leader
+ *     "voter"                               false: a learner, or no member
+ *     "timeout"                             when its election timer runs out; 0: none runs
+ *     "timeout_max"                         the longest time that this timer can run
  *     "commit", "base"                      entries up to `base` are only in a snapshot
  *     "durable"                             entries up to here are on its disk
  *     "from", "entries"                     the log from there on: [term, text] of each entry
@@ -38,6 +41,8 @@ struct facts {
     uint64_t term;
     uint64_t vote;
     uint64_t leader;
+    bool is_voter;
+    uint64_t timeout_ms; /* by the server's own clock; 0: no election timer runs */
     uint64_t commit;
     uint64_t durable;
     uint64_t base;
@@ -244,7 +249,13 @@ static struct facts look(const struct server *server)
 {
     const struct kvapp_node *node = server->node;
     const bool runs = node != NULL && node->core.raft != NULL;
+    const struct raft_member *member = runs ? node_member(&node->core, node->config.id) : NULL;
+    const bool is_voter = member != NULL && member->voter;
+    const bool waits = is_voter && raft_role(node->core.raft) != RAFT_LEADER;
     return (struct facts){
+        .is_voter = is_voter,
+        /* The election timer is the only one of a server that does not lead. */
+        .timeout_ms = waits ? node->core.wake_ms : 0,
         .state = state_of(server),
         .role = runs ? raft_role(node->core.raft) : RAFT_FOLLOWER,
         .leader = runs ? raft_leader(node->core.raft) : 0,
@@ -260,7 +271,18 @@ static bool is_the_same(const struct facts *a, const struct facts *b)
 {
     return a->state == b->state && a->role == b->role && a->leader == b->leader &&
            a->term == b->term && a->vote == b->vote && a->commit == b->commit &&
-           a->durable == b->durable && a->base == b->base;
+           a->durable == b->durable && a->is_voter == b->is_voter &&
+           a->timeout_ms == b->timeout_ms && a->base == b->base;
+}
+
+/* Returns the simulated time at which the clock of a server shows `ms`; 0 for 0. */
+static uint64_t world_time_us(const struct report *report, const struct server *server, uint64_t ms)
+{
+    if (ms == 0) {
+        return 0;
+    }
+    const uint64_t own_us = io_now_us(server->io);
+    return sim_world_now(report->simulation->world) + (ms * 1000 > own_us ? ms * 1000 - own_us : 0);
 }
 
 static void report_server(struct report *report, const struct server *server)
@@ -283,6 +305,9 @@ static void report_server(struct report *report, const struct server *server)
     json_put_number(out, "term", now.term);
     json_put_number(out, "vote", now.vote);
     json_put_number(out, "leader", now.leader);
+    json_put_bool(out, "voter", now.is_voter);
+    json_put_number(out, "timeout", world_time_us(report, server, now.timeout_ms));
+    json_put_number(out, "timeout_max", (uint64_t)server->cluster->timing.election_max_ms * 1000);
     json_put_number(out, "commit", now.commit);
     json_put_number(out, "durable", now.durable);
     json_put_number(out, "base", now.base);
@@ -382,7 +407,7 @@ void report_begin(struct report *report, struct simulation *simulation)
     const struct server *servers = simulation->cluster->servers;
     report->simulation = simulation;
     report->usual_delay_us = sim_link_get(servers[0].host, servers[1].host)->delay_mean_us;
-    messages_observe(report->messages, simulation->world);
+    messages_observe(report->messages, simulation);
 }
 
 const struct trace *report_trace(const struct report *report)

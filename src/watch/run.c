@@ -51,7 +51,7 @@ static void look(struct run *run, struct simulation *simulation)
         if (recipe->order_count > 0 &&
             recipe->orders[0].at_us <= sim_world_now(simulation->world)) {
             report_say(run->report, "own",
-                       "From here on, it is your story. Choose the scene again to see its end.");
+                       "This is your story now. \"Again\" brings the scene back.");
         } else {
             scene_play(&run->player, &run->orders);
             report_cluster(run->report);
@@ -87,6 +87,7 @@ static void on_turn(struct simulation_watcher *watcher, struct simulation *simul
 static void calm_down(struct simulation *simulation)
 {
     struct cluster *cluster = simulation->cluster;
+    struct sim_host *client = workload_put_host(simulation->workload);
     cluster->timing.heartbeat_ms = HEARTBEAT_MS;
     cluster->timing.election_min_ms = ELECTION_MS_MIN;
     cluster->timing.election_max_ms = ELECTION_MS_MAX;
@@ -99,6 +100,8 @@ static void calm_down(struct simulation *simulation)
         disk.device = calm_disk;
         disk.sector_size = SIM_SECTOR_SIZE;
         sim_disk_set(host, &disk);
+        sim_link_set(client, host, &calm_link);
+        sim_link_set(host, client, &calm_link);
         for (size_t n = 0; n < SERVERS_MAX; n++) {
             if (n != i) {
                 sim_link_set(host, cluster->servers[n].host, &calm_link);

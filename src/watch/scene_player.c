@@ -29,15 +29,16 @@ static uint32_t server_of(const struct scene_player *player, uint32_t number)
 }
 
 /* Says a text, in which "{1}" is the server with the first part, and so on; "{a}" is the first
- * winner, "{b}" the second one. */
+ * winner, "{b}" the second one; "{*}" is the server that the last condition has noticed. */
 static void say(const struct scene_player *player, struct report *report, const char *text)
 {
     char filled[TEXT_SIZE] = "";
     size_t size = 0;
     while (*text != '\0' && size + 16 < sizeof filled) {
         if (text[0] == '{' && text[1] != '\0' && text[2] == '}') {
-            const uint32_t part = text[1] >= 'a' ? (uint32_t)(SCENE_WINNER + text[1] - 'a')
-                                                 : (uint32_t)(SCENE_FIRST + text[1] - '1');
+            const uint32_t part = text[1] == '*'   ? player->noticed
+                                  : text[1] >= 'a' ? (uint32_t)(SCENE_WINNER + text[1] - 'a')
+                                                   : (uint32_t)(SCENE_FIRST + text[1] - '1');
             const bool begins = size < 2 || strchr(".!?)", filled[size - 2]) != NULL;
             size += (size_t)snprintf(filled + size, sizeof filled - size, "%s %u",
                                      begins ? "Server" : "server", server_of(player, part));
@@ -83,6 +84,20 @@ static bool is_split(const struct cluster *cluster)
     return false;
 }
 
+/* Whether a server has this role. Then the next text may name it. */
+static bool notice_role(struct scene_player *player, const struct cluster *cluster,
+                        enum raft_role role)
+{
+    for (size_t i = 0; i < cluster->count; i++) {
+        const struct kvapp_node *node = cluster->servers[i].node;
+        if (node != NULL && kvapp_node_role(node) == role) {
+            player->noticed = (uint32_t)i + 1;
+            return true;
+        }
+    }
+    return false;
+}
+
 static bool is_met(struct scene_player *player, const struct orders *orders,
                    const struct scene_step *step)
 {
@@ -95,6 +110,13 @@ static bool is_met(struct scene_player *player, const struct orders *orders,
         return report_uncommitted(orders->report) > player->uncommitted;
     case SCENE_SPLIT:
         return is_split(cluster);
+    case SCENE_TIMED_OUT:
+        return notice_role(player, cluster, RAFT_PRE_CANDIDATE);
+    case SCENE_CANDIDATE:
+        return notice_role(player, cluster, RAFT_CANDIDATE);
+    case SCENE_COMMITTED:
+        leader = cluster_leader(cluster);
+        return leader != NULL && leader->view.commit > player->log_count;
     case SCENE_LEADS:
     case SCENE_ELECTED:
         leader = new_leader(player, cluster, step->condition == SCENE_LEADS);
@@ -150,14 +172,15 @@ void scene_play(struct scene_player *player, struct orders *orders)
         player->step++;
         player->step_us = now_us;
         player->condition_us = 0;
+        const struct server *leader = cluster_leader(orders->simulation->cluster);
+        player->log_count = leader == NULL ? 0 : leader->view.log_count;
         player->uncommitted = report_uncommitted(orders->report);
     }
     const bool has_end = scene->step_count > 1;
     if (has_end && player->step == scene->step_count && now_us >= player->step_us + END_US) {
         player->step++;
         say(player, orders->report,
-            "This was the scene. The servers go on: press the buttons and see what happens, go "
-            "back "
-            "in time, or choose another scene.");
+            "This was the scene. The servers go on: click one of them or the client, go back in "
+            "time, or choose another scene.");
     }
 }

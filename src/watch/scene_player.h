@@ -14,6 +14,8 @@ struct scene_player {
     uint64_t uncommitted;  /* report_uncommitted at the last step */
     uint32_t parts[SCENE_PARTS_END - SCENE_FIRST]; /* their servers; 0: not known yet */
     uint32_t winners;
+    uint64_t log_count; /* of the leader, at the last step */
+    uint32_t noticed;   /* the server that has timed out or become candidate */
 };
 
 /* Call it after each turn. */

@@ -8,10 +8,14 @@
 #include "watch/watch.h"
 
 enum scene_condition {
-    SCENE_AFTER,       /* `delay_ms` after the step before */
-    SCENE_LEADS,       /* `delay_ms` after a leader has committed an entry of its term */
-    SCENE_ELECTED,     /* at the moment when a server becomes leader */
-    SCENE_SPLIT,       /* `delay_ms` after two servers have become candidates in one term */
+    SCENE_AFTER,     /* `delay_ms` after the step before */
+    SCENE_LEADS,     /* `delay_ms` after a leader has committed an entry of its term */
+    SCENE_TIMED_OUT, /* at the moment when a server asks for pre-votes */
+    SCENE_CANDIDATE, /* at the moment when a server asks for votes */
+    SCENE_COMMITTED, /* at the moment when an entry is committed that is newer than the step before
+                      */
+    SCENE_ELECTED,   /* at the moment when a server becomes leader */
+    SCENE_SPLIT,     /* `delay_ms` after two servers have become candidates in one term */
     SCENE_UNCOMMITTED, /* at the moment when a majority has an entry that is not committed yet */
 };
 
@@ -32,7 +36,7 @@ struct scene_step {
     enum scene_condition condition;
     uint32_t delay_ms;
     /* What a person should notice. {1} is the server that plays SCENE_FIRST, {a} SCENE_WINNER, and
-     * so on. NULL: the order says enough. */
+     * so on; {*} is the one that has timed out or become candidate. NULL: the order says enough. */
     const char *text;
     bool only_text; /* there is no order */
     enum watch_verb verb;

@@ -9,6 +9,7 @@
  *
  *     {"at":US,"kind":"step","server":N,"text":TEXT,"lesson":N or null}    a line of a server's log
  *     {"at":US,"kind":"message","from":N,"to":N,"name":TEXT,"term":N,"arrives":US or null}
+ *                                                       from or to 0: a client
  *     {"at":US,"kind":"server","server":N,"state":TEXT,"role":TEXT,...}    watch/report.c
  *     {"at":US,"kind":"link","from":N,"to":N,"state":"good", "slow" or "cut"}
  *     {"at":US,"kind":"scene" or "own","text":TEXT}     what a person should know now; "own": since

@@ -225,8 +225,15 @@ void sim_pipe_send(struct sim_pipe *pipe, const void *bytes, size_t size)
     }
     if (world->observer != NULL) {
         const bool waits = link->blocked || !receiver_of(pipe)->powered;
-        world->observer->on_sent(world->observer, pipe->connection->number, sim_pipe_side(pipe),
-                                 slice_of(bytes, size), waits ? UINT64_MAX : pipe->last_us);
+        const struct sim_sent sent = {
+            .connection = pipe->connection->number,
+            .side = sim_pipe_side(pipe),
+            .from = sender_of(pipe),
+            .to = receiver_of(pipe),
+            .bytes = slice_of(bytes, size),
+            .arrival_us = waits ? UINT64_MAX : pipe->last_us,
+        };
+        world->observer->on_sent(world->observer, &sent);
     }
 }
 

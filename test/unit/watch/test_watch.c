@@ -95,6 +95,42 @@ static void an_election_follows_the_death_of_a_leader(void **state)
                                        NULL});
 }
 
+static void the_first_scene_explains_each_step(void **state)
+{
+    (void)state;
+    expect_story("election", 5,
+                 (const char *const[]){"follower -> pre-candidate", "ran out first",
+                                       "becomes a candidate", "elected in term 1",
+                                       "Two votes of three", "\"from\":0,", "put key-01",
+                                       "commit 3:1", "\"to\":0,", "the leader commits it", NULL});
+}
+
+static uint64_t number_after(const char *text, const char *name)
+{
+    const char *found = strstr(text, name);
+    assert_non_null(found);
+    return strtoull(found + strlen(name), NULL, 10);
+}
+
+static void the_first_election_begins_when_the_first_timer_runs_out(void **state)
+{
+    (void)state;
+    const struct watch_recipe recipe = recipe_of("election");
+    char *seen = watch(&recipe, 4);
+    uint64_t first_us = UINT64_MAX;
+    char *rest = seen;
+    const char *line = strsep(&rest, "\n");
+    for (; strstr(line, "pre-candidate") == NULL; line = strsep(&rest, "\n")) {
+        if (strstr(line, "\"state\":\"up\"") != NULL) {
+            const uint64_t timeout_us = number_after(line, "\"timeout\":");
+            first_us = timeout_us != 0 && timeout_us < first_us ? timeout_us : first_us;
+        }
+    }
+    /* The simulator wakes a process a little late. */
+    assert_in_range(number_after(line, "\"at\":"), first_us, first_us + SECOND_US / 50);
+    free(seen);
+}
+
 static void two_candidates_split_the_votes(void **state)
 {
     (void)state;
@@ -238,6 +274,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(an_election_follows_the_death_of_a_leader),
+        cmocka_unit_test(the_first_scene_explains_each_step),
+        cmocka_unit_test(the_first_election_begins_when_the_first_timer_runs_out),
         cmocka_unit_test(two_candidates_split_the_votes),
         cmocka_unit_test(a_leader_without_a_majority_commits_nothing),
         cmocka_unit_test(figure_8_overwrites_an_entry_that_a_majority_had),
