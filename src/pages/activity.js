@@ -7,7 +7,7 @@ const ROWS_MAX = 10;
 const TYPES = ['string', 'hash', 'set', 'zset', 'list', 'stream'];
 
 function makeTable(title, heads, rows) {
-    return element('section', { class: 'card' },
+    return element('section', {},
         element('h3', {}, title),
         rows.length === 0 ? element('p', { class: 'quiet' }, 'none') : element('table', {},
             element('tr', {}, heads.map((head) => element('th', { scope: 'col' }, head))),
@@ -35,23 +35,38 @@ function makeSizes({ entries }) {
         [nameOf(entry), formatBytes(entry.numbers[0]), TYPES[entry.numbers[1]] || '']));
 }
 
-// What a command has taken since the last answer. The server tells sums since its start.
+// Returns whole percentages that add up to 100: the largest remainders are rounded up.
+function sharesOf(amounts) {
+    const sum = amounts.reduce((one, other) => one + other, 0);
+    const exact = amounts.map((amount) => 100 * (sum > 0 ? amount / sum : 1 / amounts.length));
+    const shares = exact.map(Math.floor);
+    const missing = 100 - shares.reduce((one, other) => one + other, 0);
+    const byRemainder = [...exact.keys()].sort((one, other) => exact[other] % 1 - exact[one] % 1);
+    return shares.map((share, at) => share + (byRemainder.indexOf(at) < missing ? 1 : 0));
+}
+
+// Each command's share of the time that all have taken since the last answer. The server tells sums
+// since its start.
 function makeCommands(answer, before) {
     const keyOf = ({ kind, name }) => `${kind} ${name}`;
-    const old = new Map((before ? before.entries : [])
-        .map((entry) => [keyOf(entry), entry.numbers]));
+    const old = new Map((before ?? answer).entries.map((entry) => [keyOf(entry), entry.numbers]));
     const seconds = before ? (answer.time_us - before.time_us) / 1e6 : 1;
-    const times = answer.entries.filter(({ kind }) => kind.endsWith('command'))
+    const rows = answer.entries.filter(({ kind }) => kind.endsWith('command'))
         .map((entry) => {
-            const [count, time] = old.get(keyOf(entry)) || entry.numbers;
-            return [entry.name, (entry.numbers[0] - count) / seconds,
-                (entry.numbers[1] - time) / 1e4 / seconds];
+            const [count, time] = old.get(keyOf(entry)) ?? [0, 0];
+            return {
+                name: entry.name, count: entry.numbers[0] - count, time: entry.numbers[1] - time,
+            };
         })
-        .filter(([, count]) => count > 0)
-        .sort((one, other) => other[2] - one[2]);
-    return makeTable('Commands by time', ['', 'requests/s', 'time'],
-        times.map(([name, count, percent]) =>
-            [name, formatCount(count), `${percent.toFixed(1)} %`]));
+        .filter(({ count, time }) => count > 0 && time >= 0)
+        .sort((one, other) => other.time - one.time);
+    if (rows.length > ROWS_MAX) {
+        rows.push(rows.splice(ROWS_MAX - 1).reduce((sum, { count, time }) =>
+            ({ name: 'all others', count: sum.count + count, time: sum.time + time })));
+    }
+    const shares = sharesOf(rows.map(({ time }) => time));
+    return makeTable('Commands by time', ['', 'requests/s', 'share'], rows.map(
+        ({ name, count }, at) => [name, formatCount(count / seconds), `${shares[at]} %`]));
 }
 
 function showActivity(place, answer, before) {
@@ -65,7 +80,7 @@ function showActivity(place, answer, before) {
             makeCommands(answer, before)));
 }
 
-// Shows one answer, and returns it.
+// Shows one answer, and returns it; null if the server refuses.
 async function update(place, before) {
     const reply = await fetchData('activity');
     if (!reply.ok) {
@@ -79,8 +94,9 @@ async function update(place, before) {
     return answer;
 }
 
-export async function watchActivity(details) {
-    for (let before = null; ; await sleep(PERIOD_MS)) {
+// Asks until `signal` is aborted.
+export async function watchActivity(details, signal) {
+    for (let before = null; !signal.aborted; await sleep(PERIOD_MS)) {
         if (details.open && !document.hidden) {
             // If the server does not answer, the rest of the page says so.
             before = await update(details.querySelector('div'), before).catch(() => null);

@@ -82,3 +82,14 @@ export function fetchData(name, options = {}) {
     return fetch(new URL(name, location.origin + location.pathname),
         { ...options, headers: { 'X-Requested-With': 'fetch' } });
 }
+
+// "1 entry", "2 entries".
+export function formatAmount(count, one, several = `${one}s`) {
+    return `${formatCount(count)} ${count === 1 ? one : several}`;
+}
+
+export function formatAge(ms) {
+    const units = [['day', 86400000], ['hour', 3600000], ['minute', 60000], ['second', 1000]];
+    const [name, size] = units.find(([, length]) => ms >= length) || units[3];
+    return formatAmount(Math.floor(ms / size), name);
+}

@@ -1,9 +1,10 @@
 page_files = custom_target(
     'page_files',
     input: [
-        'activity.js', 'chart.js', 'cluster.css', 'cluster.html', 'cluster.js', 'common.css', 'common.js', 'icon.svg',
-        'watch.css', 'watch.html', 'watch.js', 'watch_cluster.js', 'watch_list.js', 'watch_run.js',
-        'watch_stage.js',
+        'activity.js', 'chart.js', 'cluster.css', 'cluster.html', 'cluster.js', 'cluster_health.js',
+        'cluster_load.js', 'cluster_members.js', 'common.css', 'common.js', 'icon.svg',
+        'watch.css', 'watch.html', 'watch.js', 'watch_cluster.js', 'watch_labels.js', 'watch_list.js',
+        'watch_logs.js', 'watch_menu.js', 'watch_run.js', 'watch_stage.js',
     ],
     command: [find_program('embed.sh'), '@INPUT@'],
     capture: true,

@@ -1,92 +1,85 @@
 // The page of `kvapp sim --watch`. The server simulates; this page decides which moment is shown.
+// At each explanation but the first, time stands still for as long as one needs to read it.
 
 import { element } from './common.js';
-import { drawCluster, drawLogs } from './watch_stage.js';
+import { messagesAt } from './watch_cluster.js';
 import { EventList } from './watch_list.js';
+import { drawLogs } from './watch_logs.js';
+import { openMenu } from './watch_menu.js';
 import { Run } from './watch_run.js';
+import { Stage } from './watch_stage.js';
 
 const at = (id) => document.getElementById(id);
+const isExplanation = (event) => event.kind === 'scene';
 
-// Of a second here, so much passes there. While only heartbeats travel, time passes faster.
-const BUSY = 0.05;
-const QUIET = 1;
-const LOOK_AHEAD_US = 80000;
+// Of a second here, so much passes there.
+const BUSY = 0.03; // while messages travel that one wants to read
+const ROUTINE = 0.12; // while only heartbeats travel
+const QUIET = 0.3;
+const LOOK_BACK_US = 15000; // Time stays slow after an event: the disk takes about as long.
+const HOLD_AFTER_US = 12000; // So long after an explanation, its messages are in the picture.
+const READING_MS_PER_LETTER = 50;
 const SEARCH_MAX = 5; // How often more is loaded to find the next event.
+const ABOUT_SEED = 'These are the last seconds of a run that its seed decides.';
 
-const ORDERS = {
-    common: [
-        ['write', 'a client writes a key'], ['add', 'add a server'], ['mend', 'mend all links'],
-    ],
-    one: [
-        ['kill', 'kill'], ['power', 'cut the power'], ['start', 'start'], ['pause', 'let it hang'],
-        ['resume', 'let it go on'], ['isolate', 'cut it off'], ['mend', 'mend its links'],
-        ['lead', 'make it leader'], ['damage', 'damage its disk'], ['remove', 'remove it'],
-    ],
-    two: [['cut', 'cut the link'], ['slow', 'slow the link down']],
-};
-
+const lessMotion = matchMedia('(prefers-reduced-motion: reduce)');
+const narrow = matchMedia('(max-width: 56rem)');
 const run = new Run();
 const list = new EventList(run);
 let scenes = [];
 let now = 0;
 let shown = 0; // events until `now`
 let isPlaying = false;
-let chosen = '1'; // the server that the buttons are for
-let drawn = null;
+let reading = null; // {ms, leftMs} while time stands still at an explanation
+let drawn = null; // `shown` when the texts were drawn
 
 function complain(error) {
-    isPlaying = false;
-    at('answer').textContent = error.message;
+    at('answer').textContent = error instanceof TypeError
+        ? 'kvapp sim does not answer. Start it again, and open the address that it prints.'
+        : error.message;
+    play(false);
 }
+
+const stage = new Stage(at('picture'), (id, button) => {
+    openMenu(at('menu'), run.clusterAfter(shown), id, button,
+        (...order) => give(...order).catch(complain));
+});
 
 // ---- drawing ----
 
-function choose(server) {
-    chosen = `${server}`;
-    drawn = null;
-    draw();
-}
-
-// The servers that one can choose. A new one appears when it has joined.
-function drawChoices(cluster) {
-    const ids = Object.keys(cluster.servers);
-    if (at('link').options.length !== ids.length) {
-        at('link').replaceChildren(...ids.map((id) => element('option', { value: id }, id)));
-        at('link').value = ids[1];
-        at('server').replaceChildren(at('server').querySelector('legend'), ...ids.map((id) =>
-            element('label', {},
-                element('input',
-                    { type: 'radio', name: 'server', value: id, change: () => choose(id) }), id)));
-    }
-    for (const input of at('server').querySelectorAll('input')) {
-        input.checked = input.value === chosen;
-    }
-}
-
-// Another page may have chosen another scene.
-function drawScene() {
+function drawTexts(cluster) {
+    // Another page may have chosen another scene.
     const scene = scenes.find((one) => one.name === run.scene);
+    const text = cluster.text || (scene ? '' : ABOUT_SEED);
+    if (at('text').textContent !== text) {
+        at('text').textContent = text; // A screen reader reads it each time.
+    }
     at('scene').value = run.scene;
-    at('question').textContent =
-        scene?.question ?? 'The last seconds of a run that its seed decides.';
+    at('again').hidden = !scene;
+    at('question').textContent = scene?.question ?? '';
+    drawLogs(at('table'), cluster);
+    list.draw(at('steps'), at('lesson'), shown, stopAt);
 }
 
 function draw() {
     const cluster = run.clusterAfter(shown);
-    drawCluster(at('picture'), cluster, now, chosen, choose);
     if (drawn !== shown) {
         drawn = shown;
-        at('text').textContent = cluster.text;
-        drawScene();
-        drawLogs(at('table'), cluster);
-        drawChoices(cluster);
-        list.draw(at('steps'), at('lesson'), shown, stopAt);
+        drawTexts(cluster);
     }
+    stage.draw(cluster, now, !lessMotion.matches);
     at('when').min = run.fromUs;
     at('when').max = run.endUs;
     at('when').value = now;
     at('now').textContent = `${(now / 1e6).toFixed(3)} s`;
-    at('play').textContent = isPlaying ? 'Stop' : 'Go on';
+    at('play').ariaDisabled = isPlaying && !reading;
+    at('pause').ariaDisabled = !isPlaying;
+    at('play').style.setProperty('--read', reading ? 1 - reading.leftMs / reading.ms : 0);
+}
+
+function drawAll() {
+    drawn = null;
+    draw();
 }
 
 // ---- time ----
@@ -97,14 +90,15 @@ function moveTo(us) {
     draw();
 }
 
-function stopAt(us) {
-    isPlaying = false;
-    moveTo(us);
-}
-
 function play(plays) {
     isPlaying = plays;
+    reading = null;
     draw();
+}
+
+function stopAt(us) {
+    play(false);
+    moveTo(us);
 }
 
 // Loads the near future, and marks the explanations in it on the time line.
@@ -112,51 +106,62 @@ async function load() {
     const count = run.events.length;
     await run.load(now);
     if (run.events.length !== count) {
-        const texts = run.events.filter((event) => event.kind === 'scene');
-        at('marks').replaceChildren(
-            ...texts.map((event) => element('option', { value: event.at })));
+        drawMarks();
     }
 }
 
-// Whether something that one wants to see is near.
-function isBusy() {
-    const last = run.countUntil(now + LOOK_AHEAD_US);
-    for (let i = run.countUntil(now - LOOK_AHEAD_US); i < last; i++) {
-        const event = run.events[i];
-        if (list.shows(event) || event.kind === 'scene' || event.group === 'vote') {
-            return true;
-        }
-    }
-    return false;
+function drawMarks() {
+    const texts = run.events.filter(isExplanation);
+    at('marks').replaceChildren(...texts.map((event) => element('option', { value: event.at })));
 }
 
-// The next explanation after `now` and until `us`, or undefined.
-function nextText(us) {
-    for (let i = shown; i < run.events.length && run.events[i].at <= us; i++) {
-        if (run.events[i].kind === 'scene') {
-            return run.events[i].at;
-        }
+function pace() {
+    const messages = messagesAt(run.clusterAfter(shown), now);
+    const recent = run.events.slice(run.countUntil(now - LOOK_BACK_US), shown);
+    if (messages.some((message) => !message.isRoutine && message.arrives !== null) ||
+        recent.some((event) => list.shows(event))) {
+        return BUSY;
     }
-    return undefined;
+    return messages.length > 0 ? ROUTINE : QUIET;
+}
+
+// The explanation at which time stands still after `now` and until `us`, or undefined.
+function nextHold(us) {
+    const first = run.events.find(isExplanation);
+    return run.events.slice(run.countUntil(now - HOLD_AFTER_US), run.countUntil(us - HOLD_AFTER_US))
+        .find((event) => isExplanation(event) && event !== first);
+}
+
+function advance(ms) {
+    const until = Math.min(now + ms * 1000 * pace(), run.endUs);
+    const explanation = nextHold(until);
+    if (explanation ? at('waits').checked : run.hasEnded && until >= run.endUs) {
+        isPlaying = false;
+    } else if (explanation) {
+        const readingMs = explanation.text.length * READING_MS_PER_LETTER;
+        reading = { ms: readingMs, leftMs: readingMs };
+    }
+    moveTo(explanation ? explanation.at + HOLD_AFTER_US : until);
 }
 
 let last = performance.now();
 function tick(time) {
-    const passed = Math.min(100, time - last);
+    const ms = Math.max(0, Math.min(100, time - last)) * Number(at('speed').value);
     last = time;
-    if (isPlaying) {
+    if (isPlaying && !at('menu').open) {
         load().catch(complain);
-        const speed = Number(at('speed').value) * (isBusy() ? BUSY : QUIET);
-        const until = Math.min(now + passed * 1000 * speed, run.endUs);
-        const text = at('reads').checked ? nextText(until) : undefined;
-        isPlaying = text === undefined && !(run.hasEnded && until >= run.endUs);
-        moveTo(text ?? until);
+        if (reading) {
+            reading = reading.leftMs > ms ? { ...reading, leftMs: reading.leftMs - ms } : null;
+            draw();
+        } else {
+            advance(ms);
+        }
     }
     requestAnimationFrame(tick);
 }
 
 async function step(direction) {
-    isPlaying = false;
+    play(false);
     let us = list.nextTime(now, direction);
     for (let i = 0; us === undefined && direction > 0 && i < SEARCH_MAX && !run.hasEnded; i++) {
         await run.load(run.endUs);
@@ -168,7 +173,7 @@ async function step(direction) {
 // ---- what a person wants ----
 
 async function give(verb, server, other) {
-    isPlaying = false;
+    play(false);
     at('answer').textContent = '';
     await run.order(now, verb, server, other);
     drawn = null;
@@ -176,72 +181,75 @@ async function give(verb, server, other) {
     play(true);
 }
 
-// Shows the run from its beginning.
-async function show() {
-    drawn = null;
-    await run.load(0);
-    await run.load(run.fromUs);
-    moveTo(run.events[0]?.at ?? run.fromUs);
-    play(true);
+// A scene is shown from when all its servers are up.
+function findBeginning() {
+    const areUp = (_, i) => Object.values(run.clusterAfter(i + 1).servers)
+        .every(({ state }) => state === 'up');
+    return (run.scene === '' ? run.events[0] : run.events.find(areUp))?.at ?? run.fromUs;
 }
 
-async function begin(name) {
-    isPlaying = false;
+// The run moves at once, unless the person wants no motion.
+async function showRun() {
+    await run.load(0);
+    await run.load(run.fromUs);
+    drawMarks();
+    drawn = null;
+    moveTo(findBeginning());
+    play(!lessMotion.matches);
+}
+
+async function begin() {
+    const name = at('scene').value;
+    play(false);
     at('answer').textContent = '';
     await run.begin(name);
     shown = 0;
-    chosen = '1';
-    await show();
+    await showRun();
 }
 
-function addOrders() {
-    const targets = {
-        common: () => [0, 0],
-        one: () => [chosen, 0],
-        two: () => [chosen, at('link').value],
-    };
-    for (const [place, orders] of Object.entries(ORDERS)) {
-        for (const [verb, words] of orders) {
-            const click = () => give(verb, ...targets[place]()).catch(complain);
-            const attributes = { type: 'button', 'data-order': verb, click };
-            at(place).append(element('button', attributes, words));
-        }
+// On controls that use these keys, they keep their usual meaning.
+function onKey(event) {
+    const direction = { ArrowLeft: -1, ArrowRight: 1 }[event.key];
+    const isPlain = !event.altKey && !event.ctrlKey && !event.metaKey;
+    if (direction && isPlain && !event.target.closest('input, select, dialog')) {
+        event.preventDefault();
+        step(direction).catch(complain);
+    } else if (event.key === ' ' && event.target === document.body) {
+        event.preventDefault();
+        play(!isPlaying);
     }
 }
 
 function addControls() {
     at('scene').replaceChildren(
+        element('option', { value: '', hidden: true, disabled: true }, 'A seed'),
         ...scenes.map((scene) => element('option', { value: scene.name }, scene.title)));
-    at('scene').addEventListener('change', () => {
-        begin(at('scene').value).catch(complain);
-    });
-    at('play').addEventListener('click', () => play(!isPlaying));
+    at('scene').addEventListener('change', () => begin().catch(complain));
+    at('again').addEventListener('click', () => begin().catch(complain));
+    at('play').addEventListener('click', () => play(true));
+    at('pause').addEventListener('click', () => play(false));
     at('back').addEventListener('click', () => step(-1).catch(complain));
     at('next').addEventListener('click', () => step(1).catch(complain));
     at('when').addEventListener('input', () => stopAt(Number(at('when').value)));
     at('all').addEventListener('change', () => {
         list.showAll(at('all').checked);
-        drawn = null;
-        draw();
+        drawAll();
     });
-    document.addEventListener('keydown', (event) => {
-        const actions =
-            { ' ': () => play(!isPlaying), ArrowLeft: () => step(-1), ArrowRight: () => step(1) };
-        const action = actions[event.key];
-        // Elsewhere, these keys have their usual meaning.
-        if (action && event.target === document.body) {
-            event.preventDefault();
-            Promise.resolve(action()).catch(complain);
-        }
-    });
+    at('story').addEventListener('toggle', drawAll);
+    document.addEventListener('keydown', onKey);
+    new ResizeObserver(() => requestAnimationFrame(drawAll)).observe(at('picture'));
 }
 
 async function start() {
     const open = async (path) => (await fetch(path)).json();
+    at('waits').checked = lessMotion.matches;
+    at('story').open = !narrow.matches;
+    narrow.addEventListener('change', () => {
+        at('story').open = !narrow.matches;
+    });
     [scenes, list.lessons] = await Promise.all([open('scenes'), open('lessons')]);
-    addOrders();
     addControls();
-    await show();
+    await showRun();
     requestAnimationFrame(tick);
 }
 

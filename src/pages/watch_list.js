@@ -73,11 +73,12 @@ export class EventList {
         place.replaceChildren(
             element('p', {}, element('strong', {}, event ? sentenceOf(event) : 'Nothing yet.')),
             lesson ? element('p', {}, lesson.sentence) : '',
-            lesson ? element('p', { class: 'where' },
+            lesson ? element('p', { class: 'where quiet' },
                 `Raft ${lesson.section}; here: ${lesson.function}() in ${lesson.file}`) : '');
     }
 
-    // `count`: of the run's events. `onClick` gets the time of a line.
+    // `count`: of the run's events. `onClick` gets the time of a line. The keyboard reaches these
+    // times by the arrow keys, so the lines are no stops for the tab key.
     draw(lines, lesson, count, onClick) {
         this.update();
         const numbers = this.numbers.filter((number) => number < count).slice(-LINES_MAX);
@@ -88,7 +89,7 @@ export class EventList {
             const times = group.length > 1 ? ` (${group.length} times)` : '';
             const click = () => onClick(event.at);
             items.push(element('li', { 'aria-current': group.includes(current) && 'true' },
-                element('button', { type: 'button', click },
+                element('button', { type: 'button', tabindex: -1, click },
                     element('time', {}, (event.at / 1e6).toFixed(3)), sentenceOf(event), times)));
         }
         lines.replaceChildren(...items);

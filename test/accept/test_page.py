@@ -1,12 +1,14 @@
 """
-The web pages, in headless Chromium. With KVAPP_PICTURES=1 in the environment, the pictures in
-docs/pictures are made anew.
+The web pages, in headless Chromium. Their pictures go to the folder `pictures` beside the program.
+With KVAPP_PICTURES=1 in the environment, those in docs/pictures are made anew, too.
 """
 # packages: chromium chromium-driver
 
 import contextlib
+import itertools
 import os
 import re
+import shutil
 import subprocess
 import sys
 import time
@@ -17,19 +19,51 @@ ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)
 sys.path.insert(0, os.path.join(ROOT, "test", "lib"))
 
 import resp
-from browser import Browser
+from browser import ENTER, ESCAPE, RIGHT, TAB, Browser
 from cluster import die_with_parent
-from tap import case, expect, expect_equal, run
+from tap import case, expect, expect_equal, run, wait_until
 
+SCREENS = {"phone": (390, 844), "desktop": (1280, 800)}
 STEPS = "return [...document.querySelectorAll('#steps li')].map((line) => line.innerText)"
-# Whether an explanation is there. If not, and the page has stopped at another one, it goes on.
+NOW = "return document.querySelector('#now').innerText"
+HAS_TEXT = "return document.querySelector(arguments[0])?.innerText.includes(arguments[1])"
+# Whether an explanation is there. If not, and the page waits at another one, it goes on.
 GO_ON = """const isThere = document.querySelector('#text').innerText.includes(arguments[0]);
-    const button = document.querySelector('#play');
-    if (!isThere && button.innerText === 'Go on') { button.click(); }
+    if (!isThere) { document.querySelector('#play').click(); }
     return isThere;"""
 MOVE_TO = """const line = document.querySelector('#when');
     line.value = arguments[0];
     line.dispatchEvent(new Event('input'));"""
+# Goes through the moments of one second. Returns what was wrong, and the labels that it has seen.
+SWEEP = """const line = document.querySelector('#when');
+    const [wrong, seen] = [new Set(), new Set()];
+    const boxOf = (node) => node.getBoundingClientRect();
+    const clamp = (value, low, high) => Math.max(low, Math.min(value, high));
+    const covers = (a, node) => {
+        const b = boxOf(node);
+        const [x, y] = [b.x + b.width / 2, b.y + b.height / 2];
+        return node.matches('.server')
+            ? Math.hypot(clamp(x, a.left, a.right) - x, clamp(y, a.top, a.bottom) - y) < b.width / 2
+            : a.left < b.right && b.left < a.right && a.top < b.bottom && b.top < a.bottom;
+    };
+    line.step = 1000;
+    for (let us = arguments[0] * 1e6; us < (arguments[0] + 1) * 1e6; us += 15000) {
+        line.value = us;
+        line.dispatchEvent(new Event('input'));
+        const page = document.documentElement;
+        if (page.scrollWidth > innerWidth || (arguments[1] && page.scrollHeight > innerHeight)) {
+            wrong.add(`${page.scrollWidth} x ${page.scrollHeight} pixels`);
+        }
+        for (const label of document.querySelectorAll('.label')) {
+            seen.add(label.textContent);
+            for (const other of document.querySelectorAll('.label, .server, .client')) {
+                if (other !== label && covers(boxOf(label), other)) {
+                    wrong.add(`${label.textContent} covers ${other.textContent}`);
+                }
+            }
+        }
+    }
+    return [[...wrong], [...seen]];"""
 
 
 def set_value(browser, selector, value):
@@ -38,20 +72,21 @@ def set_value(browser, selector, value):
         field.dispatchEvent(new Event('change'));""", selector, value)
 
 
-def keep_picture(browser, name):
-    if os.environ.get("KVAPP_PICTURES"):
-        os.makedirs(os.path.join(ROOT, "docs", "pictures"), exist_ok=True)
-        browser.picture(os.path.join(ROOT, "docs", "pictures", name))
-
-
-def expect_readable(browser):
-    """Its texts have enough contrast in both modes, and it fits a phone."""
-    for scheme in "light", "dark":
+def take_pictures(env, browser, name, manual=None):
+    """Takes one for each screen in both modes, and checks contrast and width. The last one becomes
+    the picture `manual` of the documentation."""
+    folder = os.path.join(os.path.dirname(os.path.abspath(env.binary)), "pictures")
+    os.makedirs(folder, exist_ok=True)
+    for screen, scheme in itertools.product(SCREENS, ("dark", "light")):
+        browser.resize(*SCREENS[screen])
         browser.media(scheme)
-        expect_equal(browser.low_contrast(), [], "texts with a low contrast, " + scheme)
-    browser.resize(360, 800)
-    expect(browser.run("return document.documentElement.scrollWidth <= innerWidth"),
-           "the page fits a phone")
+        path = os.path.join(folder, "%s-%s-%s.png" % (name, screen, scheme))
+        browser.picture(path)
+        expect_equal(browser.low_contrast(), [], "texts with a low contrast in " + path)
+        expect(browser.run("return document.documentElement.scrollWidth") <= SCREENS[screen][0],
+               "the page is not wider than the screen in", path)
+    if manual and os.environ.get("KVAPP_PICTURES"):
+        shutil.copy(path, os.path.join(ROOT, "docs", "pictures", manual))
 
 
 @contextlib.contextmanager
@@ -73,34 +108,117 @@ def simulated_cluster(env, *arguments):
 
 
 @contextlib.contextmanager
-def opened(env, address, **how):
-    """A browser with this page, which must write nothing into its console."""
-    with Browser(env.ports.take(), **how) as browser:
+def opened(env, address, motion="no-preference", may_fail=False):
+    """A browser with this page, which must write nothing into its console but, with `may_fail`,
+    that requests have failed."""
+    with Browser(env.ports.take()) as browser:
+        browser.resize(*SCREENS["desktop"])
+        browser.media("light", motion)
         browser.open(address)
         yield browser
-        expect_equal(browser.console(), [], "the browser's console")
+        expect_equal([line for line in browser.console()
+                      if not (may_fail and "Failed to load resource" in line)], [], "the console")
 
 
-@case(timeout=120)
-def each_scene_can_be_watched_to_its_end(env):
+@contextlib.contextmanager
+def watching(env, *arguments):
+    """A browser with a scene, which runs fast and waits at each explanation."""
+    with simulated_cluster(env, *arguments) as address, opened(env, address) as browser:
+        browser.wait("return document.querySelector('#text').innerText")
+        browser.click("#waits")
+        set_value(browser, "#speed", "20")
+        yield browser
+
+
+def step_to_label(browser, text):
+    """Goes on from here to where a message with this label is well on its way."""
+    browser.run("""const line = document.querySelector('#when');
+        const move = (us) => {
+            line.value = Number(line.value) + us;
+            line.dispatchEvent(new Event('input'));
+        };
+        line.step = 1000;
+        line.value = parseFloat(document.querySelector('#now').innerText) * 1e6;
+        while (line.valueAsNumber + 1000 < line.max &&
+            !document.querySelector('#picture').innerText.includes(arguments[0])) {
+            move(1000);
+        }
+        move(12000);""", text)
+
+
+def sweep(browser, seconds, must_fit):
+    """Expects that no label covers anything in these seconds, and that the page has the width of
+    the screen, with `must_fit` also its height. Returns the labels."""
+    labels = set()
+    for second in seconds:
+        wrong, seen = browser.run(SWEEP, second, must_fit)
+        expect_equal(wrong, [], "second %d, %d wide" % (second, browser.run("return innerWidth")))
+        labels.update(seen)
+    return labels
+
+
+# ---- the page of a simulated cluster ----
+
+@case(timeout=90)
+def the_first_scene_tells_its_story_without_a_click(env):
+    arcs = ("return [...document.querySelectorAll('.timer .left')]"
+            ".map((arc) => parseFloat(arc.getAttribute('stroke-dasharray')))")
     with simulated_cluster(env) as address, opened(env, address) as browser:
-        browser.wait("return document.querySelectorAll('#scene option').length > 0")
-        names = browser.run("return [...document.querySelectorAll('#scene option')]"
+        browser.wait("return document.querySelectorAll('.timer').length === 3")
+        first = browser.run(arcs)
+        browser.wait("return (() => {%s})().every((arc, i) => arc < arguments[0][i])" % arcs, first)
+        browser.wait(HAS_TEXT, "#text", "ran out first", seconds=40)
+        browser.run("""window.told = new Set();
+            new MutationObserver(() => told.add(document.querySelector('#text').innerText))
+                .observe(document.querySelector('#text'), {childList: true});""")
+        set_value(browser, "#speed", "20")
+        browser.wait(HAS_TEXT, "#text", "This was the scene", seconds=60)
+        told = " ".join(browser.run("return [...told]"))
+        expect(re.search("candidate.*leads.*writes.*commits.*dies.*new leader.*comes back", told),
+               "the story", told)
+        expect_equal(browser.text(".client").split("\n"), ["Client", "OK", "put key-02"], "client")
+
+
+@case(timeout=180)
+def the_first_scene_fits_each_screen_and_no_labels_collide(env):
+    with watching(env) as browser:
+        for name, text, label in (("timers", "ran out first", "would you vote"),
+                                  ("write", "The client writes a key", "entry 3"),
+                                  ("new-leader", "there is a new leader", "entry 5")):
+            browser.wait(GO_ON, text)
+            step_to_label(browser, label)
+            take_pictures(env, browser, "watch-" + name, "watch.png" if name == "write" else None)
+        browser.wait(GO_ON, "This was the scene")
+        for screen, size in SCREENS.items():
+            browser.resize(*size)
+            labels = sweep(browser, range(10), must_fit=True)
+            expect({"would you vote for me?", "I would", "vote for me", "my vote", "heartbeat",
+                    "put key-01", "entry 3", "stored up to 3", "OK"} <= labels, screen, labels)
+
+
+@case(timeout=240)
+def each_scene_can_be_watched_to_its_end(env):
+    with watching(env) as browser:
+        names = browser.run("return [...document.querySelectorAll('#scene :enabled')]"
                             ".map((option) => option.value)")
         expect(len(names) > 5, "scenes", names)
-        set_value(browser, "#speed", "20")
-        for name in names:
+        for name in names[1:]:
             set_value(browser, "#scene", name)
+            browser.wait(HAS_TEXT, "#text", "servers start")
             if name == "figure-8":
                 browser.wait(GO_ON, "Now a majority has the old entry")
-                keep_picture(browser, "watch.png")
-            browser.wait(GO_ON, "Five servers start" if name == "five" else "This was the scene")
+                take_pictures(env, browser, "watch-figure-8", "figure-8.png")
+            browser.wait(GO_ON, "Five servers start" if name == "five" else "This was the scene",
+                         seconds=60)
+            if name == "split-vote":
+                for size in SCREENS.values():
+                    browser.resize(*size)
+                    sweep(browser, range(1, 5), must_fit=False)
 
 
 @case(timeout=60)
 def the_same_happens_after_going_back(env):
-    with simulated_cluster(env) as address, opened(env, address) as browser:
-        set_value(browser, "#speed", "20")
+    with watching(env) as browser:
         browser.wait(GO_ON, "Two of three servers are a majority")
         now = browser.run("return document.querySelector('#when').value")
         browser.run(MOVE_TO, now)
@@ -112,40 +230,48 @@ def the_same_happens_after_going_back(env):
         expect_equal(browser.run(STEPS), seen, "events after going back and on again")
 
 
-@case(timeout=60)
-def buttons_change_what_happens_from_there_on(env):
-    leader = "return [...document.querySelectorAll('.server.up.leader .name')].map((n) => " \
-             "n.textContent).at(-1)"
-    with simulated_cluster(env, "--scene", "five") as address, \
-            opened(env, address, height=1100) as browser:
-        set_value(browser, "#speed", "20")
-        browser.click("#reads")
-        browser.click("#play")
+@case(timeout=90)
+def a_click_on_a_server_changes_what_happens_from_there_on(env):
+    leader = "return document.querySelector('.server.leader')?.dataset.id"
+    with watching(env, "--scene", "five") as browser:
         first = browser.wait(leader)
-        browser.click("#server input[value='%s']" % first.split()[1])
-        browser.click("#one button[data-order=kill]")
-        browser.wait("const name = (() => {%s})(); return name && name !== arguments[0]" % leader,
-                     first)
+        browser.click(".server[data-id='%s']" % first)
+        take_pictures(env, browser, "watch-menu")
+        browser.click("#menu button[data-order=kill]")
+        browser.wait("const id = (() => {%s})(); return id && id !== arguments[0]" % leader, first)
+        browser.click(".server.down")
+        expect("start" in browser.text("#menu") and "kill" not in browser.text("#menu"),
+               "the menu of a dead server", browser.text("#menu"))
+        browser.press(ESCAPE)
         browser.run(MOVE_TO, 0)
-        browser.click("#common button[data-order=write]")
-        browser.wait("return document.querySelector('#steps').innerText.includes('writes a key')")
+        browser.click(".client")
+        browser.click("#menu button[data-order=write]")
+        browser.wait(HAS_TEXT, "#steps", "writes a key")
         expect("is killed" not in browser.text("#steps"), "what happened before is forgotten")
 
 
 @case(timeout=60)
-def people_can_read_the_page_of_a_simulated_cluster(env):
-    with simulated_cluster(env, "--scene", "cut-off") as address, \
-            opened(env, address) as browser:
-        set_value(browser, "#speed", "20")
-        browser.wait(GO_ON, "A client writes")
-        expect_readable(browser)
+def with_reduced_motion_it_waits_and_the_keyboard_is_enough(env):
+    with simulated_cluster(env) as address, opened(env, address, motion="reduce") as browser:
+        browser.wait(HAS_TEXT, "#text", "Three servers start")
+        began = browser.run(NOW)
+        time.sleep(0.5)
+        expect_equal(browser.run(NOW), began, "the time")
+        browser.press(RIGHT)
+        browser.wait("return (() => {%s})() !== arguments[0]" % NOW, began)
+        for _ in range(20):
+            if not browser.run("return document.activeElement.matches('.server.follower')"):
+                browser.press(TAB)
+        browser.press(ENTER, ENTER)
+        browser.wait(HAS_TEXT, "#text", "is killed")
+        expect(browser.run("return document.activeElement.matches('.server.down')"), "the focus")
 
 
 @case(timeout=60)
 def the_end_of_a_seed_can_be_watched(env):
     arguments = ["--seed", "4", "--duration", "5", "--nodes", "3", "--faults", "kill"]
     with simulated_cluster(env, *arguments) as address, opened(env, address) as browser:
-        expect("seed" in browser.wait("return document.querySelector('#question').innerText"),
+        expect("seed" in browser.wait("return document.querySelector('#text').innerText"),
                "the page says what it shows")
         set_value(browser, "#speed", "20")
         browser.wait("return document.querySelectorAll('#steps li').length > 5")
@@ -175,6 +301,12 @@ def other_pages_can_press_no_button(env):
         expect_equal(ask("", Host="evil.example:" + port), 421, "by another name")
 
 
+@case()
+def a_port_that_browsers_refuse_is_refused(env):
+    done = env.run("sim", "--watch", "--port", "6000")
+    expect(done.returncode != 0 and b"browsers refuse" in done.stderr, "the answer", done.stderr)
+
+
 # ---- the page of a running cluster ----
 
 # The heading of the leader's card, or nothing.
@@ -197,32 +329,107 @@ def an_election_is_seen_within_a_second(env):
         expect(took < 3, "seconds until the page shows the new leader:", took)
 
 
-@case(timeout=60)
-def writes_become_a_curve(env):
-    cluster = env.cluster(size=3)
-    cluster.wait_leader()
-    with opened(env, "http://%s/" % cluster.servers[0].http_address, height=1250) as browser:
-        browser.wait(LEADER)
-        addresses = ",".join(server.address for server in cluster.servers)
-        load = subprocess.Popen([env.binary, "bench", "put", "--cluster", addresses, "--clients",
-                                 "4", "--requests", "100000000"], stdout=subprocess.DEVNULL,
-                                preexec_fn=die_with_parent)
-        try:
-            browser.wait("return [...document.querySelectorAll('#writes path.curve')]"
-                         ".every((path) => path.getAttribute('d')?.length > 150)")
-        finally:
-            load.kill()
-            load.wait()
-        keep_picture(browser, "cluster.png")
+@contextlib.contextmanager
+def under_load(env, cluster):
+    addresses = ",".join(server.address for server in cluster.servers)
+    load = subprocess.Popen([env.binary, "bench", "mixed", "--cluster", addresses, "--clients", "4",
+                             "--key-space", "500", "--requests", "100000000"],
+                            stdout=subprocess.DEVNULL, preexec_fn=die_with_parent)
+    try:
+        yield
+    finally:
+        load.kill()
+        load.wait()
 
 
-@case(timeout=60)
-def people_can_read_the_page_of_a_running_cluster(env):
+@case(timeout=120)
+def reads_and_writes_become_curves(env):
     cluster = env.cluster(size=3)
     cluster.wait_leader()
     with opened(env, "http://%s/" % cluster.servers[0].http_address) as browser:
         browser.wait(LEADER)
-        expect_readable(browser)
+        with under_load(env, cluster):
+            browser.wait("""return document.querySelectorAll('#load .curve').length === 4 &&
+                [...document.querySelectorAll('#load .value')]
+                    .every((value) => parseFloat(value.innerText) > 0)""")
+            # The picture of the manual needs longer curves.
+            time.sleep(40 if os.environ.get("KVAPP_PICTURES") else 3)
+            take_pictures(env, browser, "cluster-ok", "cluster.png")
+        expect(browser.run("return document.documentElement.scrollHeight <= innerHeight"),
+               "the page fits the screen")
+
+
+@case(timeout=90)
+def the_verdict_is_amber_when_one_more_loss_stops_writes(env):
+    cluster = env.cluster(size=5)
+    leader = cluster.wait_leader()
+    others = [server for server in cluster.servers if server is not leader]
+    with opened(env, "http://%s/" % leader.http_address, may_fail=True) as browser:
+        browser.wait(HAS_TEXT, ".verdict.good", "survives the loss of 2 servers")
+        others[0].kill()
+        browser.wait(HAS_TEXT, ".verdict.warning", "survives the loss of 1 server:")
+        others[1].kill()
+        browser.wait(HAS_TEXT, ".verdict.warning", "One more loss stops writes")
+        take_pictures(env, browser, "cluster-amber")
+        others[2].kill()
+        browser.wait(HAS_TEXT, ".verdict.bad", "2 of 5 voters work, and a write needs 3")
+        take_pictures(env, browser, "cluster-red")
+        leader.kill()
+        browser.wait(HAS_TEXT, ".verdict.plain", "does not answer")
+        take_pictures(env, browser, "cluster-silent")
+
+
+@case(timeout=60)
+def the_numbers_of_a_member_are_behind_a_click(env):
+    cluster = env.cluster(size=3)
+    cluster.wait_leader()
+    server = cluster.servers[0]
+    with opened(env, "http://%s/" % server.http_address) as browser:
+        browser.wait(HAS_TEXT, "#members", "up to date")
+        expect("Committed" not in browser.text("#members"), "before", browser.text("#members"))
+        browser.click("#numbers-1 summary")
+        for number in range(7):
+            resp.ask(server.client_address, "SET", "key%d" % number, "x")
+        browser.wait(HAS_TEXT, "#numbers-1", "Keys\n7,")
+        expect(browser.run("return document.activeElement.matches('summary')"), "the focus stays")
+
+
+@case(timeout=60)
+def the_newest_backup_is_on_the_page(env):
+    cluster = env.cluster(size=3)
+    cluster.wait_leader()
+    with opened(env, "http://%s/" % cluster.followers()[0].http_address) as browser:
+        browser.wait(HAS_TEXT, "#totals", "Newest backup\nnone")
+        done = env.client(cluster, "backup", os.path.join(env.folder, "first.backup"))
+        expect_equal(done.returncode, 0, "backup: %r" % done.stderr)
+        browser.wait(HAS_TEXT, "#totals", "seconds old\nby ")
+
+
+@case(timeout=60)
+def the_page_works_at_the_default_port_and_below_the_path_of_a_proxy(env):
+    host = "127.80.%d.%d" % divmod(env.ports.take(), 256)
+    server = env.cluster(size=1, start=False).servers[0]
+    server.arguments = ["--bind", host + ":8080", "--data-dir", server.data,
+                        "--http-url", "http://kvapp.localhost/tools/kv/"]
+    server.start()
+    wait_until(lambda: "serving clients" in server.log(), 10, "it starts")
+    address = re.search(r"http://\S+/", server.log()).group(0)
+    with opened(env, address) as browser:
+        browser.wait(LEADER)
+        browser.open(address + "tools/kv")
+        browser.wait(LEADER)
+        expect_equal(browser.run("return location.pathname"), "/tools/kv/", "the path")
+
+
+@case(timeout=60)
+def a_changed_password_is_told_on_the_page(env):
+    server = env.cluster(size=1).servers[0]
+    with resp.Connection(server.client_address) as admin:
+        admin.ask("CONFIG", "SET", "requirepass", "old")
+        with opened(env, "http://default:old@%s/" % server.http_address, may_fail=True) as browser:
+            browser.wait(LEADER)
+            admin.ask("CONFIG", "SET", "requirepass", "new")
+            browser.wait(HAS_TEXT, ".verdict", "the password is wrong")
 
 
 @case(timeout=60)
@@ -231,7 +438,7 @@ def busy_keys_are_on_the_page_as_text(env):
     cluster = env.cluster(size=3)
     cluster.wait_leader()
     server = cluster.servers[0]
-    with opened(env, "http://%s/" % server.http_address, height=1250) as browser:
+    with opened(env, "http://%s/" % server.http_address) as browser:
         browser.wait(LEADER)
         browser.run("document.querySelector('#activity').open = true")
         end = time.monotonic() + 20
@@ -241,6 +448,28 @@ def busy_keys_are_on_the_page_as_text(env):
                 resp.ask(server.client_address, "SET", name, "x" * 1000)
         expect_equal(browser.run("return document.querySelectorAll('#activity b').length"), 0,
                      "elements that the key has made")
+        take_pictures(env, browser, "cluster-activity")
+
+
+@case(timeout=60)
+def the_shares_of_commands_add_up_to_100_percent(env):
+    shares = """return [...document.querySelectorAll('#activity section:last-child tr')].slice(1)
+        .map((row) => [row.firstChild.innerText, parseInt(row.lastChild.innerText)])"""
+    commands = ("GET", "INCR", "DECR", "TTL", "PTTL", "TYPE", "STRLEN", "EXISTS", "DEL", "LLEN",
+                "SCARD", "HLEN")
+    server = env.cluster(size=1).servers[0]
+    with opened(env, "http://%s/" % server.http_address) as browser:
+        browser.wait(LEADER)
+        browser.click("#activity summary")
+
+        def has_all_others():
+            for command in commands:
+                resp.ask(server.client_address, command, "key")
+            rows = dict(browser.run(shares))
+            expect(not rows or sum(rows.values()) == 100, "the shares", rows)
+            return "all others" in rows
+
+        wait_until(has_all_others, 30, "more commands than rows")
 
 
 if __name__ == "__main__":

@@ -15,6 +15,7 @@ QUIET = """--headless=new --disable-gpu --disable-quic --no-first-run
     --disable-background-networking
     --disable-component-update --disable-sync --disable-extensions
     --hide-scrollbars""".split()
+TAB, ENTER, ESCAPE, RIGHT = "\ue004", "\ue007", "\ue00c", "\ue014"
 ELEMENT = "element-6066-11e4-a52e-4f735466cecf"
 # Texts whose contrast with their background is below 4.5 to 1, the least that WCAG 2.2 accepts.
 LOW_CONTRAST = """
@@ -118,15 +119,24 @@ class Browser:
         except urllib.error.HTTPError as error:
             raise RuntimeError(json.load(error)["value"]["message"]) from None
 
-    def media(self, scheme):
-        """Chooses light or dark mode."""
+    def media(self, scheme, motion="no-preference"):
+        """Chooses light or dark mode. `motion` may be "reduce"."""
         self.call("/goog/cdp/execute", {"cmd": "Emulation.setEmulatedMedia", "params": {
-            "features": [{"name": "prefers-color-scheme", "value": scheme}]}})
+            "features": [{"name": "prefers-color-scheme", "value": scheme},
+                         {"name": "prefers-reduced-motion", "value": motion}]}})
+        self.settle()
 
     def resize(self, width, height):
         """Makes the page as large as that, as on a phone."""
         self.call("/goog/cdp/execute", {"cmd": "Emulation.setDeviceMetricsOverride", "params": {
             "width": width, "height": height, "deviceScaleFactor": 1, "mobile": width < 600}})
+        self.settle()
+
+    def settle(self):
+        """Waits until the page has drawn itself anew, and its colours have changed."""
+        self.run("""const frame = () => new Promise(requestAnimationFrame);
+            return frame().then(frame).then(frame).then(() => Promise.allSettled(
+                document.getAnimations().map((animation) => animation.finished))).then(() => 0)""")
 
     def open(self, address):
         self.call("/url", {"url": address})
@@ -141,6 +151,11 @@ class Browser:
     def click(self, selector):
         found = self.call("/element", {"using": "css selector", "value": selector})
         self.call("/element/%s/click" % found[ELEMENT], {})
+
+    def press(self, *keys):
+        """Presses one key after the other, such as TAB."""
+        strokes = [{"type": way, "value": key} for key in keys for way in ("keyDown", "keyUp")]
+        self.call("/actions", {"actions": [{"type": "key", "id": "keys", "actions": strokes}]})
 
     def wait(self, script, *arguments, seconds=20):
         """Waits until the script returns something true, and returns that."""

@@ -178,8 +178,10 @@ bool http_page_is_ready(struct kvapp_node *node, struct slice path)
 /* Returns a file that the page at "/" loads, or NULL. */
 static const struct page_file *find_file(struct slice path)
 {
-    static const char *const paths[] = {"/activity.js", "/chart.js",  "/cluster.css", "/cluster.js",
-                                        "/common.css",  "/common.js", "/icon.svg"};
+    static const char *const paths[] = {
+        "/activity.js",       "/chart.js",        "/cluster.css",        "/cluster.js",
+        "/cluster_health.js", "/cluster_load.js", "/cluster_members.js", "/common.css",
+        "/common.js",         "/icon.svg"};
     for (size_t i = 0; i < sizeof paths / sizeof paths[0]; i++) {
         if (slice_equal(path, slice_of_string(paths[i]))) {
             return pages_find(path);

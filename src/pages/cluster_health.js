@@ -1,0 +1,78 @@
+// How the cluster is: what `kvapp client health` says, and how many more losses it survives.
+import { element, formatAmount } from './common.js';
+
+// A member with one of these problems does not help to commit a write.
+const DISABLING = ['member_away', 'repairing', 'no_member', 'disk_full', 'starting', 'stopping'];
+const SIGNS = { good: '✓', warning: '!', bad: '✕', plain: '?' };
+
+export function leaderOf(members) {
+    return members.filter((member) => member.role === 'leader')
+        .reduce((best, member) => (best && best.term > member.term ? best : member), null);
+}
+
+export function problemsOf(members) {
+    const found = new Map();
+    for (const problem of members.flatMap((member) => member.problems || [])) {
+        // Only the leader knows that it refuses puts; others say that the memory is low.
+        const kind = problem.problem.replace('memory_low', 'memory_full');
+        const key = `${problem.member} ${kind}`;
+        if (!found.has(key) || problem.problem === 'memory_full') {
+            found.set(key, problem);
+        }
+    }
+    return [...found.values()];
+}
+
+function countWorking({ members, voters }, problems) {
+    const isDisabled = (id) =>
+        problems.some(({ member, problem }) => member === id && DISABLING.includes(problem));
+    return members.filter(({ id, reachable }) =>
+        voters.includes(id) && reachable && !isDisabled(id)).length;
+}
+
+// Returns {colour, title, detail}. The colour is a class of common.css.
+export function verdictOf(answer) {
+    const leader = leaderOf(answer.members);
+    const problems = problemsOf(answer.members);
+    const voters = answer.voters.length;
+    const working = countWorking(answer, problems);
+    const quorum = Math.floor(voters / 2) + 1;
+    const count = voters === 0 ? '' : `${working} of ${formatAmount(voters, 'voter')} ` +
+        `${working === 1 ? 'works' : 'work'}, and a write needs ${quorum}.`;
+    if (problems.some(({ problem }) => problem === 'other_cluster')) {
+        return { colour: 'bad', title: 'The servers are not one cluster', detail: '' };
+    }
+    if (!leader?.serves_reads) {
+        const title = 'The cluster serves neither reads nor writes';
+        return { colour: 'bad', title, detail: count };
+    }
+    if (!leader.serves_writes) {
+        const title = 'The cluster serves reads, but refuses writes';
+        return { colour: 'bad', title, detail: count };
+    }
+    if (voters > 1 && working <= quorum) {
+        const detail = `The cluster still serves reads and writes. ${count}`;
+        return { colour: 'warning', title: 'One more loss stops writes', detail };
+    }
+    const detail = voters > 1
+        ? `It survives the loss of ${formatAmount(working - quorum, 'server')}: ${count}`
+        : 'It has a single voter. Three would survive the loss of one.';
+    return problems.length > 0
+        ? { colour: 'warning', title: 'The cluster works, but needs attention', detail }
+        : { colour: 'good', title: 'OK, the cluster serves reads and writes', detail };
+}
+
+function drawProblem({ member, problem, message }) {
+    const isNamed = new RegExp(`node ${member}(?!\\d)`).test(message);
+    return element('li', {}, element('strong', {}, problem), ': ',
+        isNamed ? '' : `node ${member}: `, message);
+}
+
+// `detail` is text or nodes.
+export function drawVerdict({ colour, title, detail }, problems = []) {
+    return element('div', { class: `verdict ${colour}` },
+        element('span', { class: 'sign', 'aria-hidden': 'true' }, SIGNS[colour]),
+        element('h2', {}, title),
+        element('p', {}, detail),
+        problems.length > 0 ? element('ul', {}, problems.map(drawProblem)) : null);
+}

@@ -1,0 +1,90 @@
+// A card for each member: its role, and how far it is behind. Its numbers are behind a click.
+import { element, formatAge, formatAmount, formatBytes, formatCount, show } from './common.js';
+
+const COLOURS = { leader: 'accent', follower: 'good', learner: 'second', away: 'bad' };
+
+// Returns a link to the page of a member; null if this browser cannot reach it: some servers show
+// their page only on their own machine, and then another one may have the same address here.
+export function linkTo(member, text) {
+    const isLocal = (url) => /^(localhost|127\.[\d.]+|\[::1\])$/.test(url.hostname);
+    if (!/^https?:\/\//.test(member.http || '')) {
+        return null;
+    }
+    const url = new URL(member.http);
+    const isElsewhere = isLocal(url) && (!isLocal(location) || url.host === location.host);
+    return isElsewhere ? null : element('a', { href: url.href }, text);
+}
+
+function roleOf(member) {
+    if (!member.reachable) {
+        return 'away';
+    }
+    if (member.role === undefined) {
+        return 'older version';
+    }
+    if (member.role === null) {
+        return 'starting';
+    }
+    return member.voter === false && member.role === 'follower' ? 'learner' : member.role;
+}
+
+// It is behind by the committed entries that it has not applied.
+function progressOf(member, committed) {
+    if (!member.reachable) {
+        return 'does not answer';
+    }
+    if (typeof member.applied !== 'number') {
+        return member.role === undefined ? 'reports nothing' : 'loads its data';
+    }
+    const behind = committed - member.applied;
+    return behind > 0 ? `behind by ${formatAmount(behind, 'entry', 'entries')}` : 'up to date';
+}
+
+// Returns rows of a name and a text; rows without a text are left out.
+function numbersOf(member) {
+    const known = (value, text) => (value === undefined || value === null ? null : text(value));
+    return [
+        ['Term', known(member.term, formatCount)],
+        ['Last entry', known(member.last_index, formatCount)],
+        ['Committed', known(member.commit, formatCount)],
+        ['Applied', known(member.applied, formatCount)],
+        ['Keys', known(member.keys, (count) => formatCount(count) +
+            (member.state_bytes === undefined ? '' : `, ${formatBytes(member.state_bytes)}`))],
+        ['Memory', known(member.memory_used, (bytes) => formatBytes(bytes) +
+            (member.memory_available === undefined
+                ? '' : `, ${formatBytes(member.memory_available)} left`))],
+        ['Disk', known(member.disk_free, (bytes) =>
+            `${formatBytes(bytes)} left of ${formatBytes(member.disk_size)}`)],
+        ['Clients', known(member.clients, formatCount)],
+        ['Up for', known(member.uptime_ms, formatAge)],
+        ['Version', known(member.version, String)],
+    ].filter(([, text]) => text !== null);
+}
+
+function drawNumbers(member) {
+    const id = `numbers-${member.id}`;
+    const numbers = numbersOf(member);
+    return numbers.length === 0 ? null
+        : element('details', { id, open: document.getElementById(id)?.open },
+            element('summary', {}, 'Numbers'),
+            element('dl', {}, numbers.map(([title, text]) =>
+                [element('dt', {}, title), element('dd', {}, text)])));
+}
+
+export function showMembers(place, { members, id: own }, problems) {
+    const committed = Math.max(0, ...members.map((member) => member.commit || 0));
+    show(place, members.map((member) => {
+        const role = roleOf(member);
+        const name = `Node ${member.id}`;
+        const lags = problems.some((found) =>
+            found.member === member.id && found.problem === 'member_behind');
+        const colour = (lags && role !== 'away' ? null : COLOURS[role]) ?? 'warning';
+        return element('li', { class: `card member ${colour} ${role === 'leader' ? role : ''}` },
+            element('header', {},
+                element('h3', {}, (member.id !== own && linkTo(member, name)) || name),
+                element('span', { class: 'address quiet' }, member.address),
+                element('span', { class: 'pill' }, role)),
+            element('p', { class: 'progress number' }, progressOf(member, committed)),
+            drawNumbers(member));
+    }));
+}
