@@ -117,8 +117,9 @@ class Namespace:
     def enlarge_claims(self):
         """By the commands of the manual."""
         commands = from_manual(r"### Larger volumes\n.*?\n\n(    \$ .*?)    \$ helm")
-        subprocess.run(["bash", "-ec", 'kubectl() { command kubectl -n %s "$@"; }\n%s'
-                        % (self.name, commands.replace("$ ", ""))], check=True,
+        here = 'kubectl() { command kubectl -n %s --cache-dir %s "$@"; }\n' % (self.name,
+                                                                              self.plane.folder)
+        subprocess.run(["bash", "-ec", here + commands.replace("$ ", "")], check=True,
                        stdout=subprocess.DEVNULL, env=self.plane.environment)
 
 

@@ -25,6 +25,7 @@ import urllib.request
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
+from bucket import Bucket
 from certificates import Authority
 from cluster import die_with_parent, environment_of
 from tap import case, expect, expect_equal, run, wait_until
@@ -132,8 +133,13 @@ def container_of(env, pod, name):
         value = value.replace("$(POD_NAME)", name).replace("$(NAMESPACE)", NAMESPACE)
         return root + value if value.startswith(tuple(mounts.values())) else value
 
-    return ([expand(word) for word in container["args"]],
-            {one["name"]: expand(one["value"]) for one in container["env"] if "value" in one})
+    variables = {one["name"]: expand(one["value"]) for one in container["env"] if "value" in one}
+    for one in container["env"]:
+        if secret := one.get("valueFrom", {}).get("secretKeyRef"):
+            path = pathlib.Path(env.folder, secret["name"], secret["key"])
+            if path.exists() or not secret["optional"]:
+                variables[one["name"]] = path.read_text("utf-8")
+    return [expand(word) for word in container["args"]], variables
 
 
 class Pod:
@@ -235,7 +241,7 @@ class Pods:
         for pod in self.all:
             if pod.process is not None:
                 pod.stop(signal.SIGKILL)
-            if kind is not None:
+            if kind is not None and os.path.exists(pod.log_path):
                 print("".join("# %s: %s\n" % (pod.name, line)
                               for line in pod.log().splitlines()[-40:]), end="")
 
@@ -249,11 +255,12 @@ class Pods:
 
     def start_all(self):
         """In any order. Returns how long after the second start a write was acknowledged."""
+        have_data = os.path.exists(self.all[0].volume)
         for count, pod in enumerate(random.sample(self.all, 3)):
             pod.start()
             if count == 1:
                 begun = ended = time.monotonic()
-                if os.path.exists(pod.volume):
+                if have_data:
                     # While no name can be resolved, a client fails at once.
                     wait_until(lambda: self.client("put", "start", "1").returncode == 0, 20,
                                "a write")
@@ -408,6 +415,17 @@ def the_certificate_of_the_manual_serves_all_pods(env):
         expect_equal(pods.ids(), [2, 3, 1001], "members")
 
 
+def run_until(env, container, condition, what):
+    """Runs a container that never ends by itself."""
+    words, variables = container
+    with subprocess.Popen([env.binary] + words, env=environment_of(**variables),
+                          stdout=subprocess.DEVNULL, preexec_fn=die_with_parent) as process:
+        try:
+            wait_until(condition, 30, what)
+        finally:
+            process.kill()
+
+
 def write_secret(env, name, files):
     os.makedirs(os.path.join(env.folder, name), exist_ok=True)
     for key, text in files.items():
@@ -444,13 +462,26 @@ def all_containers_work_with_required_certificates_and_a_new_password(env):
         for kind in ("Job", "Pod", "CronJob"):
             complete(kind)
         expect(pods.all[0].execute("client", "list").returncode != 0, "the old password has ended")
-        words, variables = container("Deployment")
-        with subprocess.Popen([env.binary] + words, env=environment_of(**variables),
-                              stdout=subprocess.DEVNULL, preexec_fn=die_with_parent) as backups:
-            try:
-                wait_until(lambda: list(pathlib.Path(words[-1]).glob("*.backup")), 30, "a backup")
-            finally:
-                backups.kill()
+        backups = pathlib.Path(env.folder, "Deployment", "backups")
+        run_until(env, container("Deployment"), lambda: list(backups.glob("*.backup")), "a backup")
+
+
+@case(timeout=120)
+def backups_reach_a_bucket_with_keys_in_variables_or_in_a_file(env):
+    authority = Authority(env.folder)
+    with Pods(env) as pods, Bucket(authority.sign("bucket")) as bucket:
+        pods.start_all()
+        write_secret(env, "bucket", {
+            **bucket.variables(), "ca": pathlib.Path(authority.path).read_text("ascii"),
+            "file": "[default]\naws_access_key_id = %s\naws_secret_access_key = %s\n"
+                    % (bucket.key_id, bucket.secret)})
+        for prefix, key in (("variables", ""), ("file", "file")):
+            found = chart.objects({"backup": {
+                "enabled": True, "bucket": "s3://vault/" + prefix, "endpoint": bucket.url,
+                "secret": "bucket", "authorityKey": "ca", "credentialsKey": key}})
+            run_until(env, container_of(env, chart.pod_of(chart.find(found, "Deployment")), prefix),
+                      lambda prefix=prefix: any(prefix + "/" in name for name in bucket.keys()),
+                      "a backup in " + prefix)
 
 
 @case(timeout=120)
