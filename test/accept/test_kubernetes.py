@@ -117,8 +117,8 @@ class Namespace:
     def enlarge_claims(self):
         """By the commands of the manual."""
         commands = from_manual(r"### Larger volumes\n.*?\n\n(    \$ .*?)    \$ helm")
-        here = 'kubectl() { command kubectl -n %s --cache-dir %s "$@"; }\n' % (self.name,
-                                                                              self.plane.folder)
+        here = 'kubectl() { command kubectl -n %s --cache-dir %s "$@"; }\n' % (
+            self.name, self.plane.folder)
         subprocess.run(["bash", "-ec", here + commands.replace("$ ", "")], check=True,
                        stdout=subprocess.DEVNULL, env=self.plane.environment)
 
