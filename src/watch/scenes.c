@@ -183,11 +183,11 @@ static const struct scene_step free_play[] = {
 static const struct scene scenes[] = {
     {"election", "An election", "How do servers agree on a leader, and on the next one?", 17, 3,
      STEPS(election)},
-    {"split-vote", "A split vote", "What if two servers want to lead at the same time?", 68, 5,
+    {"split-vote", "A split vote", "What if two servers want to lead at the same time?", 134, 5,
      STEPS(split_vote)},
     {"cut-off", "A leader that is cut off", "Why can a leader without a majority not commit?", 1, 3,
      STEPS(cut_off)},
-    {"figure-8", "Figure 8", "Why is an entry that a majority has not always committed?", 2, 5,
+    {"figure-8", "Figure 8", "Why is an entry that a majority has not always committed?", 9, 5,
      STEPS(figure_8)},
     {"snapshot", "A snapshot", "How does a server catch up that was away for long?", 1, 3,
      STEPS(snapshot)},
