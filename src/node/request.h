@@ -43,6 +43,7 @@ struct request {
     enum kvapp_reads reads;
     bool is_read;
     bool is_script;
+    bool is_traced; /* Its timeline also gets the steps of the leader, if it is forwarded. */
     bool waits_for_outcome; /* a write that waits for its outcome if this server loses leadership */
     /* A forwarded write whose caller gets the result when this server has applied it, too; at the
      * latest after a second, and at once if this server is far behind. */

@@ -156,6 +156,8 @@ bool forward_send_checked(const struct request *client, struct slice command, co
         request.has_users = true;
         request.users = *users;
     }
+    request.is_traced =
+        client->is_traced && level_is_spoken_by(&node->shared, forwarded->to, LEVEL_STEPS);
     if (!client->is_script && node->level.used < LEVEL_DATABASES &&
         level_of_peer(&node->level, node->core.leader) < LEVEL_DATABASES) {
         request.command = command_for_one_database(command, &older);
@@ -251,6 +253,9 @@ static int take_response(struct kvapp_node *node, uint64_t from, struct slice pa
     (void)snprintf(text, sizeof text, "%.*s", (int)sentence.size, (const char *)sentence.data);
     const struct result result = {.reply = response.reply,
                                   .sentence = sentence.size == 0 ? NULL : text};
+    if (forwarded->client.is_traced) {
+        timeline_add_remote(forwarded->client.timeline, response.steps, io_now_us(node->io));
+    }
     request_note(&forwarded->client, STEP_LEADER_ANSWERED, from);
     if (!hold(node, forwarded, &response.reply)) {
         end(node, forwarded, &result);
@@ -316,7 +321,8 @@ const struct caller *forward_applied(struct kvapp_node *node, struct slice paylo
         end_applied(node, forwarded);
     } else if (forwarded->client.is_script && reply->status == 0 && logged.answer.size == 0) {
         forwarded->is_applied = true; /* The leader knows the answer. */
-    } else if (may_be_held(logged.command) && leader_answers(node, forwarded)) {
+    } else if ((may_be_held(logged.command) || forwarded->client.is_traced) &&
+               leader_answers(node, forwarded)) {
         forwarded->is_applied = true;
         reply_encode(&result.reply, &forwarded->reply);
     } else {

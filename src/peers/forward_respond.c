@@ -27,6 +27,7 @@ void forward_respond(struct caller *caller, const struct request *request,
         /* That server may still use an old connection from here, on which no response would ever
          * come. Close its own connection, so that both are made anew. */
         inbound_close(node->peers, request->context, PEER_MESSAGES);
+        timeline_free(request->timeline);
         return;
     }
     char text[OUT_OF_MEMORY_SIZE];
@@ -36,12 +37,17 @@ void forward_respond(struct caller *caller, const struct request *request,
         .reply = result->reply,
         .sentence = sentence == NULL ? slice_of(NULL, 0) : slice_of_string(sentence),
     };
+    if (request->timeline != NULL) {
+        request_look_up(request, io_clock_us(node->io), request->timeline);
+        response.steps = buf_slice(&request->timeline->steps);
+    }
     for (struct forward_response part; forward_response_split(&response, &part);) {
         forward_response_encode(&part, send_buffer_begin(out));
         send_buffer_end(out);
     }
     forward_response_encode(&response, send_buffer_begin(out));
     send_buffer_end(out);
+    timeline_free(request->timeline);
 }
 
 int forward_take_request(struct kvapp_node *node, uint64_t from, struct slice payload)
@@ -75,6 +81,7 @@ int forward_take_request(struct kvapp_node *node, uint64_t from, struct slice pa
         .reads = KVAPP_READS_LEADER,
         .is_read = is_read,
         .started_us = io_now_us(node->io),
+        .timeline = request.is_traced ? timeline_new(io_now_us(node->io)) : NULL,
         .size = (uint32_t)request.command.size,
         .is_script = is_script,
         .waits_for_outcome = true,

@@ -1,5 +1,7 @@
 #include "wire/forward.h"
 
+#include "wire/timeline.h"
+
 void forward_request_encode(const struct forward_request *request, struct buf *out)
 {
     size_t mark = frame_begin(out, FRAME_FORWARD_REQUEST);
@@ -11,6 +13,9 @@ void forward_request_encode(const struct forward_request *request, struct buf *o
     if (request->has_users) {
         buf_put_u64(out, request->users);
     }
+    if (request->term != 0 && request->is_traced) {
+        buf_put_u32(out, 1);
+    }
     frame_end(out, mark);
 }
 
@@ -21,9 +26,11 @@ int forward_request_decode(struct slice payload, struct forward_request *ret_req
     request.command = reader_sized(&reader);
     const bool has_term = reader.left > 0;
     request.term = has_term ? reader_u64(&reader) : 0;
-    request.has_users = reader.left > 0;
+    request.has_users = reader.left >= sizeof request.users;
     request.users = request.has_users ? reader_u64(&reader) : 0;
-    if (!reader_finished(&reader) || (has_term && request.term == 0)) {
+    request.is_traced = reader.left > 0;
+    const bool is_known = !request.is_traced || reader_u32(&reader) == 1;
+    if (!reader_finished(&reader) || !is_known || (has_term && request.term == 0)) {
         return KV_ERR_MALFORMED;
     }
     *ret_request = request;
@@ -39,6 +46,9 @@ void forward_response_encode(const struct forward_response *response, struct buf
     reply_encode(&response->reply, out);
     put_u32(out->data + at, (uint32_t)(out->size - at - 4));
     buf_put_sized(out, response->sentence);
+    if (response->steps.size > 0) {
+        buf_put_sized(out, response->steps);
+    }
     frame_end(out, mark);
 }
 
@@ -48,7 +58,10 @@ int forward_response_decode(struct slice payload, struct forward_response *ret_r
     struct forward_response response = {.tag = reader_u64(&reader)};
     struct slice reply = reader_sized(&reader);
     response.sentence = reader_sized(&reader);
-    if (!reader_finished(&reader)) {
+    const bool has_steps = reader.left > 0;
+    response.steps = has_steps ? reader_sized(&reader) : slice_of(NULL, 0);
+    if (!reader_finished(&reader) ||
+        (has_steps && (response.steps.size == 0 || !steps_are_valid(response.steps)))) {
         return KV_ERR_MALFORMED;
     }
     int err = reply_decode(reply, &response.reply);

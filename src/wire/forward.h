@@ -3,8 +3,8 @@
  * send on connections that they opened: the request uses the follower's connection to the leader,
  * and the response uses the leader's connection to the follower.
  *
- *     request    tag u64 │ command (size u32, bytes) │ [term u64] │ [users u64]
- *     response   tag u64 │ reply (size u32, bytes) │ sentence (size u32, bytes)
+ *     request    tag u64 │ command (size u32, bytes) │ [term u64] │ [users u64] │ [traced u32: 1]
+ *     response   tag u64 │ reply │ sentence │ [steps]; each of the three: size u32, bytes
  *
  * Data of more than REPLY_SIZE_MAX bytes come in several responses. Each but the last has exactly
  * that many bytes, and the status KV_ERR_REPLY_TOO_LARGE.
@@ -27,12 +27,14 @@ struct forward_request {
                        cluster is too old for that */
     bool has_users; /* The follower has checked the rights of its client. Only with a term. */
     uint64_t users; /* the users_digest of the users that it knew then */
+    bool is_traced; /* The response should have the leader's steps. Only with a term. */
 };
 
 struct forward_response {
     uint64_t tag;
     struct reply reply;
     struct slice sentence; /* details of an error; may be empty */
+    struct slice steps;    /* of the leader, by its clock: timeline.h. Empty unless traced. */
 };
 
 /* These follow the rules of native.h. */

@@ -1,6 +1,24 @@
 #include "wire/timeline.h"
 
+#include "base/memory.h"
+
 #include <stdio.h>
+#include <stdlib.h>
+
+struct timeline *timeline_new(uint64_t started_us)
+{
+    struct timeline *timeline = memory_new(1, sizeof *timeline);
+    timeline->started_us = started_us;
+    return timeline;
+}
+
+void timeline_free(struct timeline *timeline)
+{
+    if (timeline != NULL) {
+        buf_done(&timeline->steps);
+        free(timeline);
+    }
+}
 
 void timeline_begin(struct timeline *timeline, uint64_t started_us)
 {
@@ -35,6 +53,37 @@ bool step_next(struct reader *steps, struct step *ret_step)
     ret_step->server = reader_u64(steps);
     ret_step->after_us = reader_u64(steps);
     return !steps->failed;
+}
+
+bool steps_are_valid(struct slice steps)
+{
+    struct reader reader = reader_of(steps);
+    struct step step;
+    bool is_valid = steps.size % STEP_SIZE == 0 && steps.size / STEP_SIZE <= STEPS_MAX;
+    while (is_valid && step_next(&reader, &step)) {
+        is_valid = (unsigned)step.kind < STEP_KINDS;
+    }
+    return is_valid;
+}
+
+/* Returns the time of the last step, or 0. */
+static uint64_t last_after_us(struct slice steps)
+{
+    return steps.size == 0 ? 0 : get_u64(steps.data + steps.size - sizeof(uint64_t));
+}
+
+void timeline_add_remote(struct timeline *timeline, struct slice steps, uint64_t now_us)
+{
+    const uint64_t sent_us = timeline->started_us + last_after_us(buf_slice(&timeline->steps));
+    const uint64_t round_trip_us = now_us > sent_us ? now_us - sent_us : 0;
+    const uint64_t there_us = last_after_us(steps);
+    const uint64_t way_us = round_trip_us > there_us ? (round_trip_us - there_us) / 2 : 0;
+    struct reader reader = reader_of(steps);
+    struct step step;
+    while (step_next(&reader, &step)) {
+        const uint64_t after_us = step.after_us < round_trip_us ? step.after_us : round_trip_us;
+        timeline_add(timeline, step.kind, step.server, sent_us + way_us + after_us);
+    }
 }
 
 void step_text(const struct step *step, char ret_text[STEP_TEXT_SIZE])
@@ -81,15 +130,10 @@ int timeline_message_decode(struct slice payload, struct timeline_message *ret_m
     struct reader reader = reader_of(payload);
     struct timeline_message message = {.request_id = reader_u64(&reader)};
     const uint32_t count = reader_u32(&reader);
-    if (reader.failed || count > STEPS_MAX || reader.left != (size_t)count * STEP_SIZE) {
-        return KV_ERR_MALFORMED;
-    }
     message.steps = slice_of(reader.at, reader.left);
-    struct step step;
-    while (step_next(&reader, &step)) {
-        if ((unsigned)step.kind >= STEP_KINDS) {
-            return KV_ERR_MALFORMED;
-        }
+    if (reader.failed || reader.left != (size_t)count * STEP_SIZE ||
+        !steps_are_valid(message.steps)) {
+        return KV_ERR_MALFORMED;
     }
     *ret_message = message;
     return 0;

@@ -3,7 +3,7 @@
  *
  *     write      received ─► proposed ─► stored, acknowledged ─► committed ─► applied
  *     read       received ─► confirmed
- *     follower   received ─► forwarded ─► leader answered
+ *     follower   received ─► forwarded ─► proposed ... applied, if it is traced ─► leader answered
  *     BLPOP      received ─► found nothing ─► offered ─► proposed ...
  *
  * The server sends it before the reply to a TraceRequest, which is encoded as a ReadRequest:
@@ -55,6 +55,10 @@ struct timeline {
     uint64_t waits_since_us; /* when the present wait began; 0: the client does not wait */
 };
 
+/* For a timeline on the heap. timeline_free takes NULL, too. */
+struct timeline *timeline_new(uint64_t started_us);
+void timeline_free(struct timeline *timeline);
+
 /* Makes it the timeline of a new request. */
 void timeline_begin(struct timeline *timeline, uint64_t started_us);
 
@@ -64,6 +68,13 @@ uint64_t timeline_waited_us(const struct timeline *timeline, uint64_t now_us);
 
 /* `at_us` is a time of the same clock as started_us. */
 void timeline_add(struct timeline *timeline, enum step_kind kind, uint64_t server, uint64_t at_us);
+
+/* Adds the steps of another server, which got the request with the last step and has answered now.
+ * Their times count from its arrival there. The ways there and back are taken as equally long. */
+void timeline_add_remote(struct timeline *timeline, struct slice steps, uint64_t now_us);
+
+/* Whether the bytes are at most STEPS_MAX whole steps of known kinds. */
+bool steps_are_valid(struct slice steps);
 
 /* Reads the next step of encoded ones; false at the end. */
 bool step_next(struct reader *steps, struct step *ret_step);

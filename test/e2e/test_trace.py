@@ -59,6 +59,8 @@ def a_follower_tells_what_it_gets_from_the_leader(env):
     expect_equal((output, write[:2], write[-1]),
                  ("OK\n", ["received by server %d" % follower.id,
                            "forwarded to the leader, server %d" % leader.id], "answered"), "write")
+    check_write(["received by server %d" % leader.id] + write[2:], leader)
+    expect_equal(write[-2], "answered by server %d" % leader.id, "the leader's answer")
     output, (read,) = trace(env, follower, "get", "planet")
     expect_equal((output, read), ("earth\n", [
         "received by server %d" % follower.id,

@@ -408,6 +408,19 @@ static void forward_text(const struct forward_request *request, struct buf *out)
     if (request->has_users) {
         NUMBER(request, users);
     }
+    if (request->term != 0 && request->is_traced) {
+        text_put_number(out, "traced", 1);
+    }
+}
+
+static void forward_answer_text(const struct forward_response *response, struct buf *out)
+{
+    NUMBER(response, tag);
+    reply_text(&response->reply, out);
+    text_put_bytes(out, "text", response->sentence);
+    if (response->steps.size > 0) {
+        text_put_bytes(out, "steps", response->steps);
+    }
 }
 
 static void publication_text(const struct publication *publication, struct buf *out)
@@ -502,9 +515,7 @@ static void peer_text(const struct message *message, struct buf *out)
         forward_text(&message->forward, out);
         return;
     case MESSAGE_FORWARD_RESPONSE:
-        NUMBER(&message->forward_answer, tag);
-        reply_text(&message->forward_answer.reply, out);
-        text_put_bytes(out, "text", message->forward_answer.sentence);
+        forward_answer_text(&message->forward_answer, out);
         return;
     default:
         raft_text(message, out);

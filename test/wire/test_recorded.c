@@ -683,11 +683,18 @@ static void record_forward(struct buf *out)
     record(out, "forward_request", "a client of Redis wants \"greeting\" deleted", &message);
     message.forward.term = 5;
     record(out, "forward_request", "the same, but only in term 5", &message);
+    message.forward.is_traced = true;
+    record(out, "forward_request", "the same for a client that traces it", &message);
     message = (struct message){
         .kind = MESSAGE_FORWARD_RESPONSE,
         .forward_answer = {.tag = 2007, .reply = {.revision = 9, .count = 1}},
     };
     record(out, "forward_response", "it was, at revision 9", &message);
+    struct timeline timeline = {0};
+    timeline_add(&timeline, STEP_COMMITTED, 1, 300);
+    message.forward_answer.steps = buf_slice(&timeline.steps);
+    record(out, "forward_response", "the same, committed after 0.3 ms", &message);
+    buf_done(&timeline.steps);
     buf_done(&command);
 }
 

@@ -91,8 +91,7 @@ static void count_request(struct kvapp_node *node, const struct request *request
 
 static struct timeline *begin_timeline(const struct kvapp_node *node)
 {
-    struct timeline *timeline = memory_new(1, sizeof *timeline);
-    timeline->started_us = io_now_us(node->io);
+    struct timeline *timeline = timeline_new(io_now_us(node->io));
     timeline_add(timeline, STEP_RECEIVED, node->config.id, timeline->started_us);
     return timeline;
 }
@@ -109,8 +108,7 @@ static void end_timeline(const struct request *request, struct buf *out)
     if (out != NULL) {
         timeline_message_encode(&message, out);
     }
-    buf_done(&timeline->steps);
-    free(timeline);
+    timeline_free(timeline);
 }
 
 /* Executes a traced request here, even if this server does not lead. */
@@ -221,6 +219,7 @@ static void take_command(struct client_connection *connection, const struct read
     };
     if (type == FRAME_TRACE_REQUEST) {
         request.timeline = begin_timeline(connection->node);
+        request.is_traced = true;
     }
     struct command command;
     int err = command_decode(taken->command, &command);
