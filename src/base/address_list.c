@@ -69,6 +69,34 @@ const char *address_advice(struct slice address)
     return colons > 1 && others == 0 ? ", and brackets around an IPv6 address: [::1]:8080" : "";
 }
 
+enum address_zeros address_check_zeros(const char *address,
+                                       char ret_sentence[ADDRESS_SENTENCE_SIZE])
+{
+    enum { PORT_DIGITS_MAX = 5 };
+    enum address_zeros zeros = ADDRESS_ZEROS_NONE;
+    const size_t host_size = strspn(address, "0123456789.");
+    const char *colon = strrchr(address, ':');
+    const bool is_ipv4 = memchr(address, '.', host_size) != NULL &&
+                         (address[host_size] == '\0' || address + host_size == colon);
+    for (size_t at = 0, size = 0; is_ipv4 && at < host_size; at += size + 1) {
+        size = strcspn(address + at, ".:");
+        if (size > 1 && address[at] == '0' && zeros != ADDRESS_ZEROS_WRONG) {
+            const bool is_same = parse_number(address + at, size, UINT32_MAX) < 8;
+            zeros = is_same ? ADDRESS_ZEROS_HARMLESS : ADDRESS_ZEROS_WRONG;
+        }
+    }
+    const char *cause = zeros == ADDRESS_ZEROS_WRONG
+                            ? "the system reads them as octal numbers, so that 010 is 8"
+                            : "many clients refuse such an address";
+    if (colon != NULL && colon[1] == '0' && strspn(colon + 1, "0123456789") > PORT_DIGITS_MAX) {
+        zeros = ADDRESS_ZEROS_WRONG;
+        cause = "a port has at most five digits";
+    }
+    (void)snprintf(ret_sentence, ADDRESS_SENTENCE_SIZE, "write %.*s without leading zeros: %s",
+                   ADDRESS_SIZE_MAX, address, cause);
+    return zeros;
+}
+
 static int parse_member(const char *part, size_t size, bool numbered, uint64_t position,
                         struct listed_member *ret_member, char *error, size_t error_size)
 {

@@ -34,6 +34,19 @@ const struct listed_member *address_list_find_address(const struct address_list 
  * if the text is not "host:port". */
 int address_add_port(const char *address, uint32_t offset, char ret_address[ADDRESS_SIZE_MAX]);
 
+enum address_zeros {
+    ADDRESS_ZEROS_NONE,
+    ADDRESS_ZEROS_HARMLESS, /* 10.0.0.001 is 10.0.0.1, but many clients refuse it. */
+    ADDRESS_ZEROS_WRONG,    /* 10.0.0.010 is 10.0.0.8, since the system reads octal numbers. */
+};
+
+enum { ADDRESS_SENTENCE_SIZE = ADDRESS_SIZE_MAX + 160 };
+
+/* Looks for leading zeros in "host:port" or a host as a user has written it. If there are some,
+ * writes a sentence about them. */
+enum address_zeros address_check_zeros(const char *address,
+                                       char ret_sentence[ADDRESS_SENTENCE_SIZE]);
+
 /* Returns what else to say about a text that is no address, behind "host:port is needed". */
 const char *address_advice(struct slice address);
 

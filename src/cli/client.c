@@ -194,9 +194,31 @@ static enum exit_status run_exactly(struct cli *cli, const struct options *optio
     return cli_command_run(cli, options->arguments, options->argument_count, options);
 }
 
-/* Executes a command whose last argument comes from standard input: all of its bytes, or its line,
- * which may be in any encoding that text_decode reads. */
-static enum exit_status run_with_input(struct cli *cli, const struct options *options, bool is_line)
+/* Appends each line of the text that is not empty as a word, in place. Returns their number. */
+static size_t split_lines(struct buf *text, struct buf *words)
+{
+    size_t count = 0;
+    for (char *at = (char *)text->data; at < (char *)text->data + text->size;) {
+        size_t size = 0;
+        while (at + size < (char *)text->data + text->size && at[size] != '\r' &&
+               at[size] != '\n') {
+            size++;
+        }
+        const struct slice line = slice_of(at, size);
+        if (size > 0) {
+            buf_append(words, &line, sizeof line);
+            count++;
+        }
+        at[size] = '\0';
+        at += size + 1;
+    }
+    return count;
+}
+
+/* Executes a command that ends with standard input: all of its bytes as one argument, or an
+ * argument for each line, in any encoding that text_decode reads. */
+static enum exit_status run_with_input(struct cli *cli, const struct options *options,
+                                       bool has_lines)
 {
     struct buf input = {0};
     size_t size = 1;
@@ -208,27 +230,29 @@ static enum exit_status run_with_input(struct cli *cli, const struct options *op
     }
     interrupt_hold();
     struct buf text = {0};
-    if (is_line && text_decode(buf_slice(&input), &text) == NULL) {
+    if (has_lines && text_decode(buf_slice(&input), &text) == NULL) {
         buf_clear(&input);
         buf_append_slice(&input, buf_slice(&text));
     }
     buf_done(&text);
-    while (is_line && input.size > 0 &&
-           (input.data[input.size - 1] == '\n' || input.data[input.size - 1] == '\r')) {
-        input.size--;
-    }
+    *buf_reserve(&input, 1) = 0; /* Commands expect a zero byte after every argument. */
+    const struct slice all = buf_slice(&input);
+    struct buf words = {0};
+    buf_append(&words, options->arguments, options->argument_count * sizeof all);
     enum exit_status exit_status = EXIT_NO_ANSWER;
+    if (!has_lines) {
+        buf_append(&words, &all, sizeof all);
+    }
     if (ferror(stdin)) {
         (void)output_usage(&cli->output, "Error: standard input cannot be read");
+    } else if (has_lines && split_lines(&input, &words) == 0) {
+        exit_status = output_usage(&cli->output, "Error: -x needs a rule in each line of standard "
+                                                 "input, and that is empty");
     } else {
-        struct slice *words = memory_new(options->argument_count + 1, sizeof *words);
-        memcpy(words, options->arguments, options->argument_count * sizeof *words);
-        size_t input_size = input.size;
-        buf_put_u8(&input, 0); /* Commands expect a zero byte after every argument. */
-        words[options->argument_count] = slice_of(input.data, input_size);
-        exit_status = cli_command_run(cli, words, options->argument_count + 1, options);
-        free(words);
+        exit_status = cli_command_run(cli, (const struct slice *)(const void *)words.data,
+                                      words.size / sizeof all, options);
     }
+    buf_done(&words);
     buf_done(&input);
     return exit_status;
 }

@@ -120,6 +120,9 @@ bool cli_get_status(struct cli *cli, struct kvapp_member *members, size_t *ret_c
     if (kvapp_status(cli->client, wait_ms, members, &count) != 0) {
         return false;
     }
+    if (members[0].reachable) {
+        commands_health_ask_members(cli, wait_ms, members, &count);
+    }
     CHECK(count <= MEMBERS_MAX);
     bool any = false;
     for (size_t i = 0; i < count; i++) {

@@ -1,6 +1,7 @@
 #include "cli/commands_health.h"
 
 #include "cli/advice.h"
+#include "cli/cli.h"
 #include "cli/status.h"
 
 #include "base/limits.h"
@@ -11,6 +12,35 @@
 #define OTHER_CLUSTER "other_cluster"
 
 /* ---- collecting ---- */
+
+void commands_health_ask_members(struct cli *cli, uint32_t wait_ms, struct kvapp_member *members,
+                                 size_t *count)
+{
+    struct kvapp_peers peers;
+    const struct cli_connection *connection = cli->connection;
+    const bool has_list = connection == NULL || connection->options.cluster != connection->address;
+    if (has_list || kvapp_members(cli->client, &peers) != 0 || peers.count < 2) {
+        return;
+    }
+    struct buf list = {0};
+    bool has_own = false;
+    for (size_t i = 0; i < peers.count; i++) {
+        /* The address that has worked stays, since that for other machines may not work here. */
+        const bool is_own = peers.at[i].id == members[0].id;
+        has_own = has_own || is_own;
+        buf_print(&list, "%s%llu=%s", i == 0 ? "" : ",", (unsigned long long)peers.at[i].id,
+                  is_own ? members[0].address : peers.at[i].address);
+    }
+    buf_put_u8(&list, 0);
+    struct kvapp_client_options options = connection->options;
+    struct kvapp_client *client = NULL;
+    options.cluster = (const char *)list.data;
+    if (has_own && kvapp_client_new(&options, &client) == 0) {
+        (void)kvapp_status(client, wait_ms, members, count);
+        kvapp_client_free(client);
+    }
+    buf_done(&list);
+}
 
 static struct kvapp_finding *find(struct cluster_health *health, uint64_t member,
                                   const char *problem)

@@ -18,6 +18,11 @@ struct cluster_health {
     struct kvapp_finding findings[CLUSTER_FINDINGS_MAX];
 };
 
+/* If the user has named no list of servers, replaces the status of the one server that the client
+ * knows by that of all members. */
+void commands_health_ask_members(struct cli *cli, uint32_t wait_ms, struct kvapp_member *members,
+                                 size_t *count);
+
 /* Asks all reachable servers. Servers of the first release cannot tell, and do not count. */
 void commands_health_collect(struct cli *cli, const struct kvapp_member *members, size_t count,
                              struct cluster_health *ret_health);

@@ -6,6 +6,9 @@
  *
  *     add the new member as a permanent learner ─► wait until it has caught up
  *         ─► promote it and remove the old member, in one change
+ *
+ * A new member at the address of the old one cannot run beside it, so the old one already leaves in
+ * the first step. It does not answer, so the cluster survives as many failures as before.
  */
 #include "cli/commands_member.h"
 
@@ -39,6 +42,17 @@ static bool parse_id(struct cli *cli, struct slice word, uint64_t *ret_id)
     return true;
 }
 
+/* A new address stays in the log, so it must be the one that the user means. */
+static bool has_no_zeros(struct cli *cli, const char *address)
+{
+    char sentence[ADDRESS_SENTENCE_SIZE];
+    if (address_check_zeros(address, sentence) != ADDRESS_ZEROS_NONE) {
+        (void)output_usage(&cli->output, "Error: %s", sentence);
+        return false;
+    }
+    return true;
+}
+
 /* Parses "4=host:port". */
 static bool parse_member(struct cli *cli, struct slice word, struct listed_member *ret_member)
 {
@@ -49,7 +63,7 @@ static bool parse_member(struct cli *cli, struct slice word, struct listed_membe
         named ? address_list_parse((const char *)word.data, &members, error, sizeof error) : 0;
     if (err == 0 && named && members.count == 1) {
         *ret_member = members.at[0];
-        return true;
+        return has_no_zeros(cli, ret_member->address);
     }
     (void)output_usage(&cli->output, "Error: %s",
                        err != 0 ? error
@@ -159,7 +173,7 @@ static enum exit_status run_promote(struct cli *cli, const struct cli_call *call
 static enum exit_status run_move(struct cli *cli, const struct cli_call *call)
 {
     struct kvapp_edit edit = {.kind = KVAPP_MOVE, .address = (const char *)call->arguments[2].data};
-    if (!parse_id(cli, call->arguments[1], &edit.id)) {
+    if (!parse_id(cli, call->arguments[1], &edit.id) || !has_no_zeros(cli, edit.address)) {
         return EXIT_USAGE;
     }
     return change(cli, call, &edit, 1);
@@ -254,16 +268,39 @@ static enum exit_status wait_for(struct cli *cli, const struct listed_member *me
     }
 }
 
-/* Returns how many edits are left to finish a replacement: 0, 1 or 2. */
-static size_t edits_left(const struct kvapp_peers *peers, uint64_t old, uint64_t new,
-                         struct kvapp_edit edits[2])
+static bool takes_address(const struct kvapp_peers *peers, uint64_t old,
+                          const struct listed_member *new)
+{
+    const struct kvapp_peer *peer = member_output_find(peers, old);
+    return peer != NULL && strcmp(peer->address, new->address) == 0;
+}
+
+/* Returns how many edits begin a replacement: 0, 1 or 2. */
+static size_t first_edits(const struct kvapp_peers *peers, uint64_t old,
+                          const struct listed_member *new, struct kvapp_edit edits[2])
 {
     size_t count = 0;
-    const struct kvapp_peer *peer = member_output_find(peers, new);
-    if (peer == NULL || !peer->voter) {
-        edits[count++] = (struct kvapp_edit){.kind = KVAPP_PROMOTE, .id = new};
+    if (member_output_find(peers, new->id) != NULL) {
+        return 0;
     }
-    if (member_output_find(peers, old) != NULL) {
+    if (takes_address(peers, old, new)) {
+        edits[count++] = (struct kvapp_edit){.kind = KVAPP_REMOVE, .id = old};
+    }
+    edits[count++] =
+        (struct kvapp_edit){.kind = KVAPP_ADD_KEPT, .id = new->id, .address = new->address};
+    return count;
+}
+
+/* Returns how many edits are left to finish a replacement: 0, 1 or 2. */
+static size_t edits_left(const struct kvapp_peers *peers, uint64_t old,
+                         const struct listed_member *new, struct kvapp_edit edits[2])
+{
+    size_t count = 0;
+    const struct kvapp_peer *peer = member_output_find(peers, new->id);
+    if (peer == NULL || !peer->voter) {
+        edits[count++] = (struct kvapp_edit){.kind = KVAPP_PROMOTE, .id = new->id};
+    }
+    if (member_output_find(peers, old) != NULL && !takes_address(peers, old, new)) {
         edits[count++] = (struct kvapp_edit){.kind = KVAPP_REMOVE, .id = old};
     }
     return count;
@@ -274,9 +311,9 @@ static size_t edits_left(const struct kvapp_peers *peers, uint64_t old, uint64_t
 static enum exit_status plan_replacement(struct cli *cli, const struct kvapp_peers *peers,
                                          uint64_t old, const struct listed_member *new)
 {
-    struct kvapp_edit edits[3] = {{.kind = KVAPP_ADD_KEPT, .id = new->id, .address = new->address}};
-    size_t count = member_output_find(peers, new->id) == NULL ? 1 : 0;
-    count += edits_left(peers, old, new->id, edits + count);
+    struct kvapp_edit edits[4];
+    size_t count = first_edits(peers, old, new, edits);
+    count += edits_left(peers, old, new, edits + count);
     const struct kvapp_change change = {
         .edits = edits, .edit_count = count, .dry_run = true, .force = true};
     struct kvapp_change_result result;
@@ -288,10 +325,17 @@ static enum exit_status plan_replacement(struct cli *cli, const struct kvapp_pee
     return EXIT_DONE;
 }
 
-static enum exit_status join(struct cli *cli, const struct listed_member *new, uint64_t old)
+static enum exit_status join(struct cli *cli, const struct kvapp_peers *peers, uint64_t old,
+                             const struct listed_member *new)
 {
-    const struct kvapp_edit edit = {.kind = KVAPP_ADD_KEPT, .id = new->id, .address = new->address};
-    const struct kvapp_change change = {.edits = &edit, .edit_count = 1};
+    if (takes_address(peers, old, new) && member_output_find(peers, old)->connected) {
+        return output_usage(&cli->output,
+                            "Error: node %llu still runs at %s; stop it, and run this again",
+                            (unsigned long long)old, new->address);
+    }
+    struct kvapp_edit edits[2];
+    const struct kvapp_change change = {.edits = edits,
+                                        .edit_count = first_edits(peers, old, new, edits)};
     struct kvapp_change_result result;
     int status = kvapp_change(cli->client, &change, &result);
     if (status != 0) {
@@ -326,7 +370,7 @@ static enum exit_status replace(struct cli *cli, const struct cli_call *call, ui
             (unsigned long long)new->id, output_program(&cli->output), (unsigned long long)old);
     }
     struct kvapp_edit edits[2];
-    if (there != NULL && edits_left(&peers, old, new->id, edits) == 0) {
+    if (there != NULL && edits_left(&peers, old, new, edits) == 0) {
         member_output_changed(&cli->output, &peers);
         return EXIT_DONE;
     }
@@ -335,7 +379,7 @@ static enum exit_status replace(struct cli *cli, const struct cli_call *call, ui
     }
     enum exit_status exit_status = EXIT_DONE;
     if (there == NULL) {
-        exit_status = join(cli, new, old);
+        exit_status = join(cli, &peers, old, new);
     }
     if (exit_status == EXIT_DONE && !has_flag(call, OPTION_FORCE)) {
         exit_status = wait_for(cli, new, old);
@@ -343,7 +387,7 @@ static enum exit_status replace(struct cli *cli, const struct cli_call *call, ui
     if (exit_status != EXIT_DONE) {
         return exit_status;
     }
-    size_t count = edits_left(&peers, old, new->id, edits);
+    size_t count = edits_left(&peers, old, new, edits);
     return change(cli, call, edits, count);
 }
 

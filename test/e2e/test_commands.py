@@ -152,4 +152,16 @@ def mistakes_outside_the_shell_name_the_command_line_to_type(env):
         expect(b"Type 'help'" not in done.stderr, "the shell's help is no help here", done.stderr)
 
 
+@case()
+def each_line_of_standard_input_is_a_rule_of_a_user(env):
+    cluster = env.cluster(size=1)
+    done = env.client(cluster, "acl", "setuser", "app", "on", "-x",
+                      stdin=b">two words\r\n\r\n~orders:*\r\n+@all\r\n")
+    expect_equal(done.returncode, 0, "exit status: %r" % done.stderr)
+    done = env.run("client", "--cluster", cluster.text, "--user", "app", "put", "orders:1", "a",
+                   environment={"KVAPP_PASSWORD": "two words"})
+    expect_equal(done.returncode, 0, "the password and the rights hold: %r" % done.stderr)
+    expect_equal(env.client(cluster, "acl", "setuser", "app", "-x").returncode, 2, "no rule")
+
+
 run()

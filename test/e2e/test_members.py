@@ -883,5 +883,54 @@ def every_member_takes_a_snapshot_when_asked(env):
     expect(not answer["ok"] and "error" in answer["snapshots"][1], "one is missing", answer)
 
 
+@case(timeout=60)
+def a_new_disk_in_the_same_machine_replaces_the_old_one(env):
+    cluster = env.cluster()
+    env.client(cluster, "put", "planet", "earth")
+    leader, server = cluster.wait_leader(), cluster.followers()[0]
+    words = ("member", "replace", str(server.id), "4=" + server.address)
+    done = env.client(cluster, *words)
+    expect(done.returncode == 2 and b"stop it" in done.stderr, "while it runs", done)
+    server.kill()
+    shutil.rmtree(server.data)
+    wait_until(lambda: b"member_away" in env.client(cluster, "health").stdout, 20, "it is missed")
+    expect_equal(env.client(cluster, *words, "--dry-run").returncode, 0, "a dry run")
+    done = env.client(cluster, "--timeout", "1500", *words)
+    expect(b"--node-id 4 --bind " + server.address.encode() in done.stdout, "how to go on", done)
+    others = {each.id for each in cluster.running}
+    server.id = 4
+    server.arguments = env.joining(server, leader)
+    server.start()
+    wait_until(lambda: env.client(cluster, *words).returncode == 0, 30, "the second run")
+    expect_equal(set(voters(env, cluster)), others | {4}, "voters")
+    cluster.wait_equal()
+
+
+@case(timeout=60)
+def status_with_the_file_of_a_joined_server_shows_all_members(env):
+    cluster = env.cluster(size=2)
+    server = env.joiner(cluster, 3)
+    server.start()
+    env.client(cluster, "member", "add", "3=" + server.address)
+    path = os.path.join(env.folder, "joined.conf")
+    with open(path, "w", encoding="utf-8") as file:
+        file.write("node-id = 3\nbind = %s\njoin = %s\n"
+                   % (server.address, cluster.servers[0].address))
+    wait_until(lambda: env.run("client", "--config", path, "status").stdout.count(b" yes ") == 3,
+               20, "three members")
+    wait_until(lambda: len(voters(env, cluster)) == 3, 20, "it votes")
+    cluster.followers()[0].kill()
+    wait_until(lambda: b"member_away" in env.run("client", "--config", path, "health").stdout, 20,
+               "health knows what the leader knows")
+
+
+@case()
+def a_new_address_with_leading_zeros_is_refused(env):
+    cluster = env.cluster(size=1)
+    for words in (("add", "2=127.0.0.010:1"), ("move", "1", "127.0.0.01:1")):
+        done = env.client(cluster, "member", *words)
+        expect(done.returncode == 2 and b"leading zeros" in done.stderr, "the cause", done)
+
+
 if __name__ == "__main__":
     run()

@@ -68,8 +68,11 @@ static int check_address(struct draft *draft, const struct membership_edit *edit
     }
     for (size_t i = 0; i < draft->wanted.count; i++) {
         if (strcmp(draft->wanted.members[i].address, edit->address) == 0) {
-            return say(draft, KV_ERR_INVALID, "%s is the address of node %" PRIu64, edit->address,
-                       draft->wanted.members[i].id);
+            return say(draft, KV_ERR_INVALID, "%s is the address of node %" PRIu64 "%s",
+                       edit->address, draft->wanted.members[i].id,
+                       edit->operation == EDIT_MOVE
+                           ? ""
+                           : "; `member replace` puts a new server in its place");
         }
     }
     return 0;
