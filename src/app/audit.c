@@ -6,6 +6,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <libgen.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/socket.h>
@@ -145,13 +146,21 @@ static void free_target(void *context)
 
 /* ---- life ---- */
 
-static int open_target(const char *where, struct target *target)
+static const struct service *find_service(const char *where)
 {
     for (size_t i = 0; i < sizeof services / sizeof services[0]; i++) {
         if (strcmp(where, services[i].name) == 0) {
-            target->service = &services[i];
-            return open_service(target->service);
+            return &services[i];
         }
+    }
+    return NULL;
+}
+
+static int open_target(const char *where, struct target *target)
+{
+    target->service = find_service(where);
+    if (target->service != NULL) {
+        return open_service(target->service);
     }
     /* Standard output may be a socket, which has no path that can be opened. */
     const bool is_error = strcmp(where, "/dev/stderr") == 0;
@@ -177,6 +186,38 @@ static void explain(const struct target *target, const char *where, int err, cha
                    target->service == NULL ? "" : ", ",
                    target->service == NULL ? "" : target->service->socket, strerrordesc_np(err),
                    cure);
+}
+
+/* Returns 0, or the errno with which open_file would fail. */
+static int file_error(const char *path)
+{
+    struct stat status;
+    if (stat(path, &status) == 0) {
+        return S_ISDIR(status.st_mode) ? EISDIR : access(path, W_OK) == 0 ? 0 : errno;
+    }
+    if (errno != ENOENT) {
+        return errno;
+    }
+    char *copy = memory_copy_string(path);
+    const int error = access(dirname(copy), W_OK | X_OK) == 0 ? 0 : errno;
+    free(copy);
+    return error;
+}
+
+const char *audit_log_check(const char *where, char *error, size_t error_size)
+{
+    const struct target target = {.service = find_service(where)};
+    const char *path = target.service == NULL ? where : target.service->socket;
+    const bool is_output = strcmp(where, "-") == 0 || strncmp(where, "/dev/std", 8) == 0;
+    const int err = is_output                 ? 0
+                    : target.service == NULL  ? file_error(path)
+                    : access(path, W_OK) == 0 ? 0
+                                              : errno;
+    if (err == 0) {
+        return NULL;
+    }
+    explain(&target, where, err, error, error_size);
+    return path;
 }
 
 int audit_log_new(const char *where, char *error, size_t error_size, struct line_writer **ret_log)

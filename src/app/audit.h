@@ -11,6 +11,10 @@
  * sentence. */
 int audit_log_new(const char *where, char *error, size_t error_size, struct line_writer **ret_log);
 
+/* Finds out whether audit_log_new would fail, and creates nothing. Returns NULL, or the path of the
+ * file or socket that fails, with a sentence. */
+const char *audit_log_check(const char *where, char *error, size_t error_size);
+
 /* The callbacks for kvapp_node_options; `context` is the audit log. */
 void audit_log_line(void *context, const char *line);
 void audit_log_unwritten(void *context, struct kvapp_unwritten *ret_unwritten);

@@ -1,11 +1,15 @@
 /*
  * `kvapp config check FILE`. First every line is checked alone. If all are right, the options of
- * the file are checked together, as `kvapp server --config FILE` would do it.
+ * the file are checked together, as `kvapp server --config FILE` would do it, and then the
+ * files that they name.
  */
 #include "app/config_check.h"
 
+#include "app/config_reload.h"
+#include "app/machine_check.h"
 #include "app/server_check.h"
 #include "base/address_list.h"
+#include "base/number.h"
 #include "cli/options/config_example.h"
 #include "cli/options/config_file.h"
 
@@ -95,6 +99,9 @@ static void check_together(struct checked *checked, struct config_file *file)
     const bool is_shared = choose_member(&options);
     const size_t before = checked->mistakes;
     (void)server_check_options(&options, print_contradiction, checked);
+    if (checked->mistakes == 0) {
+        checked->mistakes = machine_check(&options, is_shared);
+    }
     if (is_shared && checked->mistakes == before) {
         (void)printf("%s: does not say which member a server is, so start each one with --node-id "
                      "%s --bind\n",
@@ -133,9 +140,17 @@ int config_main(const struct options *options)
         config_example_print(stdout);
         return CONFIG_GOOD;
     }
+    uint64_t process = 0;
+    if (options->argument_count == 2 &&
+        slice_equal(options->arguments[0], slice_of_string("reload")) &&
+        number_parse_digits(options->arguments[1], &process) && process > 0 &&
+        process <= INT32_MAX) {
+        return config_reload((pid_t)process) ? CONFIG_GOOD : CONFIG_BAD;
+    }
     if (options->argument_count != 2 ||
         !slice_equal(options->arguments[0], slice_of_string("check"))) {
-        (void)fputs("kvapp config: write `kvapp config check FILE` or `kvapp config example`\n",
+        (void)fputs("kvapp config: write `kvapp config check FILE`, `kvapp config reload PID` or "
+                    "`kvapp config example`\n",
                     stderr);
         return CONFIG_USAGE;
     }

@@ -1,4 +1,4 @@
-/* The subcommand `kvapp config`: checks a configuration file. */
+/* The subcommand `kvapp config`: checks a configuration file, or lets a server read it again. */
 #ifndef APP_CONFIG_CHECK_H
 #define APP_CONFIG_CHECK_H
 

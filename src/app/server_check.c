@@ -73,6 +73,18 @@ static void check_member(struct judge *judge, struct node_config *ret_config, bo
     report(judge, &mistake, error);
 }
 
+/* Checks the options that may change while the server runs, such as those for Redis clients. */
+static void check_run_time(struct judge *judge)
+{
+    char error[OPTIONS_ERROR_SIZE];
+    struct kvapp_node_options node;
+    kvapp_node_options_init(&node);
+    if (server_options_fill(judge->options, &node, error, sizeof error) == 0 &&
+        node_check_run_time_options(&node, error, sizeof error) != 0) {
+        report_named(judge, error);
+    }
+}
+
 /* Checks one option by itself. */
 static void check_alone(struct judge *judge, enum option_id id)
 {
@@ -216,6 +228,7 @@ size_t server_check_options(const struct options *options, server_mistake_fn mis
     for (size_t i = 0; i < sizeof alone / sizeof alone[0]; i++) {
         check_alone(&judge, alone[i]);
     }
+    check_run_time(&judge);
     check_tls(&judge);
     check_member(&judge, &config, &is_known);
     if (is_known) {

@@ -93,7 +93,7 @@ void service_reloaded(const struct kvapp_node *node, const char *mistake)
     if (mistake[0] == '\0') {
         describe(node, lines);
     } else {
-        (void)snprintf(lines, sizeof lines, "READY=1\nSTATUS=the configuration has a mistake: %s",
+        (void)snprintf(lines, sizeof lines, "READY=1\nSTATUS=the configuration was not applied: %s",
                        mistake);
     }
     notify(lines);

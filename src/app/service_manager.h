@@ -15,9 +15,8 @@
 int service_run(struct kvapp_node *node);
 
 /* The server reads its configuration file again. service_reloaded must follow. One that does not
- * serve yet says nothing, since it would count as ready afterwards. `mistake` is one in the file,
- * or
- * "". */
+ * serve yet says nothing, since it would count as ready afterwards. `mistake` says why nothing
+ * was applied, or is "". */
 void service_reloading(const struct kvapp_node *node);
 void service_reloaded(const struct kvapp_node *node, const char *mistake);
 

@@ -1,11 +1,13 @@
 #include "app/settings.h"
 
+#include "app/config_reload.h"
 #include "app/config_save.h"
 #include "app/server.h"
 #include "app/server_check.h"
 #include "app/service_manager.h"
 #include "base/assert.h"
 #include "base/memory.h"
+#include "node/node.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -23,7 +25,7 @@ struct settings {
     struct log_style *style;
     enum kvapp_log_level log_level;
     struct kvapp_node *node;
-    /* The first mistake in the configuration file as it is now; "": there is none. */
+    /* Why the configuration file as it is now was not applied; "": it was. */
     char mistake[OPTIONS_ERROR_SIZE + 256];
 };
 
@@ -388,16 +390,21 @@ static const char *shown_text(const struct option_value *value)
     return value->text.data == NULL ? "the default" : (const char *)value->text.data;
 }
 
-/* Logs what a new file changes, and what it cannot change. */
-static void report_differences(const struct settings *settings, const struct options *before,
+/* Logs what a new file changes, and what it cannot change. If none of its changes has an effect,
+ * that counts as a mistake. */
+static void report_differences(struct settings *settings, const struct options *before,
                                const struct options *wanted, const struct config_file *file)
 {
     size_t count = 0;
+    bool has_effect = false;
+    const char *ignored = NULL; /* an option that was changed since the last reload, in vain */
     for (size_t i = 0; i < OPTION_COUNT; i++) {
         const struct option_value *value = &wanted->values[i];
         const char *name = option_table[i].name;
         if (differs(&before->values[i], value)) {
             count++;
+            has_effect = has_effect || option_table[i].at_run_time;
+            ignored = file_differs(settings, file, i) ? name : ignored;
             say(settings, option_table[i].at_run_time ? KVAPP_LOG_INFO : KVAPP_LOG_WARN,
                 option_table[i].at_run_time
                     ? "configuration: %s changes from %.200s to %.200s"
@@ -407,12 +414,16 @@ static void report_differences(const struct settings *settings, const struct opt
         } else if (file->settings[i].line != 0 && file_differs(settings, file, i) &&
                    overriding(settings, i) != NULL) {
             count++;
+            ignored = name;
             say(settings, KVAPP_LOG_WARN,
                 "configuration: %s has no effect, because %s overrides it", name,
                 overriding(settings, i));
         }
     }
-    if (count == 0) {
+    if (ignored != NULL && !has_effect) {
+        (void)snprintf(settings->mistake, sizeof settings->mistake,
+                       "the change of %s needs a restart, or is overridden", ignored);
+    } else if (count == 0) {
         say(settings, KVAPP_LOG_INFO, "configuration: nothing has changed in %.500s", file->path);
     }
 }
@@ -445,8 +456,7 @@ static void read_again(struct settings *settings)
         return;
     }
     if (!is_regular(path)) {
-        say(settings, KVAPP_LOG_WARN,
-            "signal SIGHUP: %.500s cannot be read again, as it is no file", path);
+        report_mistake(settings, 0, "cannot be read again, as it is no file");
         return;
     }
     if (config_file_read(path, report_mistake, settings, &file) > 0) {
@@ -486,7 +496,12 @@ static void reload_settings(void *context)
     service_reloading(settings->node);
     settings->mistake[0] = '\0';
     read_again(settings);
+    if (settings->mistake[0] == '\0') { /* The node has just read its certificate again. */
+        (void)snprintf(settings->mistake, sizeof settings->mistake, "%s",
+                       settings->node->tls.refused);
+    }
     service_reloaded(settings->node, settings->mistake);
+    config_reload_answer(settings->mistake[0] == '\0');
 }
 
 /* ---- making ---- */

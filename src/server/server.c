@@ -97,8 +97,8 @@ static void on_signal(struct io_signal *signal, int number)
     struct server_state *server = CONTAINER_OF(signal, struct server_state, signal);
     struct kvapp_node *node = server->embedder.node;
     if (number == SIGHUP) {
-        node->options.settings->reload(node->options.settings->context);
         node_tls_reload(&node->tls);
+        node->options.settings->reload(node->options.settings->context);
         return;
     }
     TRACE(&node->trace, TRACE_INFO, "signal %d: ending cleanly", number);

@@ -108,6 +108,14 @@ def the_check_and_a_server_find_the_same_mistake(env):
             ("verbose = yes\nbind = 10.0.0.5\n", 2, '"10.0.0.5" is not an address'),
             ("bind = a:65000\n", 1, "above 65535"),
             ("verbose = yes\ntls = require\n", 2, "needs a certificate"),
+            ("redis-role = master\nredis-writes = refuse\n", 2, "needs --redis-writes forward"),
+            ("audit = yes\n", 1, "journal or syslog"),
+            ("tls-ca = Off\n", 1, "leave the option out"),
+            ("http-host = no\n", 1, "--http-port 0"),
+            ("client-timeout = 300\n", 1, "write 300s or 300ms"),
+            ("bind = 127.0.0.010:8080\n", 1, "octal"),
+            ("cluster = a:1,127.0.0.08:1\n", 1, "octal"),
+            ("bind = 127.0.0.1:008080\n", 1, "five digits"),
             ("reads = stale\n", 1, "only a client can ask"),
             ("cluster = %s\nnode-id = 3\n" % members, 2, "not one of the 2 members"),
             ("cluster = %s\nbind = a:1\n" % members, 2, "is not in the list of members"),
@@ -126,6 +134,50 @@ def the_check_and_a_server_find_the_same_mistake(env):
         done = env.run("server", "--config", path)
         expect_equal((done.returncode, done.stderr.decode()),
                      (2, "kvapp server: " + sentence), "a server")
+
+
+@case()
+def doubtful_values_of_released_versions_get_a_warning(env):
+    for text, warning in (("client-timeout = 3600", b"3600s or 3600ms"),
+                          ("bind = 127.0.0.001:8080", b"without leading zeros"),
+                          ("audit-keys = all", b"* means all"),
+                          ("client-timeout = 5000", b""), ("client-timeout = 300ms", b"")):
+        done = env.run("config", "check", write(env, "doubtful.conf", text))
+        expect_equal((done.returncode, bool(done.stderr)), (0, bool(warning)), text)
+        expect(warning in done.stderr, text, done)
+
+
+@case()
+def the_check_finds_the_files_that_stop_a_server(env):
+    certificates = os.path.join(env.folder, "certs")
+    expect_equal(env.run("cert", "--dir", certificates).returncode, 0, "kvapp cert")
+    own = os.path.join(certificates, "server-127.0.0.1")
+    server = env.cluster(size=1).servers[0]
+    server.terminate()
+    begin = "bind = %s\ndata-dir = %s\n" % (server.address, server.data)
+    tls = begin + "tls-cert = %s.pem\n" % own
+    whole = tls + "tls-key = %s-key.pem\n" % own
+    for text, line, cause in (
+            (tls, 3, "no file with a key"),
+            (tls + "tls-key = %s-keys.pem\n" % own, 4, "o such file"),
+            (tls + "tls-key = %s/ca-key.pem\n" % certificates, 4, "key"),
+            (whole + "tls-ca = %s/none/ca.pem\n" % env.folder, 5, "ca.pem"),
+            (begin + "audit = %s/none/audit.log\n" % env.folder, 3, "folder does not exist"),
+            (begin + "audit = %s\n" % env.folder, 3, "s a directory"),
+            (begin + "node-id = 2\n", 2, "belongs to node 1"),
+            ("bind = %s\ndata-dir = %s.pem/data\n" % (server.address, own), 2, "ot a directory")):
+        path = write(env, "wrong.conf", text)
+        done = env.run("config", "check", path)
+        sentence = done.stderr.decode()
+        expect(done.returncode == 1 and sentence.startswith("%s:%d: " % (path, line)) and
+               cause in sentence, text, done)
+        expect(env.run("server", "--config", path).returncode != 0, "a server ends with " + text)
+    audit = os.path.join(env.folder, "audit.log")
+    done = env.run("config", "check", write(env, "good.conf", whole + "audit = " + audit))
+    expect_equal((done.returncode, done.stderr, os.path.exists(audit)), (0, b"", False), "good")
+    path = write(env, "other.conf", "data-dir = /none/data\ntls-cert = /none/tls.pem\n")
+    done = env.run("config", "check", path)
+    expect(done.returncode == 0 and b":2: note" in done.stderr, "for another machine", done)
 
 
 @case()

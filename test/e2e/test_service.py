@@ -113,6 +113,35 @@ def a_reload_with_a_mistake_shows_it_in_the_status(env):
         hear("STATUS=node 1 is the leader")
 
 
+@case(timeout=60)
+def a_reload_fails_if_nothing_was_applied(env):
+    server = env.lone_server([])
+    path, own = os.path.join(env.folder, "kvapp.conf"), os.path.join(env.folder, "server-127.0.0.1")
+    env.run("cert", "--dir", env.folder)
+    tls = "tls-cert = %s.pem\ntls-key = %s-key.pem\n" % (own, own)
+
+    def write(name, text):
+        with open(name, "w", encoding="utf-8") as file:
+            file.write(text)
+
+    def reload(more):
+        write(path, "bind = %s\ndata-dir = %s\nio = %s\n%s"
+              % (server.address, server.data, env.io, more))
+        return server.running and env.run("config", "reload", str(server.process.pid)).returncode
+    reload("")
+    server.start("--config", path, "--priority", "2")
+    wait_until(lambda: "serving clients" in server.log(), 20, "it serves")
+    for more, status, what in (
+            ("", 0, "no change"), ("log-level = warn\n", 0, "a change"),
+            ("verbose = maybe\n", 1, "a mistake"), (tls, 1, "TLS that would cut clients off"),
+            ("log-level = warn\npriority = 3\n", 1, "an option of the command line"),
+            ("log-level = warn\ncache-size = 2M\n", 1, "a change that needs a restart"),
+            ("cache-size = 2M\ntls = allow\n" + tls, 0, "another change beside it")):
+        expect_equal(reload(more), status, what)
+    write(own + ".pem", "no certificate")
+    expect_equal(reload("cache-size = 2M\ntls = allow\n" + tls), 1, "a wrong certificate")
+
+
 @case()
 def an_idle_server_feeds_the_watchdog(env):
     with service_manager(os.path.join(env.folder, "notify"), WATCHDOG_USEC="400000") as hear:

@@ -181,6 +181,18 @@ def the_probe_of_a_server_needs_no_certificate_for_clients(env):
 
 
 @case()
+def certificates_of_servers_need_not_be_valid_for_clients(env):
+    """Public authorities issue only such certificates."""
+    authority = Authority(env.folder)
+    certificate = authority.sign("server", purposes="serverAuth")
+    cluster = env.cluster(arguments=options(authority, certificate), wait=False)
+    for server in cluster.servers:
+        wait_until(lambda at=server: serves(at, context(authority)), 20, "each takes a write")
+    done = env.client(cluster, "--tls-ca", authority.path, "health")
+    expect(done.returncode == 0 and b"certificate" not in done.stdout, "health", done)
+
+
+@case()
 def the_port_for_members_takes_only_members(env):
     cluster, authority = secured(env)
     server = cluster.servers[0]

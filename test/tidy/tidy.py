@@ -50,7 +50,7 @@ ARROWS = {
     "app": ["node", "server", "cli", "client", "rdb", "values/hash_fields.h", "scripts/library.h",
             "sim", "watch", "pages", "storage", "commands", "kv", "kvapp/raft.h",
             "wire/membership.h", "front/http/http_request.h", "front/http/browser_ports.h",
-            "io/io.h"],
+            "io/io.h", "io/tls.h"],
     "sim": ["server", "front", "peers", "node", "client", "io", "commands", "kv", "storage", "raft",
             "wire", "redis"],
     "watch": ["sim", "commands", "storage", "wire", "raft", "io/sim.h"],

@@ -390,7 +390,7 @@ const char *option_help(const struct option *option, enum option_owner owner);
 void option_write_range(const struct option *option, char *out, size_t out_size);
 
 /* Whether the words are a command of `kvapp client` that ends with the rules of a user, which may
- * begin with a dash: ACL SETUSER. The last rule may come from standard input. */
+ * begin with a dash: ACL SETUSER. The last rules may come from standard input. */
 bool options_precede_rules(const struct slice *words, size_t count);
 
 #endif

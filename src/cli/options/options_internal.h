@@ -23,7 +23,15 @@ enum { NUMBER_TEXT_SIZE = 24 };
 /* Formats a number as a user would write it: sizes with a suffix K, M or G if possible. */
 void option_write_number(const struct option *option, uint64_t number, char out[NUMBER_TEXT_SIZE]);
 
+/* Returns the position of `text`, in any letter case, in "a|b|c", or -1. */
+int option_choice_index(const char *choices, struct slice text);
+
 bool option_path_exists(const char *path);
+
+/* Judges a value that option_check has accepted: options_pitfalls.c. Returns false with a message
+ * that begins with `name`, or adds warnings to `texts`. */
+bool option_check_meaning(const struct option *option, const char *name, struct slice text,
+                          struct option_texts *texts, char *error, size_t error_size);
 
 /* Reads and sets the value of an option. Messages begin with `name`. */
 int parser_set(const struct parser *parser, const struct option *option, const char *name,

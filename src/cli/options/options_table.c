@@ -314,7 +314,7 @@ const struct option option_table[OPTION_COUNT] = {
             .max = INT64_MAX,
             .initial = "0",
             .help = "Close the connection of a Redis client that sends nothing for this long, such "
-                    "as 5m. Clients that subscribe or wait are spared. 0: never.",
+                    "as 300s or 5m. Clients that subscribe or wait are spared. 0: never.",
         },
     [OPTION_SEGMENT_SIZE] =
         {

@@ -8,8 +8,7 @@
 #include <stdio.h>
 #include <strings.h>
 
-/* Returns the position of `text`, in any letter case, in "a|b|c", or -1. */
-static int choice_index(const char *choices, struct slice text)
+int option_choice_index(const char *choices, struct slice text)
 {
     int index = 0;
     for (const char *at = choices;; index++) {
@@ -74,7 +73,7 @@ static int check_number(const struct option *option, const char *name, struct sl
 static int check_switch(const char *name, struct slice text, uint64_t *ret_number, char *error,
                         size_t error_size)
 {
-    int index = choice_index("no|yes|false|true|off|on|0|1", text);
+    int index = option_choice_index("no|yes|false|true|off|on|0|1", text);
     if (index < 0) {
         (void)snprintf(error, error_size, "%s: \"%.*s\" is not one of yes, no", name, shown(text),
                        (const char *)text.data);
@@ -87,7 +86,7 @@ static int check_switch(const char *name, struct slice text, uint64_t *ret_numbe
 static int check_choice(const struct option *option, const char *name, struct slice text,
                         uint64_t *ret_number, char *error, size_t error_size)
 {
-    int index = choice_index(option->choices, text);
+    int index = option_choice_index(option->choices, text);
     if (index >= 0) {
         *ret_number = (uint64_t)index;
         return 0;

@@ -49,8 +49,8 @@ const struct subcommand subcommand_table[] = {
         .summary = "find the mistakes in a server's configuration file",
         .about =
             "Checks a file for `kvapp server --config FILE` as a server would, and prints each\n"
-            "mistake with its line and what to write instead. It looks at nothing but the file: "
-            "the\n"
+            "mistake with its line and what to write instead. It also tries the certificates,\n"
+            "the data directory and the audit log that the file names, and changes nothing. The\n"
             "command line and the environment of a server can override it. Each line sets one\n"
             "option, under the name that `kvapp server --help` lists:\n"
             "\n"
@@ -61,6 +61,8 @@ const struct subcommand subcommand_table[] = {
             "    verbose = yes\n"
             "\n"
             "`kvapp config example` prints a file with every option as a comment.\n"
+            "`kvapp config reload PID` lets the server with this process id read its file again,\n"
+            "and fails if the server has not applied the change.\n"
             "\n"
             "Exit status: 0 the file has no mistakes; 1 it has some; 2 wrong usage.\n",
         .takes_arguments = true,

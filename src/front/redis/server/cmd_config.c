@@ -157,7 +157,7 @@ static void format_clients_max(const struct kvapp_node *node, char ret_value[PAR
 static void format_client_timeout(const struct kvapp_node *node, char ret_value[PARAMETER_SIZE_MAX])
 {
     (void)snprintf(ret_value, PARAMETER_SIZE_MAX, "%" PRIu64,
-                   node->options.client_timeout_ms / 1000);
+                   (node->options.client_timeout_ms + 999) / 1000); /* 0 would mean never. */
 }
 
 static const char *parse_client_timeout(struct slice value, char ret_value[PARAMETER_SIZE_MAX])
