@@ -1,5 +1,5 @@
 # Made from deploy/chart by ./dev manifests. docs/KUBERNETES.md explains both.
-# Checksum of the chart: 2c89e63dfd53d25d54d6095152e96e37a096eb92a2da4d53669a8bbe017412a1
+# Checksum of the chart: 51a2f6d7299b029b2b010556f0eba088c3a4954ff2f46b33121a640d274a969b
 ---
 # Source: kvapp/templates/servers.yaml
 apiVersion: policy/v1

@@ -199,6 +199,19 @@ groups:
             connections than they need, or let the server open more files.
           runbook: docs/OPERATING.md#idle-and-broken-connections
 
+      - alert: KvappTwoClusters
+        expr: kvapp_problem{problem="other_cluster"} == 1
+        # A server that began alone has this problem until the others are added.
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: The servers of {{ $labels.cluster }} are not one cluster
+          description: >-
+            Servers that are meant to be one cluster do not have the same keys, and one of them may
+            refuse writes. `kvapp client health` names the server and the cure.
+          runbook: docs/OPERATING.md#two-clusters-by-accident
+
       - alert: KvappAuditWaits
         expr: kvapp_problem{problem="audit_waits"} == 1
         for: 1m

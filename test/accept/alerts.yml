@@ -309,6 +309,19 @@ tests:
               job="kvapp", cluster="cron"}
             value: 1
 
+  # A server was tried alone, and now has a list of members.
+  - interval: 1m
+    input_series:
+      - series: kvapp_problem{problem="other_cluster", job="kvapp", cluster="main", instance="a"}
+        values: 1x6
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 6m
+        exp_samples:
+          - labels: ALERTS{alertname="KvappTwoClusters", alertstate="firing", severity="warning",
+              problem="other_cluster", job="kvapp", cluster="main", instance="a"}
+            value: 1
+
   # Nobody reads what --audit writes.
   - interval: 1m
     input_series:
