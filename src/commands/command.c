@@ -110,7 +110,8 @@ static void put_parts(const struct command *command, unsigned parts, struct buf 
 }
 
 /* Parts that are missing stay empty. */
-static void read_parts(struct reader *reader, unsigned parts, struct command *command)
+static inline __attribute__((always_inline)) void read_parts(struct reader *reader, unsigned parts,
+                                                             struct command *command)
 {
     COMMAND_PARTS(PART_READ)
 }
@@ -143,7 +144,8 @@ static bool has_database(const struct operation_row *row, unsigned operation, un
            (operation == OPERATION_CLEAR && database == ALL_DATABASES);
 }
 
-int command_decode(struct slice bytes, struct command *ret_command)
+/* As command_decode, but may also change the command if it fails. That saves a copy. */
+static inline int decode_into(struct slice bytes, struct command *command)
 {
     struct reader reader = reader_of(bytes);
     unsigned operation = reader_u8(&reader);
@@ -161,14 +163,20 @@ int command_decode(struct slice bytes, struct command *ret_command)
     if (!has_database(row, operation, database) || !allowed || !complete) {
         return KV_ERR_MALFORMED;
     }
-    struct command command = {.operation = (enum operation)operation,
-                              .database = (uint8_t)database};
-    read_parts(&reader, flags, &command);
-    if (!reader_finished(&reader)) {
-        return KV_ERR_MALFORMED;
+    *command =
+        (struct command){.operation = (enum operation)operation, .database = (uint8_t)database};
+    read_parts(&reader, flags, command);
+    return reader_finished(&reader) ? 0 : KV_ERR_MALFORMED;
+}
+
+int command_decode(struct slice bytes, struct command *ret_command)
+{
+    struct command command;
+    const int err = decode_into(bytes, &command);
+    if (err == 0) {
+        *ret_command = command;
     }
-    *ret_command = command;
-    return 0;
+    return err;
 }
 
 struct slice command_key(struct slice bytes, struct slice *ret_element)
@@ -314,7 +322,7 @@ static int check_commands(const struct command *batch)
     while (reader.left > 0) {
         struct command command;
         struct slice bytes = reader_sized(&reader);
-        int err = reader.failed ? KV_ERR_MALFORMED : command_decode(bytes, &command);
+        int err = reader.failed ? KV_ERR_MALFORMED : decode_into(bytes, &command);
         if (err != 0) {
             return err;
         }
@@ -381,7 +389,7 @@ bool command_next(struct reader *commands, struct command *ret_command)
     if (commands->left == 0) {
         return false;
     }
-    int err = command_decode(reader_sized(commands), ret_command);
+    int err = decode_into(reader_sized(commands), ret_command);
     CHECK(err == 0);
     return true;
 }

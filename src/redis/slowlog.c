@@ -12,6 +12,7 @@
 enum {
     ARGUMENTS_MAX = 32, /* The last one says how many more there were. */
     TEXT_SIZE_MAX = 128,
+    USUAL_SIZE = 256, /* bytes of the texts of most entries */
 };
 
 struct slow_entry {
@@ -46,13 +47,13 @@ static void put_argument(struct slice argument, struct buf *out)
 }
 
 /* Appends the texts for a request's arguments, and returns their number. */
-static size_t put_arguments(const struct resp_request *request, struct buf *out)
+static size_t put_arguments(const struct slow_request *slow, struct buf *out)
 {
+    const struct resp_request *request = &slow->request;
     const size_t shown = request->count > ARGUMENTS_MAX ? ARGUMENTS_MAX - 1 : request->count;
     for (size_t i = 0; i < shown; i++) {
-        put_argument(redis_is_secret(request->arguments, i) ? slice_of_string("(redacted)")
-                                                            : request->arguments[i],
-                     out);
+        const bool is_secret = !slow->is_about_keys && redis_is_secret(request->arguments, i);
+        put_argument(is_secret ? slice_of_string("(redacted)") : request->arguments[i], out);
     }
     if (shown == request->count) {
         return shown;
@@ -83,7 +84,8 @@ void slowlog_add(struct slowlog *slowlog, const struct slow_request *request, si
     entry->id = slowlog->next_id++;
     entry->time_s = request->time_s;
     entry->duration_us = request->duration_us;
-    entry->argument_count = put_arguments(&request->request, &entry->texts);
+    (void)buf_reserve(&entry->texts, USUAL_SIZE + request->steps.size);
+    entry->argument_count = put_arguments(request, &entry->texts);
     buf_put_sized(&entry->texts, slice_of_string(request->address));
     buf_put_sized(&entry->texts, request->name);
     buf_append_slice(&entry->texts, request->steps);

@@ -113,6 +113,9 @@ static void after_replies(const struct redis_answered *answered)
         if (is_slow && (request->form.row->flags & ROW_SKIP_SLOWLOG) == 0) {
             const struct slow_request slow = {
                 .request = pipeline_batch_arguments(&redis->batch, request, &decoder),
+                .is_about_keys =
+                    request->kind == REPLY_STORE &&
+                    (request->form.row->flags & (ROW_CHANGES_USERS | ROW_CHANGES_SETTINGS)) == 0,
                 .time_s = io_wall_ms(node->io) / 1000,
                 .duration_us = duration_us,
                 .address = address,

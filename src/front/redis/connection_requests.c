@@ -185,6 +185,7 @@ static enum redis_taken handle(struct client_connection *connection,
     if (!redis_check(form->row, &request, writer)) {
         return REDIS_REJECTED;
     }
+    CHECK(form->row != NULL); /* redis_check rejects unknown commands. */
     if (must_wait(connection, form->row)) {
         return REDIS_NEXT_BATCH;
     }
