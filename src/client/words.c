@@ -95,7 +95,7 @@ static int execute_row(struct kvapp_client *client, const struct command_row *ro
     const bool uses_random = (row->flags & ROW_USES_RANDOM) != 0;
     const struct command command = {
         .operation = (row->flags & ROW_WRITES) != 0 ? OPERATION_CALL : OPERATION_READ_CALL,
-        .number = row->number,
+        .number = call_number(row, reader_of(buf_slice(&arguments)), 0),
         .last = uses_random ? (int64_t)io_random(client->loop->io) : 0,
         .arguments = buf_slice(&arguments),
     };

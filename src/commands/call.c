@@ -53,11 +53,19 @@ const struct command_row *call_row(int64_t number)
         return &file->rows[place]; /* The rows of most files have the order of their numbers. */
     }
     for (size_t i = 0; file != NULL && i < file->count; i++) {
-        if (file->rows[i].number == number) {
+        if (file->rows[i].number == number || file->rows[i].newer.number == number) {
             return &file->rows[i];
         }
     }
     return NULL;
+}
+
+uint16_t call_number(const struct command_row *row, struct reader arguments, uint32_t level)
+{
+    const bool is_newer = row->newer.number != 0 &&
+                          (level >= row->newer.level ||
+                           (row->newer.is_needed != NULL && row->newer.is_needed(arguments)));
+    return is_newer ? row->newer.number : row->number;
 }
 
 const struct command_row *call_at(size_t index)
@@ -153,12 +161,13 @@ struct key_places command_row_keys(const struct command_row *row, size_t count,
                                    struct slice key_count, size_t word_at)
 {
     struct key_places places = {.ranges = {fixed_range(row, count)}};
+    const size_t step = row->counts_pairs ? 2 : 1;
     int64_t number = 0;
     /* The command itself rejects a wrong number. */
     if (row->key_count_at != 0 && number_parse(key_count, &number) && number > 0 &&
-        (uint64_t)number < count - row->key_count_at) {
-        places.ranges[1] =
-            (struct key_range){.first = row->key_count_at + 1u, .step = 1, .count = (size_t)number};
+        (uint64_t)number <= (count - row->key_count_at - 1) / step) {
+        places.ranges[1] = (struct key_range){
+            .first = row->key_count_at + 1u, .step = step, .count = (size_t)number};
     }
     if (word_at != 0) {
         places.ranges[1] =
@@ -356,7 +365,8 @@ static bool needs_databases(const struct command *command)
 uint32_t command_level(const struct command *command)
 {
     if (command_is_call(command->operation)) {
-        return call_row(command->number)->level;
+        const struct command_row *row = call_row(command->number);
+        return command->number == row->number ? row->level : row->newer.level;
     }
     if (command->operation == OPERATION_MATCH && command->number != 0) {
         return LEVEL_COLLECTIONS;
@@ -425,6 +435,7 @@ void call_execute(struct store *store, const struct command *command, struct rep
     struct reader arguments = reader_of(command->arguments);
     const struct command_row *row = call_row(command->number);
     store->row = row;
+    store->is_newer = command->number != row->number;
     store->random = (uint64_t)command->last;
     store->wait = (row->flags & ROW_BLOCKING) != 0 ? store->random : 0;
     buf_clear(&store->page);

@@ -14,6 +14,10 @@
 /* Returns the row with a number, or NULL. */
 const struct command_row *call_row(int64_t number);
 
+/* Returns the number for a call of the row with these arguments. `level` is the feature level that
+ * the cluster uses, or 0 if it is not known. */
+uint16_t call_number(const struct command_row *row, struct reader arguments, uint32_t level);
+
 /* Returns the rows of calls one after the other, from 0 on, and NULL after the last one. */
 const struct command_row *call_at(size_t index);
 

@@ -87,6 +87,7 @@ struct command_row {
     struct fixed_keys keys; /* only if they do not follow from the syntax: command_row_fixed_keys */
     uint8_t key_count_at; /* place of the argument that says how many keys follow it; 0: none does.
                              The command then has ROW_MOVABLE_KEYS. */
+    bool counts_pairs;    /* Each of these keys has a value behind it. */
     uint8_t waits_for; /* ROW_BLOCKING: the type (enum value_type) of the keys that it waits for */
     struct {
         const char *word; /* keys are the first half of the arguments behind this word; or NULL */
@@ -114,12 +115,22 @@ struct command_row {
     const char *categories;
 
     /*
-     * The next three fields are for calls (call.h). Log entries name the command by `number`, so a
+     * The next four fields are for calls (call.h). Log entries name the command by `number`, so a
      * number never gets another meaning. Its hundreds say which file has the row: see call.c.
      */
     uint16_t number;
     uint8_t level; /* the feature level at which servers understand the command */
     execute_function *execute;
+    /*
+     * Old log entries must have their old effect, even if that was an error or a bug. So a call
+     * that gets new options or another result also gets a second number, for which `execute` finds
+     * store->is_newer. call_number chooses between the two.
+     */
+    struct {
+        uint16_t number; /* 0: the call has only one */
+        uint8_t level;
+        bool (*is_needed)(struct reader arguments); /* whether they have a new option; or NULL */
+    } newer;
 
     /*
      * Commands that are older than calls become operations (operations.h), whose bytes in the log

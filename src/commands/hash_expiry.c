@@ -31,6 +31,8 @@ enum field_option {
     UNTIL = 1 << 6,
     KEEP = 1 << 7,
     PERSIST = 1 << 8,
+    IF_NEW_KEY = 1 << 9, /* NX and XX of Valkey's HSETEX are about the key. */
+    IF_OLD_KEY = 1 << 10,
 
     CONDITIONS = IF_NONE | IF_ANY | IF_LATER | IF_EARLIER | IF_ABSENT | IF_PRESENT,
     EXPIRIES = UNTIL | KEEP | PERSIST,
@@ -113,9 +115,28 @@ static bool fail_second(struct store *store, unsigned option, unsigned taken)
                              "specified");
 }
 
+static bool is_key_condition(struct slice word)
+{
+    return slice_is_word(word, "nx") || slice_is_word(word, "xx");
+}
+
+static bool has_key_condition(struct reader arguments)
+{
+    (void)reader_sized(&arguments);
+    struct slice word = reader_sized(&arguments);
+    while (arguments.left > 0 && !is_key_condition(word) && !slice_is_word(word, "fields")) {
+        word = reader_sized(&arguments);
+    }
+    return is_key_condition(word);
+}
+
 static bool parse_option(struct store *store, struct slice word, struct reader *arguments,
                          unsigned taken, struct request *request)
 {
+    if ((taken & IF_NEW_KEY) != 0 && is_key_condition(word)) {
+        request->given |= slice_is_word(word, "nx") ? IF_NEW_KEY : IF_OLD_KEY;
+        return (~request->given & (IF_NEW_KEY | IF_OLD_KEY)) != 0 || fail_syntax(store);
+    }
     for (size_t i = 0; i < sizeof options / sizeof options[0]; i++) {
         const unsigned option = options[i].option;
         const unsigned others = (option & CONDITIONS) != 0 ? CONDITIONS : EXPIRIES;
@@ -323,7 +344,7 @@ static void execute_hgetdel(struct store *store, struct reader *arguments, struc
 static bool may_set(const struct collection *hash, const struct request *request)
 {
     struct reader fields = request->fields;
-    bool may = true;
+    bool may = !(request->given & (elements_count(&hash->elements) > 0 ? IF_NEW_KEY : IF_OLD_KEY));
     while ((request->given & CONDITIONS) != 0 && fields.left > 0) {
         struct element field;
         const bool exists = hash_get(hash, reader_sized(&fields), &field);
@@ -333,13 +354,28 @@ static bool may_set(const struct collection *hash, const struct request *request
     return may;
 }
 
+/* For subscribers, fields with a time in the past are set and then deleted, even if the hash stays
+ * as it is. Closing a changed hash notes the deletions itself. */
+static void note_set_and_deleted(struct store *store, const struct collection *hash,
+                                 bool has_changed)
+{
+    event_note(&store->map, EVENT_HASH, "hset", hash->key);
+    if (!has_changed) {
+        const bool is_empty = elements_count(&hash->elements) == 0;
+        event_note(&store->map, EVENT_HASH, "hdel", hash->key);
+        event_note(&store->map, EVENT_GENERIC, is_empty ? "del" : NULL, hash->key);
+    }
+}
+
 static void execute_hsetex(struct store *store, struct reader *arguments, struct reply *reply)
 {
     const struct slice key = reader_sized(arguments);
     struct collection hash;
     struct request request;
+    const unsigned taken =
+        IF_ABSENT | IF_PRESENT | UNTIL | KEEP | (store->is_newer ? IF_NEW_KEY : 0);
     (void)reply;
-    if (!parse_request(store, arguments, IF_ABSENT | IF_PRESENT | UNTIL | KEEP, 2, &request) ||
+    if (!parse_request(store, arguments, taken, 2, &request) ||
         !open_collection(store, key, TYPE_HASH, &hash)) {
         return;
     }
@@ -362,6 +398,9 @@ static void execute_hsetex(struct store *store, struct reader *arguments, struct
             (void)hash_get(&hash, name, &before);
         }
         (void)hash_put(&hash, name, value, expires ? request.expires_ms : before.expires_ms);
+    }
+    if (deletes) {
+        note_set_and_deleted(store, &hash, has_changed);
     }
     close_changed(store, &hash, has_changed, deletes ? "hdel" : "hset");
     if (expires && !deletes) {
@@ -532,6 +571,7 @@ static const struct command_row rows[] = {
     {.name = "hsetex",
      .number = 2411,
      .level = 6,
+     .newer = {.number = 2413, .level = 7, .is_needed = has_key_condition},
      .arity = -6,
      .flags = ROW_WRITES | ROW_DENYOOM | ROW_FAST,
      .key_uses = {"RW update"},
@@ -539,8 +579,9 @@ static const struct command_row rows[] = {
      .since = "8.0.0",
      .complexity = "O(log n) for each field",
      .summary = "Sets fields with an expiry",
-     .syntax = "key [FNX | FXX] [EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT "
-               "unix-time-milliseconds | KEEPTTL] FIELDS {numfields:integer {field value}...}",
+     .syntax =
+         "key [NX | XX] [FNX | FXX] [EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT "
+         "unix-time-milliseconds | KEEPTTL] FIELDS {numfields:integer {field value}...}",
      .execute = execute_hsetex},
     {.name = "httl",
      .number = 2412,

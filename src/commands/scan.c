@@ -15,7 +15,10 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-enum { COUNT_DEFAULT = 10 };
+enum {
+    COUNT_DEFAULT = 10,
+    FORM_NO_VALUES = 1 << 0, /* a flag in reply_form: NOVALUES or NOSCORES */
+};
 
 /* ---- the request ---- */
 
@@ -39,12 +42,21 @@ static int64_t find_type(struct slice name)
 static bool read_options(struct translation *translation, size_t from, int64_t *count,
                          struct command *match)
 {
-    for (size_t i = from; i < translation->count; i += 2) {
-        if (i + 1 == translation->count) {
+    const enum value_type scanned = translation->row->scanned;
+    for (size_t i = from; i < translation->count; i++) {
+        const struct slice option = translation->arguments[i];
+        if (slice_is_word(option, "novalues") && scanned != TYPE_HASH) {
+            return translation_fail(translation, "ERR NOVALUES option can only be used in HSCAN");
+        }
+        if (slice_is_word(option, "novalues") ||
+            (slice_is_word(option, "noscores") && scanned == TYPE_SORTED_SET)) {
+            translation->form.flags |= FORM_NO_VALUES;
+            continue;
+        }
+        if (++i == translation->count) {
             return translation_fail_syntax(translation);
         }
-        const struct slice option = translation->arguments[i];
-        const struct slice value = translation->arguments[i + 1];
+        const struct slice value = translation->arguments[i];
         if (slice_is_word(option, "match")) {
             match->pattern = value;
         } else if (!has_key(translation->row) && slice_is_word(option, "type")) {
@@ -139,10 +151,14 @@ static double read_score(struct reader *reader)
 static void put_entries(struct rendering *rendering, struct reader *reader, uint64_t count)
 {
     const enum value_type scanned = rendering->form->row->scanned;
-    rendering_many(rendering, VALUE_ARRAY, has_values(scanned) ? 2 * count : count);
+    const bool skips_values = (rendering->form->flags & FORM_NO_VALUES) != 0;
+    rendering_many(rendering, VALUE_ARRAY,
+                   has_values(scanned) && !skips_values ? 2 * count : count);
     for (uint64_t i = 0; i < count && !reader->failed; i++) {
         rendering_bytes(rendering, reader_sized(reader));
-        if (scanned == TYPE_HASH) {
+        if (skips_values) {
+            (void)reader_sized(reader);
+        } else if (scanned == TYPE_HASH) {
             rendering_bytes(rendering, reader_sized(reader));
         } else if (scanned == TYPE_SORTED_SET) {
             char text[DOUBLE_TEXT_SIZE_MAX];
@@ -191,7 +207,7 @@ static const struct command_row rows[] = {
      .since = "2.8.0",
      .complexity = "O(log n) for each call, O(n) for all fields",
      .summary = "Returns some of the fields with their values, and a cursor for the next ones",
-     .syntax = "key cursor [MATCH pattern] [COUNT count]",
+     .syntax = "key cursor [MATCH pattern] [COUNT count] [NOVALUES]",
      .operation = OPERATION_MATCH,
      .scanned = TYPE_HASH,
      .translate = translate_scan,
@@ -226,7 +242,7 @@ static const struct command_row rows[] = {
      .since = "2.8.0",
      .complexity = "O(log n) for each call, O(n) for all members",
      .summary = "Returns some of the members with their scores, and a cursor for the next ones",
-     .syntax = "key cursor [MATCH pattern] [COUNT count]",
+     .syntax = "key cursor [MATCH pattern] [COUNT count] [NOSCORES]",
      .operation = OPERATION_MATCH,
      .scanned = TYPE_SORTED_SET,
      .translate = translate_scan,

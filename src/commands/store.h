@@ -16,6 +16,7 @@ struct store {
     size_t room;                   /* bytes that the data of the reply may have */
     struct work_budget work;       /* work that the command may still cause */
     const struct command_row *row; /* of the call that is being executed */
+    bool is_newer;                 /* The call has its row's second number. */
     uint64_t random;               /* the random number that the server has chosen for a call */
     uint64_t wait;                 /* the wait that the last entry was to serve; 0: none */
     struct buf page;               /* the data of the reply, unless these are in an item */

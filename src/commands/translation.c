@@ -141,7 +141,7 @@ static bool read_block(struct translation *translation)
         int64_t ms = 0;
         if (slice_is_word(arguments[i], "group")) {
             i += 2;
-        } else if (slice_is_word(arguments[i], "count")) {
+        } else if (slice_is_word(arguments[i], "count") || slice_is_word(arguments[i], "claim")) {
             i++;
         } else if (slice_is_word(arguments[i], "block")) {
             i++;
@@ -191,14 +191,15 @@ bool translate_call(struct translation *translation)
     for (size_t i = 1; i < translation->count; i++) {
         buf_put_sized(notes, translation->arguments[i]);
     }
+    const struct slice arguments = slice_of(notes->data + notes_size, notes->size - notes_size);
     const struct command call = {
         .operation =
             (translation->row->flags & ROW_WRITES) != 0 ? OPERATION_CALL : OPERATION_READ_CALL,
-        .number = translation->row->number,
+        .number = call_number(translation->row, reader_of(arguments), translation->context->level),
         .last = (translation->row->flags & (ROW_USES_RANDOM | ROW_USES_TIME)) != 0
                     ? (int64_t)translation->context->random
                     : 0,
-        .arguments = slice_of(notes->data + notes_size, notes->size - notes_size),
+        .arguments = arguments,
     };
     const bool added = translation_add(translation, &call);
     notes->size = notes_size;

@@ -18,6 +18,7 @@ struct map;
 struct translation_context {
     uint64_t random;       /* ROW_USES_RANDOM: a random number; ROW_USES_TIME: the cluster time */
     uint64_t now_ms;       /* cluster time: an expiry that would overflow is refused */
+    uint32_t level;        /* the feature level that the cluster uses; 0: not known */
     uint8_t database;      /* the one that the client has selected */
     const struct map *map; /* this server's keys, for commands with ROW_HAS_CURSOR */
 };

@@ -160,6 +160,7 @@ static void execute(struct script_state *state, const struct command_row *row,
     const struct translation_context context = {
         .random = (row->flags & ROW_USES_RANDOM) != 0 ? prng_next(&state->random) : time_ms,
         .now_ms = state->now_ms,
+        .level = state->level,
         .database = state->database,
         .map = kv_map(state->kv),
     };

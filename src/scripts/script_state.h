@@ -23,6 +23,7 @@ struct script_state {
     struct kv *kv;    /* the fork */
     uint64_t work;    /* work that the last request caused, counted as in commands/work_budget.h */
     uint64_t now_ms;  /* cluster time */
+    uint32_t level;   /* the feature level that the cluster uses */
     uint8_t database; /* the one that the script uses */
     uint64_t steps;   /* steps (lua_interpreter.c) of all scripts and commands so far */
     struct prng random; /* for commands with ROW_USES_RANDOM */

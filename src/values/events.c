@@ -71,10 +71,10 @@ void event_note(struct map *map, enum event_class class, const char *name, struc
 void event_written(struct map *map, unsigned type, struct slice key, bool is_new)
 {
     const enum event_class class = class_of_type[type & ITEM_TYPE];
-    event_note(map, map->event.class != 0 ? map->event.class : class, map->event.written, key);
     if (is_new) {
         event_note(map, EVENT_NEW, "new", key);
     }
+    event_note(map, map->event.class != 0 ? map->event.class : class, map->event.written, key);
 }
 
 void event_deleted(struct map *map, struct slice key)

@@ -52,7 +52,7 @@ void event_rename(struct map *map, const char *written);
 /* Notes an event, if its class is wanted. */
 void event_note(struct map *map, enum event_class class, const char *name, struct slice key);
 
-/* For map.c: a key was written or deleted. `type` is that of its item. */
+/* A key was written or deleted. `type` is that of its item. */
 void event_written(struct map *map, unsigned type, struct slice key, bool is_new);
 void event_deleted(struct map *map, struct slice key);
 

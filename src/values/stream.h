@@ -126,6 +126,18 @@ void stream_walk_begin(const struct stream *stream, struct stream_id from, bool 
                        struct stream_walk *ret_walk);
 bool stream_walk_next(struct stream_walk *walk, struct stream_entry *ret_entry);
 
+/* For a forward walk: how many entries follow in the block of the newest one, and the block's last
+ * id. */
+static inline size_t stream_walk_left(const struct stream_walk *walk)
+{
+    return walk->end - walk->at;
+}
+
+static inline struct stream_id stream_walk_last(const struct stream_walk *walk)
+{
+    return walk->entries[walk->end - 1].id;
+}
+
 /* ---- trimming ---- */
 
 enum stream_trim_by { TRIM_NOTHING, TRIM_LENGTH, TRIM_ID };

@@ -408,6 +408,30 @@ def newer_options_and_expiring_fields_wait_until_all_members_know_them(env):
     cluster.wait_equal()
 
 
+@case(timeout=90)
+def new_options_of_old_commands_wait_until_all_members_know_them(env):
+    cluster = env.cluster(binary=old_binary(env, released.RELEASES[2]))
+    first, second, last = cluster.servers
+    exchange(cluster, first, env.binary, [])
+    exchange(cluster, second, env.binary, [])
+    newer = ("XTRIM s MAXLEN 9 ACKED", "XADD s NOMKSTREAM MAXLEN ~ 9 DELREF * f v",
+             "XREADGROUP GROUP g c CLAIM 9 STREAMS s >", "XDELEX s IDS 1 1",
+             "HSETEX h NX FIELDS 1 f v")
+    older = ("XGROUP CREATE s claim 0 MKSTREAM", "XADD s MAXLEN 9 * acked delref",
+             "XREADGROUP GROUP claim claim STREAMS s >", "HSETEX h FIELDS 1 nx xx",
+             "ZREMRANGEBYLEX z - +", "MSETEX 1 k v XX EX 9", "ZRANK z m WITHSCORE")
+    for line in newer:
+        refused = resp.ask(first.client_address, *line.split())
+        expect(isinstance(refused, resp.Error) and "upgrade it first" in str(refused), line, refused)
+    for line in older:
+        answer = resp.ask(first.client_address, *line.split())
+        expect(not isinstance(answer, resp.Error), line, answer)
+    cluster.wait_equal()
+    exchange(cluster, last, env.binary, [])
+    wait_until(lambda: resp.ask(second.client_address, *newer[0].split()) == 0, 20, newer[0])
+    cluster.wait_equal()
+
+
 # ---- each version with the other ----
 
 def mixed(env, leading, following, **how):

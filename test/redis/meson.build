@@ -21,6 +21,9 @@ redis_suites = {
     'tracking': {'timeout': 120, 'priority': 8, 'backends': ['uring'], 'quick': 'uring'},
     'sentinel': {'timeout': 60, 'priority': 5, 'backends': ['uring'], 'folder': 'clients'},
     'events': {'timeout': 60, 'priority': 5, 'backends': ['uring'], 'quick': 'uring'},
+    'newer': {
+        'timeout': 60, 'priority': 5, 'backends': ['uring'], 'quick': 'uring', 'folder': 'newer',
+    },
     'databases': {'timeout': 60, 'priority': 5, 'backends': ['uring'], 'quick': 'uring'},
     'scripts': {
         'timeout': 120, 'priority': 12, 'backends': ['uring', 'portable'], 'quick': 'portable',

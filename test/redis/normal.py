@@ -173,7 +173,8 @@ def words_in(value):
     words = str(value).replace("(", " ( ").replace(")", " ) ").replace("'", " ").split()
     # redis-server 7.0 does not know these commands.
     return [word for word in words if word[1:].encode() not in NEWER and
-            not word[1:].startswith(("kv.", "sentinel", "client|setinfo"))]
+            not word[1:].startswith(("kv.", "sentinel", "client|setinfo", "client|no-touch",
+                                     "cluster|myshardid"))]
 
 
 def same_rules(_words, found, wanted):
@@ -208,10 +209,10 @@ def same_search(words, found, wanted):
 
 
 ERRORS_DIFFER = True
-# Commands that Redis has only since later versions. test/unit/kv has their cases.
+# Commands that Redis has only since later versions. test/unit/kv and newer/ have their cases.
 NEWER = {name.encode() for name in (
     "delex delifeq digest hexpire hexpireat hexpiretime hgetdel hgetex hpersist hpexpire "
-    "hpexpireat hpexpiretime hpttl hsetex httl waitaof").split()}
+    "hpexpireat hpexpiretime hpttl hsetex httl msetex waitaof xackdel xdelex").split()}
 
 # command, function that compares the replies, reason for the difference
 TABLE = [

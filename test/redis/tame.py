@@ -53,6 +53,10 @@ def tame(make, words):
         words[1:] = [word.replace(b"stream:", b"set:") for word in words[1:]]
     if name == b"xadd":
         words = [b"9-*" if word == b"*" else word for word in words]
+    if name in (b"zrank", b"zrevrank"):  # Redis 7.0 has no WITHSCORE, and no XREAD of "+".
+        words = words[:3]
+    if name == b"xread":
+        words = [b"-" if word == b"+" else word for word in words]
     if name in BY_SCORE:  # Redis reads a number up to a zero byte.
         words[2:] = [word.replace(b"\0", b"") for word in words[2:]]
     if name in (b"xread", b"xreadgroup"):

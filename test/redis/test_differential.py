@@ -19,6 +19,8 @@ COUNT = 5000
 OTHER_SYNTAX = (b"debug", b"migrate", b"module|loadex", b"replicaof", b"slaveof")
 # Redis has these only since later versions.
 NEWER_OPTIONS = (b"IFEQ", b"IFNE", b"IFDEQ", b"IFDNE")
+NEWER_ARITY = {b"zrank", b"zrevrank"}
+NEWER_SYNTAX = NEWER_ARITY | {b"client|kill", b"hscan", b"zscan", b"xadd", b"xreadgroup", b"xtrim"}
 
 
 def sides(env, size=1):
@@ -119,6 +121,8 @@ def command_info_equals_that_of_redis(env):
             for name in names:
                 found, = ours.ask("COMMAND", "INFO", name)
                 wanted, = theirs.ask("COMMAND", "INFO", name)
+                if name in NEWER_ARITY:
+                    wanted[1] = -wanted[1]
                 if name in own and wanted is None:
                     continue
                 if wanted is None or shown(found) != shown(wanted):
@@ -136,7 +140,8 @@ def command_docs_have_the_syntax_of_redis(env):
         with resp.Connection(cluster.client_addresses[0], protocol=3) as ours, \
                 resp.Connection(redis.address, protocol=3) as theirs:
             names = [name for name in ours.ask("COMMAND", "LIST")
-                     if name not in OTHER_SYNTAX and theirs.ask("COMMAND", "DOCS", name)]
+                     if name not in {*OTHER_SYNTAX, *NEWER_SYNTAX} and
+                     theirs.ask("COMMAND", "DOCS", name)]
             expect(len(names) > 80, "commands that both have", names)
             for name in names:
                 expect_equal(arguments_of(ours, name), arguments_of(theirs, name), name)

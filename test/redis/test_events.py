@@ -24,6 +24,8 @@ SETBIT bits 9 1|SETBIT bits 9 1|SETBIT bits 9 0|SETBIT bits 20 0
 BITFIELD bits SET u8 0 200 INCRBY u8 0 1|BITFIELD bits SET u8 0 201|BITOP NOT c bits
 BITOP AND c none none|PFADD p a b|PFADD p a|PFMERGE q p
 EVAL return(redis.call('RESTORE','r',0,redis.call('DUMP','t'))) 0
+EVAL return(redis.call('RESTORE','r',1,redis.call('DUMP','t'),'ABSTTL','REPLACE')) 0
+SET s v|SET s v PXAT 1|EXISTS s|SET s v EXAT 1|EXISTS s|SET s v|GETEX s PXAT 1|SET s v|PEXPIREAT s 1
 """.replace("\n", "|").strip("|").split("|")
 
 

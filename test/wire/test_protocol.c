@@ -328,6 +328,11 @@ static void the_document_lists_every_call(void **state)
         if (strstr(*state, row) == NULL) {
             fail_msg("the document has no row%s", row);
         }
+        snprintf(row, sizeof row, "\n| %u | %s | %u | %u | ", command->newer.number, name,
+                 command->number, command->newer.level);
+        if (command->newer.number != 0 && strstr(*state, row) == NULL) {
+            fail_msg("the document has no row%s", row);
+        }
     }
 }
 

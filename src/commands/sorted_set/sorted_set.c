@@ -316,23 +316,46 @@ static void execute_zmscore(struct store *store, struct reader *arguments, struc
     }
 }
 
+static bool has_rank_option(struct reader arguments)
+{
+    return reader_count_sized(arguments) > 2;
+}
+
+static bool parse_rank_option(struct store *store, struct reader *arguments)
+{
+    if (reader_count_sized(*arguments) > 1) {
+        return fail_with(store, "ERR wrong number of arguments for '%s' command", store->row->name);
+    }
+    return (store->is_newer && slice_is_word(reader_sized(arguments), "withscore")) ||
+           fail_syntax(store);
+}
+
 static void put_rank(struct store *store, struct reader *arguments, bool is_reverse)
 {
+    const struct slice key = reader_sized(arguments);
+    const struct slice member = reader_sized(arguments);
+    const bool with_score = arguments->left > 0;
     struct collection set;
     struct elements_place place;
     double score = 0;
-    if (!read_collection(store, reader_sized(arguments), TYPE_SORTED_SET, &set)) {
+    if ((with_score && !parse_rank_option(store, arguments)) ||
+        !read_collection(store, key, TYPE_SORTED_SET, &set)) {
         return;
     }
-    const struct slice member = reader_sized(arguments);
     if (!sorted_set_score(&set, member, &score)) {
-        reply_put_null(&store->page);
+        (with_score ? reply_put_null_array : reply_put_null)(&store->page);
         return;
     }
     sorted_set_find(&set, score, member, &place);
     const uint64_t rank = elements_rank(&set.elements, &place);
+    if (with_score) {
+        (void)reply_put_many(&store->page, VALUE_ARRAY, 2);
+    }
     reply_put_integer(&store->page,
                       (int64_t)(is_reverse ? elements_count(&set.elements) - 1 - rank : rank));
+    if (with_score) {
+        reply_put_double(&store->page, score);
+    }
 }
 
 static void execute_zrank(struct store *store, struct reader *arguments, struct reply *reply)
@@ -453,13 +476,14 @@ static const struct command_row rows[] = {
     {.name = "zrank",
      .number = 509,
      .level = LEVEL_COLLECTIONS,
-     .arity = 3,
+     .newer = {.number = 513, .level = 7, .is_needed = has_rank_option},
+     .arity = -3,
      .flags = ROW_READS | ROW_FAST,
      .group = "sorted-set",
      .since = "2.0.0",
      .complexity = "O(log n)",
      .summary = "Returns how many members come before a member",
-     .syntax = "key member",
+     .syntax = "key member [WITHSCORE]",
      .execute = execute_zrank},
     {.name = "zrem",
      .number = 510,
@@ -476,13 +500,14 @@ static const struct command_row rows[] = {
     {.name = "zrevrank",
      .number = 511,
      .level = LEVEL_COLLECTIONS,
-     .arity = 3,
+     .newer = {.number = 514, .level = 7, .is_needed = has_rank_option},
+     .arity = -3,
      .flags = ROW_READS | ROW_FAST,
      .group = "sorted-set",
      .since = "2.0.0",
      .complexity = "O(log n)",
      .summary = "Returns how many members come after a member",
-     .syntax = "key member",
+     .syntax = "key member [WITHSCORE]",
      .execute = execute_zrevrank},
     {.name = "zscore",
      .number = 512,

@@ -5,22 +5,12 @@
  */
 #include "commands/arguments.h"
 #include "commands/call.h"
-#include "commands/sorted_set/sorted_set_reply.h"
+#include "commands/sorted_set/sorted_set_run.h"
 #include "values/collection.h"
 
 #include "base/number.h"
 
 enum range_kind { BY_RANK, BY_SCORE, BY_MEMBER };
-
-/* One end of a range. */
-struct bound {
-    int64_t rank; /* counts from the end if it is negative */
-    double score;
-    struct slice member;
-    bool is_first;     /* before all members */
-    bool is_last;      /* behind all members */
-    bool is_exclusive; /* The score or member itself does not belong to the range. */
-};
 
 struct range {
     enum range_kind kind;
@@ -93,8 +83,7 @@ static uint64_t count_to_score(const struct collection *set, double score, bool 
     return elements_rank(&set->elements, &place);
 }
 
-/* Returns how many members are before the bound, or up to it. All have the same score, otherwise
- * the range has no meaning. */
+/* Returns how many members are before the bound, or up to it. All have the same score. */
 static uint64_t count_to_member(const struct collection *set, const struct bound *bound,
                                 bool includes_equal)
 {
@@ -131,6 +120,29 @@ static struct rank_range find_ranks(const struct collection *set, const struct r
     }
     ranks.end = ranks.end < ranks.first ? ranks.first : ranks.end;
     return ranks;
+}
+
+/* Whether a range of members is asked for, and these have different scores. Writes of older log
+ * entries treat all members as if they had the lowest score. */
+static bool is_among_scores(const struct store *store, const struct collection *set,
+                            const struct range *range)
+{
+    const bool is_older_write = (store->row->flags & ROW_WRITES) != 0 && !store->is_newer;
+    return range->kind == BY_MEMBER && !is_older_write &&
+           !(range->min.is_first && range->max.is_last) && sorted_set_has_scores(set);
+}
+
+/* Finds the members in a range. It may leave out those behind the limit. */
+static bool find_members(struct store *store, const struct collection *set,
+                         const struct range *range, struct run_limit limit,
+                         struct rank_range *ret_ranks, struct reply *reply)
+{
+    if (!is_among_scores(store, set, range)) {
+        *ret_ranks = find_ranks(set, range);
+        return true;
+    }
+    *ret_ranks = find_run(set, &range->min, &range->max, limit);
+    return spend_work(store, rank_range_count(ret_ranks) * WORK_ELEMENT_READ, reply);
 }
 
 /* ---- reading and storing ---- */
@@ -198,10 +210,16 @@ static bool parse_request(struct store *store, struct reader *arguments,
 }
 
 /* Finds the members that a request asks for. */
-static struct rank_range find_requested(const struct collection *set, const struct range *range,
-                                        const struct range_options *options)
+static bool find_requested(struct store *store, const struct collection *set,
+                           const struct range *range, const struct range_options *options,
+                           struct rank_range *ret_ranks, struct reply *reply)
 {
-    struct rank_range ranks = find_ranks(set, range);
+    const struct run_limit limit = {options->is_reverse, (uint64_t)options->offset,
+                                    (uint64_t)options->count};
+    struct rank_range ranks;
+    if (!find_members(store, set, range, limit, &ranks, reply)) {
+        return false;
+    }
     const uint64_t size = rank_range_count(&ranks);
     ranks.is_reverse = options->is_reverse;
     if (options->kind == BY_RANK) {
@@ -209,7 +227,8 @@ static struct rank_range find_requested(const struct collection *set, const stru
             ranks.first = elements_count(&set->elements) - ranks.end;
             ranks.end = ranks.first + size;
         }
-        return ranks;
+        *ret_ranks = ranks;
+        return true;
     }
     const bool skips_all = options->offset < 0 || (uint64_t)options->offset > size;
     const uint64_t skipped = skips_all ? size : (uint64_t)options->offset;
@@ -218,19 +237,22 @@ static struct rank_range find_requested(const struct collection *set, const stru
     const uint64_t count = takes_all ? left : (uint64_t)options->count;
     ranks.first = options->is_reverse ? ranks.end - skipped - count : ranks.first + skipped;
     ranks.end = ranks.first + count;
-    return ranks;
+    *ret_ranks = ranks;
+    return true;
 }
 
-static void read_range(struct store *store, struct reader *arguments, struct range_options options)
+static void read_range(struct store *store, struct reader *arguments, struct range_options options,
+                       struct reply *reply)
 {
     const struct slice key = reader_sized(arguments);
     struct range range;
     struct collection set;
+    struct rank_range ranks;
     if (!parse_request(store, arguments, &options, &range) ||
-        !read_collection(store, key, TYPE_SORTED_SET, &set)) {
+        !read_collection(store, key, TYPE_SORTED_SET, &set) ||
+        !find_requested(store, &set, &range, &options, &ranks, reply)) {
         return;
     }
-    const struct rank_range ranks = find_requested(&set, &range, &options);
     (void)reply_put_many(&store->page, options.with_scores ? VALUE_PAIRS : VALUE_ARRAY,
                          rank_range_count(&ranks));
     put_rank_range(store, &set, &ranks, options.with_scores ? put_member_and_score : put_member);
@@ -238,52 +260,47 @@ static void read_range(struct store *store, struct reader *arguments, struct ran
 
 static void execute_zrange(struct store *store, struct reader *arguments, struct reply *reply)
 {
-    (void)reply;
-    read_range(store, arguments, (struct range_options){.kind = BY_RANK});
+    read_range(store, arguments, (struct range_options){.kind = BY_RANK}, reply);
 }
 
 /* Reads a range whose kind and direction the command's name says. */
 static void read_fixed(struct store *store, struct reader *arguments, enum range_kind kind,
-                       bool is_reverse)
+                       bool is_reverse, struct reply *reply)
 {
     read_range(store, arguments,
                (struct range_options){.kind = kind,
                                       .is_kind_fixed = true,
                                       .is_reverse = is_reverse,
-                                      .is_direction_fixed = true});
+                                      .is_direction_fixed = true},
+               reply);
 }
 
 static void execute_zrevrange(struct store *store, struct reader *arguments, struct reply *reply)
 {
-    (void)reply;
-    read_fixed(store, arguments, BY_RANK, true);
+    read_fixed(store, arguments, BY_RANK, true, reply);
 }
 
 static void execute_zrangebyscore(struct store *store, struct reader *arguments,
                                   struct reply *reply)
 {
-    (void)reply;
-    read_fixed(store, arguments, BY_SCORE, false);
+    read_fixed(store, arguments, BY_SCORE, false, reply);
 }
 
 static void execute_zrevrangebyscore(struct store *store, struct reader *arguments,
                                      struct reply *reply)
 {
-    (void)reply;
-    read_fixed(store, arguments, BY_SCORE, true);
+    read_fixed(store, arguments, BY_SCORE, true, reply);
 }
 
 static void execute_zrangebylex(struct store *store, struct reader *arguments, struct reply *reply)
 {
-    (void)reply;
-    read_fixed(store, arguments, BY_MEMBER, false);
+    read_fixed(store, arguments, BY_MEMBER, false, reply);
 }
 
 static void execute_zrevrangebylex(struct store *store, struct reader *arguments,
                                    struct reply *reply)
 {
-    (void)reply;
-    read_fixed(store, arguments, BY_MEMBER, true);
+    read_fixed(store, arguments, BY_MEMBER, true, reply);
 }
 
 static void execute_zrangestore(struct store *store, struct reader *arguments, struct reply *reply)
@@ -293,11 +310,12 @@ static void execute_zrangestore(struct store *store, struct reader *arguments, s
     struct range_options options = {.kind = BY_RANK, .stores = true};
     struct range range;
     struct collection set;
+    struct rank_range ranks;
     if (!parse_request(store, arguments, &options, &range) ||
-        !read_collection(store, key, TYPE_SORTED_SET, &set)) {
+        !read_collection(store, key, TYPE_SORTED_SET, &set) ||
+        !find_requested(store, &set, &range, &options, &ranks, reply)) {
         return;
     }
-    const struct rank_range ranks = find_requested(&set, &range, &options);
     if (!spend_work(store, rank_range_count(&ranks) * WORK_ELEMENT, reply)) {
         return;
     }
@@ -315,29 +333,31 @@ static void execute_zrangestore(struct store *store, struct reader *arguments, s
 
 /* ---- counting and removing ---- */
 
-static void count_range(struct store *store, struct reader *arguments, enum range_kind kind)
+static const struct run_limit no_limit = {.count = UINT64_MAX};
+
+static void count_range(struct store *store, struct reader *arguments, enum range_kind kind,
+                        struct reply *reply)
 {
     const struct slice key = reader_sized(arguments);
     const struct slice min = reader_sized(arguments);
     struct range range;
     struct collection set;
+    struct rank_range ranks;
     if (parse_range(store, kind, min, reader_sized(arguments), &range) &&
-        read_collection(store, key, TYPE_SORTED_SET, &set)) {
-        const struct rank_range ranks = find_ranks(&set, &range);
+        read_collection(store, key, TYPE_SORTED_SET, &set) &&
+        find_members(store, &set, &range, no_limit, &ranks, reply)) {
         reply_put_integer(&store->page, (int64_t)rank_range_count(&ranks));
     }
 }
 
 static void execute_zcount(struct store *store, struct reader *arguments, struct reply *reply)
 {
-    (void)reply;
-    count_range(store, arguments, BY_SCORE);
+    count_range(store, arguments, BY_SCORE, reply);
 }
 
 static void execute_zlexcount(struct store *store, struct reader *arguments, struct reply *reply)
 {
-    (void)reply;
-    count_range(store, arguments, BY_MEMBER);
+    count_range(store, arguments, BY_MEMBER, reply);
 }
 
 static void remove_range(struct store *store, struct reader *arguments, enum range_kind kind,
@@ -347,12 +367,12 @@ static void remove_range(struct store *store, struct reader *arguments, enum ran
     const struct slice min = reader_sized(arguments);
     struct range range;
     struct collection set;
+    struct rank_range ranks;
     if (parse_range(store, kind, min, reader_sized(arguments), &range) &&
-        open_collection(store, key, TYPE_SORTED_SET, &set)) {
-        const struct rank_range ranks = find_ranks(&set, &range);
-        if (remove_rank_range(store, &set, &ranks, reply)) {
-            reply_put_integer(&store->page, (int64_t)rank_range_count(&ranks));
-        }
+        open_collection(store, key, TYPE_SORTED_SET, &set) &&
+        find_members(store, &set, &range, no_limit, &ranks, reply) &&
+        remove_rank_range(store, &set, &ranks, reply)) {
+        reply_put_integer(&store->page, (int64_t)rank_range_count(&ranks));
     }
 }
 
@@ -433,6 +453,7 @@ static const struct command_row rows[] = {
     {.name = "zrangestore",
      .number = 706,
      .level = LEVEL_COLLECTIONS,
+     .newer = {.number = 713, .level = 7},
      .arity = -5,
      .flags = ROW_WRITES | ROW_DENYOOM,
      .keys = {.first = 1, .last = 2, .step = 1},
@@ -446,6 +467,7 @@ static const struct command_row rows[] = {
     {.name = "zremrangebylex",
      .number = 707,
      .level = LEVEL_COLLECTIONS,
+     .newer = {.number = 714, .level = 7},
      .arity = 4,
      .flags = ROW_WRITES,
      .key_uses = {"RW delete"},

@@ -1,6 +1,7 @@
 /*
- * The commands that add, remove and return a stream's entries. Those of groups are in
- * stream_group_commands.c, and reading from several streams is in stream_read.c.
+ * The commands that add and return a stream's entries. Those of groups are in
+ * stream_group_commands.c, removing is in stream_delete.c, and reading from several streams is in
+ * stream_read.c.
  */
 #include "commands/stream/stream_commands.h"
 
@@ -85,81 +86,15 @@ void execute_xadd(struct store *store, struct reader *arguments, struct reply *r
         return;
     }
     put_id(store, entry.id);
-    if (result_fits(store, reply) &&
-        spend_work(store, stream_trim_blocks(&stream, &entry.options.trim) * WORK_ELEMENT, reply)) {
+    if (result_fits(store, reply) && spend_work(store, trim_work(&stream, &entry.options), reply)) {
         stream_append(&stream, entry.id, *arguments, reader_count_sized(*arguments) / 2,
                       &store->value);
-        const uint64_t trimmed = stream_trim(&stream, &entry.options.trim, &store->value);
+        const uint64_t trimmed = trim_entries(store, &stream, &entry.options);
         stream_close(&store->map, &stream);
         if (trimmed > 0) {
             event_note(&store->map, EVENT_STREAM, "xtrim", stream.collection.key);
         }
     }
-}
-
-/* ---- removing ---- */
-
-/* Checks that all of the arguments are ids. */
-static bool are_ids(struct store *store, struct reader arguments)
-{
-    struct stream_id id;
-    while (arguments.left > 0) {
-        if (!parse_id(store, reader_sized(&arguments), &id)) {
-            return false;
-        }
-    }
-    return true;
-}
-
-void execute_xdel(struct store *store, struct reader *arguments, struct reply *reply)
-{
-    struct stream stream;
-    int64_t count = 0;
-    (void)reply;
-    if (!open_stream(store, reader_sized(arguments), &stream) ||
-        (stream.exists && !are_ids(store, *arguments))) {
-        return;
-    }
-    while (stream.exists && arguments->left > 0) {
-        struct stream_id id = {0};
-        (void)parse_id_text(reader_sized(arguments), 0, &id);
-        if (stream_remove(&stream, id, &store->value)) {
-            const bool is_highest = stream_id_compare(id, stream.max_deleted) > 0;
-            stream.max_deleted = is_highest ? id : stream.max_deleted;
-            count++;
-        }
-    }
-    if (count > 0) {
-        stream_close(&store->map, &stream);
-    }
-    reply_put_integer(&store->page, count);
-}
-
-void execute_xtrim(struct store *store, struct reader *arguments, struct reply *reply)
-{
-    const struct slice key = reader_sized(arguments);
-    struct trim_options options = {0};
-    struct stream stream;
-    uint64_t count = 0;
-    while (arguments->left > 0) {
-        bool is_option = false;
-        if (!parse_trim_option(store, reader_sized(arguments), arguments, &options, &is_option)) {
-            return;
-        }
-        if (!is_option) {
-            (void)fail_syntax(store);
-            return;
-        }
-    }
-    if (!check_trim_options(store, &options) || !open_stream(store, key, &stream) ||
-        !spend_work(store, stream_trim_blocks(&stream, &options.trim) * WORK_ELEMENT, reply)) {
-        return;
-    }
-    count = stream_trim(&stream, &options.trim, &store->value);
-    if (count > 0) {
-        stream_close(&store->map, &stream);
-    }
-    reply_put_integer(&store->page, (int64_t)count);
 }
 
 /* ---- ids ---- */

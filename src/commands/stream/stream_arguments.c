@@ -168,7 +168,9 @@ bool parse_trim_option(struct store *store, struct slice word, struct reader *ar
         options->trim.limit = (uint64_t)limit;
         return is_valid;
     }
-    *ret_is_option = false;
+    *ret_is_option = store->is_newer && options->references == REFERENCES_UNSAID &&
+                     references_of(word) != REFERENCES_UNSAID;
+    options->references = *ret_is_option ? references_of(word) : options->references;
     return true;
 }
 
@@ -186,6 +188,50 @@ bool check_trim_options(struct store *store, struct trim_options *options)
         trim->limit = LIMIT_DEFAULT;
     }
     return true;
+}
+
+/* ---- which requests need newer calls ---- */
+
+bool trim_has_references(struct reader arguments)
+{
+    bool is_value = true; /* The first one is the key. */
+    while (arguments.left > 0) {
+        const struct slice word = reader_sized(&arguments);
+        if (is_value) {
+            is_value = slice_is_word(word, "~") || slice_is_word(word, "=");
+        } else if (slice_is_word(word, "maxlen") || slice_is_word(word, "minid") ||
+                   slice_is_word(word, "limit")) {
+            is_value = true;
+        } else if (!slice_is_word(word, "nomkstream")) {
+            return references_of(word) != REFERENCES_UNSAID;
+        }
+    }
+    return false;
+}
+
+bool xreadgroup_has_claim(struct reader arguments)
+{
+    while (arguments.left > 0) {
+        const struct slice word = reader_sized(&arguments);
+        if (slice_is_word(word, "claim") || slice_is_word(word, "streams")) {
+            return slice_is_word(word, "claim");
+        }
+        if (slice_is_word(word, "group")) {
+            (void)reader_sized(&arguments);
+            (void)reader_sized(&arguments);
+        }
+    }
+    return false;
+}
+
+bool xread_has_last(struct reader arguments)
+{
+    while (arguments.left > 0) {
+        if (slice_is_word(reader_sized(&arguments), "+")) {
+            return true;
+        }
+    }
+    return false;
 }
 
 /* ---- groups ---- */
@@ -219,8 +265,13 @@ void put_id(struct store *store, struct stream_id id)
 
 void put_entry_reply(struct store *store, const struct stream_entry *entry)
 {
+    put_entry_with(store, entry, 0);
+}
+
+void put_entry_with(struct store *store, const struct stream_entry *entry, size_t more)
+{
     struct stream_entry rest = *entry;
-    (void)reply_put_many(&store->page, VALUE_ARRAY, 2);
+    (void)reply_put_many(&store->page, VALUE_ARRAY, 2 + more);
     put_id(store, entry->id);
     (void)reply_put_many(&store->page, VALUE_ARRAY, 2 * entry->field_count);
     for (uint64_t i = 0; i < entry->field_count; i++) {

@@ -5,7 +5,10 @@
  */
 #include "commands/stream/stream_commands.h"
 
+#include "base/memory.h"
 #include "base/number.h"
+
+#include <stdlib.h>
 
 struct claims {
     struct slice key;
@@ -346,4 +349,56 @@ void execute_xautoclaim(struct store *store, struct reader *arguments, struct re
         autoclaim(store, &claims, from, count, reply);
     }
     buf_done(&claims.removed);
+}
+
+/* ---- XREADGROUP with CLAIM ---- */
+
+struct record_range claim_looked_at(const struct stream *stream, const struct stream_group *group)
+{
+    enum { LOOKED_AT_MAX = 20000 }; /* Pending entries are ordered by id, and not by their time. */
+    struct record_range range = pending_of(stream, group, 0, STREAM_ID_ZERO);
+    range.count = range.count < LOOKED_AT_MAX ? range.count : LOOKED_AT_MAX;
+    return range;
+}
+
+static int compare_deliveries(const void *left, const void *right)
+{
+    const struct stream_pending *one = left;
+    const struct stream_pending *other = right;
+    if (one->delivered_ms != other->delivered_ms) {
+        return one->delivered_ms < other->delivered_ms ? -1 : 1;
+    }
+    return stream_id_compare(one->id, other->id);
+}
+
+struct stream_pending *claim_find_idle(const struct stream *stream,
+                                       const struct stream_group *group, uint64_t min_idle_ms,
+                                       uint64_t now_ms, size_t *ret_count)
+{
+    struct record_range range = claim_looked_at(stream, group);
+    struct stream_pending *idle = memory_new(range.count + 1, sizeof *idle);
+    size_t count = 0;
+    while (next_pending(stream, group, &range, &idle[count])) {
+        count += idle_ms(now_ms, idle[count].delivered_ms) >= min_idle_ms;
+    }
+    qsort(idle, count, sizeof *idle, compare_deliveries);
+    *ret_count = count;
+    return idle;
+}
+
+uint64_t claim_ms_until(const struct stream *stream, const struct stream_group *group,
+                        uint64_t min_idle_ms, uint64_t now_ms)
+{
+    struct record_range range = claim_looked_at(stream, group);
+    struct stream_pending pending;
+    struct stream_entry entry;
+    uint64_t until_ms = UINT64_MAX;
+    while (until_ms > 0 && next_pending(stream, group, &range, &pending)) {
+        const uint64_t ms = idle_ms(now_ms, pending.delivered_ms);
+        const uint64_t left_ms = ms < min_idle_ms ? min_idle_ms - ms : 0;
+        if (left_ms < until_ms && (left_ms > 0 || stream_find(stream, pending.id, &entry))) {
+            until_ms = left_ms;
+        }
+    }
+    return until_ms;
 }

@@ -25,17 +25,37 @@ bool parse_new_id(struct store *store, struct slice argument, struct stream_id *
 bool parse_range_start(struct store *store, struct slice argument, struct stream_id *ret_id);
 bool parse_range_end(struct store *store, struct slice argument, struct stream_id *ret_id);
 
+/* What it means for an entry that is to be removed if groups still refer to it. */
+enum references {
+    REFERENCES_UNSAID,  /* the same as the next one */
+    REFERENCES_KEEP,    /* KEEPREF: it is removed, and stays pending */
+    REFERENCES_DELETE,  /* DELREF: it is removed, and is no longer pending */
+    REFERENCES_PROTECT, /* ACKED: it stays */
+};
+
+enum references references_of(struct slice word);
+
 /* Options of XADD and XTRIM: how to trim. */
 struct trim_options {
     struct stream_trim trim;
+    enum references references;
     bool has_limit;
 };
 
-/* Reads the option's value if it is one of MAXLEN, MINID and LIMIT. Returns false after an error.
- */
+/* Reads the option's value if it is one about trimming. Returns false after an error. */
 bool parse_trim_option(struct store *store, struct slice word, struct reader *arguments,
                        struct trim_options *options, bool *ret_is_option);
 bool check_trim_options(struct store *store, struct trim_options *options);
+
+/* Returns the work of trimming. The second one trims, and returns how many entries it removed. */
+uint64_t trim_work(const struct stream *stream, const struct trim_options *options);
+uint64_t trim_entries(struct store *store, struct stream *stream,
+                      const struct trim_options *options);
+
+/* Whether the arguments of XADD or XTRIM, XREAD, and XREADGROUP need the command's newer call. */
+bool trim_has_references(struct reader arguments);
+bool xread_has_last(struct reader arguments);
+bool xreadgroup_has_claim(struct reader arguments);
 
 /* As stream_read and stream_open. If the key has another type, the reply gets an error. */
 bool read_stream(struct store *store, struct slice key, struct stream *ret_stream);
@@ -52,6 +72,9 @@ void put_id(struct store *store, struct stream_id id);
 /* Puts the id and the fields. */
 void put_entry_reply(struct store *store, const struct stream_entry *entry);
 
+/* The same in an array of `more` further values, which the caller puts. */
+void put_entry_with(struct store *store, const struct stream_entry *entry, size_t more);
+
 /* Puts an array of the entries from one id to another; at most `count`, or all if that is 0. */
 uint64_t put_entries(struct store *store, const struct stream *stream, struct stream_id from,
                      struct stream_id to, uint64_t count, bool is_backward);
@@ -67,13 +90,29 @@ static inline uint64_t idle_ms(uint64_t now_ms, uint64_t since_ms)
     return now_ms > since_ms ? now_ms - since_ms : 0;
 }
 
+/* ---- stream_claim.c: XREADGROUP with CLAIM ---- */
+
+/* Returns the pending entries among which it looks for idle ones. */
+struct record_range claim_looked_at(const struct stream *stream, const struct stream_group *group);
+
+/* Returns those that are idle for at least so long, the longest first. The caller frees them. */
+struct stream_pending *claim_find_idle(const struct stream *stream,
+                                       const struct stream_group *group, uint64_t min_idle_ms,
+                                       uint64_t now_ms, size_t *ret_count);
+
+/* Returns how long it takes at least until an entry that exists is idle for so long. */
+uint64_t claim_ms_until(const struct stream *stream, const struct stream_group *group,
+                        uint64_t min_idle_ms, uint64_t now_ms);
+
 /* ---- the functions of the rows ---- */
 
 void execute_xack(struct store *store, struct reader *arguments, struct reply *reply);
+void execute_xackdel(struct store *store, struct reader *arguments, struct reply *reply);
 void execute_xadd(struct store *store, struct reader *arguments, struct reply *reply);
 void execute_xautoclaim(struct store *store, struct reader *arguments, struct reply *reply);
 void execute_xclaim(struct store *store, struct reader *arguments, struct reply *reply);
 void execute_xdel(struct store *store, struct reader *arguments, struct reply *reply);
+void execute_xdelex(struct store *store, struct reader *arguments, struct reply *reply);
 void execute_xgroup_create(struct store *store, struct reader *arguments, struct reply *reply);
 void execute_xgroup_createconsumer(struct store *store, struct reader *arguments,
                                    struct reply *reply);

@@ -13,13 +13,21 @@
 #include "commands/fork_notes.h"
 #include "commands/waits.h"
 
-enum { DELIVERIES_MAX = 10000 }; /* entries of a stream that XREADGROUP delivers at once */
+#include <stdlib.h>
+
+enum {
+    DELIVERIES_MAX = 10000, /* entries of a stream that XREADGROUP delivers at once */
+    CLAIM_PAUSE_MS = 20,    /* A client that waits with CLAIM is not looked at more often. */
+};
 
 /* What the arguments say. */
 struct request {
     bool is_group; /* XREADGROUP */
     bool has_group;
     bool needs_no_ack; /* NOACK: entries do not become pending */
+    bool claims;       /* CLAIM: pending entries that have been idle for long come first */
+    uint64_t min_idle_ms;
+    uint64_t now_ms; /* cluster time */
     struct slice group;
     struct slice consumer;
     uint64_t count; /* entries of each stream; 0: all */
@@ -87,6 +95,21 @@ static bool take_count(struct store *store, struct reader *arguments, struct req
     return is_valid;
 }
 
+static bool take_claim(struct store *store, struct reader *arguments, struct request *request)
+{
+    int64_t ms = 0;
+    if (!request->is_group) {
+        return fail_group_only(store, "CLAIM");
+    }
+    if (!parse_count(store, reader_sized(arguments), INT64_MIN,
+                     "ERR min-idle-time is not an integer or out of range", &ms)) {
+        return false;
+    }
+    request->claims = true;
+    request->min_idle_ms = (uint64_t)ms;
+    return ms >= 0 || fail(store, "ERR min-idle-time must be a positive integer");
+}
+
 static bool take_option(struct store *store, struct reader *arguments, struct request *request)
 {
     const struct slice word = reader_sized(arguments);
@@ -96,6 +119,9 @@ static bool take_option(struct store *store, struct reader *arguments, struct re
     }
     if (has_value && slice_is_word(word, "count")) {
         return take_count(store, arguments, request);
+    }
+    if (has_value && store->is_newer && slice_is_word(word, "claim")) {
+        return take_claim(store, arguments, request);
     }
     if (has_value && slice_is_word(word, "streams")) {
         return take_streams(store, arguments, request);
@@ -116,7 +142,7 @@ static bool take_option(struct store *store, struct reader *arguments, struct re
 static bool parse_request(struct store *store, struct reader *arguments, bool is_group,
                           struct request *ret_request)
 {
-    struct request request = {.is_group = is_group};
+    struct request request = {.is_group = is_group, .now_ms = store->map.time_ms};
     while (arguments->left > 0) {
         if (!take_option(store, arguments, &request)) {
             return false;
@@ -150,6 +176,11 @@ static bool parse_after(struct store *store, struct slice id, bool is_group, str
         wanted->after = wanted->group.last;
         return is_group || fail(store, "ERR The > ID can be specified only when calling XREADGROUP "
                                        "using the GROUP <group> <consumer> option.");
+    }
+    if (!is_group && store->is_newer && slice_equal(id, slice_of_string("+"))) {
+        wanted->after = stream_top(&wanted->stream);
+        (void)stream_id_previous(&wanted->after);
+        return true;
     }
     if (!parse_id(store, id, &wanted->after)) {
         return false;
@@ -188,12 +219,22 @@ static bool is_history(const struct request *request, const struct wanted *wante
     return request->is_group && !wanted->is_new;
 }
 
+static bool has_new(const struct wanted *wanted)
+{
+    return wanted->stream.length > 0 &&
+           stream_id_compare(stream_top(&wanted->stream), wanted->after) > 0;
+}
+
+static uint64_t ms_until_claim(const struct request *request, const struct wanted *wanted)
+{
+    return claim_ms_until(&wanted->stream, &wanted->group, request->min_idle_ms, request->now_ms);
+}
+
 /* Whether there is something to return. A consumer's history is returned even if it is empty. */
 static bool has_entries(const struct request *request, const struct wanted *wanted)
 {
-    return is_history(request, wanted) ||
-           (wanted->stream.length > 0 &&
-            stream_id_compare(stream_top(&wanted->stream), wanted->after) > 0);
+    return is_history(request, wanted) || has_new(wanted) ||
+           (request->claims && ms_until_claim(request, wanted) == 0);
 }
 
 /* Removes what was put last if it does not fit the reply. Keeps it if it is the only entry: then
@@ -211,6 +252,48 @@ static void note(struct buf *deliveries, struct stream_id id, bool is_new)
     buf_append(deliveries, &delivery, sizeof delivery);
 }
 
+/* Puts an entry. With CLAIM, it says for how long it was idle, and how often it was delivered.
+ * Returns false if the reply is full. */
+static bool put_delivery(struct store *store, const struct request *request,
+                         const struct stream_entry *entry, const struct stream_pending *pending,
+                         struct buf *deliveries)
+{
+    const size_t before = store->page.size;
+    put_entry_with(store, entry, request->claims ? 2 : 0);
+    if (request->claims) {
+        const uint64_t ms = pending == NULL ? 0 : idle_ms(request->now_ms, pending->delivered_ms);
+        reply_put_integer(&store->page, (int64_t)ms);
+        reply_put_integer(&store->page, pending == NULL ? 0 : (int64_t)pending->deliveries);
+    }
+    if (drop_last(store, before, deliveries->size)) {
+        return false;
+    }
+    note(deliveries, entry->id, pending == NULL);
+    return true;
+}
+
+static bool wants_more(const struct request *request, const struct buf *deliveries)
+{
+    return request->count == 0 || deliveries->size / sizeof(struct delivery) < request->count;
+}
+
+/* Puts the entries that CLAIM takes over. Returns false if the reply is full. */
+static bool put_claimed(struct store *store, const struct request *request,
+                        const struct wanted *wanted, struct buf *deliveries)
+{
+    size_t count = 0;
+    struct stream_pending *idle = claim_find_idle(&wanted->stream, &wanted->group,
+                                                  request->min_idle_ms, request->now_ms, &count);
+    struct stream_entry entry;
+    bool has_room = true;
+    for (size_t i = 0; i < count && has_room && wants_more(request, deliveries); i++) {
+        has_room = !stream_find(&wanted->stream, idle[i].id, &entry) ||
+                   put_delivery(store, request, &entry, &idle[i], deliveries);
+    }
+    free(idle);
+    return has_room;
+}
+
 /* Puts the entries behind `after`. */
 static void put_new(struct store *store, const struct request *request, const struct wanted *wanted,
                     struct buf *deliveries)
@@ -218,20 +301,14 @@ static void put_new(struct store *store, const struct request *request, const st
     struct stream_walk walk;
     struct stream_entry entry;
     struct stream_id from = wanted->after;
-    uint64_t count = 0;
     const size_t at = reply_put_many(&store->page, VALUE_ARRAY, 0);
-    (void)stream_id_next(&from); /* There are entries, so there is a next id. */
+    bool goes_on = (!request->claims || put_claimed(store, request, wanted, deliveries)) &&
+                   stream_id_next(&from);
     stream_walk_begin(&wanted->stream, from, false, &walk);
-    while ((request->count == 0 || count < request->count) && stream_walk_next(&walk, &entry)) {
-        const size_t before = store->page.size;
-        put_entry_reply(store, &entry);
-        if (drop_last(store, before, count)) {
-            break;
-        }
-        note(deliveries, entry.id, true);
-        count++;
+    while (goes_on && wants_more(request, deliveries) && stream_walk_next(&walk, &entry)) {
+        goes_on = put_delivery(store, request, &entry, NULL, deliveries);
     }
-    reply_set_count(&store->page, at, count);
+    reply_set_count(&store->page, at, deliveries->size / sizeof(struct delivery));
 }
 
 /* Puts the entries behind `after` that are pending for the consumer. */
@@ -325,6 +402,18 @@ static bool check_streams(struct store *store, struct request request)
     return true;
 }
 
+/* Returns the work of looking for idle entries. */
+static uint64_t claim_work(struct store *store, struct request request)
+{
+    struct wanted wanted = {0};
+    uint64_t count = 0;
+    for (size_t i = 0; request.claims && i < request.streams; i++) {
+        CHECK(next_wanted(store, &request, &wanted));
+        count += claim_looked_at(&wanted.stream, &wanted.group).count;
+    }
+    return count * WORK_ELEMENT_READ;
+}
+
 /* Puts the entries of one stream. Returns false if not even the first one fits the reply. */
 static bool put_stream(struct store *store, const struct request *request,
                        const struct wanted *wanted, struct buf *deliveries)
@@ -377,7 +466,8 @@ void execute_xread(struct store *store, struct reader *arguments, struct reply *
 void execute_xreadgroup(struct store *store, struct reader *arguments, struct reply *reply)
 {
     struct request request;
-    if (parse_request(store, arguments, true, &request) && check_streams(store, request)) {
+    if (parse_request(store, arguments, true, &request) && check_streams(store, request) &&
+        spend_work(store, claim_work(store, request), reply)) {
         read_streams(store, request, reply);
     }
 }
@@ -391,6 +481,7 @@ void wait_fix_stream_ids(struct store *store, struct slice command, struct buf *
     struct buf arguments = {0};
     CHECK(command_decode(command, &call) == 0);
     map_select(&store->map, call.database);
+    store->is_newer = call.number != call_row(call.number)->number;
     buf_clear(&store->page);
     struct reader reader = reader_of(call.arguments);
     CHECK(parse_request(store, &reader, false, &request));
@@ -400,9 +491,10 @@ void wait_fix_stream_ids(struct store *store, struct slice command, struct buf *
         const struct slice id = reader_sized(&request.ids);
         struct stream stream;
         const struct slice key = reader_sized(&request.keys);
-        const bool is_last = slice_equal(id, slice_of_string("$"));
+        const bool is_last = slice_is_word(id, "$");
         buf_clear(&store->page);
-        if (is_last && read_stream(store, key, &stream)) {
+        if ((is_last || slice_is_word(id, "+")) && read_stream(store, key, &stream) &&
+            (is_last || stream.length == 0)) {
             put_id(store, stream.last);
             /* What follows the value's kind is as arguments are. */
             buf_append(&arguments, store->page.data + 1, store->page.size - 1);
@@ -417,23 +509,27 @@ void wait_fix_stream_ids(struct store *store, struct slice command, struct buf *
 
 /* Selects the database of a logged XREADGROUP and reads its arguments. Returns false if they are
  * wrong. */
-static bool open_group_request(struct store *store, struct slice command,
+static bool open_group_request(struct store *store, struct slice command, uint64_t now_ms,
                                struct request *ret_request)
 {
     struct command call;
     CHECK(command_decode(command, &call) == 0);
     map_select(&store->map, call.database);
     store->room = REPLY_SIZE_MAX;
+    store->is_newer = call.number != call_row(call.number)->number;
     buf_clear(&store->page);
     struct reader reader = reader_of(call.arguments);
-    return parse_request(store, &reader, true, ret_request);
+    const bool is_valid = parse_request(store, &reader, true, ret_request);
+    ret_request->now_ms = now_ms;
+    return is_valid;
 }
 
-bool wait_can_read_group(struct store *store, struct slice command, uint64_t *ret_group)
+bool wait_can_read_group(struct store *store, struct slice command, uint64_t now_ms,
+                         uint64_t *ret_group)
 {
     struct request request;
     *ret_group = 0;
-    if (!open_group_request(store, command, &request)) {
+    if (!open_group_request(store, command, now_ms, &request)) {
         return true;
     }
     *ret_group = hash_bytes(request.group.data, request.group.size);
@@ -445,10 +541,11 @@ bool wait_can_read_group(struct store *store, struct slice command, uint64_t *re
     return is_ready;
 }
 
-enum group_state wait_group_state(struct store *store, struct slice command, struct slice key)
+enum group_state wait_group_state(struct store *store, struct slice command, struct slice key,
+                                  uint64_t now_ms)
 {
     struct request request;
-    if (!open_group_request(store, command, &request)) {
+    if (!open_group_request(store, command, now_ms, &request)) {
         return GROUP_HAS_NOTHING; /* It was refused when it came. */
     }
     struct item room;
@@ -469,4 +566,19 @@ enum group_state wait_group_state(struct store *store, struct slice command, str
         }
     }
     return GROUP_HAS_NOTHING;
+}
+
+uint64_t wait_claim_pause_ms(struct store *store, struct slice command, uint64_t now_ms)
+{
+    struct request request;
+    struct wanted wanted = {0};
+    if (!open_group_request(store, command, now_ms, &request) || !request.claims) {
+        return 0;
+    }
+    uint64_t pause_ms = request.min_idle_ms;
+    for (size_t i = 0; i < request.streams && next_wanted(store, &request, &wanted); i++) {
+        const uint64_t ms = ms_until_claim(&request, &wanted);
+        pause_ms = ms < pause_ms ? ms : pause_ms;
+    }
+    return pause_ms < CLAIM_PAUSE_MS ? CLAIM_PAUSE_MS : pause_ms;
 }

@@ -2,6 +2,7 @@
  * Redis's group "string": SET and GET in all their forms, for one key or several. Parts of values
  * are in string_parts.c, numbers in string_numbers.c.
  */
+#include "base/number.h"
 #include "commands/arguments.h"
 #include "commands/operations.h"
 #include "commands/rendering.h"
@@ -33,11 +34,20 @@ void string_put(struct store *store, const struct command *command, struct reply
         !condition_holds(command, item, reply)) {
         return;
     }
-    event_rename(&store->map, "set");
-    put_until(store, &place, command->key, command->value,
-              expiry_time_ms(store, &command->expiry, item));
+    const uint64_t expiry_ms = expiry_time_ms(store, &command->expiry, item);
+    const bool is_past = expiry_ms <= store->map.time_ms;
+    const bool is_new = item == NULL;
+    event_begin(&store->map, "set", NULL, 0);
+    put_until(store, &place, command->key, command->value, expiry_ms);
+    /* For subscribers, a key with a time in the past is written, and expires at once. */
+    if (is_past) {
+        event_written(&store->map, TYPE_STRING, command->key, is_new);
+    }
     if (command->expiry.kind == EXPIRY_AFTER || command->expiry.kind == EXPIRY_AT) {
         event_note(&store->map, EVENT_GENERIC, "expire", command->key);
+    }
+    if (is_past) {
+        event_note(&store->map, EVENT_EXPIRED, "expired", command->key);
     }
     reply->revision = store->map.applied;
 }
@@ -235,17 +245,32 @@ static bool translate_getdel(struct translation *translation)
 /* Checks that the arguments after the name are pairs, or appends an error. */
 static bool check_pairs(struct translation *translation)
 {
-    if (translation->count % 2 == 0) {
-        return translation_fail(translation, "ERR wrong number of arguments for '%s' command",
-                                translation->row->name);
-    }
-    return true;
+    return translation->count % 2 != 0 ||
+           translation_fail(translation, "ERR wrong number of arguments for '%s' command",
+                            translation->row->name);
 }
 
-static bool add_puts(struct translation *translation)
+/* Adds a PUT for each of so many pairs, from the argument at `first` on. With NX or XX among the
+ * options, a guard for each key comes first, which may skip all later commands. */
+static bool add_puts(struct translation *translation, size_t first, size_t pairs, unsigned options,
+                     struct expiry expiry)
 {
-    for (size_t i = 1; i < translation->count; i += 2) {
-        struct command put = put_of(translation->arguments[i], translation->arguments[i + 1]);
+    const struct slice *arguments = translation->arguments + first;
+    for (size_t i = 0; (options & (SET_NX | SET_XX)) != 0 && i < pairs; i++) {
+        const struct command guard = {
+            .operation = OPERATION_GUARD,
+            .key = arguments[2 * i],
+            .number = (int64_t)(2 * pairs - 1 - i),
+            .has_expected = (options & SET_NX) != 0, /* the revision 0 */
+            .options = (options & SET_XX) != 0 ? OPTION_PRESENT : 0,
+        };
+        if (!translation_add(translation, &guard)) {
+            return false;
+        }
+    }
+    for (size_t i = 0; i < pairs; i++) {
+        struct command put = put_of(arguments[2 * i], arguments[2 * i + 1]);
+        put.expiry = expiry;
         if (!translation_add(translation, &put)) {
             return false;
         }
@@ -255,29 +280,30 @@ static bool add_puts(struct translation *translation)
 
 static bool translate_mset(struct translation *translation)
 {
-    return check_pairs(translation) && add_puts(translation);
+    return check_pairs(translation) &&
+           add_puts(translation, 1, translation->count / 2, 0, (struct expiry){0});
 }
 
-/* Adds a guard for each key, which skips all later commands if the key exists. */
 static bool translate_msetnx(struct translation *translation)
 {
-    if (!check_pairs(translation)) {
-        return false;
+    return check_pairs(translation) &&
+           add_puts(translation, 1, translation->count / 2, SET_NX, (struct expiry){0});
+}
+
+static bool translate_msetex(struct translation *translation)
+{
+    int64_t pairs = 0;
+    unsigned options = 0;
+    struct expiry expiry = {0};
+    if (!number_parse(translation->arguments[1], &pairs) || pairs < 1 || pairs > INT32_MAX) {
+        return translation_fail(translation, "ERR invalid numkeys value");
     }
-    size_t pairs = (translation->count - 1) / 2;
-    for (size_t i = 0; i < pairs; i++) {
-        struct command guard = {
-            .operation = OPERATION_GUARD,
-            .key = translation->arguments[1 + 2 * i],
-            .number = (int64_t)(2 * pairs - 1 - i),
-            .has_expected = true,
-            .expected_revision = 0,
-        };
-        if (!translation_add(translation, &guard)) {
-            return false;
-        }
+    if ((size_t)pairs > (translation->count - 2) / 2) {
+        return translation_fail(translation, "ERR wrong number of key-value pairs");
     }
-    return add_puts(translation);
+    return read_set_options(translation, 2 + 2 * (size_t)pairs,
+                            SET_NX | SET_XX | SET_KEEPTTL | SET_TIMES, &options, &expiry) &&
+           add_puts(translation, 2, (size_t)pairs, options, expiry);
 }
 
 /* ---- replies ---- */
@@ -335,7 +361,7 @@ static void render_mset(struct rendering *rendering)
     rendering_ok(rendering);
 }
 
-/* A guard that finds its key skips all later commands. */
+/* MSETNX, MSETEX: a guard that does not hold skips all later commands. */
 static void render_msetnx(struct rendering *rendering)
 {
     bool skipped = false;
@@ -492,6 +518,20 @@ static const struct command_row rows[] = {
      .syntax = "{key value}...",
      .translate = translate_mset,
      .render = render_mset},
+    {.name = "msetex",
+     .arity = -4,
+     .flags = ROW_WRITES | ROW_DENYOOM | ROW_MOVABLE_KEYS,
+     .key_count_at = 1,
+     .counts_pairs = true,
+     .key_uses = {"OW update"},
+     .group = "string",
+     .since = "8.4.0",
+     .complexity = "O(N), N keys",
+     .summary = "Sets several keys, with an optional condition and one expiry for all",
+     .syntax = "numkeys:integer {key value}... [NX | XX] [EX seconds | PX milliseconds | "
+               "EXAT unix-time-seconds | PXAT unix-time-milliseconds | KEEPTTL]",
+     .translate = translate_msetex,
+     .render = render_msetnx},
     {.name = "msetnx",
      .arity = -3,
      .flags = ROW_WRITES | ROW_DENYOOM,

@@ -48,6 +48,15 @@ void cmd_cluster_myid(struct client_connection *connection, const struct resp_re
     resp_bulk_string(writer, id);
 }
 
+void cmd_cluster_myshardid(struct client_connection *connection, const struct resp_request *request,
+                           const struct resp_writer *writer)
+{
+    (void)request;
+    char id[MEMBER_ID_SIZE];
+    members_redis_id(connection->node, 0, id); /* No member has the id 0. */
+    resp_bulk_string(writer, id);
+}
+
 void cmd_cluster_nodes(struct client_connection *connection, const struct resp_request *request,
                        const struct resp_writer *writer)
 {

@@ -56,6 +56,7 @@ static bool translate(struct client_connection *connection, const struct resp_re
         .random =
             (row->flags & ROW_USES_RANDOM) != 0 ? prng_next(&node->front->redis->chance) : time_ms,
         .now_ms = kv_time_ms(node->machine.kv),
+        .level = node->level.used,
         .database = record->database,
         .map = kv_map(node->machine.kv),
     };

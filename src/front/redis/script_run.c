@@ -259,6 +259,7 @@ static void begin(struct script_runner *runner, uint64_t time_ms)
     struct script_state *state = &runner->state;
     script_state_begin(state, node->machine.kv, time_ms);
     login_update(node); /* The state has every change of a user. */
+    state->level = node->level.used;
     state->info = info;
     state->is_waited = node->waits.queue.notes_written ? is_waited : NULL;
     kv_note_written(state->kv, WAITS_FOR_ELEMENTS, node->waits.queue.notes_written);

@@ -212,7 +212,7 @@ struct queued_wait *queued_wait_new(struct wait_queue *queue, uint64_t from,
     /* While a long command is being executed, the group cannot be read. Then the wait may also have
      * to wait for consumers of other groups. */
     if (row->waits_for == TYPE_STREAM && !kv_is_suspended(queue->machine->kv)) {
-        (void)wait_can_read_group(kv_store(queue->machine->kv), message->command, &wait->group);
+        (void)wait_can_read_group(kv_store(queue->machine->kv), message->command, 0, &wait->group);
     }
     command_keys_begin(&keys, &command);
     while (wait->key_count < count && command_keys_next(&keys, &key)) {

@@ -37,6 +37,7 @@ struct queued_wait {
     uint64_t since_ms;
     struct buf command;
     uint64_t group;                /* XREADGROUP: a hash of its group */
+    uint64_t claim_ms;             /* with CLAIM: when an entry may be idle enough; else 0 */
     struct list serving;           /* in wait_queue.offered or wait_queue.logged */
     uint64_t cause;                /* the entry for which it is being served, or NO_CAUSE */
     uint64_t late_ms;              /* when the offer will be late */

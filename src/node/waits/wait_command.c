@@ -178,8 +178,8 @@ static uint32_t find_key(struct waits *waits, const struct own_wait *wait, uint3
     for (command_keys_begin(&keys, &command); place < count; place++) {
         CHECK(command_keys_next(&keys, &key));
         if (type == TYPE_STREAM) {
-            *ret_state =
-                wait_group_state(kv_store(waits->machine->kv), buf_slice(&wait->command), key);
+            *ret_state = wait_group_state(kv_store(waits->machine->kv), buf_slice(&wait->command),
+                                          key, cluster_clock_now_ms(&waits->caller.node->clock));
         } else if (wait_element_count(kv_store(waits->machine->kv), keys.database, key, type,
                                       &is_other) > 0) {
             *ret_state = GROUP_HAS_ENTRIES;

@@ -139,6 +139,36 @@ static void serve_key(struct wait_queue *queue, struct waited_key *key)
     }
 }
 
+static uint64_t cluster_ms(const struct wait_queue *queue)
+{
+    return cluster_clock_now_ms(&queue->caller.node->clock);
+}
+
+/* Notes when a client of XREADGROUP with CLAIM may find an entry that has become idle. */
+static void plan_claim(struct wait_queue *queue, struct queued_wait *wait)
+{
+    const uint64_t pause_ms = wait_claim_pause_ms(kv_store(queue->machine->kv),
+                                                  buf_slice(&wait->command), cluster_ms(queue));
+    wait->claim_ms = pause_ms == 0 ? 0 : shared_now_ms(queue->shared) + pause_ms;
+    if (wait->claim_ms != 0 && (queue->claim_ms == 0 || wait->claim_ms < queue->claim_ms)) {
+        queue->claim_ms = wait->claim_ms;
+    }
+}
+
+static void mark_claims(struct wait_queue *queue)
+{
+    if (queue->claim_ms == 0 || queue->claim_ms > shared_now_ms(queue->shared)) {
+        return;
+    }
+    queue->claim_ms = 0;
+    for (struct list *at = queue->order.next; at != &queue->order; at = at->next) {
+        struct queued_wait *wait = CONTAINER_OF(at, struct queued_wait, order);
+        if (wait->claim_ms != 0) {
+            queued_wait_mark(queue, wait, NO_CAUSE); /* Serving it plans its next claim. */
+        }
+    }
+}
+
 /* Serves a client of XREADGROUP if its group has new entries. If the client's server takes offers,
  * also reports that the stream or the group is gone. `is_busy`: another consumer is about to take
  * the group's new entries. */
@@ -147,15 +177,16 @@ static void serve_reader(struct wait_queue *queue, const struct key_link *link, 
     struct waited_key *key = link->key;
     struct queued_wait *wait = link->wait;
     uint64_t group;
+    plan_claim(queue, wait);
     if (!wait->takes_offers) {
-        if (!is_busy &&
-            wait_can_read_group(kv_store(queue->machine->kv), buf_slice(&wait->command), &group)) {
+        if (!is_busy && wait_can_read_group(kv_store(queue->machine->kv), buf_slice(&wait->command),
+                                            cluster_ms(queue), &group)) {
             serve(queue, wait, key);
         }
         return;
     }
     switch (wait_group_state(kv_store(queue->machine->kv), buf_slice(&wait->command),
-                             slice_of(key->bytes, key->size))) {
+                             slice_of(key->bytes, key->size), cluster_ms(queue))) {
     case GROUP_HAS_ENTRIES:
         if (!is_busy) {
             offer(queue, link, OFFER_ELEMENT);
@@ -206,8 +237,10 @@ static void expire_offers(struct wait_queue *queue)
 uint64_t wait_queue_next_ms(const struct wait_queue *queue)
 {
     const struct list *offered = &queue->offered;
-    return list_empty(offered) ? UINT64_MAX
-                               : CONTAINER_OF(offered->next, struct queued_wait, serving)->late_ms;
+    const uint64_t late_ms =
+        list_empty(offered) ? UINT64_MAX
+                            : CONTAINER_OF(offered->next, struct queued_wait, serving)->late_ms;
+    return queue->claim_ms != 0 && queue->claim_ms < late_ms ? queue->claim_ms : late_ms;
 }
 
 /* ---- commands of waiting clients ---- */
@@ -238,7 +271,7 @@ static bool finds_something(struct wait_queue *queue, const struct command *comm
     struct slice key;
     uint64_t group;
     if (row->waits_for == TYPE_STREAM) {
-        return wait_can_read_group(kv_store(queue->machine->kv), bytes, &group);
+        return wait_can_read_group(kv_store(queue->machine->kv), bytes, cluster_ms(queue), &group);
     }
     size_t left = command_waited_keys(command);
     for (command_keys_begin(&keys, command); left > 0 && command_keys_next(&keys, &key); left--) {
@@ -429,9 +462,11 @@ void wait_queue_serve(struct wait_queue *queue)
         kv_note_written(queue->machine->kv, WAITS_FOR_ELEMENTS, is_used);
     }
     if (!is_used) {
+        queue->claim_ms = 0;
         return;
     }
     expire_offers(queue);
+    mark_claims(queue);
     for (struct list *at = list_pop(&queue->ready); at != NULL; at = list_pop(&queue->ready)) {
         struct waited_key *key = CONTAINER_OF(at, struct waited_key, ready);
         (key->type == TYPE_STREAM ? serve_stream : serve_key)(queue, key);

@@ -477,7 +477,7 @@ static void command_list_and_getkeys_answer_as_redis(void **state)
         {"command list filterby pattern GET", "*1\r\n$3\r\nget\r\n"},
         {"command list filterby pattern ge", "*0\r\n"},
         {"command list filterby pattern M?ET*",
-         "*3\r\n$4\r\nmget\r\n$4\r\nmset\r\n$6\r\nmsetnx\r\n"},
+         "*4\r\n$4\r\nmget\r\n$4\r\nmset\r\n$6\r\nmsetex\r\n$6\r\nmsetnx\r\n"},
         {"command getkeys mset a 1 b 2", "*2\r\n$1\r\na\r\n$1\r\nb\r\n"},
         {"command getkeys memory usage a", "*1\r\n$1\r\na\r\n"},
         {"command getkeys nosuch a", "-ERR Invalid command specified\r\n"},

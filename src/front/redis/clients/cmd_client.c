@@ -279,6 +279,7 @@ struct filter {
     const struct slice *address;
     const struct slice *own_address; /* at which the client has connected */
     const struct slice *user;
+    int64_t age_s; /* Younger clients stay. */
     bool skips_caller;
 };
 
@@ -289,6 +290,18 @@ static bool read_id(struct slice text, const struct resp_writer *writer, uint64_
         resp_error(writer, "ERR client-id should be greater than 0");
     }
     return is_id;
+}
+
+static bool read_age(struct slice text, const struct resp_writer *writer, int64_t *ret_age_s)
+{
+    if (!number_parse(text, ret_age_s)) {
+        resp_error(writer, "ERR maxage is not an integer or out of range");
+        return false;
+    }
+    if (*ret_age_s <= 0) {
+        resp_error(writer, "ERR maxage should be greater than 0");
+    }
+    return *ret_age_s > 0;
 }
 
 static bool read_user(const struct client_connection *connection, const struct slice *name,
@@ -318,6 +331,8 @@ static bool read_filter(const struct client_connection *connection,
             is_right = read_id(*value, writer, &filter->id);
         } else if (argument_is(request, i, "type")) {
             is_right = read_type(*value, writer, &filter->type);
+        } else if (argument_is(request, i, "maxage")) {
+            is_right = read_age(*value, writer, &filter->age_s);
         } else if (argument_is(request, i, "addr")) {
             filter->address = value;
         } else if (argument_is(request, i, "laddr")) {
@@ -347,7 +362,9 @@ static bool fits(const struct filter *filter, const struct client_connection *cl
 {
     char peer[ADDRESS_SIZE_MAX];
     io_stream_peer(client->stream, peer);
-    return (filter->id == 0 || filter->id == redis_of(client)->id) &&
+    const uint64_t age_ms = shared_now_ms(&client->node->shared) - redis_of(client)->opened_ms;
+    return age_ms / 1000 >= (uint64_t)filter->age_s &&
+           (filter->id == 0 || filter->id == redis_of(client)->id) &&
            has_type(redis_of(client), filter->type) && is_text(filter->address, peer) &&
            is_text(filter->own_address, client->node->config.client_address) &&
            is_text(filter->user, client->account->name);
@@ -467,4 +484,10 @@ void cmd_client_no_evict(struct client_connection *connection, const struct resp
                          const struct resp_writer *writer)
 {
     set_flag(request, writer, &redis_of(connection)->is_never_evicted);
+}
+
+void cmd_client_no_touch(struct client_connection *connection, const struct resp_request *request,
+                         const struct resp_writer *writer)
+{
+    set_flag(request, writer, &redis_of(connection)->is_no_touch);
 }
