@@ -18,6 +18,12 @@ typedef void operation_function(struct store *store, const struct command *comma
 enum operation_trait {
     IS_WRITE = 1 << 0,
     IS_RANGE = 1 << 1,
+    /* It is refused when memory or disk are full. Clients need deletes and sessions to make room.
+     */
+    NEEDS_SPACE = 1 << 2,
+    MAY_WAKE = 1 << 3,      /* It may store something for which clients wait. Strings never do. */
+    IS_OF_SESSION = 1 << 4, /* It is about a session, and not about keys. */
+    HAS_POSITION = 1 << 5,  /* Its key only says where among the keys it begins. */
 };
 
 /* What is known of an operation. */
@@ -28,10 +34,17 @@ struct operation_row {
     uint16_t required; /* the parts that a command needs: bits of enum command_flag */
     uint16_t optional;
     uint16_t options; /* bits of enum command_option */
+    const char *like; /* the command of Redis whose right a user needs for it; NULL: none */
 };
 
 /* Returns NULL for a number that is no operation. */
 const struct operation_row *operation_row(unsigned operation);
+
+static inline bool operation_has(unsigned operation, enum operation_trait trait)
+{
+    const struct operation_row *row = operation_row(operation);
+    return row != NULL && (row->traits & trait) != 0;
+}
 
 /* Executes a write that is no batch and not about sessions. A rejected write has no effect. */
 void operation_write(struct store *store, const struct command *command, struct reply *reply);

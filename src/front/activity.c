@@ -5,6 +5,7 @@
 #include "base/prng.h"
 #include "commands/call.h"
 #include "commands/largest_keys.h"
+#include "commands/operations.h"
 #include "front/front.h"
 #include "node/node.h"
 
@@ -114,19 +115,11 @@ static void note_command(struct activity *activity, const struct client_connecti
     struct command named = *command;
     struct command_keys keys;
     struct slice key;
-    switch (command->operation) {
-    case OPERATION_OPEN_SESSION:
-    case OPERATION_CLOSE_SESSION:
-    case OPERATION_OUTCOME:
+    if (operation_has(command->operation, IS_OF_SESSION)) {
         return;
-    case OPERATION_LIST:
-    case OPERATION_SCAN:
-    case OPERATION_DELETE_RANGE:
-    case OPERATION_MATCH:
-        named.key = slice_of(NULL, 0); /* It only says where the range begins. */
-        break;
-    default:
-        break;
+    }
+    if (operation_has(command->operation, HAS_POSITION)) {
+        named.key = slice_of(NULL, 0);
     }
     note_client(activity, connection, name, kind, weight);
     for (command_keys_begin(&keys, &named); command_keys_next(&keys, &key);) {

@@ -29,6 +29,7 @@
 
 #include "commands/call.h"
 #include "commands/dump/backups.h"
+#include "commands/operations.h"
 #include "node/node.h"
 
 static const uint64_t PAUSE_MIN_US = 30ULL * 1000 * 1000;
@@ -195,23 +196,15 @@ static bool batch_needs_space(const struct command *batch)
     return false;
 }
 
-/* Deletes and session commands need none: clients need them to make room. Neither does a RENAME. */
 static bool needs_space(const struct command *command)
 {
     switch (command->operation) {
-    case OPERATION_PUT:
-    case OPERATION_ADD:
-    case OPERATION_ADD_FLOAT:
-    case OPERATION_APPEND:
-    case OPERATION_SET_RANGE:
-    case OPERATION_COPY:
-        return true;
     case OPERATION_CALL:
         return (call_row(command->number)->flags & ROW_DENYOOM) != 0;
     case OPERATION_BATCH:
         return batch_needs_space(command);
     default:
-        return false;
+        return operation_has(command->operation, NEEDS_SPACE);
     }
 }
 

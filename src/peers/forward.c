@@ -38,6 +38,7 @@
 #include "base/memory.h"
 #include "base/mutation.h"
 #include "commands/call.h"
+#include "commands/operations.h"
 #include "scripts/script.h"
 #include "storage/entry.h"
 #include "wire/forward.h"
@@ -263,23 +264,17 @@ static int take_response(struct kvapp_node *node, uint64_t from, struct slice pa
     return 0;
 }
 
-static bool is_plain(uint8_t operation)
-{
-    return operation != OPERATION_CALL && operation != OPERATION_RENAME &&
-           operation != OPERATION_COPY;
-}
-
-/* Whether the write may store something for which clients wait. Strings never do. */
+/* Whether the write may store something for which clients wait. */
 static bool may_be_held(struct slice command)
 {
     struct command batch;
     if (command.data[0] != OPERATION_BATCH) {
-        return !is_plain(command.data[0]);
+        return operation_has(command.data[0], MAY_WAKE);
     }
     CHECK(command_decode(command, &batch) == 0);
     struct reader commands = reader_of(batch.commands);
     while (commands.left > 0) {
-        if (!is_plain(reader_sized(&commands).data[0])) {
+        if (operation_has(reader_sized(&commands).data[0], MAY_WAKE)) {
             return true;
         }
     }

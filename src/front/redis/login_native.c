@@ -4,6 +4,7 @@
  */
 #include "commands/call.h"
 #include "commands/dump/backups.h"
+#include "commands/operations.h"
 #include "front/front.h"
 #include "front/redis/login.h"
 #include "node/node.h"
@@ -18,31 +19,6 @@
 enum {
     /* A follower may not know a new user yet, so it looks again before it refuses a password. */
     SECOND_LOOK_MS = 200,
-};
-
-/* The command of Redis that does the same as an operation. */
-static const char *const names[] = {
-    [OPERATION_GET] = "get",
-    [OPERATION_PUT] = "set",
-    [OPERATION_DELETE] = "del",
-    [OPERATION_LIST] = "scan",
-    [OPERATION_SCAN] = "scan",
-    [OPERATION_DELETE_RANGE] = "del",
-    [OPERATION_ADD] = "incrby",
-    [OPERATION_ADD_FLOAT] = "incrbyfloat",
-    [OPERATION_APPEND] = "append",
-    [OPERATION_SET_RANGE] = "setrange",
-    [OPERATION_EXPIRE] = "pexpire",
-    [OPERATION_RENAME] = "rename",
-    [OPERATION_COPY] = "copy",
-    [OPERATION_CLEAR] = "flushdb",
-    [OPERATION_STAT] = "exists",
-    [OPERATION_GUARD] = "watch",
-    [OPERATION_GET_RANGE] = "getrange",
-    [OPERATION_COUNT] = "dbsize",
-    [OPERATION_RANDOM] = "randomkey",
-    [OPERATION_MATCH] = "scan",
-    [OPERATION_LCS] = "lcs",
 };
 
 /* ---- commands ---- */
@@ -169,7 +145,7 @@ static const struct command_row *find_row(const char *name)
 /* Returns the name of the command that does the same in Redis. */
 static const char *name_of(const struct command *command)
 {
-    const char *name = names[command->operation];
+    const char *name = operation_row(command->operation)->like;
     if ((command->options & OPTION_RETURN) != 0) {
         name = command->operation == OPERATION_PUT      ? "getset"
                : command->operation == OPERATION_DELETE ? "getdel"
@@ -181,23 +157,16 @@ static const char *name_of(const struct command *command)
     return name;
 }
 
-static bool is_range(enum operation operation)
-{
-    return operation == OPERATION_LIST || operation == OPERATION_SCAN ||
-           operation == OPERATION_DELETE_RANGE;
-}
-
 /* `command` has passed command_check. */
 static bool may_execute(struct tried *tried, const struct command *command)
 {
     if (command_is_call(command->operation)) {
         return command->number == BACKUP_NUMBER ? may_back_up(tried) : may_call(tried, command);
     }
-    if ((size_t)command->operation >= sizeof names / sizeof names[0] ||
-        names[command->operation] == NULL) {
+    if (operation_row(command->operation)->like == NULL) {
         return true; /* Sessions and batches; the commands of a batch are checked one by one. */
     }
-    const bool has_key = !is_range(command->operation) && command->operation != OPERATION_MATCH;
+    const bool has_key = !operation_has(command->operation, HAS_POSITION);
     const struct slice words[] = {{0}, has_key ? command->key : command->target, command->target};
     const size_t keys = (words[1].size > 0 ? 1u : 0u) + (has_key && words[2].size > 0 ? 1u : 0u);
     tried->request = (struct access_request){
