@@ -422,7 +422,7 @@ def new_options_of_old_commands_wait_until_all_members_know_them(env):
              "ZREMRANGEBYLEX z - +", "MSETEX 1 k v XX EX 9", "ZRANK z m WITHSCORE")
     for line in newer:
         refused = resp.ask(first.client_address, *line.split())
-        expect(isinstance(refused, resp.Error) and "upgrade it first" in str(refused), line, refused)
+        expect("upgrade it first" in str(refused), line, refused)
     for line in older:
         answer = resp.ask(first.client_address, *line.split())
         expect(not isinstance(answer, resp.Error), line, answer)

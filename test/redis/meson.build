@@ -22,7 +22,8 @@ redis_suites = {
     'sentinel': {'timeout': 60, 'priority': 5, 'backends': ['uring'], 'folder': 'clients'},
     'events': {'timeout': 60, 'priority': 5, 'backends': ['uring'], 'quick': 'uring'},
     'newer': {
-        'timeout': 60, 'priority': 5, 'backends': ['uring'], 'quick': 'uring', 'folder': 'newer',
+        'timeout': 60, 'priority': 5, 'backends': ['uring'], 'quick': 'uring',
+        'folder': 'protocol',
     },
     'databases': {'timeout': 60, 'priority': 5, 'backends': ['uring'], 'quick': 'uring'},
     'scripts': {

@@ -94,6 +94,9 @@ struct rank_range find_run(const struct collection *set, const struct bound *min
         return (struct rank_range){0};
     }
     const uint64_t first = find_beginning(&reading);
+    if (has_ended(&reading, first)) {
+        return (struct rank_range){0};
+    }
     const uint64_t behind =
         limit.skipped < reading.count - first ? first + limit.skipped : reading.count;
     uint64_t end = behind;
