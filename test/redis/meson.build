@@ -23,7 +23,7 @@ redis_suites = {
     'events': {'timeout': 60, 'priority': 5, 'backends': ['uring'], 'quick': 'uring'},
     'newer': {
         'timeout': 60, 'priority': 5, 'backends': ['uring'], 'quick': 'uring',
-        'folder': 'protocol',
+        'folder': 'clients',
     },
     'databases': {'timeout': 60, 'priority': 5, 'backends': ['uring'], 'quick': 'uring'},
     'scripts': {

@@ -209,7 +209,7 @@ def same_search(words, found, wanted):
 
 
 ERRORS_DIFFER = True
-# Commands that Redis has only since later versions. test/unit/kv and protocol/ test them.
+# Commands that Redis has only since later versions. test/unit/kv and clients/ test them.
 NEWER = {name.encode() for name in (
     "delex delifeq digest hexpire hexpireat hexpiretime hgetdel hgetex hpersist hpexpire "
     "hpexpireat hpexpiretime hpttl hsetex httl msetex waitaof xackdel xdelex").split()}
