@@ -117,10 +117,10 @@ static void read_users(struct accounts *accounts, const struct map *map)
     free_all(&before);
 }
 
-void accounts_init(struct accounts *accounts)
+void accounts_init(struct accounts *accounts, const struct redis_index *index)
 {
     const struct command_row *row;
-    for (size_t i = 0; (row = redis_row(i)) != NULL; i++) {
+    for (size_t i = 0; (row = redis_row(index, i)) != NULL; i++) {
         access_commands_add(&accounts->commands, row);
     }
     access_commands_add_redis(&accounts->commands);

@@ -12,6 +12,8 @@
 #include "redis/resp_decode.h"
 #include "redis/resp_write.h"
 
+struct redis_index;
+
 struct map;
 
 struct account {
@@ -35,7 +37,7 @@ struct accounts {
     bool is_certain; /* That state was not older than the server's start. */
 };
 
-void accounts_init(struct accounts *accounts);
+void accounts_init(struct accounts *accounts, const struct redis_index *index);
 void accounts_done(struct accounts *accounts);
 
 /* Reads the users of the state if they have changed. Returns whether they had. */

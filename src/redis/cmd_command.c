@@ -16,6 +16,7 @@
 
 #include <ctype.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 enum {
     SUBCOMMANDS_MAX = 32,
@@ -63,17 +64,27 @@ static bool is_subcommand_of(const struct command_row *row, const struct command
 
 /* ---- one command ---- */
 
-static size_t subcommands_of(const struct command_row *container,
+static int compare_names(const void *left, const void *right)
+{
+    const char *one = (*(const struct command_row *const *)left)->name;
+    const char *other = (*(const struct command_row *const *)right)->name;
+    const int order = (strstr(one, "|help") != NULL) - (strstr(other, "|help") != NULL);
+    return order != 0 ? order : strcmp(one, other);
+}
+
+/* Finds them in the order of their names, and HELP last, whichever files have their rows. */
+static size_t subcommands_of(const struct redis_index *index, const struct command_row *container,
                              const struct command_row **subcommands)
 {
     size_t count = 0;
     const struct command_row *row;
-    for (size_t i = 0; (row = redis_row(i)) != NULL; i++) {
+    for (size_t i = 0; (row = redis_row(index, i)) != NULL; i++) {
         if (is_subcommand_of(row, container)) {
             CHECK(count < SUBCOMMANDS_MAX);
             subcommands[count++] = row;
         }
     }
+    qsort(subcommands, count, sizeof(const struct command_row *), compare_names);
     return count;
 }
 
@@ -176,11 +187,12 @@ static void put_info_alone(const struct command_row *row, const struct resp_writ
     put_key_specifications(row, writer);
 }
 
-static void put_info(const struct command_row *row, const struct resp_writer *writer)
+static void put_info(const struct redis_index *index, const struct command_row *row,
+                     const struct resp_writer *writer)
 {
     put_info_alone(row, writer);
     const struct command_row *subcommands[SUBCOMMANDS_MAX];
-    size_t count = subcommands_of(row, subcommands);
+    size_t count = subcommands_of(index, row, subcommands);
     if (count == 0) {
         resp_set(writer, 0);
         return;
@@ -212,10 +224,11 @@ static void put_docs_alone(const struct command_row *row, size_t more,
     }
 }
 
-static void put_docs(const struct command_row *row, const struct resp_writer *writer)
+static void put_docs(const struct redis_index *index, const struct command_row *row,
+                     const struct resp_writer *writer)
 {
     const struct command_row *subcommands[SUBCOMMANDS_MAX];
-    size_t count = subcommands_of(row, subcommands);
+    size_t count = subcommands_of(index, row, subcommands);
     put_docs_alone(row, count > 0 ? 1 : 0, writer);
     if (count == 0) {
         return;
@@ -260,14 +273,15 @@ static size_t copy_syntax(const char *syntax, char ret_text[HELP_LINE_SIZE_MAX])
 }
 
 /* Appends two lines for each subcommand that is not refused: its syntax, and what it does. */
-void redis_describe_container(const struct resp_request *request, const struct resp_writer *writer)
+void redis_describe_container(const struct redis_index *index, const struct resp_request *request,
+                              const struct resp_writer *writer)
 {
-    const struct command_row *row = redis_find_name(request->arguments[0]);
+    const struct command_row *row = redis_find_name(index, request->arguments[0]);
     const struct command_row *subcommands[SUBCOMMANDS_MAX];
-    const size_t all = subcommands_of(row, subcommands);
+    const size_t all = subcommands_of(index, row, subcommands);
     size_t count = 0;
     for (size_t i = 0; i < all; i++) {
-        if (redis_id(subcommands[i]) != REDIS_REFUSED) {
+        if (subcommands[i]->redis == NULL || subcommands[i]->redis->refusal == NULL) {
             subcommands[count++] = subcommands[i];
         }
     }
@@ -284,71 +298,75 @@ void redis_describe_container(const struct resp_request *request, const struct r
 
 /* ---- COMMAND ---- */
 
-static size_t count_commands(void)
+static size_t count_commands(const struct redis_index *index)
 {
     size_t count = 0;
     const struct command_row *row;
-    for (size_t i = 0; (row = redis_row(i)) != NULL; i++) {
+    for (size_t i = 0; (row = redis_row(index, i)) != NULL; i++) {
         count += !is_subcommand(row);
     }
     return count;
 }
 
-static void put_every(void (*put)(const struct command_row *, const struct resp_writer *),
+static void put_every(const struct redis_index *index,
+                      void (*put)(const struct redis_index *, const struct command_row *,
+                                  const struct resp_writer *),
                       const struct resp_writer *writer)
 {
     const struct command_row *row;
-    for (size_t i = 0; (row = redis_row(i)) != NULL; i++) {
+    for (size_t i = 0; (row = redis_row(index, i)) != NULL; i++) {
         if (!is_subcommand(row)) {
-            put(row, writer);
+            put(index, row, writer);
         }
     }
 }
 
-static void describe_info(const struct resp_request *request, const struct resp_writer *writer)
+static void describe_info(const struct redis_index *index, const struct resp_request *request,
+                          const struct resp_writer *writer)
 {
     if (request->count <= 2) {
-        resp_array(writer, count_commands());
-        put_every(put_info, writer);
+        resp_array(writer, count_commands(index));
+        put_every(index, put_info, writer);
         return;
     }
     resp_array(writer, request->count - 2);
     for (size_t i = 2; i < request->count; i++) {
-        const struct command_row *row = redis_find_name(request->arguments[i]);
+        const struct command_row *row = redis_find_name(index, request->arguments[i]);
         if (row == NULL) {
             resp_null(writer);
         } else {
-            put_info(row, writer);
+            put_info(index, row, writer);
         }
     }
 }
 
-static void describe_docs(const struct resp_request *request, const struct resp_writer *writer)
+static void describe_docs(const struct redis_index *index, const struct resp_request *request,
+                          const struct resp_writer *writer)
 {
     if (request->count <= 2) {
-        resp_map(writer, count_commands());
-        put_every(put_docs, writer);
+        resp_map(writer, count_commands(index));
+        put_every(index, put_docs, writer);
         return;
     }
     size_t count = 0;
     for (size_t i = 2; i < request->count; i++) {
-        count += redis_find_name(request->arguments[i]) != NULL;
+        count += redis_find_name(index, request->arguments[i]) != NULL;
     }
     resp_map(writer, count);
     for (size_t i = 2; i < request->count; i++) {
-        const struct command_row *row = redis_find_name(request->arguments[i]);
+        const struct command_row *row = redis_find_name(index, request->arguments[i]);
         if (row != NULL) {
-            put_docs(row, writer);
+            put_docs(index, row, writer);
         }
     }
 }
 
-static void describe_keys(const struct resp_request *request, const struct resp_writer *writer)
+static void describe_keys(const struct redis_index *index, const struct resp_request *request,
+                          const struct resp_writer *writer)
 {
-    const bool has_flags = redis_find(request) != NULL &&
-                           redis_id(redis_find(request)) == REDIS_COMMAND_GETKEYSANDFLAGS;
+    const bool has_flags = redis_argument_is(request->arguments[1], "getkeysandflags");
     struct resp_request inner = {.arguments = request->arguments + 2, .count = request->count - 2};
-    const struct command_row *row = redis_find(&inner);
+    const struct command_row *row = redis_find(index, &inner);
     if (row == NULL) {
         resp_error(writer, "ERR Invalid command specified");
     } else if ((command_row_fixed_keys(row).first == 0 && (row->flags & ROW_MOVABLE_KEYS) == 0) ||
@@ -435,7 +453,8 @@ static bool read_filter(const struct resp_request *request, enum filter *ret_fil
 }
 
 /* COMMAND LIST. Unlike COMMAND INFO, the list includes subcommands. */
-static void describe_list(const struct resp_request *request, const struct resp_writer *writer)
+static void describe_list(const struct redis_index *index, const struct resp_request *request,
+                          const struct resp_writer *writer)
 {
     enum filter filter;
     struct slice argument;
@@ -445,28 +464,22 @@ static void describe_list(const struct resp_request *request, const struct resp_
     }
     size_t count = 0;
     const struct command_row *row;
-    for (size_t i = 0; (row = redis_row(i)) != NULL; i++) {
+    for (size_t i = 0; (row = redis_row(index, i)) != NULL; i++) {
         count += passes(row, filter, argument);
     }
     resp_array(writer, count);
-    for (size_t i = 0; (row = redis_row(i)) != NULL; i++) {
+    for (size_t i = 0; (row = redis_row(index, i)) != NULL; i++) {
         if (passes(row, filter, argument)) {
             resp_bulk_string(writer, row->name);
         }
     }
 }
 
-static void describe_count(const struct resp_request *request, const struct resp_writer *writer)
+static void describe_count(const struct redis_index *index, const struct resp_request *request,
+                           const struct resp_writer *writer)
 {
     (void)request;
-    resp_integer(writer, (int64_t)count_commands());
-}
-
-void redis_describe(const struct command_row *row, const struct resp_request *request,
-                    const struct resp_writer *writer)
-{
-    CHECK(row->redis != NULL && row->redis->describe != NULL);
-    row->redis->describe(request, writer);
+    resp_integer(writer, (int64_t)count_commands(index));
 }
 
 /* ---- rows ---- */
@@ -474,70 +487,70 @@ void redis_describe(const struct command_row *row, const struct resp_request *re
 static const struct command_row rows[] = {
     {.name = "command",
      .arity = -1,
-     .flags = ROW_LOADING | ROW_STALE | ROW_CONTAINER,
+     .flags = ROW_ANY_TIME | ROW_CONTAINER,
      .group = "server",
      .since = "2.8.13",
      .complexity = "O(N), N commands",
      .summary = "Describes all commands",
      .categories = "connection",
-     .redis = HANDLER(.id = REDIS_COMMAND, .describe = describe_info)},
+     .redis = HANDLER(.describe = describe_info)},
     {.name = "command|count",
      .arity = 2,
-     .flags = ROW_LOADING | ROW_STALE,
+     .flags = ROW_ANY_TIME,
      .group = "server",
      .since = "2.8.13",
      .complexity = "O(1)",
      .summary = "Returns the number of commands",
      .categories = "connection",
-     .redis = HANDLER(.id = REDIS_COMMAND_COUNT, .describe = describe_count)},
+     .redis = HANDLER(.describe = describe_count)},
     {.name = "command|docs",
      .arity = -2,
-     .flags = ROW_LOADING | ROW_STALE,
+     .flags = ROW_ANY_TIME,
      .group = "server",
      .since = "7.0.0",
      .complexity = "O(N), N commands in the request",
      .summary = "Documents commands",
      .syntax = "[command-name...]",
      .categories = "connection",
-     .redis = HANDLER(.id = REDIS_COMMAND_DOCS, .describe = describe_docs)},
+     .redis = HANDLER(.describe = describe_docs)},
     {.name = "command|getkeys",
      .arity = -4,
-     .flags = ROW_LOADING | ROW_STALE,
+     .flags = ROW_ANY_TIME,
      .group = "server",
      .since = "2.8.13",
      .complexity = "O(N), N arguments",
      .summary = "Returns the keys in a command's arguments",
      .categories = "connection",
-     .redis = HANDLER(.id = REDIS_COMMAND_GETKEYS, .describe = describe_keys)},
+     .redis = HANDLER(.describe = describe_keys)},
     {.name = "command|getkeysandflags",
      .arity = -4,
-     .flags = ROW_LOADING | ROW_STALE,
+     .flags = ROW_ANY_TIME,
      .group = "server",
      .since = "7.0.0",
      .complexity = "O(N), N arguments",
      .summary = "Returns the keys in a command's arguments, and what the command does with each",
      .categories = "connection",
-     .redis = HANDLER(.id = REDIS_COMMAND_GETKEYSANDFLAGS, .describe = describe_keys)},
+     .redis = HANDLER(.describe = describe_keys)},
     {.name = "command|info",
      .arity = -2,
-     .flags = ROW_LOADING | ROW_STALE,
+     .flags = ROW_ANY_TIME,
      .group = "server",
      .since = "2.8.13",
      .complexity = "O(N), N commands in the request",
      .summary = "Describes some commands, or all",
      .syntax = "[command-name...]",
      .categories = "connection",
-     .redis = HANDLER(.id = REDIS_COMMAND_INFO, .describe = describe_info)},
+     .redis = HANDLER(.describe = describe_info)},
     {.name = "command|list",
      .arity = -2,
-     .flags = ROW_LOADING | ROW_STALE,
+     .flags = ROW_ANY_TIME,
      .group = "server",
      .since = "7.0.0",
      .complexity = "O(N), N commands",
      .summary = "Returns the names of commands",
      .syntax = "[FILTERBY {MODULE module-name | ACLCAT category | PATTERN pattern}]",
      .categories = "connection",
-     .redis = HANDLER(.id = REDIS_COMMAND_LIST, .describe = describe_list)},
+     .redis = HANDLER(.describe = describe_list)},
 };
 
 const struct command_rows redis_command_rows = COMMAND_ROWS(rows);

@@ -4,9 +4,10 @@
 
 #include <stdlib.h>
 
-void command_stats_init(struct command_stats_table *table)
+void command_stats_init(struct command_stats_table *table, const struct redis_index *index)
 {
-    table->row_count = redis_row_count();
+    table->index = index;
+    table->row_count = index->count;
     table->stats = memory_new(table->row_count + 1, sizeof *table->stats);
 }
 
@@ -35,7 +36,7 @@ void command_stats_done(struct command_stats_table *table)
 struct command_stats *command_stats_of(const struct command_stats_table *table,
                                        const struct command_row *row)
 {
-    return &table->stats[row == NULL ? table->row_count : redis_row_index(row)];
+    return &table->stats[row == NULL ? table->row_count : redis_row_index(table->index, row)];
 }
 
 static void add(struct histogram **histogram, uint64_t duration_us, uint64_t count)

@@ -27,9 +27,10 @@ struct command_stats {
 struct command_stats_table {
     struct command_stats *stats;
     size_t row_count;
+    const struct redis_index *index;
 };
 
-void command_stats_init(struct command_stats_table *table);
+void command_stats_init(struct command_stats_table *table, const struct redis_index *index);
 void command_stats_done(struct command_stats_table *table);
 /* Removes all numbers. */
 void command_stats_clear(struct command_stats_table *table);

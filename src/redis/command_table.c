@@ -10,7 +10,6 @@
 #include "base/secret.h"
 #include "commands/translation.h"
 
-#include <endian.h>
 #include <stdio.h>
 
 enum {
@@ -21,136 +20,87 @@ enum {
 
 /* ---- finding ---- */
 
-/* The tables of this folder. */
-static const struct command_rows *const tables[] = {
-    &redis_connection_rows, &redis_server_rows, &redis_script_rows, &redis_pubsub_rows,
-    &redis_command_rows,    &redis_acl_rows,    &redis_help_rows,   &redis_admin_rows,
-};
-
-enum { TABLES = sizeof tables / sizeof tables[0] };
-
-/* Returns the tables one after the other: first those of the commands about keys, then those above.
- * Returns NULL after the last one. */
-static const struct command_rows *table_at(size_t index)
+/* Returns the place in the hash table that has a name in lower case, or else a free one. */
+static size_t place_of(const struct redis_index *index, const char *name, size_t size)
 {
-    const size_t about_keys = command_rows_count();
-    if (index < about_keys) {
-        return command_rows_at(index);
+    size_t place = hash_bytes(name, size) % REDIS_PLACES;
+    while (index->places[place] != 0 &&
+           strcmp(index->rows[index->places[place] - 1]->name, name) != 0) {
+        place = (place + 1) % REDIS_PLACES;
     }
-    return index - about_keys < TABLES ? tables[index - about_keys] : NULL;
+    return place;
 }
 
-/* Returns the first eight bytes of a name as a number. The numbers have the same order as the
- * names, and comparing them is faster. Most names differ in these bytes. */
-static uint64_t prefix_of(const char *name)
+static void add_rows(struct redis_index *index, const struct command_rows *table)
 {
-    uint64_t prefix;
-    memcpy(&prefix, name, sizeof prefix);
-    return be64toh(prefix);
+    for (size_t i = 0; i < table->count; i++) {
+        const struct command_row *row = &table->rows[i];
+        const size_t place = place_of(index, row->name, strlen(row->name));
+        CHECK(index->count < REDIS_ROWS_MAX && index->places[place] == 0);
+        index->rows[index->count++] = row;
+        index->places[place] = (uint16_t)index->count;
+    }
 }
 
-static const struct command_row *search(const struct command_rows *table, const char *name,
-                                        uint64_t prefix)
+void redis_index_init(struct redis_index *index, const struct command_rows *const *tables)
 {
-    const bool is_whole = (prefix & 0xff) == 0;
-    size_t from = 0;
-    size_t to = table->count;
-    while (from < to) {
-        size_t middle = from + (to - from) / 2;
-        const struct command_row *row = &table->rows[middle];
-        uint64_t found = prefix_of(row->name);
-        int order = prefix < found ? -1 : prefix > found;
-        if (order == 0 && !is_whole) {
-            order = strcmp(name, row->name);
-        }
-        if (order == 0) {
-            return row;
-        }
-        if (order < 0) {
-            to = middle;
-        } else {
-            from = middle + 1;
-        }
+    *index = (struct redis_index){.count = 0};
+    for (size_t i = 0; i < command_rows_count(); i++) {
+        add_rows(index, command_rows_at(i));
     }
-    return NULL;
+    for (; *tables != NULL; tables++) {
+        add_rows(index, *tables);
+    }
+    add_rows(index, &redis_command_rows);
+    add_rows(index, &redis_container_rows);
+    add_rows(index, &redis_refused_rows);
+}
+
+size_t redis_row_index(const struct redis_index *index, const struct command_row *row)
+{
+    return index->places[place_of(index, row->name, strlen(row->name))] - 1u;
 }
 
 /* Finds a name that does not contain the byte `excluded`. */
-static const struct command_row *find_without(struct slice name, char excluded)
+static const struct command_row *find_without(const struct redis_index *index, struct slice name,
+                                              char excluded)
 {
-    char lower[NAME_SIZE_MAX] = {0};
+    char lower[NAME_SIZE_MAX];
     if (name.size >= sizeof lower) {
         return NULL;
     }
     for (size_t i = 0; i < name.size; i++) {
-        char byte = (char)name.data[i];
+        const char byte = (char)name.data[i];
         if (byte == excluded || byte == '\0') {
             return NULL;
         }
         lower[i] = (char)(byte >= 'A' && byte <= 'Z' ? byte + 'a' - 'A' : byte);
     }
-    const uint64_t prefix = prefix_of(lower);
-    const struct command_row *row = NULL;
-    const struct command_rows *table;
-    for (size_t i = 0; row == NULL && (table = table_at(i)) != NULL; i++) {
-        row = search(table, lower, prefix);
-    }
-    return row;
+    lower[name.size] = '\0';
+    const size_t position = index->places[place_of(index, lower, name.size)];
+    return position == 0 ? NULL : index->rows[position - 1];
 }
 
-const struct command_row *redis_find_name(struct slice name)
+const struct command_row *redis_find_name(const struct redis_index *index, struct slice name)
 {
-    return find_without(name, '\0');
-}
-
-const struct command_row *redis_row(size_t index)
-{
-    const struct command_rows *table;
-    for (size_t i = 0; (table = table_at(i)) != NULL; i++) {
-        if (index < table->count) {
-            return &table->rows[index];
-        }
-        index -= table->count;
-    }
-    return NULL;
-}
-
-size_t redis_row_count(void)
-{
-    size_t count = 0;
-    const struct command_rows *table;
-    for (size_t i = 0; (table = table_at(i)) != NULL; i++) {
-        count += table->count;
-    }
-    return count;
-}
-
-size_t redis_row_index(const struct command_row *row)
-{
-    size_t before = 0;
-    const struct command_rows *table;
-    for (size_t i = 0; (table = table_at(i)) != NULL; i++) {
-        if (row >= table->rows && row < table->rows + table->count) {
-            return before + (size_t)(row - table->rows);
-        }
-        before += table->count;
-    }
-    UNREACHABLE();
+    return find_without(index, name, '\0');
 }
 
 /* Finds the command by the first argument. Excludes '|', because a client must not write
  * "client|list" as one word. */
-static const struct command_row *find_first(const struct resp_request *request)
+static const struct command_row *find_first(const struct redis_index *index,
+                                            const struct resp_request *request)
 {
-    return find_without(request->arguments[0], '|');
+    return find_without(index, request->arguments[0], '|');
 }
 
-const struct command_row *redis_find(const struct resp_request *request)
+const struct command_row *redis_find(const struct redis_index *index,
+                                     const struct resp_request *request)
 {
     if (request->count == 0) {
         return NULL;
     }
-    const struct command_row *row = find_first(request);
+    const struct command_row *row = find_first(index, request);
     if (row == NULL || request->count == 1 || (row->flags & ROW_CONTAINER) == 0) {
         return row;
     }
@@ -163,56 +113,7 @@ const struct command_row *redis_find(const struct resp_request *request)
     if (second.size > 0) {
         memcpy(name + size, second.data, second.size);
     }
-    return redis_find_name(slice_of(name, (size_t)size + second.size));
-}
-
-/* ---- the index ---- */
-
-/* Writes the name in lower case. Returns its hash, or 0 if no command has such a name. */
-static uint64_t hash_name(struct slice name, char lower[NAME_SIZE_MAX])
-{
-    if (name.size >= NAME_SIZE_MAX) {
-        return 0;
-    }
-    for (size_t i = 0; i < name.size; i++) {
-        const char byte = (char)name.data[i];
-        lower[i] = (char)(byte >= 'A' && byte <= 'Z' ? byte + 'a' - 'A' : byte);
-    }
-    lower[name.size] = '\0';
-    return hash_bytes(lower, name.size) | 1;
-}
-
-void redis_index_init(struct redis_index *index)
-{
-    const struct command_row *row;
-    for (size_t i = 0; (row = redis_row(i)) != NULL; i++) {
-        char lower[NAME_SIZE_MAX];
-        CHECK(i < REDIS_INDEX_SIZE / 2);
-        if (strchr(row->name, '|') != NULL) {
-            continue; /* redis_find finds subcommands. */
-        }
-        size_t place = hash_name(slice_of_string(row->name), lower) % REDIS_INDEX_SIZE;
-        while (index->rows[place] != NULL) {
-            place = (place + 1) % REDIS_INDEX_SIZE;
-        }
-        index->rows[place] = row;
-    }
-}
-
-const struct command_row *redis_index_find(const struct redis_index *index,
-                                           const struct resp_request *request)
-{
-    char lower[NAME_SIZE_MAX];
-    const uint64_t hash = hash_name(request->arguments[0], lower);
-    const struct command_row *row = NULL;
-    for (size_t place = hash % REDIS_INDEX_SIZE; hash != 0;
-         place = (place + 1) % REDIS_INDEX_SIZE) {
-        row = index->rows[place];
-        if (row == NULL || strcmp(row->name, lower) == 0) {
-            break;
-        }
-    }
-    return row == NULL || (row->flags & ROW_CONTAINER) == 0 ? row : redis_find(request);
+    return redis_find_name(index, slice_of(name, (size_t)size + second.size));
 }
 
 /* ---- checking ---- */
@@ -256,12 +157,12 @@ static void put_unknown_command(const struct resp_request *request,
                clipped(name, ERROR_ARGUMENTS_MAX), (const char *)name.data, arguments);
 }
 
-bool redis_check(const struct command_row *row, const struct resp_request *request,
-                 const struct resp_writer *writer)
+bool redis_check(const struct redis_index *index, const struct command_row *row,
+                 const struct resp_request *request, const struct resp_writer *writer)
 {
     CHECK(request->count > 0);
     if (row == NULL) {
-        const struct command_row *first = find_first(request);
+        const struct command_row *first = find_first(index, request);
         if (first != NULL) {
             put_unknown_subcommand(first, request->arguments[1], writer);
         } else {

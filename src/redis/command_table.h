@@ -1,8 +1,7 @@
 /*
  * The table of Redis's commands. One row says everything that is known of a command
- * (commands/command_row.h). The rows of commands about keys are in src/commands. Those here are of
- * commands about the connection or the server, and of scripts. They have an id: the connection
- * executes them itself.
+ * (commands/command_row.h). A row stands beside its function: those of commands about keys in
+ * src/commands, and those about connections, the server and scripts in src/front/redis.
  */
 #ifndef REDIS_COMMAND_TABLE_H
 #define REDIS_COMMAND_TABLE_H
@@ -16,58 +15,24 @@
 #define REDIS_VERSION_SPOKEN "7.0.15"
 #define REDIS_VERSION_NUMBER 0x07000f /* one byte for each part of the version */
 
-/* The commands that the connection executes itself. execute.c names the function for each id. */
+struct client_connection;
+struct redis_index;
+
+/* Redis lets clients send such a command while it loads its data, or has lost its primary. */
+enum { ROW_ANY_TIME = ROW_LOADING | ROW_STALE };
+
+/* The commands that features and scripts must recognise. A command needs an id only for that. */
 enum redis_id {
+    REDIS_OTHER,
     REDIS_FOR_STORE, /* The store executes the command, not the connection. */
-    REDIS_ACL_CAT,
     REDIS_ACL_DRYRUN,
-    REDIS_ACL_GENPASS,
     REDIS_ACL_GETUSER,
     REDIS_ACL_LIST,
-    REDIS_ACL_LOAD,
-    REDIS_ACL_LOG,
-    REDIS_ACL_SAVE,
     REDIS_ACL_USERS,
-    REDIS_ACL_WHOAMI,
     REDIS_AUTH,
-    REDIS_BGREWRITEAOF,
-    REDIS_BGSAVE,
     REDIS_CLIENT_CACHING,
-    REDIS_CLIENT_GETNAME,
-    REDIS_CLIENT_GETREDIR,
-    REDIS_CLIENT_ID,
-    REDIS_CLIENT_INFO,
-    REDIS_CLIENT_KILL,
-    REDIS_CLIENT_LIST,
-    REDIS_CLIENT_NO_EVICT,
-    REDIS_CLIENT_NO_TOUCH,
-    REDIS_CLIENT_PAUSE,
-    REDIS_CLIENT_REPLY,
     REDIS_CLIENT_SETINFO,
-    REDIS_CLIENT_SETNAME,
-    REDIS_CLIENT_TRACKING,
-    REDIS_CLIENT_TRACKINGINFO,
-    REDIS_CLIENT_UNBLOCK,
-    REDIS_CLIENT_UNPAUSE,
-    REDIS_CLUSTER_INFO,
-    REDIS_CLUSTER_KEYSLOT,
-    REDIS_CLUSTER_MYID,
-    REDIS_CLUSTER_MYSHARDID,
-    REDIS_CLUSTER_NODES,
-    REDIS_CLUSTER_SHARDS,
-    REDIS_CLUSTER_SLOTS,
-    REDIS_COMMAND,
-    REDIS_COMMAND_COUNT,
-    REDIS_COMMAND_DOCS,
-    REDIS_COMMAND_GETKEYS,
-    REDIS_COMMAND_GETKEYSANDFLAGS,
-    REDIS_COMMAND_INFO,
-    REDIS_COMMAND_LIST,
-    REDIS_CONFIG_GET,
-    REDIS_CONFIG_RESETSTAT,
-    REDIS_CONFIG_REWRITE,
     REDIS_CONFIG_SET,
-    REDIS_CONTAINER, /* any that has only subcommands, so it has no function */
     REDIS_DEBUG,
     REDIS_DISCARD,
     REDIS_ECHO,
@@ -75,81 +40,47 @@ enum redis_id {
     REDIS_EVAL_RO,
     REDIS_EVALSHA,
     REDIS_EVALSHA_RO,
-    REDIS_EXEC,
-    REDIS_FAILOVER,
     REDIS_FCALL,
-    REDIS_FCALL_RO,
+    REDIS_FCALL_RO, /* The last of those that run a script; the first is REDIS_EVAL. */
+    REDIS_EXEC,
     REDIS_FUNCTION_KILL,
     REDIS_FUNCTION_STATS,
     REDIS_HELLO,
-    REDIS_HELP, /* of any container */
     REDIS_INFO,
     REDIS_KV_FENCE,
-    REDIS_KV_SLOWLOG,
-    REDIS_LASTSAVE,
-    REDIS_LATENCY_DOCTOR,
-    REDIS_LATENCY_GRAPH,
-    REDIS_LATENCY_HISTOGRAM,
-    REDIS_LATENCY_HISTORY,
-    REDIS_LATENCY_LATEST,
-    REDIS_LATENCY_RESET,
-    REDIS_MEMORY_DOCTOR,
-    REDIS_MEMORY_MALLOC_STATS,
-    REDIS_MEMORY_PURGE,
-    REDIS_MEMORY_STATS,
-    REDIS_MODULE_LIST,
-    REDIS_MONITOR,
     REDIS_MULTI,
     REDIS_PING,
     REDIS_PSUBSCRIBE,
     REDIS_PUBLISH,
-    REDIS_PUBSUB_CHANNELS,
-    REDIS_PUBSUB_NUMPAT,
-    REDIS_PUBSUB_NUMSUB,
-    REDIS_PUBSUB_SHARDCHANNELS,
-    REDIS_PUBSUB_SHARDNUMSUB,
     REDIS_PUNSUBSCRIBE,
     REDIS_QUIT,
-    REDIS_READONLY,
-    REDIS_READWRITE,
-    REDIS_REFUSED, /* any that has a refusal */
     REDIS_RESET,
-    REDIS_ROLE,
-    REDIS_SAVE,
-    REDIS_SCRIPT_EXISTS,
-    REDIS_SCRIPT_FLUSH,
     REDIS_SCRIPT_KILL,
-    REDIS_SCRIPT_LOAD,
     REDIS_SELECT,
-    REDIS_SENTINEL_ADDRESS, /* get-master-addr-by-name */
-    REDIS_SENTINEL_MASTER,
-    REDIS_SENTINEL_MASTERS,
-    REDIS_SENTINEL_MYID,
-    REDIS_SENTINEL_REPLICAS,
-    REDIS_SENTINEL_SENTINELS,
-    REDIS_SENTINEL_SLAVES, /* the old name of REPLICAS, which clients still use */
-    REDIS_SHUTDOWN,
-    REDIS_SLOWLOG_GET,
-    REDIS_SLOWLOG_LEN,
-    REDIS_SLOWLOG_RESET,
     REDIS_SPUBLISH,
     REDIS_SSUBSCRIBE,
     REDIS_SUBSCRIBE,
     REDIS_SUNSUBSCRIBE,
     REDIS_TIME,
     REDIS_UNSUBSCRIBE,
-    REDIS_UNWATCH,
-    REDIS_WAIT,
-    REDIS_WAITAOF,
     REDIS_WATCH,
     REDIS_ID_COUNT,
 };
 
-/* How the connection executes a command itself. */
+/* These append the reply to the writer. The request has passed redis_check. */
+typedef void redis_function(struct client_connection *connection,
+                            const struct resp_request *request, const struct resp_writer *writer);
+typedef void redis_describe_function(const struct redis_index *index,
+                                     const struct resp_request *request,
+                                     const struct resp_writer *writer);
+
+/* How the connection executes a command itself. Without a function or a refusal, a feature takes
+ * the request by its id, as for MULTI and EVAL. */
 struct redis_handler {
+    redis_function *execute;
+    redis_describe_function *describe; /* It needs only the table, so scripts can use it, too. */
+    const char *refusal; /* why the command is always refused, and what to do instead */
     enum redis_id id;
-    void (*describe)(const struct resp_request *request, const struct resp_writer *writer);
-    const char *refusal; /* why the command is always refused, and what to do instead; or NULL */
 };
 
 #define HANDLER(...) (&(const struct redis_handler){__VA_ARGS__})
@@ -159,45 +90,57 @@ static inline enum redis_id redis_id(const struct command_row *row)
     return row->redis != NULL ? row->redis->id : REDIS_FOR_STORE;
 }
 
-/* The rows that the files of this folder define. command_table.c lists them all. */
-extern const struct command_rows redis_acl_rows;
-extern const struct command_rows redis_admin_rows;
-extern const struct command_rows redis_connection_rows;
-extern const struct command_rows redis_help_rows;
-extern const struct command_rows redis_server_rows;
+static inline bool redis_runs_script(const struct command_row *row)
+{
+    return redis_id(row) >= REDIS_EVAL && redis_id(row) <= REDIS_FCALL_RO;
+}
+
+/* Whether a command may change anything. Messages count, as in Redis, which replicates them. */
+static inline bool redis_may_write(const struct command_row *row)
+{
+    return (row->flags & ROW_WRITES) != 0 || redis_id(row) == REDIS_PUBLISH ||
+           redis_id(row) == REDIS_SPUBLISH ||
+           (redis_runs_script(row) && (row->flags & ROW_READS) == 0);
+}
+
+/* The rows that the files of this folder define. */
 extern const struct command_rows redis_command_rows;
-extern const struct command_rows redis_pubsub_rows;
-extern const struct command_rows redis_script_rows;
+extern const struct command_rows redis_container_rows;
+extern const struct command_rows redis_refused_rows;
 
 /* ---- finding a command ---- */
+
+enum { REDIS_ROWS_MAX = 512, REDIS_PLACES = 2 * REDIS_ROWS_MAX };
+
+/* All rows, and a hash table of their names. */
+struct redis_index {
+    const struct command_row *rows[REDIS_ROWS_MAX];
+    size_t count;
+    uint16_t places[REDIS_PLACES]; /* a position in `rows` plus 1; 0: the place is free */
+};
+
+/* Collects the rows of src/commands, of this folder, and of `tables`, which end with NULL. */
+void redis_index_init(struct redis_index *index, const struct command_rows *const *tables);
 
 /*
  * Returns the row of a request's command, in any case of letters. For a container it returns the
  * row of the subcommand, or the container's own if the subcommand is missing. Returns NULL if the
  * command or the subcommand is unknown.
  */
-const struct command_row *redis_find(const struct resp_request *request);
-
-/* The same faster, for the requests of clients: a table of hashes. */
-enum { REDIS_INDEX_SIZE = 1024 };
-
-struct redis_index {
-    const struct command_row *rows[REDIS_INDEX_SIZE]; /* NULL: the place is free */
-};
-
-void redis_index_init(struct redis_index *index);
-const struct command_row *redis_index_find(const struct redis_index *index,
-                                           const struct resp_request *request);
+const struct command_row *redis_find(const struct redis_index *index,
+                                     const struct resp_request *request);
 
 /* Returns the row with a name, which may be a subcommand's, "client|list"; or NULL. */
-const struct command_row *redis_find_name(struct slice name);
+const struct command_row *redis_find_name(const struct redis_index *index, struct slice name);
 
 /* Returns the row at a position, or NULL after the last row. */
-const struct command_row *redis_row(size_t index);
-size_t redis_row_count(void);
+static inline const struct command_row *redis_row(const struct redis_index *index, size_t position)
+{
+    return position < index->count ? index->rows[position] : NULL;
+}
 
 /* Returns the position of a row, so that redis_row finds it. */
-size_t redis_row_index(const struct command_row *row);
+size_t redis_row_index(const struct redis_index *index, const struct command_row *row);
 
 /* ---- checking a request ---- */
 
@@ -205,8 +148,8 @@ size_t redis_row_index(const struct command_row *row);
  * Returns true if the command is known and has a right number of arguments. Otherwise appends
  * redis-server's error. `row` is the result of redis_find.
  */
-bool redis_check(const struct command_row *row, const struct resp_request *request,
-                 const struct resp_writer *writer);
+bool redis_check(const struct redis_index *index, const struct command_row *row,
+                 const struct resp_request *request, const struct resp_writer *writer);
 
 /* Returns the places of a request's keys; none if the number of arguments is wrong. */
 struct key_places redis_key_places(const struct command_row *row,
@@ -227,12 +170,7 @@ bool redis_is_secret(const struct slice *arguments, size_t place);
 /* ---- describing commands: cmd_command.c, argument_spec.c ---- */
 
 /* Answers HELP of a container. */
-void redis_describe_container(const struct resp_request *request, const struct resp_writer *writer);
-
-/* Answers COMMAND and its subcommands, and HELP of any container. The request has passed
- * redis_check. */
-void redis_describe(const struct command_row *row, const struct resp_request *request,
-                    const struct resp_writer *writer);
+extern redis_describe_function redis_describe_container;
 
 /* Appends the arguments in the form of COMMAND DOCS. The row has a syntax. */
 void redis_put_arguments(const struct command_row *row, const struct resp_writer *writer);

@@ -190,7 +190,7 @@ static int redis_acl_check_cmd(lua_State *lua)
         .arguments = (const struct slice *)run->interpreter->arguments.data,
         .count = (size_t)lua_gettop(lua),
     };
-    const struct command_row *row = redis_find(&request);
+    const struct command_row *row = redis_find(run->state->index, &request);
     if (row == NULL) {
         return raise_text(lua, "ERR Invalid command passed to redis.acl_check_cmd()");
     }

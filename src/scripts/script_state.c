@@ -13,10 +13,12 @@ enum {
     REQUEST_SIZE_MAX = COMMAND_SIZE_MAX - 1024, /* of all commands that a request becomes */
 };
 
-void script_state_begin(struct script_state *state, const struct kv *store, uint64_t now_ms)
+void script_state_begin(struct script_state *state, const struct redis_index *index,
+                        const struct kv *store, uint64_t now_ms)
 {
     const uint64_t time_ms = kv_time_ms(store);
     *state = (struct script_state){
+        .index = index,
         .kv = kv_fork(store),
         .now_ms = now_ms > time_ms ? now_ms : time_ms,
         .pause_steps = STEPS_PER_PAUSE,
@@ -113,11 +115,6 @@ bool script_state_allows(const struct command_row *row)
     return (row->flags & ROW_SHOWS_REVISION) == 0;
 }
 
-static bool is_publish(const struct command_row *row)
-{
-    return row != NULL && (redis_id(row) == REDIS_PUBLISH || redis_id(row) == REDIS_SPUBLISH);
-}
-
 /* Checks that a script may make this request, or appends an error. */
 static bool is_allowed(const struct command_row *row, const struct resp_request *request,
                        bool read_only, const struct resp_writer *writer)
@@ -128,7 +125,7 @@ static bool is_allowed(const struct command_row *row, const struct resp_request 
         resp_error(writer, "ERR Wrong number of args calling Redis command from script");
     } else if ((row->flags & ROW_NOSCRIPT) != 0 && redis_id(row) != REDIS_SELECT) {
         resp_error(writer, "ERR This Redis command is not allowed from script");
-    } else if (read_only && ((row->flags & ROW_WRITES) != 0 || is_publish(row))) {
+    } else if (read_only && redis_may_write(row)) {
         resp_error(writer, "ERR Write commands are not allowed from read-only scripts.");
     } else {
         return true;
@@ -213,7 +210,7 @@ static bool execute_other(struct script_state *state, const struct command_row *
         return state->info != NULL;
     default:
         if (row->redis->describe != NULL) {
-            redis_describe(row, request, writer);
+            row->redis->describe(state->index, request, writer);
         }
         return row->redis->describe != NULL;
     }
@@ -255,7 +252,7 @@ static bool call(struct script_state *state, const struct command_row *row,
 void script_state_call(struct script_state *state, const struct resp_request *request,
                        bool read_only, const struct resp_writer *writer)
 {
-    const struct command_row *row = redis_find(request);
+    const struct command_row *row = redis_find(state->index, request);
     const uint64_t begun_us = state->clock_us == NULL ? 0 : state->clock_us(state);
     const size_t before = writer->out->size;
     state->work = WORK_PER_REQUEST;

@@ -20,6 +20,7 @@
 #include "scripts/script_calls.h"
 
 struct script_state {
+    const struct redis_index *index;
     struct kv *kv;    /* the fork */
     uint64_t work;    /* work that the last request caused, counted as in commands/work_budget.h */
     uint64_t now_ms;  /* cluster time */
@@ -67,7 +68,8 @@ struct script_state {
 
 enum { WORK_PER_STEP = 80 }; /* units of work (commands/work_budget.h) that count as one step */
 
-void script_state_begin(struct script_state *state, const struct kv *store, uint64_t now_ms);
+void script_state_begin(struct script_state *state, const struct redis_index *index,
+                        const struct kv *store, uint64_t now_ms);
 void script_state_done(struct script_state *state);
 
 /* Begins the next script or transaction. `seed` is for commands that choose something at random. */

@@ -14,6 +14,17 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 enum { PLACES_MAX = 64, PIECE_MAX = 24 };
 
+/* The rows of src/front/redis are missing, since they would need a whole server. */
+static const struct redis_index *rows(void)
+{
+    static const struct command_rows *const none[] = {NULL};
+    static struct redis_index index;
+    if (index.count == 0) {
+        redis_index_init(&index, none);
+    }
+    return &index;
+}
+
 /* Checks that one error was appended, as one line. */
 static void check_error(const struct buf *replies, size_t mark)
 {
@@ -31,9 +42,9 @@ static void use(const struct resp_request *request, const struct resp_writer *wr
     if (request->count == 0) {
         return;
     }
-    const struct command_row *row = redis_find(request);
+    const struct command_row *row = redis_find(rows(), request);
     size_t mark = writer->out->size;
-    if (!redis_check(row, request, writer)) {
+    if (!redis_check(rows(), row, request, writer)) {
         check_error(writer->out, mark);
         return;
     }
@@ -47,9 +58,9 @@ static void use(const struct resp_request *request, const struct resp_writer *wr
         CHECK(redis_slot(request->arguments[places[i]]) < 16384);
     }
     /* The description of all commands is long and always the same. */
-    bool is_about_commands = redis_id(row) >= REDIS_COMMAND && redis_id(row) <= REDIS_COMMAND_LIST;
+    bool is_about_commands = row->redis != NULL && row->redis->describe != NULL;
     if (is_about_commands && request->count > 2) {
-        redis_describe(row, request, writer);
+        row->redis->describe(rows(), request, writer);
         CHECK(writer->out->size > mark);
     }
 }

@@ -61,8 +61,8 @@ unit_tests = {
         'dependencies': [io, io_sim, openssl, threads],
         'helpers': [io_scenes, certificates],
     },
-    'redis': {'tests': ['access'], 'dependencies': redis},
-    'scripts': {'tests': ['library', 'script', 'script_libraries'], 'dependencies': scripts},
+    'redis': {'tests': ['access'], 'dependencies': [redis, front_redis]},
+    'scripts': {'tests': ['library', 'script', 'script_libraries'], 'dependencies': [scripts, front_redis]},
     'node': {
         'tests': ['node_clock', 'node_delays', 'node_memory', 'node_plan', 'node_waits'],
         'dependencies': node,

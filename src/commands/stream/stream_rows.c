@@ -1,5 +1,5 @@
 /* The table of the commands of streams. Containers with subcommands have their own rows in
- * src/redis/command_table_server.c. */
+ * src/redis/container_rows.c. */
 #include "commands/call.h"
 #include "commands/stream/stream_commands.h"
 

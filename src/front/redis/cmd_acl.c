@@ -41,8 +41,8 @@ static void put_wrong_arguments(const struct resp_request *request,
 
 /* ---- users ---- */
 
-void cmd_acl_list(struct client_connection *connection, const struct resp_request *request,
-                  const struct resp_writer *writer)
+static void cmd_acl_list(struct client_connection *connection, const struct resp_request *request,
+                         const struct resp_writer *writer)
 {
     const struct accounts *accounts = accounts_of(connection);
     struct buf text = {0};
@@ -56,8 +56,8 @@ void cmd_acl_list(struct client_connection *connection, const struct resp_reques
     buf_done(&text);
 }
 
-void cmd_acl_users(struct client_connection *connection, const struct resp_request *request,
-                   const struct resp_writer *writer)
+static void cmd_acl_users(struct client_connection *connection, const struct resp_request *request,
+                          const struct resp_writer *writer)
 {
     const struct accounts *accounts = accounts_of(connection);
     (void)request;
@@ -67,8 +67,8 @@ void cmd_acl_users(struct client_connection *connection, const struct resp_reque
     }
 }
 
-void cmd_acl_whoami(struct client_connection *connection, const struct resp_request *request,
-                    const struct resp_writer *writer)
+static void cmd_acl_whoami(struct client_connection *connection, const struct resp_request *request,
+                           const struct resp_writer *writer)
 {
     (void)request;
     resp_bulk_string(writer, connection->account->name);
@@ -107,8 +107,8 @@ static void put_flags(const struct user *user, const struct resp_writer *writer)
     }
 }
 
-void cmd_acl_getuser(struct client_connection *connection, const struct resp_request *request,
-                     const struct resp_writer *writer)
+static void cmd_acl_getuser(struct client_connection *connection,
+                            const struct resp_request *request, const struct resp_writer *writer)
 {
     const struct accounts *accounts = accounts_of(connection);
     const struct account *account = accounts_find(accounts, request->arguments[2]);
@@ -137,10 +137,11 @@ void cmd_acl_getuser(struct client_connection *connection, const struct resp_req
 /* ---- ACL DRYRUN ---- */
 
 /* Finds the command that the request asks about, or appends an error. */
-static const struct command_row *find_tried(const struct resp_request *tried,
+static const struct command_row *find_tried(const struct client_connection *connection,
+                                            const struct resp_request *tried,
                                             const struct resp_writer *writer)
 {
-    const struct command_row *row = redis_find(tried);
+    const struct command_row *row = redis_find(redis_index_of(connection->node), tried);
     if (row == NULL) {
         resp_error(writer, "ERR Command '%.*s' not found", (int)tried->arguments[0].size,
                    (const char *)tried->arguments[0].data);
@@ -153,8 +154,8 @@ static const struct command_row *find_tried(const struct resp_request *tried,
     return row;
 }
 
-void cmd_acl_dryrun(struct client_connection *connection, const struct resp_request *request,
-                    const struct resp_writer *writer)
+static void cmd_acl_dryrun(struct client_connection *connection, const struct resp_request *request,
+                           const struct resp_writer *writer)
 {
     const struct accounts *accounts = accounts_of(connection);
     const struct slice name = request->arguments[2];
@@ -165,7 +166,7 @@ void cmd_acl_dryrun(struct client_connection *connection, const struct resp_requ
     }
     const struct resp_request tried = {.arguments = request->arguments + 3,
                                        .count = request->count - 3};
-    const struct command_row *row = find_tried(&tried, writer);
+    const struct command_row *row = find_tried(connection, &tried, writer);
     if (row == NULL) {
         return;
     }
@@ -207,8 +208,8 @@ static bool is_listed(const struct access_commands *commands, size_t command, in
            commands->all[command].is_in_kvapp;
 }
 
-void cmd_acl_cat(struct client_connection *connection, const struct resp_request *request,
-                 const struct resp_writer *writer)
+static void cmd_acl_cat(struct client_connection *connection, const struct resp_request *request,
+                        const struct resp_writer *writer)
 {
     const struct access_commands *commands = &connection->node->front->redis->accounts.commands;
     if (request->count == 2) {
@@ -238,8 +239,8 @@ void cmd_acl_cat(struct client_connection *connection, const struct resp_request
     }
 }
 
-void cmd_acl_genpass(struct client_connection *connection, const struct resp_request *request,
-                     const struct resp_writer *writer)
+static void cmd_acl_genpass(struct client_connection *connection,
+                            const struct resp_request *request, const struct resp_writer *writer)
 {
     int64_t bits = PASSWORD_BITS_DEFAULT;
     if (request->count > 3) {
@@ -261,8 +262,8 @@ void cmd_acl_genpass(struct client_connection *connection, const struct resp_req
     }
 }
 
-void cmd_acl_log(struct client_connection *connection, const struct resp_request *request,
-                 const struct resp_writer *writer)
+static void cmd_acl_log(struct client_connection *connection, const struct resp_request *request,
+                        const struct resp_writer *writer)
 {
     struct acl_log *log = &connection->node->front->redis->acl_log;
     int64_t count = LOG_COUNT_DEFAULT;
@@ -281,8 +282,8 @@ void cmd_acl_log(struct client_connection *connection, const struct resp_request
 
 /* ACL LOAD and SAVE: a user is stored on a quorum when ACL SETUSER answers, so there is nothing to
  * load or to save. */
-void cmd_acl_file(struct client_connection *connection, const struct resp_request *request,
-                  const struct resp_writer *writer)
+static void cmd_acl_file(struct client_connection *connection, const struct resp_request *request,
+                         const struct resp_writer *writer)
 {
     (void)connection;
     (void)request;
@@ -364,3 +365,95 @@ bool acl_prepare(struct client_connection *connection, struct resp_request *requ
     put_request(server, rules, request);
     return true;
 }
+
+/* ---- rows ---- */
+
+static const struct command_row rows[] = {
+    {.name = "acl|cat",
+     .arity = -2,
+     .flags = ROW_NOSCRIPT | ROW_ANY_TIME,
+     .group = "server",
+     .since = "6.0.0",
+     .complexity = "O(N), N commands",
+     .summary = "Lists the categories of commands, or the commands in one",
+     .syntax = "[categoryname:string]",
+     .redis = HANDLER(.execute = cmd_acl_cat)},
+    {.name = "acl|dryrun",
+     .arity = -4,
+     .flags = ROW_NOSCRIPT | ROW_ANY_TIME | ROW_ADMIN,
+     .group = "server",
+     .since = "7.0.0",
+     .complexity = "O(N), N rules",
+     .summary = "Tells whether a user may execute a command, without executing it",
+     .syntax = "username command:string [arg...]",
+     .redis = HANDLER(.execute = cmd_acl_dryrun, .id = REDIS_ACL_DRYRUN)},
+    {.name = "acl|genpass",
+     .arity = -2,
+     .flags = ROW_NOSCRIPT | ROW_ANY_TIME,
+     .group = "server",
+     .since = "6.0.0",
+     .complexity = "O(1)",
+     .summary = "Makes a random password",
+     .syntax = "[bits:integer]",
+     .redis = HANDLER(.execute = cmd_acl_genpass)},
+    {.name = "acl|getuser",
+     .arity = 3,
+     .flags = ROW_NOSCRIPT | ROW_ANY_TIME | ROW_ADMIN,
+     .group = "server",
+     .since = "6.0.0",
+     .complexity = "O(N), N rules",
+     .summary = "Returns the rules of a user",
+     .syntax = "username",
+     .redis = HANDLER(.execute = cmd_acl_getuser, .id = REDIS_ACL_GETUSER)},
+    {.name = "acl|list",
+     .arity = 2,
+     .flags = ROW_NOSCRIPT | ROW_ANY_TIME | ROW_ADMIN,
+     .group = "server",
+     .since = "6.0.0",
+     .complexity = "O(N), N users",
+     .summary = "Returns all users with their rules",
+     .redis = HANDLER(.execute = cmd_acl_list, .id = REDIS_ACL_LIST)},
+    {.name = "acl|load",
+     .arity = 2,
+     .flags = ROW_NOSCRIPT | ROW_ANY_TIME | ROW_ADMIN,
+     .group = "server",
+     .since = "6.0.0",
+     .complexity = "O(1)",
+     .summary = "Does nothing: every change of a user is stored at once",
+     .redis = HANDLER(.execute = cmd_acl_file)},
+    {.name = "acl|log",
+     .arity = -2,
+     .flags = ROW_NOSCRIPT | ROW_ANY_TIME | ROW_ADMIN,
+     .group = "server",
+     .since = "6.0.0",
+     .complexity = "O(N), N entries",
+     .summary = "Returns what users were not allowed to do on this server",
+     .syntax = "[count:integer | RESET]",
+     .redis = HANDLER(.execute = cmd_acl_log)},
+    {.name = "acl|save",
+     .arity = 2,
+     .flags = ROW_NOSCRIPT | ROW_ANY_TIME | ROW_ADMIN,
+     .group = "server",
+     .since = "6.0.0",
+     .complexity = "O(1)",
+     .summary = "Does nothing: every change of a user is stored at once",
+     .redis = HANDLER(.execute = cmd_acl_file)},
+    {.name = "acl|users",
+     .arity = 2,
+     .flags = ROW_NOSCRIPT | ROW_ANY_TIME | ROW_ADMIN,
+     .group = "server",
+     .since = "6.0.0",
+     .complexity = "O(N), N users",
+     .summary = "Returns the names of all users",
+     .redis = HANDLER(.execute = cmd_acl_users, .id = REDIS_ACL_USERS)},
+    {.name = "acl|whoami",
+     .arity = 2,
+     .flags = ROW_NOSCRIPT | ROW_ANY_TIME,
+     .group = "server",
+     .since = "6.0.0",
+     .complexity = "O(1)",
+     .summary = "Returns the user of the connection",
+     .redis = HANDLER(.execute = cmd_acl_whoami)},
+};
+
+const struct command_rows redis_acl_rows = COMMAND_ROWS(rows);

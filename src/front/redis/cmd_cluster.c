@@ -11,8 +11,8 @@
 
 enum { SLOTS = 16384 };
 
-void cmd_cluster_info(struct client_connection *connection, const struct resp_request *request,
-                      const struct resp_writer *writer)
+static void cmd_cluster_info(struct client_connection *connection,
+                             const struct resp_request *request, const struct resp_writer *writer)
 {
     (void)request;
     const struct kvapp_node *node = connection->node;
@@ -32,15 +32,16 @@ void cmd_cluster_info(struct client_connection *connection, const struct resp_re
     buf_done(&text);
 }
 
-void cmd_cluster_keyslot(struct client_connection *connection, const struct resp_request *request,
-                         const struct resp_writer *writer)
+static void cmd_cluster_keyslot(struct client_connection *connection,
+                                const struct resp_request *request,
+                                const struct resp_writer *writer)
 {
     (void)connection;
     resp_integer(writer, redis_slot(request->arguments[2]));
 }
 
-void cmd_cluster_myid(struct client_connection *connection, const struct resp_request *request,
-                      const struct resp_writer *writer)
+static void cmd_cluster_myid(struct client_connection *connection,
+                             const struct resp_request *request, const struct resp_writer *writer)
 {
     (void)request;
     char id[MEMBER_ID_SIZE];
@@ -48,8 +49,9 @@ void cmd_cluster_myid(struct client_connection *connection, const struct resp_re
     resp_bulk_string(writer, id);
 }
 
-void cmd_cluster_myshardid(struct client_connection *connection, const struct resp_request *request,
-                           const struct resp_writer *writer)
+static void cmd_cluster_myshardid(struct client_connection *connection,
+                                  const struct resp_request *request,
+                                  const struct resp_writer *writer)
 {
     (void)request;
     char id[MEMBER_ID_SIZE];
@@ -57,8 +59,8 @@ void cmd_cluster_myshardid(struct client_connection *connection, const struct re
     resp_bulk_string(writer, id);
 }
 
-void cmd_cluster_nodes(struct client_connection *connection, const struct resp_request *request,
-                       const struct resp_writer *writer)
+static void cmd_cluster_nodes(struct client_connection *connection,
+                              const struct resp_request *request, const struct resp_writer *writer)
 {
     (void)request;
     struct kvapp_node *node = connection->node;
@@ -98,8 +100,8 @@ static size_t list_leader_first(struct kvapp_node *node,
     return 1 + members_list(node, members[0].id, members + 1);
 }
 
-void cmd_cluster_slots(struct client_connection *connection, const struct resp_request *request,
-                       const struct resp_writer *writer)
+static void cmd_cluster_slots(struct client_connection *connection,
+                              const struct resp_request *request, const struct resp_writer *writer)
 {
     (void)request;
     struct kvapp_node *node = connection->node;
@@ -124,8 +126,8 @@ void cmd_cluster_slots(struct client_connection *connection, const struct resp_r
     }
 }
 
-void cmd_cluster_shards(struct client_connection *connection, const struct resp_request *request,
-                        const struct resp_writer *writer)
+static void cmd_cluster_shards(struct client_connection *connection,
+                               const struct resp_request *request, const struct resp_writer *writer)
 {
     (void)request;
     struct kvapp_node *node = connection->node;
@@ -164,16 +166,106 @@ void cmd_cluster_shards(struct client_connection *connection, const struct resp_
 }
 
 /* Every server answers reads with the latest state, so there is no mode to change. */
-void cmd_readonly(struct client_connection *connection, const struct resp_request *request,
-                  const struct resp_writer *writer)
+static void cmd_readonly(struct client_connection *connection, const struct resp_request *request,
+                         const struct resp_writer *writer)
 {
     (void)connection;
     (void)request;
     resp_status(writer, "OK");
 }
 
-void cmd_readwrite(struct client_connection *connection, const struct resp_request *request,
-                   const struct resp_writer *writer)
+static void cmd_readwrite(struct client_connection *connection, const struct resp_request *request,
+                          const struct resp_writer *writer)
 {
     cmd_readonly(connection, request, writer);
 }
+
+/* ---- rows ---- */
+
+static const struct command_row rows[] = {
+    {.name = "cluster|info",
+     .arity = 2,
+     .flags = ROW_STALE,
+     .group = "cluster",
+     .since = "3.0.0",
+     .complexity = "O(1)",
+     .summary = "Returns the state of the cluster",
+     .redis = HANDLER(.execute = cmd_cluster_info)},
+    {.name = "cluster|keyslot",
+     .arity = 3,
+     .flags = ROW_STALE,
+     .group = "cluster",
+     .since = "3.0.0",
+     .complexity = "O(N), N bytes of the key",
+     .summary = "Returns the hash slot of a key",
+     .syntax = "key:string",
+     .redis = HANDLER(.execute = cmd_cluster_keyslot)},
+    {.name = "cluster|myid",
+     .arity = 2,
+     .flags = ROW_STALE,
+     .group = "cluster",
+     .since = "3.0.0",
+     .complexity = "O(1)",
+     .summary = "Returns the id of this server",
+     .redis = HANDLER(.execute = cmd_cluster_myid)},
+    {.name = "cluster|myshardid",
+     .arity = 2,
+     .flags = ROW_ANY_TIME,
+     .group = "cluster",
+     .since = "7.2.0",
+     .complexity = "O(1)",
+     .summary = "Returns the id of the one shard, which is the same on all servers",
+     .redis = HANDLER(.execute = cmd_cluster_myshardid)},
+    {.name = "cluster|nodes",
+     .arity = 2,
+     .flags = ROW_STALE,
+     .group = "cluster",
+     .since = "3.0.0",
+     .complexity = "O(N), N servers",
+     .summary = "Describes each server in one line",
+     .redis = HANDLER(.execute = cmd_cluster_nodes)},
+    {.name = "cluster|shards",
+     .arity = 2,
+     .flags = ROW_STALE,
+     .group = "cluster",
+     .since = "7.0.0",
+     .complexity = "O(N), N servers",
+     .summary = "Returns the slots and their servers, with health",
+     .redis = HANDLER(.execute = cmd_cluster_shards)},
+    {.name = "cluster|slots",
+     .arity = 2,
+     .flags = ROW_STALE,
+     .group = "cluster",
+     .since = "3.0.0",
+     .complexity = "O(N), N servers",
+     .summary = "Returns the slots and their servers",
+     .redis = HANDLER(.execute = cmd_cluster_slots)},
+    {.name = "readonly",
+     .arity = 1,
+     .flags = ROW_ANY_TIME | ROW_FAST,
+     .group = "cluster",
+     .since = "3.0.0",
+     .complexity = "O(1)",
+     .summary = "Allows reads from a follower on this connection",
+     .categories = "connection",
+     .redis = HANDLER(.execute = cmd_readonly)},
+    {.name = "readwrite",
+     .arity = 1,
+     .flags = ROW_ANY_TIME | ROW_FAST,
+     .group = "cluster",
+     .since = "3.0.0",
+     .complexity = "O(1)",
+     .summary = "Ends READONLY",
+     .categories = "connection",
+     .redis = HANDLER(.execute = cmd_readwrite)},
+    {.name = "sentinel|myid",
+     .arity = 2,
+     .group = "sentinel",
+     .since = "6.2.0",
+     .complexity = "O(1)",
+     .summary = "Returns the id of this server",
+     .categories = "connection",
+     .redis = HANDLER(.execute = cmd_cluster_myid)},
+};
+
+const struct command_rows redis_cluster_rows = COMMAND_ROWS(rows);

@@ -13,8 +13,8 @@
 
 /* ---- HELLO, AUTH ---- */
 
-void cmd_auth(struct client_connection *connection, const struct resp_request *request,
-              const struct resp_writer *writer)
+static void cmd_auth(struct client_connection *connection, const struct resp_request *request,
+                     const struct resp_writer *writer)
 {
     const struct account *account = accounts_default(&connection->node->front->redis->accounts);
     if (request->count > 3) {
@@ -77,8 +77,8 @@ static bool read_hello(struct client_connection *connection, const struct resp_r
     return true;
 }
 
-void cmd_hello(struct client_connection *connection, const struct resp_request *request,
-               const struct resp_writer *writer)
+static void cmd_hello(struct client_connection *connection, const struct resp_request *request,
+                      const struct resp_writer *writer)
 {
     struct redis_connection *redis = redis_of(connection);
     if (!read_hello(connection, request, writer)) {
@@ -105,8 +105,8 @@ void cmd_hello(struct client_connection *connection, const struct resp_request *
 
 /* ---- SELECT ---- */
 
-void cmd_select(struct client_connection *connection, const struct resp_request *request,
-                const struct resp_writer *writer)
+static void cmd_select(struct client_connection *connection, const struct resp_request *request,
+                       const struct resp_writer *writer)
 {
     if (redis_parse_database(request->arguments[1], writer, &redis_of(connection)->database)) {
         resp_status(writer, "OK");
@@ -115,8 +115,8 @@ void cmd_select(struct client_connection *connection, const struct resp_request 
 
 /* ---- PING, ECHO, QUIT, RESET ---- */
 
-void cmd_ping(struct client_connection *connection, const struct resp_request *request,
-              const struct resp_writer *writer)
+static void cmd_ping(struct client_connection *connection, const struct resp_request *request,
+                     const struct resp_writer *writer)
 {
     if (request->count <= 2 && redis_of(connection)->mode == REDIS_MODE_SUBSCRIBED) {
         /* In RESP2 the reply has the form of a message, so that clients can tell them apart. */
@@ -128,23 +128,23 @@ void cmd_ping(struct client_connection *connection, const struct resp_request *r
     }
 }
 
-void cmd_echo(struct client_connection *connection, const struct resp_request *request,
-              const struct resp_writer *writer)
+static void cmd_echo(struct client_connection *connection, const struct resp_request *request,
+                     const struct resp_writer *writer)
 {
     (void)connection;
     resp_bulk(writer, request->arguments[1]);
 }
 
-void cmd_quit(struct client_connection *connection, const struct resp_request *request,
-              const struct resp_writer *writer)
+static void cmd_quit(struct client_connection *connection, const struct resp_request *request,
+                     const struct resp_writer *writer)
 {
     (void)request;
     redis_of(connection)->is_ending = true;
     resp_status(writer, "OK");
 }
 
-void cmd_reset(struct client_connection *connection, const struct resp_request *request,
-               const struct resp_writer *writer)
+static void cmd_reset(struct client_connection *connection, const struct resp_request *request,
+                      const struct resp_writer *writer)
 {
     (void)request;
     struct redis_connection *redis = redis_of(connection);
@@ -157,3 +157,71 @@ void cmd_reset(struct client_connection *connection, const struct resp_request *
     FEATURES_CALL(reset, connection)
     resp_status(writer, "RESET");
 }
+
+/* ---- rows ---- */
+
+static const struct command_row rows[] = {
+    {.name = "auth",
+     .arity = -2,
+     .flags = ROW_NOSCRIPT | ROW_ANY_TIME | ROW_FAST | ROW_NO_AUTH | ROW_ALLOW_BUSY,
+     .group = "connection",
+     .since = "1.0.0",
+     .complexity = "O(1)",
+     .summary = "Authenticates the connection",
+     .syntax = "[username] password",
+     .redis = HANDLER(.execute = cmd_auth, .id = REDIS_AUTH)},
+    {.name = "echo",
+     .arity = 2,
+     .flags = ROW_ANY_TIME | ROW_FAST,
+     .group = "connection",
+     .since = "1.0.0",
+     .complexity = "O(1)",
+     .summary = "Returns its argument",
+     .syntax = "message",
+     .redis = HANDLER(.execute = cmd_echo, .id = REDIS_ECHO)},
+    {.name = "hello",
+     .arity = -1,
+     .flags = ROW_NOSCRIPT | ROW_ANY_TIME | ROW_FAST | ROW_NO_AUTH | ROW_ALLOW_BUSY,
+     .group = "connection",
+     .since = "6.0.0",
+     .complexity = "O(1)",
+     .summary = "Chooses the protocol version, and can authenticate and name the connection",
+     .syntax = "[protover [AUTH {username password}] [SETNAME clientname]]",
+     .redis = HANDLER(.execute = cmd_hello, .id = REDIS_HELLO)},
+    {.name = "ping",
+     .arity = -1,
+     .flags = ROW_FAST,
+     .group = "connection",
+     .since = "1.0.0",
+     .complexity = "O(1)",
+     .summary = "Returns PONG, or its argument",
+     .syntax = "[message]",
+     .redis = HANDLER(.execute = cmd_ping, .id = REDIS_PING)},
+    {.name = "quit",
+     .arity = -1,
+     .flags = ROW_NOSCRIPT | ROW_ANY_TIME | ROW_FAST | ROW_NO_AUTH | ROW_ALLOW_BUSY,
+     .group = "connection",
+     .since = "1.0.0",
+     .complexity = "O(1)",
+     .summary = "Closes the connection",
+     .redis = HANDLER(.execute = cmd_quit, .id = REDIS_QUIT)},
+    {.name = "reset",
+     .arity = 1,
+     .flags = ROW_NOSCRIPT | ROW_ANY_TIME | ROW_FAST | ROW_NO_AUTH | ROW_ALLOW_BUSY,
+     .group = "connection",
+     .since = "6.2.0",
+     .complexity = "O(1)",
+     .summary = "Resets the connection to its initial state",
+     .redis = HANDLER(.execute = cmd_reset, .id = REDIS_RESET)},
+    {.name = "select",
+     .arity = 2,
+     .flags = ROW_ANY_TIME | ROW_FAST,
+     .group = "connection",
+     .since = "1.0.0",
+     .complexity = "O(1)",
+     .summary = "Selects a database; the only one is 0",
+     .syntax = "index",
+     .redis = HANDLER(.execute = cmd_select, .id = REDIS_SELECT)},
+};
+
+const struct command_rows redis_connection_rows = COMMAND_ROWS(rows);

@@ -90,8 +90,8 @@ bool function_prepare(struct client_connection *connection, struct resp_request 
                                            : prepare_restore(server, request, writer);
 }
 
-void cmd_function_stats(struct client_connection *connection, const struct resp_request *request,
-                        const struct resp_writer *writer)
+static void cmd_function_stats(struct client_connection *connection,
+                               const struct resp_request *request, const struct resp_writer *writer)
 {
     const struct kv *kv = connection->node->machine.kv;
     (void)request;
@@ -107,3 +107,18 @@ void cmd_function_stats(struct client_connection *connection, const struct resp_
     resp_bulk_string(writer, "functions_count");
     resp_integer(writer, (int64_t)kv_database_counts(kv, FUNCTIONS_DATABASE).stored);
 }
+
+/* ---- rows ---- */
+
+static const struct command_row rows[] = {
+    {.name = "function|stats",
+     .arity = 2,
+     .flags = ROW_NOSCRIPT | ROW_ALLOW_BUSY,
+     .group = "scripting",
+     .since = "7.0.0",
+     .complexity = "O(1)",
+     .summary = "Returns the running function, and how many functions and libraries there are",
+     .redis = HANDLER(.execute = cmd_function_stats, .id = REDIS_FUNCTION_STATS)},
+};
+
+const struct command_rows redis_function_rows = COMMAND_ROWS(rows);

@@ -50,8 +50,8 @@ static bool is_requested(const struct section *section, const struct resp_reques
     return request->count == 1 && !section->is_extra;
 }
 
-void cmd_info(struct client_connection *connection, const struct resp_request *request,
-              const struct resp_writer *writer)
+static void cmd_info(struct client_connection *connection, const struct resp_request *request,
+                     const struct resp_writer *writer)
 {
     info_write(connection->node, request, writer);
 }
@@ -69,3 +69,20 @@ void info_write(struct kvapp_node *node, const struct resp_request *request,
     resp_verbatim(writer, buf_slice(&text));
     buf_done(&text);
 }
+
+/* ---- rows ---- */
+
+static const struct command_row rows[] = {
+    {.name = "info",
+     .arity = -1,
+     .flags = ROW_ANY_TIME | ROW_BEGINS_BATCH,
+     .group = "server",
+     .since = "1.0.0",
+     .complexity = "O(1)",
+     .summary = "Shows how the server is doing, by section",
+     .syntax = "[section...]",
+     .categories = "dangerous",
+     .redis = HANDLER(.execute = cmd_info, .id = REDIS_INFO)},
+};
+
+const struct command_rows redis_info_rows = COMMAND_ROWS(rows);

@@ -68,8 +68,8 @@ static const struct latency_series *find_series(const struct kvapp_node *node, s
     return NULL;
 }
 
-void cmd_latency_latest(struct client_connection *connection, const struct resp_request *request,
-                        const struct resp_writer *writer)
+static void cmd_latency_latest(struct client_connection *connection,
+                               const struct resp_request *request, const struct resp_writer *writer)
 {
     (void)request;
     struct latency_series *const *all = connection->node->latency.series;
@@ -91,8 +91,9 @@ void cmd_latency_latest(struct client_connection *connection, const struct resp_
     }
 }
 
-void cmd_latency_history(struct client_connection *connection, const struct resp_request *request,
-                         const struct resp_writer *writer)
+static void cmd_latency_history(struct client_connection *connection,
+                                const struct resp_request *request,
+                                const struct resp_writer *writer)
 {
     struct latency_sample samples[LATENCY_SAMPLES_MAX];
     const size_t count =
@@ -105,8 +106,8 @@ void cmd_latency_history(struct client_connection *connection, const struct resp
     }
 }
 
-void cmd_latency_reset(struct client_connection *connection, const struct resp_request *request,
-                       const struct resp_writer *writer)
+static void cmd_latency_reset(struct client_connection *connection,
+                              const struct resp_request *request, const struct resp_writer *writer)
 {
     struct latency_series **all = connection->node->latency.series;
     int64_t count = 0;
@@ -178,8 +179,8 @@ static void put_labels(const struct latency_sample *samples, size_t count, uint6
     }
 }
 
-void cmd_latency_graph(struct client_connection *connection, const struct resp_request *request,
-                       const struct resp_writer *writer)
+static void cmd_latency_graph(struct client_connection *connection,
+                              const struct resp_request *request, const struct resp_writer *writer)
 {
     const struct slice name = request->arguments[2];
     const struct latency_series *series = find_series(connection->node, name);
@@ -241,8 +242,8 @@ static void describe_event(const struct latency_series *series, const char *name
               series->max_ms);
 }
 
-void cmd_latency_doctor(struct client_connection *connection, const struct resp_request *request,
-                        const struct resp_writer *writer)
+static void cmd_latency_doctor(struct client_connection *connection,
+                               const struct resp_request *request, const struct resp_writer *writer)
 {
     (void)request;
     const struct kvapp_node *node = connection->node;
@@ -320,14 +321,15 @@ static bool is_wanted(const struct command_row *row, const struct resp_request *
     return request->count == 2;
 }
 
-void cmd_latency_histogram(struct client_connection *connection, const struct resp_request *request,
-                           const struct resp_writer *writer)
+static void cmd_latency_histogram(struct client_connection *connection,
+                                  const struct resp_request *request,
+                                  const struct resp_writer *writer)
 {
     struct buf commands = {0};
     const struct resp_writer commands_writer = {.out = &commands, .version = writer->version};
     size_t count = 0;
     const struct command_row *row;
-    for (size_t i = 0; (row = redis_row(i)) != NULL; i++) {
+    for (size_t i = 0; (row = redis_row(redis_index_of(connection->node), i)) != NULL; i++) {
         struct command_stats stats = {0};
         if (is_wanted(row, request)) {
             stats = server_stats_command(connection->node, row);
@@ -342,3 +344,62 @@ void cmd_latency_histogram(struct client_connection *connection, const struct re
     buf_append_slice(writer->out, buf_slice(&commands));
     buf_done(&commands);
 }
+
+/* ---- rows ---- */
+
+static const struct command_row rows[] = {
+    {.name = "latency|doctor",
+     .arity = 2,
+     .flags = ROW_ADMIN | ROW_NOSCRIPT | ROW_ANY_TIME,
+     .group = "server",
+     .since = "2.8.13",
+     .complexity = "O(1)",
+     .summary = "Describes the events, with advice",
+     .redis = HANDLER(.execute = cmd_latency_doctor)},
+    {.name = "latency|graph",
+     .arity = 3,
+     .flags = ROW_ADMIN | ROW_NOSCRIPT | ROW_ANY_TIME,
+     .group = "server",
+     .since = "2.8.13",
+     .complexity = "O(1)",
+     .summary = "Draws how long the events of one kind took",
+     .syntax = "event",
+     .redis = HANDLER(.execute = cmd_latency_graph)},
+    {.name = "latency|histogram",
+     .arity = -2,
+     .flags = ROW_ADMIN | ROW_NOSCRIPT | ROW_ANY_TIME | ROW_BEGINS_BATCH,
+     .group = "server",
+     .since = "7.0.0",
+     .complexity = "O(N), N commands",
+     .summary = "Returns how long the requests of each command took",
+     .syntax = "[command...]",
+     .redis = HANDLER(.execute = cmd_latency_histogram)},
+    {.name = "latency|history",
+     .arity = 3,
+     .flags = ROW_ADMIN | ROW_NOSCRIPT | ROW_ANY_TIME,
+     .group = "server",
+     .since = "2.8.13",
+     .complexity = "O(1)",
+     .summary = "Returns how long the events of one kind took",
+     .syntax = "event",
+     .redis = HANDLER(.execute = cmd_latency_history)},
+    {.name = "latency|latest",
+     .arity = 2,
+     .flags = ROW_ADMIN | ROW_NOSCRIPT | ROW_ANY_TIME,
+     .group = "server",
+     .since = "2.8.13",
+     .complexity = "O(1)",
+     .summary = "Returns the newest event of each kind",
+     .redis = HANDLER(.execute = cmd_latency_latest)},
+    {.name = "latency|reset",
+     .arity = -2,
+     .flags = ROW_ADMIN | ROW_NOSCRIPT | ROW_ANY_TIME,
+     .group = "server",
+     .since = "2.8.13",
+     .complexity = "O(1)",
+     .summary = "Removes the events of some kinds, or of all",
+     .syntax = "[event...]",
+     .redis = HANDLER(.execute = cmd_latency_reset)},
+};
+
+const struct command_rows redis_latency_rows = COMMAND_ROWS(rows);

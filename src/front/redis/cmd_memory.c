@@ -14,8 +14,8 @@ static void put_number(const struct resp_writer *writer, const char *name, uint6
     resp_integer(writer, (int64_t)value);
 }
 
-void cmd_memory_stats(struct client_connection *connection, const struct resp_request *request,
-                      const struct resp_writer *writer)
+static void cmd_memory_stats(struct client_connection *connection,
+                             const struct resp_request *request, const struct resp_writer *writer)
 {
     (void)request;
     const struct kvapp_node *node = connection->node;
@@ -31,8 +31,8 @@ void cmd_memory_stats(struct client_connection *connection, const struct resp_re
     put_number(writer, "dataset.bytes", use.dataset);
 }
 
-void cmd_memory_doctor(struct client_connection *connection, const struct resp_request *request,
-                       const struct resp_writer *writer)
+static void cmd_memory_doctor(struct client_connection *connection,
+                              const struct resp_request *request, const struct resp_writer *writer)
 {
     (void)request;
     struct health health;
@@ -51,8 +51,8 @@ void cmd_memory_doctor(struct client_connection *connection, const struct resp_r
     buf_done(&text);
 }
 
-void cmd_memory_purge(struct client_connection *connection, const struct resp_request *request,
-                      const struct resp_writer *writer)
+static void cmd_memory_purge(struct client_connection *connection,
+                             const struct resp_request *request, const struct resp_writer *writer)
 {
     (void)connection;
     (void)request;
@@ -60,8 +60,9 @@ void cmd_memory_purge(struct client_connection *connection, const struct resp_re
     resp_status(writer, "OK");
 }
 
-void cmd_memory_malloc_stats(struct client_connection *connection,
-                             const struct resp_request *request, const struct resp_writer *writer)
+static void cmd_memory_malloc_stats(struct client_connection *connection,
+                                    const struct resp_request *request,
+                                    const struct resp_writer *writer)
 {
     (void)connection;
     (void)request;
@@ -78,3 +79,38 @@ void cmd_memory_malloc_stats(struct client_connection *connection,
     resp_verbatim(writer, buf_slice(&text));
     buf_done(&text);
 }
+
+/* ---- rows ---- */
+
+static const struct command_row rows[] = {
+    {.name = "memory|doctor",
+     .arity = 2,
+     .group = "server",
+     .since = "4.0.0",
+     .complexity = "O(1)",
+     .summary = "Says whether memory is short",
+     .redis = HANDLER(.execute = cmd_memory_doctor)},
+    {.name = "memory|malloc-stats",
+     .arity = 2,
+     .group = "server",
+     .since = "4.0.0",
+     .complexity = "O(1)",
+     .summary = "Returns how much memory the C library has from the system",
+     .redis = HANDLER(.execute = cmd_memory_malloc_stats)},
+    {.name = "memory|purge",
+     .arity = 2,
+     .group = "server",
+     .since = "4.0.0",
+     .complexity = "O(N), N pieces of free memory",
+     .summary = "Returns free memory to the system",
+     .redis = HANDLER(.execute = cmd_memory_purge)},
+    {.name = "memory|stats",
+     .arity = 2,
+     .group = "server",
+     .since = "4.0.0",
+     .complexity = "O(1)",
+     .summary = "Returns what the server uses memory for",
+     .redis = HANDLER(.execute = cmd_memory_stats)},
+};
+
+const struct command_rows redis_memory_rows = COMMAND_ROWS(rows);

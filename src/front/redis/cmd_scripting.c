@@ -17,11 +17,6 @@ static bool is_fcall(const struct command_row *row)
     return redis_id(row) == REDIS_FCALL || redis_id(row) == REDIS_FCALL_RO;
 }
 
-bool redis_runs_script(const struct command_row *row)
-{
-    return (redis_id(row) >= REDIS_EVAL && redis_id(row) <= REDIS_EVALSHA_RO) || is_fcall(row);
-}
-
 /* Adds a script to the cache. False: appended an error, since the text does not compile. */
 static bool cache_script(struct kvapp_node *node, struct slice text,
                          char ret_digest[SCRIPT_DIGEST_SIZE + 1], const struct resp_writer *writer)
@@ -133,8 +128,8 @@ bool large_translate(struct client_connection *connection, const struct resp_req
 
 /* ---- SCRIPT ---- */
 
-void cmd_script_load(struct client_connection *connection, const struct resp_request *request,
-                     const struct resp_writer *writer)
+static void cmd_script_load(struct client_connection *connection,
+                            const struct resp_request *request, const struct resp_writer *writer)
 {
     char digest[SCRIPT_DIGEST_SIZE + 1];
     if (cache_script(connection->node, request->arguments[2], digest, writer)) {
@@ -142,8 +137,8 @@ void cmd_script_load(struct client_connection *connection, const struct resp_req
     }
 }
 
-void cmd_script_exists(struct client_connection *connection, const struct resp_request *request,
-                       const struct resp_writer *writer)
+static void cmd_script_exists(struct client_connection *connection,
+                              const struct resp_request *request, const struct resp_writer *writer)
 {
     struct script_cache *cache = &connection->node->front->redis->script_cache;
     struct slice text;
@@ -153,8 +148,8 @@ void cmd_script_exists(struct client_connection *connection, const struct resp_r
     }
 }
 
-void cmd_script_flush(struct client_connection *connection, const struct resp_request *request,
-                      const struct resp_writer *writer)
+static void cmd_script_flush(struct client_connection *connection,
+                             const struct resp_request *request, const struct resp_writer *writer)
 {
     bool has_mode = argument_is(request, 2, "sync") || argument_is(request, 2, "async");
     if (request->count > 3 || (request->count == 3 && !has_mode)) {
@@ -186,8 +181,8 @@ static enum redis_taken take_kill(struct client_connection *connection,
 }
 
 /* SCRIPT KILL and FUNCTION KILL in a transaction, which itself waits for running scripts. */
-void cmd_script_kill(struct client_connection *connection, const struct resp_request *request,
-                     const struct resp_writer *writer)
+static void cmd_script_kill(struct client_connection *connection,
+                            const struct resp_request *request, const struct resp_writer *writer)
 {
     (void)connection;
     (void)request;
@@ -204,3 +199,119 @@ static void done(struct kvapp_node *node)
 }
 
 const struct redis_feature scripts_feature = {.done = done, .before = take_kill};
+
+/* ---- rows ---- */
+
+static const struct command_row rows[] = {
+    {.name = "eval",
+     .arity = -3,
+     .flags =
+         ROW_NOSCRIPT | ROW_STALE | ROW_MOVABLE_KEYS | ROW_SKIP_MONITOR | ROW_NO_MANDATORY_KEYS,
+     .key_count_at = 2,
+     .group = "scripting",
+     .since = "2.6.0",
+     .complexity = "that of the script",
+     .summary = "Runs a Lua script",
+     .syntax = "script numkeys [key...] [arg...]",
+     .redis = HANDLER(.id = REDIS_EVAL)},
+    {.name = "eval_ro",
+     .arity = -3,
+     .flags = ROW_READS | ROW_NOSCRIPT | ROW_STALE | ROW_MOVABLE_KEYS | ROW_SKIP_MONITOR |
+              ROW_NO_MANDATORY_KEYS,
+     .key_count_at = 2,
+     .group = "scripting",
+     .since = "7.0.0",
+     .complexity = "that of the script",
+     .summary = "Runs a Lua script that cannot write",
+     .syntax = "script numkeys [key...] [arg...]",
+     .redis = HANDLER(.id = REDIS_EVAL_RO)},
+    {.name = "evalsha",
+     .arity = -3,
+     .flags =
+         ROW_NOSCRIPT | ROW_STALE | ROW_MOVABLE_KEYS | ROW_SKIP_MONITOR | ROW_NO_MANDATORY_KEYS,
+     .key_count_at = 2,
+     .group = "scripting",
+     .since = "2.6.0",
+     .complexity = "that of the script",
+     .summary = "Runs a cached Lua script by its SHA-1",
+     .syntax = "sha1 numkeys [key...] [arg...]",
+     .redis = HANDLER(.id = REDIS_EVALSHA)},
+    {.name = "evalsha_ro",
+     .arity = -3,
+     .flags = ROW_READS | ROW_NOSCRIPT | ROW_STALE | ROW_MOVABLE_KEYS | ROW_SKIP_MONITOR |
+              ROW_NO_MANDATORY_KEYS,
+     .key_count_at = 2,
+     .group = "scripting",
+     .since = "7.0.0",
+     .complexity = "that of the script",
+     .summary = "Runs a cached Lua script that cannot write, by its SHA-1",
+     .syntax = "sha1 numkeys [key...] [arg...]",
+     .redis = HANDLER(.id = REDIS_EVALSHA_RO)},
+    {.name = "fcall",
+     .arity = -3,
+     .flags =
+         ROW_NOSCRIPT | ROW_STALE | ROW_MOVABLE_KEYS | ROW_SKIP_MONITOR | ROW_NO_MANDATORY_KEYS,
+     .key_count_at = 2,
+     .group = "scripting",
+     .since = "7.0.0",
+     .complexity = "that of the function",
+     .summary = "Runs a function of a library",
+     .syntax = "function numkeys [key...] [arg...]",
+     .redis = HANDLER(.id = REDIS_FCALL)},
+    {.name = "fcall_ro",
+     .arity = -3,
+     .flags = ROW_READS | ROW_NOSCRIPT | ROW_STALE | ROW_MOVABLE_KEYS | ROW_SKIP_MONITOR |
+              ROW_NO_MANDATORY_KEYS,
+     .key_count_at = 2,
+     .group = "scripting",
+     .since = "7.0.0",
+     .complexity = "that of the function",
+     .summary = "Runs a function of a library that cannot write",
+     .syntax = "function numkeys [key...] [arg...]",
+     .redis = HANDLER(.id = REDIS_FCALL_RO)},
+    {.name = "function|kill",
+     .arity = 2,
+     .flags = ROW_NOSCRIPT | ROW_ALLOW_BUSY,
+     .group = "scripting",
+     .since = "7.0.0",
+     .complexity = "O(1)",
+     .summary = "Stops the function that runs on the leader",
+     .redis = HANDLER(.execute = cmd_script_kill, .id = REDIS_FUNCTION_KILL)},
+    {.name = "script|exists",
+     .arity = -3,
+     .flags = ROW_NOSCRIPT,
+     .group = "scripting",
+     .since = "2.6.0",
+     .complexity = "O(N), N digests",
+     .summary = "Returns which scripts are cached",
+     .syntax = "sha1...",
+     .redis = HANDLER(.execute = cmd_script_exists)},
+    {.name = "script|flush",
+     .arity = -2,
+     .flags = ROW_NOSCRIPT,
+     .group = "scripting",
+     .since = "2.6.0",
+     .complexity = "O(N), N scripts",
+     .summary = "Removes all scripts from the cache",
+     .syntax = "[ASYNC | SYNC]",
+     .redis = HANDLER(.execute = cmd_script_flush)},
+    {.name = "script|kill",
+     .arity = 2,
+     .flags = ROW_NOSCRIPT | ROW_ALLOW_BUSY,
+     .group = "scripting",
+     .since = "2.6.0",
+     .complexity = "O(1)",
+     .summary = "Stops the script that runs on the leader",
+     .redis = HANDLER(.execute = cmd_script_kill, .id = REDIS_SCRIPT_KILL)},
+    {.name = "script|load",
+     .arity = 3,
+     .flags = ROW_NOSCRIPT | ROW_STALE,
+     .group = "scripting",
+     .since = "2.6.0",
+     .complexity = "O(N), N bytes of the script",
+     .summary = "Adds a script to the cache and returns its SHA-1",
+     .syntax = "script",
+     .redis = HANDLER(.execute = cmd_script_load)},
+};
+
+const struct command_rows redis_scripting_rows = COMMAND_ROWS(rows);

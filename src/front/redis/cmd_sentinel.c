@@ -88,8 +88,9 @@ static bool lists_itself(struct client_connection *connection, enum told_role ro
 }
 
 /* SENTINEL GET-MASTER-ADDR-BY-NAME */
-void cmd_sentinel_address(struct client_connection *connection, const struct resp_request *request,
-                          const struct resp_writer *writer)
+static void cmd_sentinel_address(struct client_connection *connection,
+                                 const struct resp_request *request,
+                                 const struct resp_writer *writer)
 {
     struct member_address leader;
     note_name(connection, request);
@@ -102,8 +103,9 @@ void cmd_sentinel_address(struct client_connection *connection, const struct res
     put_number_string(writer, leader.port);
 }
 
-void cmd_sentinel_master(struct client_connection *connection, const struct resp_request *request,
-                         const struct resp_writer *writer)
+static void cmd_sentinel_master(struct client_connection *connection,
+                                const struct resp_request *request,
+                                const struct resp_writer *writer)
 {
     struct member_address leader;
     note_name(connection, request);
@@ -114,8 +116,9 @@ void cmd_sentinel_master(struct client_connection *connection, const struct resp
     }
 }
 
-void cmd_sentinel_masters(struct client_connection *connection, const struct resp_request *request,
-                          const struct resp_writer *writer)
+static void cmd_sentinel_masters(struct client_connection *connection,
+                                 const struct resp_request *request,
+                                 const struct resp_writer *writer)
 {
     struct member_address master;
     if (!members_find_leader(connection->node, &master)) {
@@ -127,8 +130,9 @@ void cmd_sentinel_masters(struct client_connection *connection, const struct res
     put_master(connection->node, &master, request, writer);
 }
 
-void cmd_sentinel_replicas(struct client_connection *connection, const struct resp_request *request,
-                           const struct resp_writer *writer)
+static void cmd_sentinel_replicas(struct client_connection *connection,
+                                  const struct resp_request *request,
+                                  const struct resp_writer *writer)
 {
     struct member_address leader;
     note_name(connection, request);
@@ -140,11 +144,72 @@ void cmd_sentinel_replicas(struct client_connection *connection, const struct re
     put_members(connection->node, replicas, count, "slave", writer);
 }
 
-void cmd_sentinel_sentinels(struct client_connection *connection,
-                            const struct resp_request *request, const struct resp_writer *writer)
+static void cmd_sentinel_sentinels(struct client_connection *connection,
+                                   const struct resp_request *request,
+                                   const struct resp_writer *writer)
 {
     note_name(connection, request);
     struct member_address others[RAFT_MEMBERS_MAX];
     const size_t count = members_list(connection->node, connection->node->config.id, others);
     put_members(connection->node, others, count, "sentinel", writer);
 }
+
+/* ---- rows ---- */
+
+static const struct command_row rows[] = {
+    {.name = "sentinel|get-master-addr-by-name",
+     .arity = 3,
+     .group = "sentinel",
+     .since = "2.8.4",
+     .complexity = "O(1)",
+     .summary = "Returns the address of the primary",
+     .syntax = "master-name",
+     .categories = "connection",
+     .redis = HANDLER(.execute = cmd_sentinel_address)},
+    {.name = "sentinel|master",
+     .arity = 3,
+     .group = "sentinel",
+     .since = "2.8.4",
+     .complexity = "O(1)",
+     .summary = "Describes the primary",
+     .syntax = "master-name",
+     .categories = "connection",
+     .redis = HANDLER(.execute = cmd_sentinel_master)},
+    {.name = "sentinel|masters",
+     .arity = 2,
+     .group = "sentinel",
+     .since = "2.8.4",
+     .complexity = "O(N), N primaries",
+     .summary = "Describes every primary; there is one",
+     .categories = "connection",
+     .redis = HANDLER(.execute = cmd_sentinel_masters)},
+    {.name = "sentinel|replicas",
+     .arity = 3,
+     .group = "sentinel",
+     .since = "5.0.0",
+     .complexity = "O(N), N replicas",
+     .summary = "Describes the replicas",
+     .syntax = "master-name",
+     .categories = "connection",
+     .redis = HANDLER(.execute = cmd_sentinel_replicas)},
+    {.name = "sentinel|sentinels",
+     .arity = 3,
+     .group = "sentinel",
+     .since = "2.8.4",
+     .complexity = "O(N), N servers",
+     .summary = "Describes other servers that know the primary",
+     .syntax = "master-name",
+     .categories = "connection",
+     .redis = HANDLER(.execute = cmd_sentinel_sentinels)},
+    {.name = "sentinel|slaves",
+     .arity = 3,
+     .group = "sentinel",
+     .since = "2.8.0",
+     .complexity = "O(N), N replicas",
+     .summary = "Describes the replicas",
+     .syntax = "master-name",
+     .categories = "connection",
+     .redis = HANDLER(.execute = cmd_sentinel_replicas)},
+};
+
+const struct command_rows redis_sentinel_rows = COMMAND_ROWS(rows);

@@ -11,8 +11,8 @@
 
 /* ---- ROLE ---- */
 
-void cmd_role(struct client_connection *connection, const struct resp_request *request,
-              const struct resp_writer *writer)
+static void cmd_role(struct client_connection *connection, const struct resp_request *request,
+                     const struct resp_writer *writer)
 {
     (void)request;
     struct kvapp_node *node = connection->node;
@@ -51,8 +51,8 @@ void cmd_role(struct client_connection *connection, const struct resp_request *r
 
 /* ---- TIME ---- */
 
-void cmd_time(struct client_connection *connection, const struct resp_request *request,
-              const struct resp_writer *writer)
+static void cmd_time(struct client_connection *connection, const struct resp_request *request,
+                     const struct resp_writer *writer)
 {
     (void)request;
     redis_render_time(cluster_clock_now_ms(&connection->node->clock), writer);
@@ -60,10 +60,42 @@ void cmd_time(struct client_connection *connection, const struct resp_request *r
 
 /* ---- MODULE ---- */
 
-void cmd_module_list(struct client_connection *connection, const struct resp_request *request,
-                     const struct resp_writer *writer)
+static void cmd_module_list(struct client_connection *connection,
+                            const struct resp_request *request, const struct resp_writer *writer)
 {
     (void)connection;
     (void)request;
     resp_array(writer, 0);
 }
+
+/* ---- rows ---- */
+
+static const struct command_row rows[] = {
+    {.name = "module|list",
+     .arity = 2,
+     .flags = ROW_ADMIN | ROW_NOSCRIPT,
+     .group = "server",
+     .since = "4.0.0",
+     .complexity = "O(1)",
+     .summary = "Lists the modules; there are none",
+     .redis = HANDLER(.execute = cmd_module_list)},
+    {.name = "role",
+     .arity = 1,
+     .flags = ROW_NOSCRIPT | ROW_ANY_TIME | ROW_FAST,
+     .group = "server",
+     .since = "2.8.12",
+     .complexity = "O(1)",
+     .summary = "Returns the server's role in replication",
+     .categories = "admin dangerous",
+     .redis = HANDLER(.execute = cmd_role)},
+    {.name = "time",
+     .arity = 1,
+     .flags = ROW_ANY_TIME | ROW_FAST,
+     .group = "server",
+     .since = "2.6.0",
+     .complexity = "O(1)",
+     .summary = "Returns the cluster's time",
+     .redis = HANDLER(.execute = cmd_time, .id = REDIS_TIME)},
+};
+
+const struct command_rows redis_server_rows = COMMAND_ROWS(rows);

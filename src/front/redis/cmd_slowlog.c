@@ -22,8 +22,8 @@ static void put_entries(const struct client_connection *connection,
     slowlog_put(&connection->node->front->redis->slowlog, (size_t)count, has_steps, writer);
 }
 
-void cmd_slowlog_get(struct client_connection *connection, const struct resp_request *request,
-                     const struct resp_writer *writer)
+static void cmd_slowlog_get(struct client_connection *connection,
+                            const struct resp_request *request, const struct resp_writer *writer)
 {
     if (request->count > 3) {
         resp_error(writer,
@@ -35,8 +35,8 @@ void cmd_slowlog_get(struct client_connection *connection, const struct resp_req
     put_entries(connection, request, 2, false, writer);
 }
 
-void cmd_kv_slowlog(struct client_connection *connection, const struct resp_request *request,
-                    const struct resp_writer *writer)
+static void cmd_kv_slowlog(struct client_connection *connection, const struct resp_request *request,
+                           const struct resp_writer *writer)
 {
     if (request->count > 2) {
         resp_error(writer, "ERR wrong number of arguments for 'kv.slowlog' command");
@@ -45,15 +45,15 @@ void cmd_kv_slowlog(struct client_connection *connection, const struct resp_requ
     put_entries(connection, request, 1, true, writer);
 }
 
-void cmd_slowlog_len(struct client_connection *connection, const struct resp_request *request,
-                     const struct resp_writer *writer)
+static void cmd_slowlog_len(struct client_connection *connection,
+                            const struct resp_request *request, const struct resp_writer *writer)
 {
     (void)request;
     resp_integer(writer, (int64_t)connection->node->front->redis->slowlog.count);
 }
 
-void cmd_slowlog_reset(struct client_connection *connection, const struct resp_request *request,
-                       const struct resp_writer *writer)
+static void cmd_slowlog_reset(struct client_connection *connection,
+                              const struct resp_request *request, const struct resp_writer *writer)
 {
     (void)request;
     slowlog_clear(&connection->node->front->redis->slowlog);
@@ -135,3 +135,44 @@ static void done(struct kvapp_node *node)
 }
 
 const struct redis_feature slowlog_feature = {.done = done, .after_replies = after_replies};
+
+/* ---- rows ---- */
+
+static const struct command_row rows[] = {
+    {.name = "kv.slowlog",
+     .arity = -1,
+     .flags = ROW_ADMIN | ROW_ANY_TIME,
+     .group = "server",
+     .since = "0.3",
+     .complexity = "O(N), N entries",
+     .summary = "Returns the newest entries of SLOWLOG with what took how long",
+     .syntax = "[count]",
+     .redis = HANDLER(.execute = cmd_kv_slowlog)},
+    {.name = "slowlog|get",
+     .arity = -2,
+     .flags = ROW_ADMIN | ROW_ANY_TIME | ROW_BEGINS_BATCH,
+     .group = "server",
+     .since = "2.2.12",
+     .complexity = "O(N), N entries",
+     .summary = "Returns the newest entries",
+     .syntax = "[count]",
+     .redis = HANDLER(.execute = cmd_slowlog_get)},
+    {.name = "slowlog|len",
+     .arity = 2,
+     .flags = ROW_ADMIN | ROW_ANY_TIME | ROW_BEGINS_BATCH,
+     .group = "server",
+     .since = "2.2.12",
+     .complexity = "O(1)",
+     .summary = "Returns the number of entries",
+     .redis = HANDLER(.execute = cmd_slowlog_len)},
+    {.name = "slowlog|reset",
+     .arity = 2,
+     .flags = ROW_ADMIN | ROW_ANY_TIME | ROW_BEGINS_BATCH,
+     .group = "server",
+     .since = "2.2.12",
+     .complexity = "O(N), N entries",
+     .summary = "Removes all entries",
+     .redis = HANDLER(.execute = cmd_slowlog_reset)},
+};
+
+const struct command_rows redis_slowlog_rows = COMMAND_ROWS(rows);

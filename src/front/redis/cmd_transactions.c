@@ -177,8 +177,8 @@ static void take_fence(struct redis_connection *redis, const struct resp_request
     }
 }
 
-void cmd_unwatch(struct client_connection *connection, const struct resp_request *request,
-                 const struct resp_writer *writer)
+static void cmd_unwatch(struct client_connection *connection, const struct resp_request *request,
+                        const struct resp_writer *writer)
 {
     (void)request;
     struct redis_connection *redis = redis_of(connection);
@@ -464,3 +464,63 @@ static void closed(struct client_connection *connection)
 
 const struct redis_feature transactions_feature = {
     .reset = reset, .closed = closed, .watches = watches, .before = before, .taken = taken};
+
+/* ---- rows ---- */
+
+static const struct command_row rows[] = {
+    {.name = "discard",
+     .arity = 1,
+     .flags = ROW_NOSCRIPT | ROW_ANY_TIME | ROW_FAST | ROW_ALLOW_BUSY,
+     .group = "transactions",
+     .since = "2.0.0",
+     .complexity = "O(N), N commands in the transaction",
+     .summary = "Drops the transaction with its commands",
+     .redis = HANDLER(.id = REDIS_DISCARD)},
+    {.name = "exec",
+     .arity = 1,
+     .flags = ROW_NOSCRIPT | ROW_ANY_TIME | ROW_SKIP_SLOWLOG,
+     .group = "transactions",
+     .since = "1.2.0",
+     .complexity = "that of its commands",
+     .summary = "Executes all commands of the transaction, or none",
+     .redis = HANDLER(.id = REDIS_EXEC)},
+    {.name = "kv.fence",
+     .arity = 3,
+     .flags = ROW_NOSCRIPT | ROW_ANY_TIME | ROW_FAST | ROW_ALLOW_BUSY,
+     .key_uses = {"RO"},
+     .group = "generic",
+     .since = "0.1",
+     .complexity = "O(1)",
+     .summary = "Makes the next EXEC fail unless the key has this revision",
+     .syntax = "key revision",
+     .categories = "transaction",
+     .redis = HANDLER(.id = REDIS_KV_FENCE)},
+    {.name = "multi",
+     .arity = 1,
+     .flags = ROW_NOSCRIPT | ROW_ANY_TIME | ROW_FAST | ROW_ALLOW_BUSY,
+     .group = "transactions",
+     .since = "1.2.0",
+     .complexity = "O(1)",
+     .summary = "Starts a transaction",
+     .redis = HANDLER(.id = REDIS_MULTI)},
+    {.name = "unwatch",
+     .arity = 1,
+     .flags = ROW_NOSCRIPT | ROW_ANY_TIME | ROW_FAST | ROW_ALLOW_BUSY,
+     .group = "transactions",
+     .since = "2.2.0",
+     .complexity = "O(1)",
+     .summary = "Forgets the keys that WATCH named",
+     .redis = HANDLER(.execute = cmd_unwatch)},
+    {.name = "watch",
+     .arity = -2,
+     .flags = ROW_NOSCRIPT | ROW_ANY_TIME | ROW_FAST | ROW_ALLOW_BUSY,
+     .key_uses = {"RO"},
+     .group = "transactions",
+     .since = "2.2.0",
+     .complexity = "O(N), N keys",
+     .summary = "Makes the next EXEC fail if one of the keys changes before it",
+     .syntax = "key...",
+     .redis = HANDLER(.id = REDIS_WATCH)},
+};
+
+const struct command_rows redis_transactions_rows = COMMAND_ROWS(rows);

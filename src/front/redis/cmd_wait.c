@@ -214,8 +214,8 @@ static void wait_for(struct client_connection *connection, int64_t wanted, struc
     }
 }
 
-void cmd_wait(struct client_connection *connection, const struct resp_request *request,
-              const struct resp_writer *writer)
+static void cmd_wait(struct client_connection *connection, const struct resp_request *request,
+                     const struct resp_writer *writer)
 {
     int64_t wanted = 0;
     if (!number_parse(request->arguments[1], &wanted)) {
@@ -226,8 +226,8 @@ void cmd_wait(struct client_connection *connection, const struct resp_request *r
     wait_for(connection, wanted, request->arguments[2], writer);
 }
 
-void cmd_waitaof(struct client_connection *connection, const struct resp_request *request,
-                 const struct resp_writer *writer)
+static void cmd_waitaof(struct client_connection *connection, const struct resp_request *request,
+                        const struct resp_writer *writer)
 {
     int64_t local = 0;
     int64_t wanted = 0;
@@ -257,3 +257,30 @@ bool wait_unblock(struct client_connection *connection, bool is_error)
 }
 
 const struct redis_feature replicas_feature = {.init = init, .done = done};
+
+/* ---- rows ---- */
+
+static const struct command_row rows[] = {
+    {.name = "wait",
+     .arity = 3,
+     .flags = ROW_NOSCRIPT | ROW_BEGINS_BATCH,
+     .group = "generic",
+     .since = "3.0.0",
+     .complexity = "O(1)",
+     .summary = "Waits until the connection's writes are on enough replicas",
+     .syntax = "numreplicas timeout",
+     .categories = "connection",
+     .redis = HANDLER(.execute = cmd_wait)},
+    {.name = "waitaof",
+     .arity = 4,
+     .flags = ROW_NOSCRIPT | ROW_BEGINS_BATCH,
+     .group = "generic",
+     .since = "7.2.0",
+     .complexity = "O(1)",
+     .summary = "Waits until the connection's writes are on enough disks",
+     .syntax = "numlocal:integer numreplicas timeout",
+     .categories = "connection",
+     .redis = HANDLER(.execute = cmd_waitaof)},
+};
+
+const struct command_rows redis_wait_rows = COMMAND_ROWS(rows);

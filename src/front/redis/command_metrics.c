@@ -22,7 +22,7 @@ void redis_write_metrics(struct kvapp_node *node, struct buf *out)
     struct histogram *durations = histogram_new(HISTOGRAM_COARSE);
     for (size_t i = 0; i <= table->row_count; i++) {
         const struct command_stats *stats = &table->stats[i];
-        const struct command_row *row = redis_row(i);
+        const struct command_row *row = redis_row(table->index, i);
         const char *name = row == NULL ? "unknown" : row->name;
         if (command_stats_count(stats->executed) > command_stats_count(stats->failed)) {
             histogram_clear(durations);
@@ -52,7 +52,7 @@ uint32_t redis_put_commands(const struct kvapp_node *node, struct buf *out)
             const struct activity_entry entry = {
                 .kind = ACTIVITY_REDIS_COMMAND,
                 .numbers = {executed->count, executed->sum},
-                .name = slice_of_string(redis_row(i)->name),
+                .name = slice_of_string(redis_row(table->index, i)->name),
             };
             activity_entry_encode(&entry, out);
             count++;
@@ -67,9 +67,9 @@ static void count_commands(const struct command_stats_table *table, struct comma
         const struct command_stats *stats = &table->stats[i];
         const uint64_t count =
             command_stats_count(stats->executed) - command_stats_count(stats->failed);
-        if ((redis_row(i)->flags & ROW_WRITES) != 0) {
+        if ((redis_row(table->index, i)->flags & ROW_WRITES) != 0) {
             counts->writes += count;
-        } else if ((redis_row(i)->flags & ROW_READS) != 0) {
+        } else if ((redis_row(table->index, i)->flags & ROW_READS) != 0) {
             counts->reads += count;
         }
     }

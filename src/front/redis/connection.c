@@ -328,7 +328,7 @@ void redis_server_init(struct kvapp_node *node)
     struct redis_server *server = memory_new(1, sizeof *server);
     list_init(&server->waiting);
     list_init(&server->ready);
-    redis_index_init(&server->index);
+    redis_index_init(&server->index, redis_front_rows);
     node->front->redis = server;
     FEATURES_CALL(init, node)
     front_add_protocol(node->front, &redis_protocol);

@@ -205,6 +205,11 @@ struct redis_server {
 
 extern const struct protocol redis_protocol;
 
+/* The rows of all commands that connections execute, a table for each file. NULL ends the list. */
+extern const struct command_rows *const redis_front_rows[];
+
+const struct redis_index *redis_index_of(const struct kvapp_node *node);
+
 /* The database of the request that is being translated. */
 static inline uint8_t redis_database(const struct redis_connection *redis)
 {

@@ -183,7 +183,7 @@ static enum redis_taken handle(struct client_connection *connection,
                                struct resp_request request, const struct resp_writer *writer)
 {
     const struct reply_form *form = &redis_of(connection)->request.form;
-    if (!redis_check(form->row, &request, writer)) {
+    if (!redis_check(redis_index_of(connection->node), form->row, &request, writer)) {
         return REDIS_REJECTED;
     }
     CHECK(form->row != NULL); /* redis_check rejects unknown commands. */
@@ -276,7 +276,7 @@ static bool take_request(struct client_connection *connection, const struct resp
     struct redis_connection *redis = redis_of(connection);
     struct redis_server *server = connection->node->front->redis;
     const struct resp_writer writer = {.out = &server->text, .version = redis->version};
-    const struct command_row *row = redis_index_find(&server->index, request);
+    const struct command_row *row = redis_find(&server->index, request);
     if (row == NULL && is_http(request->arguments[0])) {
         redis->is_ending = true;
         return true;
@@ -300,7 +300,9 @@ static void refuse_request(struct client_connection *connection, const struct re
     struct redis_connection *redis = redis_of(connection);
     const struct resp_writer writer = {.out = &connection->node->front->redis->text, .version = 2};
     const bool is_too_large = err == KV_ERR_VALUE_TOO_LARGE;
-    begin_request(redis, is_too_large ? redis_find(request) : NULL, slice_of(NULL, 0));
+    begin_request(redis,
+                  is_too_large ? redis_find(redis_index_of(connection->node), request) : NULL,
+                  slice_of(NULL, 0));
     if (is_too_large) {
         resp_error(&writer, "ERR the request is larger than %d bytes", RESP_REQUEST_SIZE_MAX);
     } else {

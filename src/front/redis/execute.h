@@ -1,17 +1,13 @@
 /*
  * Commands that a connection executes itself, without a command of the store.
  *
- * The row of such a command has an id, and execute.c names the function for each id. The functions
- * are in the file of the command's group: cmd_connection.c, cmd_server.c, cmd_cluster.c ...
+ * The row of such a command stands beside its function, in the file of its group: cmd_connection.c,
+ * cmd_server.c, cmd_cluster.c ... This header has what these files share.
  */
 #ifndef FRONT_REDIS_EXECUTE_H
 #define FRONT_REDIS_EXECUTE_H
 
 #include "front/redis/connection.h"
-
-/* Appends the reply to the writer. The request has passed redis_check. */
-typedef void redis_function(struct client_connection *connection,
-                            const struct resp_request *request, const struct resp_writer *writer);
 
 /* Executes a request whose command is not for the store. */
 void redis_execute(struct client_connection *connection, const struct command_row *row,
@@ -36,16 +32,6 @@ void put_number_string(const struct resp_writer *writer, uint64_t number);
 
 /* ---- cmd_acl.c ---- */
 
-extern redis_function cmd_acl_cat;
-extern redis_function cmd_acl_dryrun;
-extern redis_function cmd_acl_file;
-extern redis_function cmd_acl_genpass;
-extern redis_function cmd_acl_getuser;
-extern redis_function cmd_acl_list;
-extern redis_function cmd_acl_log;
-extern redis_function cmd_acl_users;
-extern redis_function cmd_acl_whoami;
-
 enum { ACL_ERROR_SIZE = 1024 };
 
 /* Applies rules, each sized, to a copy of the user. Returns false with redis-server's error if one
@@ -58,16 +44,6 @@ bool acl_check_rules(const struct client_connection *connection, struct slice na
  * state. Returns false after it has appended an error. The request is valid until the next one. */
 bool acl_prepare(struct client_connection *connection, struct resp_request *request,
                  const struct resp_writer *writer);
-
-/* ---- cmd_connection.c ---- */
-
-extern redis_function cmd_auth;
-extern redis_function cmd_echo;
-extern redis_function cmd_hello;
-extern redis_function cmd_ping;
-extern redis_function cmd_quit;
-extern redis_function cmd_reset;
-extern redis_function cmd_select;
 
 /* ---- clients/cmd_client.c, clients/pause.c ---- */
 
@@ -83,47 +59,9 @@ void client_refuse_arguments(const struct resp_request *request, const struct re
 bool client_set_name(struct redis_connection *redis, struct slice name,
                      const struct resp_writer *writer);
 
-extern redis_function cmd_client_getname;
-extern redis_function cmd_client_id;
-extern redis_function cmd_client_info;
-extern redis_function cmd_client_kill;
-extern redis_function cmd_client_list;
-extern redis_function cmd_client_no_evict;
-extern redis_function cmd_client_no_touch;
-extern redis_function cmd_client_pause;
-extern redis_function cmd_client_reply;
-extern redis_function cmd_client_setinfo;
-extern redis_function cmd_client_setname;
-extern redis_function cmd_client_unblock;
-extern redis_function cmd_client_unpause;
-
-extern redis_function cmd_monitor; /* clients/monitor.c */
-
-/* ---- clients/cmd_tracking.c ---- */
-
-extern redis_function cmd_client_caching;
-extern redis_function cmd_client_getredir;
-extern redis_function cmd_client_tracking;
-extern redis_function cmd_client_trackinginfo;
-
-/* ---- cmd_server.c ---- */
-
-extern redis_function cmd_module_list;
-extern redis_function cmd_role;
-extern redis_function cmd_time;
-
-/* ---- cmd_info.c ---- */
-
-extern redis_function cmd_info;
-
 /* ---- server/cmd_admin.c ---- */
 
-extern redis_function cmd_bgrewriteaof;
-extern redis_function cmd_bgsave;
-extern redis_function cmd_failover;
-extern redis_function cmd_lastsave;
 extern redis_function cmd_save;
-extern redis_function cmd_shutdown;
 
 /* Returns when this server took its newest snapshot, as Unix time. Without one, that is when it
  * started, as in Redis. */
@@ -131,99 +69,26 @@ uint64_t last_save_s(const struct kvapp_node *node);
 
 /* ---- server/cmd_debug.c ---- */
 
-extern redis_function cmd_debug;
-
 /* Whether DEBUG has put this text into a request. It runs without the limits of the user,
  * who needs only the right to use DEBUG. */
 bool debug_owns_script(struct slice text);
 
 /* ---- server/cmd_config.c ---- */
 
-extern redis_function cmd_config_get;
-extern redis_function cmd_config_resetstat;
-extern redis_function cmd_config_rewrite;
 extern redis_function cmd_config_set;
 
-/* ---- cmd_slowlog.c ---- */
-
-extern redis_function cmd_kv_slowlog;
-extern redis_function cmd_slowlog_get;
-extern redis_function cmd_slowlog_len;
-extern redis_function cmd_slowlog_reset;
-
-/* ---- cmd_latency.c ---- */
-
-extern redis_function cmd_latency_doctor;
-extern redis_function cmd_latency_graph;
-extern redis_function cmd_latency_histogram;
-extern redis_function cmd_latency_history;
-extern redis_function cmd_latency_latest;
-extern redis_function cmd_latency_reset;
-
-/* ---- cmd_memory.c ---- */
-
-extern redis_function cmd_memory_doctor;
-extern redis_function cmd_memory_malloc_stats;
-extern redis_function cmd_memory_purge;
-extern redis_function cmd_memory_stats;
-
 /* ---- cmd_pubsub.c ---- */
-
-extern redis_function cmd_psubscribe;
-extern redis_function cmd_publish;
-extern redis_function cmd_pubsub_channels;
-extern redis_function cmd_pubsub_numpat;
-extern redis_function cmd_pubsub_numsub;
-extern redis_function cmd_pubsub_shardchannels;
-extern redis_function cmd_pubsub_shardnumsub;
-extern redis_function cmd_punsubscribe;
-extern redis_function cmd_spublish;
-extern redis_function cmd_ssubscribe;
-extern redis_function cmd_subscribe;
-extern redis_function cmd_sunsubscribe;
-extern redis_function cmd_unsubscribe;
 
 /* Call it after the number of subscriptions or the protocol version has changed. */
 void pubsub_update_mode(struct redis_connection *redis);
 
-/* ---- cmd_cluster.c ---- */
-
-extern redis_function cmd_cluster_info;
-extern redis_function cmd_cluster_keyslot;
-extern redis_function cmd_cluster_myid;
-extern redis_function cmd_cluster_myshardid;
-extern redis_function cmd_cluster_nodes;
-extern redis_function cmd_cluster_shards;
-extern redis_function cmd_cluster_slots;
-extern redis_function cmd_readonly;
-extern redis_function cmd_readwrite;
-
-/* ---- cmd_sentinel.c ---- */
-
-extern redis_function cmd_sentinel_address;
-extern redis_function cmd_sentinel_master;
-extern redis_function cmd_sentinel_masters;
-extern redis_function cmd_sentinel_replicas;
-extern redis_function cmd_sentinel_sentinels;
-
 /* ---- cmd_wait.c ---- */
-
-extern redis_function cmd_wait;
-extern redis_function cmd_waitaof;
 
 /* CLIENT UNBLOCK: ends a waiting WAIT with an error, or as if its time were up. Returns false if
  * the client is in no WAIT. */
 bool wait_unblock(struct client_connection *connection, bool is_error);
 
 /* ---- cmd_scripting.c ---- */
-
-extern redis_function cmd_script_exists;
-extern redis_function cmd_script_flush;
-extern redis_function cmd_script_kill;
-extern redis_function cmd_script_load;
-
-/* Whether the command is EVAL or a variant of it, or FCALL. */
-bool redis_runs_script(const struct command_row *row);
 
 /* Appends the script request of an EVAL to the commands, and fills in its record. Returns false
  * after it has appended an error. */
@@ -237,8 +102,6 @@ bool large_translate(struct client_connection *connection, const struct resp_req
 
 /* ---- cmd_function.c ---- */
 
-extern redis_function cmd_function_stats;
-
 /* Runs the libraries of a FUNCTION LOAD or RESTORE, and puts their records for the log in place of
  * their texts. Returns false after it has appended an error. The request is valid until the next
  * one. */
@@ -246,8 +109,6 @@ bool function_prepare(struct client_connection *connection, struct resp_request 
                       const struct resp_writer *writer);
 
 /* ---- cmd_transactions.c ---- */
-
-extern redis_function cmd_unwatch;
 
 /* Notes the revisions of the keys that a WATCH names, from the store's replies, and answers it. */
 void watch_note_revisions(struct redis_connection *redis, const struct resp_request *request,

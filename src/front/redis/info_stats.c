@@ -59,7 +59,7 @@ static void put_commands(const struct kvapp_node *node, struct buf *out,
                                      const struct command_stats *stats, struct buf *out))
 {
     const struct command_row *row;
-    for (size_t i = 0; (row = redis_row(i)) != NULL; i++) {
+    for (size_t i = 0; (row = redis_row(redis_index_of(node), i)) != NULL; i++) {
         struct command_stats stats = server_stats_command(node, row);
         if (stats.executed != NULL || stats.rejected != NULL) {
             put(node, row->name, &stats, out);

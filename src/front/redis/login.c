@@ -179,7 +179,7 @@ static void discover(struct kvapp_node *node)
 
 void login_init(struct kvapp_node *node)
 {
-    accounts_init(&node->front->redis->accounts);
+    accounts_init(&node->front->redis->accounts, redis_index_of(node));
     node->front->logins = &native_logins;
     caller_init(&node->front->redis->discovery.caller, node, on_discovered);
     caller_init(&node->front->redis->discovery.leader_caller, node, on_leader_users);

@@ -135,9 +135,10 @@ static bool may_call(struct tried *tried, const struct command *command)
     return is_allowed;
 }
 
-static const struct command_row *find_row(const char *name)
+static const struct command_row *find_row(const struct tried *tried, const char *name)
 {
-    const struct command_row *row = redis_find_name(slice_of_string(name));
+    const struct command_row *row =
+        redis_find_name(redis_index_of(tried->connection->node), slice_of_string(name));
     CHECK(row != NULL);
     return row;
 }
@@ -170,7 +171,7 @@ static bool may_execute(struct tried *tried, const struct command *command)
     const struct slice words[] = {{0}, has_key ? command->key : command->target, command->target};
     const size_t keys = (words[1].size > 0 ? 1u : 0u) + (has_key && words[2].size > 0 ? 1u : 0u);
     tried->request = (struct access_request){
-        .row = find_row(name_of(command)),
+        .row = find_row(tried, name_of(command)),
         .arguments = words,
         .count = 1 + keys,
         .keys = {.ranges = {{.first = 1, .step = 1, .count = keys}}},
@@ -230,14 +231,15 @@ static bool may_send(struct tried *tried, const struct frame *frame)
                may_execute_all(tried, read.command);
     case FRAME_ADMIN_REQUEST:
         return admin_request_decode(frame->payload, &admin) != 0 || admin.verb == ADMIN_LIST ||
-               admin.verb == ADMIN_HEALTH || may_run(tried, find_row("config|set"));
+               admin.verb == ADMIN_HEALTH || may_run(tried, find_row(tried, "config|set"));
     case FRAME_CONFIG_REQUEST:
         return config_request_decode(frame->payload, &config) != 0 ||
-               may_run(tried, find_row(config.verb == CONFIG_LIST ? "config|get" : "config|set"));
+               may_run(tried,
+                       find_row(tried, config.verb == CONFIG_LIST ? "config|get" : "config|set"));
     case FRAME_BACKUP_REQUEST:
         return may_back_up(tried);
     case FRAME_ACTIVITY_REQUEST:
-        return may_run(tried, find_row("info")) &&
+        return may_run(tried, find_row(tried, "info")) &&
                may_use_prefix(tried, slice_of(NULL, 0), KEY_READ);
     default:
         return true;
@@ -335,7 +337,7 @@ static int may_watch(struct client_connection *connection, struct slice user, st
         .request = {.arguments = &info, .count = 1},
         .refusal = &refusal,
     };
-    tried.request.row = find_row("info");
+    tried.request.row = find_row(&tried, "info");
     const char *name;
     size_t place;
     login_reset(connection);

@@ -110,7 +110,8 @@ static void check_again(struct client_connection *connection, const struct redis
         if (connection->limits != NULL) {
             const struct resp_request arguments =
                 pipeline_batch_arguments(&redis_of(connection)->batch, &request[i], &decoder);
-            (void)is_allowed(connection, redis_find(&arguments), &arguments, &writer);
+            (void)is_allowed(connection, redis_find(redis_index_of(connection->node), &arguments),
+                             &arguments, &writer);
         }
     }
     resp_decoder_done(&decoder);

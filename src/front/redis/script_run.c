@@ -257,7 +257,7 @@ static void begin(struct script_runner *runner, uint64_t time_ms)
 {
     struct kvapp_node *node = runner->node;
     struct script_state *state = &runner->state;
-    script_state_begin(state, node->machine.kv, time_ms);
+    script_state_begin(state, redis_index_of(node), node->machine.kv, time_ms);
     login_update(node); /* The state has every change of a user. */
     state->level = node->level.used;
     state->info = info;

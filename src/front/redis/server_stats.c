@@ -34,10 +34,10 @@ static uint64_t counter_now(const struct kvapp_node *node, enum server_counter c
     }
 }
 
-void server_stats_init(struct server_stats *stats)
+void server_stats_init(struct server_stats *stats, const struct redis_index *index)
 {
-    command_stats_init(&stats->commands_at_reset);
-    command_stats_init(&stats->scripts);
+    command_stats_init(&stats->commands_at_reset, index);
+    command_stats_init(&stats->scripts, index);
 }
 
 void server_stats_done(struct server_stats *stats)
@@ -199,8 +199,8 @@ void server_stats_reset(struct kvapp_node *node)
 
 static void init(struct kvapp_node *node)
 {
-    command_stats_init(&node->front->redis->command_stats);
-    server_stats_init(&node->front->redis->stats);
+    command_stats_init(&node->front->redis->command_stats, redis_index_of(node));
+    server_stats_init(&node->front->redis->stats, redis_index_of(node));
 }
 
 static void done(struct kvapp_node *node)

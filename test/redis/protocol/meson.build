@@ -8,13 +8,13 @@ test(
 )
 test(
     'redis-command-table',
-    executable('test_command_table', 'test_command_table.c', dependencies: [redis, cmocka]),
+    executable('test_command_table', 'test_command_table.c', dependencies: [redis, front_redis, cmocka]),
     protocol: 'tap',
     env: tap,
 )
 test(
     'redis-command-stats',
-    executable('test_command_stats', 'test_command_stats.c', dependencies: [redis, cmocka]),
+    executable('test_command_stats', 'test_command_stats.c', dependencies: [redis, front_redis, cmocka]),
     protocol: 'tap',
     env: tap,
 )
@@ -39,7 +39,7 @@ test(
 # To rewrite the recorded results: meson test redis-translate --test-args=--rewrite
 test(
     'redis-translate',
-    executable('test_translate', 'notation.c', 'test_translate.c', dependencies: [redis, cmocka]),
+    executable('test_translate', 'notation.c', 'test_translate.c', dependencies: [redis, front_redis, cmocka]),
     args: meson.current_source_dir(),
     protocol: 'tap',
     env: tap,

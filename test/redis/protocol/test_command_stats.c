@@ -1,4 +1,5 @@
 /* The numbers that a server keeps for each Redis command: redis/command_stats.c. */
+#include "../../unit/redis/all_rows.h"
 #include "redis/command_stats.h"
 
 #include <setjmp.h>
@@ -10,10 +11,10 @@ static void each_row_has_its_own_stats(void **state)
 {
     (void)state;
     struct command_stats_table table;
-    command_stats_init(&table);
+    command_stats_init(&table, all_rows());
     const struct command_row *row;
-    for (size_t i = 0; (row = redis_row(i)) != NULL; i++) {
-        assert_int_equal(redis_row_index(row), i);
+    for (size_t i = 0; (row = redis_row(all_rows(), i)) != NULL; i++) {
+        assert_int_equal(redis_row_index(all_rows(), row), i);
         assert_ptr_equal(command_stats_of(&table, row), &table.stats[i]);
     }
     assert_ptr_equal(command_stats_of(&table, NULL), &table.stats[table.row_count]);
@@ -24,8 +25,8 @@ static void a_failed_request_was_executed_and_a_rejected_one_was_not(void **stat
 {
     (void)state;
     struct command_stats_table table;
-    command_stats_init(&table);
-    struct command_stats *stats = command_stats_of(&table, redis_row(0));
+    command_stats_init(&table, all_rows());
+    struct command_stats *stats = command_stats_of(&table, redis_row(all_rows(), 0));
     command_stats_add(stats, COMMAND_OK, 10, 1);
     command_stats_add(stats, COMMAND_OK, 20, 1);
     command_stats_add(stats, COMMAND_FAILED, 30, 1);

@@ -2,6 +2,7 @@
  * COMMAND. */
 #include "redis/command_table.h"
 
+#include "../../unit/redis/all_rows.h"
 #include "access/command_set.h"
 
 #include <ctype.h>
@@ -46,7 +47,7 @@ static const struct command_row *find_line(const char *line)
 {
     struct typed typed;
     type_line(&typed, line);
-    return redis_find(&typed.request);
+    return redis_find(all_rows(), &typed.request);
 }
 
 /* ---- the rows ---- */
@@ -62,7 +63,7 @@ static void every_row_is_complete(void **state)
 {
     (void)state;
     const struct command_row *row;
-    for (size_t i = 0; (row = redis_row(i)) != NULL; i++) {
+    for (size_t i = 0; (row = redis_row(all_rows(), i)) != NULL; i++) {
         assert_int_not_equal(row->arity, 0);
         const char *const texts[] = {row->name, row->group, row->since, row->complexity,
                                      row->summary};
@@ -73,19 +74,21 @@ static void every_row_is_complete(void **state)
     }
 }
 
-static void a_row_is_for_the_store_or_has_an_id_of_its_own(void **state)
+static void a_row_is_for_the_store_or_for_the_connection(void **state)
 {
     (void)state;
     bool seen[REDIS_ID_COUNT] = {false};
     const struct command_row *row;
-    for (size_t i = 0; (row = redis_row(i)) != NULL; i++) {
+    for (size_t i = 0; (row = redis_row(all_rows(), i)) != NULL; i++) {
         bool has_id = redis_id(row) != REDIS_FOR_STORE;
         const bool is_older = row->translate != NULL && row->render != NULL;
         assert_int_equal((row->execute != NULL || is_older) + has_id, 1);
         const enum redis_id id = redis_id(row);
-        /* Several rows have these. */
-        const bool is_shared = id == REDIS_HELP || id == REDIS_CONTAINER || id == REDIS_REFUSED;
-        assert_false(has_id && !is_shared && seen[id]);
+        const struct redis_handler *handler = row->redis;
+        assert_true(id != REDIS_OTHER || (row->flags & ROW_CONTAINER) != 0 ||
+                    handler->execute != NULL || handler->describe != NULL ||
+                    handler->refusal != NULL);
+        assert_false(has_id && id != REDIS_OTHER && seen[id]);
         seen[redis_id(row)] = true;
     }
     for (size_t id = 0; id < REDIS_ID_COUNT; id++) {
@@ -97,7 +100,7 @@ static void a_row_does_not_contradict_itself(void **state)
 {
     (void)state;
     const struct command_row *row;
-    for (size_t i = 0; (row = redis_row(i)) != NULL; i++) {
+    for (size_t i = 0; (row = redis_row(all_rows(), i)) != NULL; i++) {
         /* Those who may write keys must not be allowed to change users by that. */
         if ((row->flags & ROW_CHANGES_USERS) != 0) {
             assert_false(has_category(row, "write"));
@@ -134,7 +137,7 @@ static void every_command_is_found_in_any_case(void **state)
 {
     (void)state;
     const struct command_row *row;
-    for (size_t i = 0; (row = redis_row(i)) != NULL; i++) {
+    for (size_t i = 0; (row = redis_row(all_rows(), i)) != NULL; i++) {
         for (int round = 0; round < 3; round++) {
             char line[64];
             snprintf(line, sizeof line, "%s", row->name);
@@ -142,7 +145,7 @@ static void every_command_is_found_in_any_case(void **state)
                 bool upper = round == 1 || (round == 2 && at % 2 == 0);
                 line[at] = (char)(upper ? toupper((unsigned char)line[at]) : line[at]);
             }
-            assert_ptr_equal(redis_find_name(slice_of_string(line)), row);
+            assert_ptr_equal(redis_find_name(all_rows(), slice_of_string(line)), row);
             char *bar = strchr(line, '|');
             if (bar != NULL) {
                 *bar = ' ';
@@ -156,9 +159,9 @@ static void a_container_finds_its_subcommand_or_itself(void **state)
 {
     (void)state;
     assert_string_equal(find_line("client")->name, "client");
-    assert_int_equal(redis_id(find_line("client list more")), REDIS_CLIENT_LIST);
-    assert_int_equal(redis_id(find_line("Sentinel Get-Master-Addr-By-Name x")),
-                     REDIS_SENTINEL_ADDRESS);
+    assert_string_equal(find_line("client list more")->name, "client|list");
+    assert_string_equal(find_line("Sentinel Get-Master-Addr-By-Name x")->name,
+                        "sentinel|get-master-addr-by-name");
     assert_string_equal(find_line("memory usage key")->name, "memory|usage");
     assert_null(find_line("client nosuch"));
     /* For all other commands the second word is only an argument. */
@@ -182,16 +185,17 @@ static void unknown_names_are_not_found(void **state)
     for (size_t i = 0; i < sizeof lines / sizeof lines[0]; i++) {
         assert_null(find_line(lines[i]));
     }
-    assert_null(redis_find_name(slice_of(NULL, 0)));
-    assert_null(redis_find_name(slice_of("get\0", 4)));
+    assert_null(redis_find_name(all_rows(), slice_of(NULL, 0)));
+    assert_null(redis_find_name(all_rows(), slice_of("get\0", 4)));
     char name[256];
     memset(name, 'g', sizeof name);
     for (size_t size = 0; size < sizeof name; size++) {
         struct slice words[] = {slice_of("client", 6), slice_of(name, size)};
-        assert_null(redis_find(&(struct resp_request){.arguments = words + 1, .count = 1}));
-        assert_null(redis_find(&(struct resp_request){.arguments = words, .count = 2}));
+        assert_null(
+            redis_find(all_rows(), &(struct resp_request){.arguments = words + 1, .count = 1}));
+        assert_null(redis_find(all_rows(), &(struct resp_request){.arguments = words, .count = 2}));
     }
-    assert_null(redis_find(&(struct resp_request){.arguments = NULL, .count = 0}));
+    assert_null(redis_find(all_rows(), &(struct resp_request){.arguments = NULL, .count = 0}));
 }
 
 /* ---- errors ---- */
@@ -240,7 +244,8 @@ static void wrong_requests_get_the_errors_of_redis(void **state)
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         struct typed typed;
         type_words(&typed, cases[i].words);
-        assert_false(redis_check(redis_find(&typed.request), &typed.request, &writer));
+        assert_false(redis_check(all_rows(), redis_find(all_rows(), &typed.request), &typed.request,
+                                 &writer));
         buf_put_u8(&out, 0);
         char expected[512];
         snprintf(expected, sizeof expected, "-%s\r\n", cases[i].error);
@@ -269,7 +274,8 @@ static void right_requests_pass(void **state)
     for (size_t i = 0; i < sizeof lines / sizeof lines[0]; i++) {
         struct typed typed;
         type_line(&typed, lines[i]);
-        assert_true(redis_check(redis_find(&typed.request), &typed.request, &writer));
+        assert_true(redis_check(all_rows(), redis_find(all_rows(), &typed.request), &typed.request,
+                                &writer));
         assert_int_equal(out.size, 0);
     }
     buf_done(&out);
@@ -304,7 +310,7 @@ static void keys_are_found_among_the_arguments(void **state)
         struct typed typed;
         type_line(&typed, cases[i].line);
         size_t places[WORDS_MAX];
-        const struct command_row *row = redis_find(&typed.request);
+        const struct command_row *row = redis_find(all_rows(), &typed.request);
         assert_int_equal(redis_keys(row, &typed.request, places, WORDS_MAX), cases[i].count);
         for (size_t n = 0; n < cases[i].count; n++) {
             assert_int_equal(places[n], cases[i].places[n]);
@@ -347,10 +353,10 @@ static void describe(struct buf *out, unsigned version, const char *line)
     struct typed typed;
     type_line(&typed, line);
     struct resp_writer writer = {.out = out, .version = version};
-    const struct command_row *row = redis_find(&typed.request);
-    assert_true(redis_check(row, &typed.request, &writer));
+    const struct command_row *row = redis_find(all_rows(), &typed.request);
+    assert_true(redis_check(all_rows(), row, &typed.request, &writer));
     buf_clear(out);
-    redis_describe(row, &typed.request, &writer);
+    row->redis->describe(all_rows(), &typed.request, &writer);
     buf_put_u8(out, 0);
 }
 
@@ -397,7 +403,7 @@ static void command_describes_every_command(void **state)
     int rows = 0;
     int commands = 0;
     const struct command_row *row;
-    for (; (row = redis_row((size_t)rows)) != NULL; rows++) {
+    for (; (row = redis_row(all_rows(), (size_t)rows)) != NULL; rows++) {
         commands += strchr(row->name, '|') == NULL;
     }
     describe(&out, 2, "command count");
@@ -410,7 +416,7 @@ static void command_describes_every_command(void **state)
     assert_int_equal(count_of(&out, '*'), 2 * commands);
     describe(&out, 3, "command docs");
     assert_int_equal(count_of(&out, '%'), commands);
-    for (size_t i = 0; (row = redis_row(i)) != NULL; i++) {
+    for (size_t i = 0; (row = redis_row(all_rows(), i)) != NULL; i++) {
         char name[64];
         snprintf(name, sizeof name, "$%zu\r\n%s\r\n", strlen(row->name), row->name);
         assert_non_null(strstr((const char *)out.data, name));
@@ -442,7 +448,7 @@ static void every_container_has_help(void **state)
     (void)state;
     struct buf out = {0};
     const struct command_row *row;
-    for (size_t i = 0; (row = redis_row(i)) != NULL; i++) {
+    for (size_t i = 0; (row = redis_row(all_rows(), i)) != NULL; i++) {
         if ((row->flags & ROW_CONTAINER) != 0) {
             char line[64];
             snprintf(line, sizeof line, "%s Help", row->name);
@@ -497,7 +503,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(every_row_is_complete),
-        cmocka_unit_test(a_row_is_for_the_store_or_has_an_id_of_its_own),
+        cmocka_unit_test(a_row_is_for_the_store_or_for_the_connection),
         cmocka_unit_test(a_row_does_not_contradict_itself),
         cmocka_unit_test(every_command_is_found_in_any_case),
         cmocka_unit_test(a_container_finds_its_subcommand_or_itself),

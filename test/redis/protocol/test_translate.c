@@ -18,6 +18,7 @@
  */
 #include "notation.h"
 
+#include "../../unit/redis/all_rows.h"
 #include "base/limits.h"
 #include "base/memory.h"
 #include "base/prng.h"
@@ -60,7 +61,7 @@ static void scene_done(struct scene *scene)
 /* Translates a request. One that fails must leave the commands and the call unchanged. */
 static void translate(struct scene *scene, const struct resp_request *request, unsigned version)
 {
-    const struct command_row *row = redis_find(request);
+    const struct command_row *row = redis_find(all_rows(), request);
     assert_non_null(row);
     const struct resp_writer writer = {.out = &scene->out, .version = version};
     const struct reply_form unset = {.count = 7};
@@ -426,12 +427,12 @@ static void assert_one_value(const struct buf *out)
 static const struct command_row *random_command(struct prng *prng)
 {
     size_t rows = 0;
-    while (redis_row(rows) != NULL) {
+    while (redis_row(all_rows(), rows) != NULL) {
         rows++;
     }
     const struct command_row *row;
     do {
-        row = redis_row((size_t)pick(prng, rows));
+        row = redis_row(all_rows(), (size_t)pick(prng, rows));
     } while (row->translate == NULL);
     return row;
 }

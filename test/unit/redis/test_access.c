@@ -1,5 +1,6 @@
 /* Users: their rules, how these are written, and what they allow. */
 #include "access/check.h"
+#include "all_rows.h"
 #include "base/prng.h"
 #include "redis/accounts.h"
 #include "redis/command_table.h"
@@ -64,7 +65,7 @@ static void commands_have_the_categories_that_they_have_in_redis(void **state)
     size_t compared = 0;
     for (size_t i = 0; i < redis->count; i++) {
         const char *name = redis->all[i].name;
-        const struct command_row *row = redis_find_name(slice_of_string(name));
+        const struct command_row *row = redis_find_name(all_rows(), slice_of_string(name));
         if (row != NULL && access_categories(row) != redis->all[i].categories) {
             fail_msg("%s has other categories in Redis", name);
         }
@@ -79,7 +80,7 @@ static void a_command_with_a_row_is_not_one_that_only_redis_has(void **state)
     const struct access_commands *commands = *state;
     for (size_t i = 0; i < commands->count; i++) {
         const char *name = commands->all[i].name;
-        const struct command_row *row = redis_find_name(slice_of_string(name));
+        const struct command_row *row = redis_find_name(all_rows(), slice_of_string(name));
         assert_int_equal(commands->all[i].is_in_kvapp, row != NULL);
         assert_true(i == 0 || strcmp(commands->all[i - 1].name, name) < 0);
     }
@@ -313,10 +314,10 @@ static enum access_result may(const struct access_commands *commands, const char
     struct slice words[WORDS_MAX];
     const struct resp_request typed = {.arguments = words, .count = split(line, words)};
     const struct access_request request = {
-        .row = redis_find(&typed),
+        .row = redis_find(all_rows(), &typed),
         .arguments = words,
         .count = typed.count,
-        .keys = redis_key_places(redis_find(&typed), &typed),
+        .keys = redis_key_places(redis_find(all_rows(), &typed), &typed),
     };
     struct user *user = user_new();
     assert_int_equal(set(user, rules, commands), ACCESS_OK);
@@ -411,7 +412,7 @@ static void a_password_is_right_or_wrong(void **state)
 static int set_up(void **state)
 {
     struct accounts *accounts = calloc(1, sizeof *accounts);
-    accounts_init(accounts);
+    accounts_init(accounts, all_rows());
     *state = &accounts->commands;
     return 0;
 }

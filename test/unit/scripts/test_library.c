@@ -1,5 +1,6 @@
 /* Libraries of functions: what their texts register, and how functions run. */
 #include "../kv/kv_driver.h"
+#include "../redis/all_rows.h"
 #include "commands/functions.h"
 #include "scripts/library.h"
 #include "scripts/script.h"
@@ -72,7 +73,7 @@ static const char *call(struct world *world, const char *name)
     assert_true(script_translate(text(name), words, 3, &caller, &writer, &request));
     assert_int_equal(script_request_check(buf_slice(&request)), 0);
     assert_int_equal(script_request_level(buf_slice(&request)), 6);
-    script_state_begin(&script_state, world->driver.kv, world->driver.time_ms);
+    script_state_begin(&script_state, all_rows(), world->driver.kv, world->driver.time_ms);
     (void)script_run(&world->interpreter, &script_state, buf_slice(&request), 1, &world->answer,
                      &entries);
     script_state_done(&script_state);

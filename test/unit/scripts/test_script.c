@@ -1,5 +1,6 @@
 /* Redis's scripts on a store without servers: their replies, changes and limits. */
 #include "../kv/kv_driver.h"
+#include "../redis/all_rows.h"
 #include "scripts/script.h"
 #include "scripts/script_cache.h"
 #include "scripts/script_transaction.h"
@@ -38,7 +39,7 @@ static int end(void **state)
 
 static void begin_round(struct world *world)
 {
-    script_state_begin(&world->state, world->driver.kv, world->driver.time_ms);
+    script_state_begin(&world->state, all_rows(), world->driver.kv, world->driver.time_ms);
     buf_clear(&world->changes);
     world->in_round = true;
 }

@@ -1,5 +1,6 @@
 /* The libraries of Redis's scripts. What they return was recorded from redis-server 7.0.15. */
 #include "../kv/kv_driver.h"
+#include "../redis/all_rows.h"
 #include "scripts/script.h"
 
 #include <stdio.h>
@@ -38,7 +39,7 @@ static const char *evaluate(struct world *world, const char *expression)
     (void)snprintf(program, sizeof program, "return %s", expression);
     const struct lua_script script = {.text = text(program)};
     buf_clear(&world->answer);
-    script_state_begin(&state, world->kv, 1000);
+    script_state_begin(&state, all_rows(), world->kv, 1000);
     script_state_next(&state, 1);
     (void)lua_interpreter_run(&world->interpreter, &script, &state, &writer);
     script_state_done(&state);

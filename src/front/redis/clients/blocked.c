@@ -33,8 +33,8 @@ static bool unblock(struct client_connection *client, bool is_error)
     return true;
 }
 
-void cmd_client_unblock(struct client_connection *connection, const struct resp_request *request,
-                        const struct resp_writer *writer)
+static void cmd_client_unblock(struct client_connection *connection,
+                               const struct resp_request *request, const struct resp_writer *writer)
 {
     const bool is_error = argument_is(request, 3, "error");
     int64_t id = 0;
@@ -49,3 +49,19 @@ void cmd_client_unblock(struct client_connection *connection, const struct resp_
         resp_integer(writer, found != NULL && unblock(found->connection, is_error));
     }
 }
+
+/* ---- rows ---- */
+
+static const struct command_row rows[] = {
+    {.name = "client|unblock",
+     .arity = -3,
+     .flags = ROW_ADMIN | ROW_NOSCRIPT | ROW_ANY_TIME | ROW_BEGINS_BATCH,
+     .group = "connection",
+     .since = "5.0.0",
+     .complexity = "O(1)",
+     .summary = "Ends the wait of a client, such as that of BLPOP",
+     .syntax = "client-id [TIMEOUT | ERROR]",
+     .redis = HANDLER(.execute = cmd_client_unblock)},
+};
+
+const struct command_rows redis_blocked_rows = COMMAND_ROWS(rows);

@@ -127,8 +127,8 @@ void client_describe(const struct client_connection *connection, struct buf *out
     buf_append_slice(out, buf_slice(&redis->library_version));
 }
 
-void cmd_client_info(struct client_connection *connection, const struct resp_request *request,
-                     const struct resp_writer *writer)
+static void cmd_client_info(struct client_connection *connection,
+                            const struct resp_request *request, const struct resp_writer *writer)
 {
     (void)request;
     struct buf text = {0};
@@ -243,8 +243,8 @@ static bool check_list(const struct resp_request *request, const struct resp_wri
     return true;
 }
 
-void cmd_client_list(struct client_connection *connection, const struct resp_request *request,
-                     const struct resp_writer *writer)
+static void cmd_client_list(struct client_connection *connection,
+                            const struct resp_request *request, const struct resp_writer *writer)
 {
     enum client_type type;
     if (!check_list(request, writer, &type)) {
@@ -371,8 +371,8 @@ static bool fits(const struct filter *filter, const struct client_connection *cl
 }
 
 /* A write that is under way may still be applied. Nobody gets its reply. */
-void cmd_client_kill(struct client_connection *connection, const struct resp_request *request,
-                     const struct resp_writer *writer)
+static void cmd_client_kill(struct client_connection *connection,
+                            const struct resp_request *request, const struct resp_writer *writer)
 {
     const bool is_old_form = request->count == 3; /* It has only an address. */
     struct filter filter = {.skips_caller = !is_old_form};
@@ -407,15 +407,15 @@ void cmd_client_kill(struct client_connection *connection, const struct resp_req
 
 /* ---- other CLIENT subcommands ---- */
 
-void cmd_client_id(struct client_connection *connection, const struct resp_request *request,
-                   const struct resp_writer *writer)
+static void cmd_client_id(struct client_connection *connection, const struct resp_request *request,
+                          const struct resp_writer *writer)
 {
     (void)request;
     resp_integer(writer, (int64_t)redis_of(connection)->id);
 }
 
-void cmd_client_getname(struct client_connection *connection, const struct resp_request *request,
-                        const struct resp_writer *writer)
+static void cmd_client_getname(struct client_connection *connection,
+                               const struct resp_request *request, const struct resp_writer *writer)
 {
     (void)request;
     const struct buf *name = &redis_of(connection)->name;
@@ -426,16 +426,16 @@ void cmd_client_getname(struct client_connection *connection, const struct resp_
     }
 }
 
-void cmd_client_setname(struct client_connection *connection, const struct resp_request *request,
-                        const struct resp_writer *writer)
+static void cmd_client_setname(struct client_connection *connection,
+                               const struct resp_request *request, const struct resp_writer *writer)
 {
     if (client_set_name(redis_of(connection), request->arguments[2], writer)) {
         resp_status(writer, "OK");
     }
 }
 
-void cmd_client_setinfo(struct client_connection *connection, const struct resp_request *request,
-                        const struct resp_writer *writer)
+static void cmd_client_setinfo(struct client_connection *connection,
+                               const struct resp_request *request, const struct resp_writer *writer)
 {
     struct redis_connection *redis = redis_of(connection);
     bool sets_name = argument_is(request, 2, "lib-name");
@@ -451,8 +451,8 @@ void cmd_client_setinfo(struct client_connection *connection, const struct resp_
     }
 }
 
-void cmd_client_reply(struct client_connection *connection, const struct resp_request *request,
-                      const struct resp_writer *writer)
+static void cmd_client_reply(struct client_connection *connection,
+                             const struct resp_request *request, const struct resp_writer *writer)
 {
     struct redis_connection *redis = redis_of(connection);
     if (argument_is(request, 2, "on")) {
@@ -480,14 +480,113 @@ static void set_flag(const struct resp_request *request, const struct resp_write
     }
 }
 
-void cmd_client_no_evict(struct client_connection *connection, const struct resp_request *request,
-                         const struct resp_writer *writer)
+static void cmd_client_no_evict(struct client_connection *connection,
+                                const struct resp_request *request,
+                                const struct resp_writer *writer)
 {
     set_flag(request, writer, &redis_of(connection)->is_never_evicted);
 }
 
-void cmd_client_no_touch(struct client_connection *connection, const struct resp_request *request,
-                         const struct resp_writer *writer)
+static void cmd_client_no_touch(struct client_connection *connection,
+                                const struct resp_request *request,
+                                const struct resp_writer *writer)
 {
     set_flag(request, writer, &redis_of(connection)->is_no_touch);
 }
+
+/* ---- rows ---- */
+
+static const struct command_row rows[] = {
+    {.name = "client|getname",
+     .arity = 2,
+     .flags = ROW_NOSCRIPT | ROW_ANY_TIME,
+     .group = "connection",
+     .since = "2.6.9",
+     .complexity = "O(1)",
+     .summary = "Returns the name of the connection",
+     .redis = HANDLER(.execute = cmd_client_getname)},
+    {.name = "client|id",
+     .arity = 2,
+     .flags = ROW_NOSCRIPT | ROW_ANY_TIME,
+     .group = "connection",
+     .since = "5.0.0",
+     .complexity = "O(1)",
+     .summary = "Returns the number of the connection",
+     .redis = HANDLER(.execute = cmd_client_id)},
+    {.name = "client|info",
+     .arity = 2,
+     .flags = ROW_NOSCRIPT | ROW_ANY_TIME,
+     .group = "connection",
+     .since = "6.2.0",
+     .complexity = "O(1)",
+     .summary = "Describes the connection in one line",
+     .redis = HANDLER(.execute = cmd_client_info)},
+    {.name = "client|kill",
+     .arity = -3,
+     .flags = ROW_ADMIN | ROW_NOSCRIPT | ROW_ANY_TIME | ROW_BEGINS_BATCH,
+     .group = "connection",
+     .since = "2.4.0",
+     .complexity = "O(N), N connections",
+     .summary = "Closes connections",
+     .syntax =
+         "{ip::port | {[ID client-id] | [TYPE {NORMAL | MASTER | SLAVE | REPLICA | PUBSUB}] | "
+         "[USER username] | [ADDR ip::port] | [LADDR ip::port] | [SKIPME yes/no] | [MAXAGE "
+         "seconds]}...}",
+     .redis = HANDLER(.execute = cmd_client_kill)},
+    {.name = "client|list",
+     .arity = -2,
+     .flags = ROW_ADMIN | ROW_NOSCRIPT | ROW_ANY_TIME,
+     .group = "connection",
+     .since = "2.4.0",
+     .complexity = "O(N), N connections",
+     .summary = "Describes each connection in one line",
+     .syntax = "[TYPE {NORMAL | MASTER | REPLICA | PUBSUB}] [ID {client-id...}]",
+     .redis = HANDLER(.execute = cmd_client_list)},
+    {.name = "client|no-evict",
+     .arity = 3,
+     .flags = ROW_ADMIN | ROW_NOSCRIPT | ROW_ANY_TIME,
+     .group = "connection",
+     .since = "7.0.0",
+     .complexity = "O(1)",
+     .summary = "Protects the connection from being closed when memory is short",
+     .syntax = "{ON | OFF}",
+     .redis = HANDLER(.execute = cmd_client_no_evict)},
+    {.name = "client|no-touch",
+     .arity = 3,
+     .flags = ROW_NOSCRIPT | ROW_ANY_TIME,
+     .group = "connection",
+     .since = "7.2.0",
+     .complexity = "O(1)",
+     .summary = "Says that reads must not count as uses of keys; here they never do",
+     .syntax = "{ON | OFF}",
+     .redis = HANDLER(.execute = cmd_client_no_touch)},
+    {.name = "client|reply",
+     .arity = 3,
+     .flags = ROW_NOSCRIPT | ROW_ANY_TIME,
+     .group = "connection",
+     .since = "3.2.0",
+     .complexity = "O(1)",
+     .summary = "Turns replies to the connection on or off",
+     .syntax = "{ON | OFF | SKIP}",
+     .redis = HANDLER(.execute = cmd_client_reply)},
+    {.name = "client|setinfo",
+     .arity = 4,
+     .flags = ROW_NOSCRIPT | ROW_ANY_TIME,
+     .group = "connection",
+     .since = "7.2.0",
+     .complexity = "O(1)",
+     .summary = "Sets the name or the version of the client's library",
+     .syntax = "{LIB-NAME libname | LIB-VER libver}",
+     .redis = HANDLER(.execute = cmd_client_setinfo, .id = REDIS_CLIENT_SETINFO)},
+    {.name = "client|setname",
+     .arity = 3,
+     .flags = ROW_NOSCRIPT | ROW_ANY_TIME,
+     .group = "connection",
+     .since = "2.6.9",
+     .complexity = "O(1)",
+     .summary = "Names the connection",
+     .syntax = "connection-name",
+     .redis = HANDLER(.execute = cmd_client_setname)},
+};
+
+const struct command_rows redis_client_rows = COMMAND_ROWS(rows);

@@ -178,8 +178,9 @@ static void turn_on(struct redis_connection *redis, const struct options *option
     }
 }
 
-void cmd_client_tracking(struct client_connection *connection, const struct resp_request *request,
-                         const struct resp_writer *writer)
+static void cmd_client_tracking(struct client_connection *connection,
+                                const struct resp_request *request,
+                                const struct resp_writer *writer)
 {
     struct redis_connection *redis = redis_of(connection);
     struct options options;
@@ -202,8 +203,8 @@ void cmd_client_tracking(struct client_connection *connection, const struct resp
 
 /* ---- CLIENT CACHING ---- */
 
-void cmd_client_caching(struct client_connection *connection, const struct resp_request *request,
-                        const struct resp_writer *writer)
+static void cmd_client_caching(struct client_connection *connection,
+                               const struct resp_request *request, const struct resp_writer *writer)
 {
     const struct redis_connection *redis = redis_of(connection);
     struct tracking_client *client = redis->tracking;
@@ -228,8 +229,9 @@ void cmd_client_caching(struct client_connection *connection, const struct resp_
 
 /* ---- what is set ---- */
 
-void cmd_client_getredir(struct client_connection *connection, const struct resp_request *request,
-                         const struct resp_writer *writer)
+static void cmd_client_getredir(struct client_connection *connection,
+                                const struct resp_request *request,
+                                const struct resp_writer *writer)
 {
     const struct tracking_client *client = redis_of(connection)->tracking;
     (void)request;
@@ -265,8 +267,9 @@ static void put_flags(const struct tracking_client *client, const struct resp_wr
     }
 }
 
-void cmd_client_trackinginfo(struct client_connection *connection,
-                             const struct resp_request *request, const struct resp_writer *writer)
+static void cmd_client_trackinginfo(struct client_connection *connection,
+                                    const struct resp_request *request,
+                                    const struct resp_writer *writer)
 {
     const struct tracking_client *client = redis_of(connection)->tracking;
     const struct list *prefixes = client == NULL ? NULL : &client->prefixes;
@@ -288,3 +291,45 @@ void cmd_client_trackinginfo(struct client_connection *connection,
                   tracked_prefix_text(CONTAINER_OF(at, struct prefix_client, of_client)->prefix));
     }
 }
+
+/* ---- rows ---- */
+
+static const struct command_row rows[] = {
+    {.name = "client|caching",
+     .arity = 3,
+     .flags = ROW_NOSCRIPT | ROW_ANY_TIME,
+     .group = "connection",
+     .since = "6.0.0",
+     .complexity = "O(1)",
+     .summary = "Says whether the next request is tracked",
+     .syntax = "{YES | NO}",
+     .redis = HANDLER(.execute = cmd_client_caching, .id = REDIS_CLIENT_CACHING)},
+    {.name = "client|getredir",
+     .arity = 2,
+     .flags = ROW_NOSCRIPT | ROW_ANY_TIME,
+     .group = "connection",
+     .since = "6.0.0",
+     .complexity = "O(1)",
+     .summary = "Returns the client that hears of outdated copies instead",
+     .redis = HANDLER(.execute = cmd_client_getredir)},
+    {.name = "client|tracking",
+     .arity = -3,
+     .flags = ROW_NOSCRIPT | ROW_ANY_TIME,
+     .group = "connection",
+     .since = "6.0.0",
+     .complexity = "O(N), N prefixes",
+     .summary = "Tells the client which of its copies are outdated",
+     .syntax =
+         "{ON | OFF} [REDIRECT client-id] [PREFIX prefix]... [BCAST] [OPTIN] [OPTOUT] [NOLOOP]",
+     .redis = HANDLER(.execute = cmd_client_tracking)},
+    {.name = "client|trackinginfo",
+     .arity = 2,
+     .flags = ROW_NOSCRIPT | ROW_ANY_TIME,
+     .group = "connection",
+     .since = "6.2.0",
+     .complexity = "O(1)",
+     .summary = "Returns how the connection is tracked",
+     .redis = HANDLER(.execute = cmd_client_trackinginfo)},
+};
+
+const struct command_rows redis_tracking_rows = COMMAND_ROWS(rows);

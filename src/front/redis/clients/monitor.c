@@ -103,7 +103,7 @@ static void show_request(struct client_connection *connection, uint8_t database,
 {
     char client[ADDRESS_SIZE_MAX];
     struct buf line = {0};
-    if ((redis_find(request)->flags & ROW_ADMIN) == 0) {
+    if ((redis_find(redis_index_of(connection->node), request)->flags & ROW_ADMIN) == 0) {
         io_stream_peer(connection->stream, client);
         put_request(database, client, request, &line);
         show(connection->node, buf_slice(&line), redis_of(connection), own);
@@ -185,8 +185,9 @@ static bool may_listen(const struct redis_connection *redis, const struct accoun
     size_t place;
     return listens(redis) == 0 ||
            ((redis->connection->has_logged_in || user_is_open(account->user)) &&
-            accounts_check(login_accounts(redis->connection), account, redis_find(&request),
-                           &request, &place) == USER_MAY);
+            accounts_check(login_accounts(redis->connection), account,
+                           redis_find(redis_index_of(redis->connection->node), &request), &request,
+                           &place) == USER_MAY);
 }
 
 static enum redis_taken before(struct client_connection *connection, struct resp_request *request,
@@ -202,8 +203,8 @@ static enum redis_taken before(struct client_connection *connection, struct resp
     return REDIS_REJECTED;
 }
 
-void cmd_monitor(struct client_connection *connection, const struct resp_request *request,
-                 const struct resp_writer *writer)
+static void cmd_monitor(struct client_connection *connection, const struct resp_request *request,
+                        const struct resp_writer *writer)
 {
     struct redis_connection *redis = redis_of(connection);
     (void)request;
@@ -257,3 +258,18 @@ const struct redis_feature monitor_feature = {
     .script_called = script_called,
     .script_ended = script_ended,
 };
+
+/* ---- rows ---- */
+
+static const struct command_row rows[] = {
+    {.name = "monitor",
+     .arity = 1,
+     .flags = ROW_ADMIN | ROW_NOSCRIPT | ROW_ANY_TIME | ROW_BEGINS_BATCH,
+     .group = "server",
+     .since = "1.0.0",
+     .complexity = "O(N) for each request, N clients that monitor",
+     .summary = "Shows the requests of all clients of this server",
+     .redis = HANDLER(.execute = cmd_monitor)},
+};
+
+const struct command_rows redis_monitor_rows = COMMAND_ROWS(rows);

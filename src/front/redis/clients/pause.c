@@ -34,13 +34,10 @@ static bool is_reading_script(const struct client_connection *connection,
     return script_header_read(text, NULL, &header) && header.is_read_only;
 }
 
-/* Messages count as writes, as in Redis: there they are replicated, too. Users are written here,
- * but not in Redis. */
+/* Users and settings are written here, but not in Redis. */
 bool pause_may_write(const struct command_row *row)
 {
-    const bool is_write = (row->flags & ROW_WRITES) != 0 && (row->flags & ROW_ADMIN) == 0;
-    return is_write || redis_id(row) == REDIS_PUBLISH || redis_id(row) == REDIS_SPUBLISH ||
-           (redis_runs_script(row) && (row->flags & ROW_READS) == 0);
+    return redis_may_write(row) && (row->flags & ROW_ADMIN) == 0;
 }
 
 static bool may_transaction_write(const struct pipeline_batch *queued)
@@ -98,8 +95,8 @@ const struct redis_feature pause_feature = {.watches = is_paused, .before = befo
 
 /* ---- CLIENT PAUSE, CLIENT UNPAUSE ---- */
 
-void cmd_client_pause(struct client_connection *connection, const struct resp_request *request,
-                      const struct resp_writer *writer)
+static void cmd_client_pause(struct client_connection *connection,
+                             const struct resp_request *request, const struct resp_writer *writer)
 {
     const uint64_t now_ms = shared_now_ms(&connection->node->shared);
     struct client_pause *pause = pause_of(connection);
@@ -124,11 +121,35 @@ void cmd_client_pause(struct client_connection *connection, const struct resp_re
     }
 }
 
-void cmd_client_unpause(struct client_connection *connection, const struct resp_request *request,
-                        const struct resp_writer *writer)
+static void cmd_client_unpause(struct client_connection *connection,
+                               const struct resp_request *request, const struct resp_writer *writer)
 {
     (void)request;
     *pause_of(connection) = (struct client_pause){0};
     connection->node->shared.more_work = true; /* The next turn ends the waits. */
     resp_status(writer, "OK");
 }
+
+/* ---- rows ---- */
+
+static const struct command_row rows[] = {
+    {.name = "client|pause",
+     .arity = -3,
+     .flags = ROW_ADMIN | ROW_NOSCRIPT | ROW_ANY_TIME | ROW_BEGINS_BATCH,
+     .group = "connection",
+     .since = "2.9.50",
+     .complexity = "O(1)",
+     .summary = "Lets the clients' requests wait for some time, or only those that may write",
+     .syntax = "timeout [WRITE | ALL]",
+     .redis = HANDLER(.execute = cmd_client_pause)},
+    {.name = "client|unpause",
+     .arity = 2,
+     .flags = ROW_ADMIN | ROW_NOSCRIPT | ROW_ANY_TIME,
+     .group = "connection",
+     .since = "6.2.0",
+     .complexity = "O(N), N waiting clients",
+     .summary = "Ends CLIENT PAUSE",
+     .redis = HANDLER(.execute = cmd_client_unpause)},
+};
+
+const struct command_rows redis_pause_rows = COMMAND_ROWS(rows);

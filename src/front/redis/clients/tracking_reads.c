@@ -118,7 +118,8 @@ static void note_keys(const struct redis_answered *answered, size_t number, stru
     const struct redis_request *request = &answered->requests[number - 1];
     const struct resp_request arguments =
         pipeline_batch_arguments(&redis_of(answered->connection)->batch, request, decoder);
-    const struct command_row *row = redis_find(&arguments);
+    const struct command_row *row =
+        redis_find(redis_index_of(answered->connection->node), &arguments);
     const struct key_places places = redis_key_places(row, &arguments);
     const size_t count = key_places_count(&places);
     if (copies == NULL &&

@@ -176,53 +176,53 @@ static void unsubscribe(struct client_connection *connection, enum channel_kind 
     connection->node->shared.more_work = true;
 }
 
-void cmd_subscribe(struct client_connection *connection, const struct resp_request *request,
-                   const struct resp_writer *writer)
+static void cmd_subscribe(struct client_connection *connection, const struct resp_request *request,
+                          const struct resp_writer *writer)
 {
     subscribe(connection, CHANNEL_PLAIN, "subscribe", request, writer);
 }
 
-void cmd_psubscribe(struct client_connection *connection, const struct resp_request *request,
-                    const struct resp_writer *writer)
+static void cmd_psubscribe(struct client_connection *connection, const struct resp_request *request,
+                           const struct resp_writer *writer)
 {
     subscribe(connection, CHANNEL_PATTERN, "psubscribe", request, writer);
 }
 
-void cmd_ssubscribe(struct client_connection *connection, const struct resp_request *request,
-                    const struct resp_writer *writer)
+static void cmd_ssubscribe(struct client_connection *connection, const struct resp_request *request,
+                           const struct resp_writer *writer)
 {
     subscribe(connection, CHANNEL_SHARD, "ssubscribe", request, writer);
 }
 
-void cmd_unsubscribe(struct client_connection *connection, const struct resp_request *request,
-                     const struct resp_writer *writer)
+static void cmd_unsubscribe(struct client_connection *connection,
+                            const struct resp_request *request, const struct resp_writer *writer)
 {
     unsubscribe(connection, CHANNEL_PLAIN, "unsubscribe", request, writer);
 }
 
-void cmd_punsubscribe(struct client_connection *connection, const struct resp_request *request,
-                      const struct resp_writer *writer)
+static void cmd_punsubscribe(struct client_connection *connection,
+                             const struct resp_request *request, const struct resp_writer *writer)
 {
     unsubscribe(connection, CHANNEL_PATTERN, "punsubscribe", request, writer);
 }
 
-void cmd_sunsubscribe(struct client_connection *connection, const struct resp_request *request,
-                      const struct resp_writer *writer)
+static void cmd_sunsubscribe(struct client_connection *connection,
+                             const struct resp_request *request, const struct resp_writer *writer)
 {
     unsubscribe(connection, CHANNEL_SHARD, "sunsubscribe", request, writer);
 }
 
 /* ---- publishing ---- */
 
-void cmd_publish(struct client_connection *connection, const struct resp_request *request,
-                 const struct resp_writer *writer)
+static void cmd_publish(struct client_connection *connection, const struct resp_request *request,
+                        const struct resp_writer *writer)
 {
     resp_integer(writer, (int64_t)pubsub_publish(connection->node, CHANNEL_PLAIN,
                                                  request->arguments[1], request->arguments[2]));
 }
 
-void cmd_spublish(struct client_connection *connection, const struct resp_request *request,
-                  const struct resp_writer *writer)
+static void cmd_spublish(struct client_connection *connection, const struct resp_request *request,
+                         const struct resp_writer *writer)
 {
     resp_integer(writer, (int64_t)pubsub_publish(connection->node, CHANNEL_SHARD,
                                                  request->arguments[1], request->arguments[2]));
@@ -352,33 +352,165 @@ static void put_counts(const struct client_connection *connection, enum channel_
     }
 }
 
-void cmd_pubsub_channels(struct client_connection *connection, const struct resp_request *request,
-                         const struct resp_writer *writer)
+static void cmd_pubsub_channels(struct client_connection *connection,
+                                const struct resp_request *request,
+                                const struct resp_writer *writer)
 {
     put_channels(connection, CHANNEL_PLAIN, request, writer);
 }
 
-void cmd_pubsub_shardchannels(struct client_connection *connection,
-                              const struct resp_request *request, const struct resp_writer *writer)
+static void cmd_pubsub_shardchannels(struct client_connection *connection,
+                                     const struct resp_request *request,
+                                     const struct resp_writer *writer)
 {
     put_channels(connection, CHANNEL_SHARD, request, writer);
 }
 
-void cmd_pubsub_numsub(struct client_connection *connection, const struct resp_request *request,
-                       const struct resp_writer *writer)
+static void cmd_pubsub_numsub(struct client_connection *connection,
+                              const struct resp_request *request, const struct resp_writer *writer)
 {
     put_counts(connection, CHANNEL_PLAIN, request, writer);
 }
 
-void cmd_pubsub_shardnumsub(struct client_connection *connection,
-                            const struct resp_request *request, const struct resp_writer *writer)
+static void cmd_pubsub_shardnumsub(struct client_connection *connection,
+                                   const struct resp_request *request,
+                                   const struct resp_writer *writer)
 {
     put_counts(connection, CHANNEL_SHARD, request, writer);
 }
 
-void cmd_pubsub_numpat(struct client_connection *connection, const struct resp_request *request,
-                       const struct resp_writer *writer)
+static void cmd_pubsub_numpat(struct client_connection *connection,
+                              const struct resp_request *request, const struct resp_writer *writer)
 {
     (void)request;
     resp_integer(writer, (int64_t)subscriptions_of(connection)->active_count[CHANNEL_PATTERN]);
 }
+
+/* ---- rows ---- */
+
+static const struct command_row rows[] = {
+    {.name = "psubscribe",
+     .arity = -2,
+     .flags = ROW_PUBSUB | ROW_NOSCRIPT | ROW_ANY_TIME | ROW_BEGINS_BATCH,
+     .group = "pubsub",
+     .since = "2.0.0",
+     .complexity = "O(N), N patterns",
+     .summary = "Subscribes to all channels that match a pattern",
+     .syntax = "{pattern}...",
+     .redis = HANDLER(.execute = cmd_psubscribe, .id = REDIS_PSUBSCRIBE)},
+    {.name = "publish",
+     .arity = 3,
+     .flags = ROW_PUBSUB | ROW_ANY_TIME | ROW_FAST,
+     .group = "pubsub",
+     .since = "2.0.0",
+     .complexity = "O(N+M), N subscribers of the channel and M patterns",
+     .summary = "Sends a message to the subscribers of a channel on all servers",
+     .syntax = "channel message",
+     .redis = HANDLER(.execute = cmd_publish, .id = REDIS_PUBLISH)},
+    {.name = "pubsub|channels",
+     .arity = -2,
+     .flags = ROW_PUBSUB | ROW_ANY_TIME,
+     .group = "pubsub",
+     .since = "2.8.0",
+     .complexity = "O(N), N channels",
+     .summary = "Returns the channels with subscribers",
+     .syntax = "[pattern]",
+     .redis = HANDLER(.execute = cmd_pubsub_channels)},
+    {.name = "pubsub|numpat",
+     .arity = 2,
+     .flags = ROW_PUBSUB | ROW_ANY_TIME,
+     .group = "pubsub",
+     .since = "2.8.0",
+     .complexity = "O(1)",
+     .summary = "Returns the number of patterns with subscribers",
+     .redis = HANDLER(.execute = cmd_pubsub_numpat)},
+    {.name = "pubsub|numsub",
+     .arity = -2,
+     .flags = ROW_PUBSUB | ROW_ANY_TIME,
+     .group = "pubsub",
+     .since = "2.8.0",
+     .complexity = "O(N), N channels",
+     .summary = "Returns the number of subscribers of each channel",
+     .syntax = "[channel...]",
+     .redis = HANDLER(.execute = cmd_pubsub_numsub)},
+    {.name = "pubsub|shardchannels",
+     .arity = -2,
+     .flags = ROW_PUBSUB | ROW_ANY_TIME,
+     .group = "pubsub",
+     .since = "7.0.0",
+     .complexity = "O(N), N shard channels",
+     .summary = "Returns the shard channels with subscribers",
+     .syntax = "[pattern]",
+     .redis = HANDLER(.execute = cmd_pubsub_shardchannels)},
+    {.name = "pubsub|shardnumsub",
+     .arity = -2,
+     .flags = ROW_PUBSUB | ROW_ANY_TIME,
+     .group = "pubsub",
+     .since = "7.0.0",
+     .complexity = "O(N), N shard channels",
+     .summary = "Returns the number of subscribers of each shard channel",
+     .syntax = "[shardchannel...]",
+     .redis = HANDLER(.execute = cmd_pubsub_shardnumsub)},
+    {.name = "punsubscribe",
+     .arity = -1,
+     .flags = ROW_PUBSUB | ROW_NOSCRIPT | ROW_ANY_TIME,
+     .group = "pubsub",
+     .since = "2.0.0",
+     .complexity = "O(N), N patterns",
+     .summary = "Ends subscriptions to patterns; without arguments to all of them",
+     .syntax = "[pattern...]",
+     .redis = HANDLER(.execute = cmd_punsubscribe, .id = REDIS_PUNSUBSCRIBE)},
+    {.name = "spublish",
+     .arity = 3,
+     .flags = ROW_PUBSUB | ROW_ANY_TIME | ROW_FAST,
+     .keys = {1, 1, 1},
+     .key_uses = {"not_key"},
+     .group = "pubsub",
+     .since = "7.0.0",
+     .complexity = "O(N), N subscribers",
+     .summary = "Sends a message to the subscribers of a shard channel on all servers",
+     .syntax = "shardchannel message",
+     .redis = HANDLER(.execute = cmd_spublish, .id = REDIS_SPUBLISH)},
+    {.name = "ssubscribe",
+     .arity = -2,
+     .flags = ROW_PUBSUB | ROW_NOSCRIPT | ROW_ANY_TIME | ROW_BEGINS_BATCH,
+     .keys = {1, -1, 1},
+     .key_uses = {"not_key"},
+     .group = "pubsub",
+     .since = "7.0.0",
+     .complexity = "O(N), N shard channels",
+     .summary = "Subscribes to shard channels",
+     .syntax = "shardchannel...",
+     .redis = HANDLER(.execute = cmd_ssubscribe, .id = REDIS_SSUBSCRIBE)},
+    {.name = "subscribe",
+     .arity = -2,
+     .flags = ROW_PUBSUB | ROW_NOSCRIPT | ROW_ANY_TIME | ROW_BEGINS_BATCH,
+     .group = "pubsub",
+     .since = "2.0.0",
+     .complexity = "O(N), N channels",
+     .summary = "Subscribes to channels",
+     .syntax = "channel...",
+     .redis = HANDLER(.execute = cmd_subscribe, .id = REDIS_SUBSCRIBE)},
+    {.name = "sunsubscribe",
+     .arity = -1,
+     .flags = ROW_PUBSUB | ROW_NOSCRIPT | ROW_ANY_TIME,
+     .keys = {1, -1, 1},
+     .key_uses = {"not_key"},
+     .group = "pubsub",
+     .since = "7.0.0",
+     .complexity = "O(N), N shard channels",
+     .summary = "Ends subscriptions to shard channels; without arguments to all of them",
+     .syntax = "[shardchannel...]",
+     .redis = HANDLER(.execute = cmd_sunsubscribe, .id = REDIS_SUNSUBSCRIBE)},
+    {.name = "unsubscribe",
+     .arity = -1,
+     .flags = ROW_PUBSUB | ROW_NOSCRIPT | ROW_ANY_TIME,
+     .group = "pubsub",
+     .since = "2.0.0",
+     .complexity = "O(N), N channels",
+     .summary = "Ends subscriptions to channels; without arguments to all of them",
+     .syntax = "[channel...]",
+     .redis = HANDLER(.execute = cmd_unsubscribe, .id = REDIS_UNSUBSCRIBE)},
+};
+
+const struct command_rows redis_pubsub_rows = COMMAND_ROWS(rows);

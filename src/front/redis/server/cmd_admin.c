@@ -56,8 +56,8 @@ uint64_t last_save_s(const struct kvapp_node *node)
     return io_wall_ms(node->io) / 1000 - (io_now_us(node->io) - node->started_us) / 1000000;
 }
 
-void cmd_lastsave(struct client_connection *connection, const struct resp_request *request,
-                  const struct resp_writer *writer)
+static void cmd_lastsave(struct client_connection *connection, const struct resp_request *request,
+                         const struct resp_writer *writer)
 {
     (void)request;
     resp_integer(writer, (int64_t)last_save_s(connection->node));
@@ -72,8 +72,8 @@ void cmd_save(struct client_connection *connection, const struct resp_request *r
     submit(connection, &snapshot);
 }
 
-void cmd_bgsave(struct client_connection *connection, const struct resp_request *request,
-                const struct resp_writer *writer)
+static void cmd_bgsave(struct client_connection *connection, const struct resp_request *request,
+                       const struct resp_writer *writer)
 {
     if (request->count > 2 || (request->count == 2 && !argument_is(request, 1, "schedule"))) {
         resp_error(writer, "ERR syntax error");
@@ -83,8 +83,8 @@ void cmd_bgsave(struct client_connection *connection, const struct resp_request 
     resp_status(writer, "Background saving started");
 }
 
-void cmd_bgrewriteaof(struct client_connection *connection, const struct resp_request *request,
-                      const struct resp_writer *writer)
+static void cmd_bgrewriteaof(struct client_connection *connection,
+                             const struct resp_request *request, const struct resp_writer *writer)
 {
     (void)request;
     (void)snapshot_ask(&connection->node->snapshot);
@@ -93,8 +93,8 @@ void cmd_bgrewriteaof(struct client_connection *connection, const struct resp_re
 
 /* ---- SHUTDOWN ---- */
 
-void cmd_shutdown(struct client_connection *connection, const struct resp_request *request,
-                  const struct resp_writer *writer)
+static void cmd_shutdown(struct client_connection *connection, const struct resp_request *request,
+                         const struct resp_writer *writer)
 {
     bool saves = false;
     bool does_not_save = false;
@@ -189,8 +189,8 @@ static uint64_t find_target(const struct failover *failover, const struct member
     return 0;
 }
 
-void cmd_failover(struct client_connection *connection, const struct resp_request *request,
-                  const struct resp_writer *writer)
+static void cmd_failover(struct client_connection *connection, const struct resp_request *request,
+                         const struct resp_writer *writer)
 {
     struct kvapp_node *node = connection->node;
     struct failover failover;
@@ -220,3 +220,63 @@ void cmd_failover(struct client_connection *connection, const struct resp_reques
         submit(connection, &transfer);
     }
 }
+
+/* ---- rows ---- */
+
+static const struct command_row rows[] = {
+    {.name = "bgrewriteaof",
+     .arity = 1,
+     .flags = ROW_ADMIN | ROW_NOSCRIPT,
+     .group = "server",
+     .since = "1.0.0",
+     .complexity = "O(1); the server works on it for O(N), N keys",
+     .summary = "Begins a snapshot, which shortens the log",
+     .redis = HANDLER(.execute = cmd_bgrewriteaof)},
+    {.name = "bgsave",
+     .arity = -1,
+     .flags = ROW_ADMIN | ROW_NOSCRIPT,
+     .group = "server",
+     .since = "1.0.0",
+     .complexity = "O(1); the server works on it for O(N), N keys",
+     .summary = "Begins a snapshot",
+     .syntax = "[SCHEDULE]",
+     .redis = HANDLER(.execute = cmd_bgsave)},
+    {.name = "failover",
+     .arity = -1,
+     .flags = ROW_ADMIN | ROW_NOSCRIPT | ROW_STALE | ROW_BEGINS_BATCH,
+     .group = "server",
+     .since = "6.2.0",
+     .complexity = "O(1)",
+     .summary = "Hands the leadership over to another server",
+     .syntax = "[TO {host port:integer [FORCE]}] [ABORT] [TIMEOUT milliseconds]",
+     .redis = HANDLER(.execute = cmd_failover)},
+    {.name = "lastsave",
+     .arity = 1,
+     .flags = ROW_ANY_TIME | ROW_FAST,
+     .group = "server",
+     .since = "1.0.0",
+     .complexity = "O(1)",
+     .summary = "Returns when the last snapshot was taken",
+     .categories = "admin dangerous",
+     .redis = HANDLER(.execute = cmd_lastsave)},
+    {.name = "save",
+     .arity = 1,
+     .flags = ROW_ADMIN | ROW_NOSCRIPT | ROW_NO_MULTI | ROW_BEGINS_BATCH,
+     .group = "server",
+     .since = "1.0.0",
+     .complexity = "O(N), N keys",
+     .summary = "Takes a snapshot, and answers when it is on the disk",
+     .redis = HANDLER(.execute = cmd_save)},
+    {.name = "shutdown",
+     .arity = -1,
+     .flags =
+         ROW_ADMIN | ROW_NOSCRIPT | ROW_ANY_TIME | ROW_NO_MULTI | ROW_ALLOW_BUSY | ROW_BEGINS_BATCH,
+     .group = "server",
+     .since = "1.0.0",
+     .complexity = "O(1)",
+     .summary = "Ends this server, which first hands its leadership over",
+     .syntax = "[NOSAVE | SAVE] [NOW] [FORCE] [ABORT]",
+     .redis = HANDLER(.execute = cmd_shutdown)},
+};
+
+const struct command_rows redis_admin_rows = COMMAND_ROWS(rows);

@@ -11,257 +11,19 @@
 #include "front/front.h"
 #include "front/redis/execute.h"
 #include "front/redis/server/kept_parameters.h"
+#include "front/redis/server/parameters.h"
 #include "node/node.h"
 
 #include "base/glob.h"
-#include "base/number.h"
-#include "values/events.h"
 
-#include <inttypes.h>
 #include <stdio.h>
 
 enum {
     NAME_SIZE_MAX = 64,
-    CHANGES_MAX = 64,          /* parameters in one CONFIG SET */
-    CHANGES_SIZE = 16 * 1024,  /* bytes of their values */
-    PARAMETER_SIZE_MAX = 4096, /* bytes of a value in Redis's words, with a zero */
+    CHANGES_MAX = 64,         /* parameters in one CONFIG SET */
+    CHANGES_SIZE = 16 * 1024, /* bytes of their values */
     SENTENCE_SIZE_MAX = 1024,
 };
-
-struct parameter {
-    const char *name;
-    const char *value;   /* a fact; NULL: the value changes */
-    const char *refusal; /* why a fact has this value, and what to do instead */
-    /* Writes a value that changes. NULL: it is that of the option. */
-    void (*format)(const struct kvapp_node *node, char ret_value[PARAMETER_SIZE_MAX]);
-    /* The server's option that the parameter stands for; NULL: it cannot be changed. */
-    const char *option;
-    /* Turns the client's value into the option's. Returns NULL, or what is wrong in Redis's words.
-     */
-    const char *(*parse)(struct slice value, char ret_value[PARAMETER_SIZE_MAX]);
-};
-
-/* ---- log level ---- */
-
-/* The first word for a level is the one that CONFIG GET shows. */
-static const struct {
-    const char *name;
-    enum kvapp_log_level level;
-    const char *option_value;
-} log_levels[] = {
-    {"debug", KVAPP_LOG_DEBUG, "debug"},   {"verbose", KVAPP_LOG_DEBUG, "debug"},
-    {"notice", KVAPP_LOG_INFO, "info"},    {"warning", KVAPP_LOG_WARN, "warn"},
-    {"warning", KVAPP_LOG_ERROR, "error"},
-};
-
-enum { LOG_LEVELS = sizeof log_levels / sizeof log_levels[0] };
-
-static void format_log_level(const struct kvapp_node *node, char ret_value[PARAMETER_SIZE_MAX])
-{
-    size_t at = 0;
-    while (log_levels[at].level != node->options.log_level) {
-        at++;
-        CHECK(at < LOG_LEVELS);
-    }
-    (void)snprintf(ret_value, PARAMETER_SIZE_MAX, "%s", log_levels[at].name);
-}
-
-static const char *parse_log_level(struct slice value, char ret_value[PARAMETER_SIZE_MAX])
-{
-    for (size_t i = 0; i < LOG_LEVELS; i++) {
-        if (redis_argument_is(value, log_levels[i].name)) {
-            (void)snprintf(ret_value, PARAMETER_SIZE_MAX, "%s", log_levels[i].option_value);
-            return NULL;
-        }
-    }
-    return "argument(s) must be one of the following: debug, verbose, notice, warning";
-}
-
-/* ---- numbers ---- */
-
-static void format_memory(const struct kvapp_node *node, char ret_value[PARAMETER_SIZE_MAX])
-{
-    (void)snprintf(ret_value, PARAMETER_SIZE_MAX, "%" PRIu64, node->options.memory_max);
-}
-
-static const char *parse_memory(struct slice value, char ret_value[PARAMETER_SIZE_MAX])
-{
-    uint64_t bytes = 0;
-    if (!redis_parse_memory(value, &bytes)) {
-        return "argument must be a memory value";
-    }
-    (void)snprintf(ret_value, PARAMETER_SIZE_MAX, "%" PRIu64, bytes);
-    return NULL;
-}
-
-static void format_slowlog_time(const struct kvapp_node *node, char ret_value[PARAMETER_SIZE_MAX])
-{
-    (void)snprintf(ret_value, PARAMETER_SIZE_MAX, "%" PRId64, node->options.slowlog_us);
-}
-
-static void format_slowlog_entries(const struct kvapp_node *node,
-                                   char ret_value[PARAMETER_SIZE_MAX])
-{
-    (void)snprintf(ret_value, PARAMETER_SIZE_MAX, "%" PRIu32, node->options.slowlog_entries);
-}
-
-static void format_tracking_keys(const struct kvapp_node *node, char ret_value[PARAMETER_SIZE_MAX])
-{
-    (void)snprintf(ret_value, PARAMETER_SIZE_MAX, "%" PRIu32, node->options.tracking_keys);
-}
-
-static void format_latency_monitor(const struct kvapp_node *node,
-                                   char ret_value[PARAMETER_SIZE_MAX])
-{
-    (void)snprintf(ret_value, PARAMETER_SIZE_MAX, "%" PRIu32, node->options.latency_monitor_ms);
-}
-
-static const char *parse_integer(struct slice value, int64_t min,
-                                 char ret_value[PARAMETER_SIZE_MAX])
-{
-    int64_t number = 0;
-    if (!number_parse(value, &number)) {
-        return "argument couldn't be parsed into an integer";
-    }
-    if (number < min) {
-        return min < 0 ? "argument must be between -1 and 9223372036854775807 inclusive"
-                       : "argument must be between 0 and 9223372036854775807 inclusive";
-    }
-    (void)snprintf(ret_value, PARAMETER_SIZE_MAX, "%" PRId64, number);
-    return NULL;
-}
-
-static const char *parse_number(struct slice value, char ret_value[PARAMETER_SIZE_MAX])
-{
-    return parse_integer(value, 0, ret_value);
-}
-
-static const char *parse_number_or_minus_one(struct slice value, char ret_value[PARAMETER_SIZE_MAX])
-{
-    return parse_integer(value, -1, ret_value);
-}
-
-static const char *parse_clients_max(struct slice value, char ret_value[PARAMETER_SIZE_MAX])
-{
-    const char *problem = parse_integer(value, 0, ret_value);
-    return problem != NULL || strcmp(ret_value, "0") != 0
-               ? problem
-               : "argument must be between 1 and 4294967295 inclusive";
-}
-
-static void format_clients_max(const struct kvapp_node *node, char ret_value[PARAMETER_SIZE_MAX])
-{
-    (void)snprintf(ret_value, PARAMETER_SIZE_MAX, "%zu", node->front->count_max);
-}
-
-static void format_client_timeout(const struct kvapp_node *node, char ret_value[PARAMETER_SIZE_MAX])
-{
-    (void)snprintf(ret_value, PARAMETER_SIZE_MAX, "%" PRIu64,
-                   (node->options.client_timeout_ms + 999) / 1000); /* 0 would mean never. */
-}
-
-static const char *parse_client_timeout(struct slice value, char ret_value[PARAMETER_SIZE_MAX])
-{
-    int64_t seconds = 0;
-    if (!number_parse(value, &seconds)) {
-        return "argument couldn't be parsed into an integer";
-    }
-    if (seconds < 0 || seconds > INT32_MAX) {
-        return "argument must be between 0 and 2147483647 inclusive";
-    }
-    (void)snprintf(ret_value, PARAMETER_SIZE_MAX, "%" PRId64, seconds * 1000);
-    return NULL;
-}
-
-static const char *parse_text(struct slice value, char ret_value[PARAMETER_SIZE_MAX])
-{
-    if (value.size >= PARAMETER_SIZE_MAX) {
-        return "argument is too long";
-    }
-    (void)snprintf(ret_value, PARAMETER_SIZE_MAX, "%.*s", (int)value.size,
-                   (const char *)value.data);
-    return NULL;
-}
-
-static void format_port(const struct kvapp_node *node, char ret_value[PARAMETER_SIZE_MAX])
-{
-    const char *colon = strrchr(node->config.client_address, ':');
-    (void)snprintf(ret_value, PARAMETER_SIZE_MAX, "%s", colon == NULL ? "" : colon + 1);
-}
-
-/* ---- the parameters of Redis ---- */
-
-STATIC_CHECK(VALUE_SIZE_MAX == 1048576, "proto-max-bulk-len is the size of the largest value");
-STATIC_CHECK(RESP_REQUEST_SIZE_MAX == 2097152, "so is client-query-buffer-limit");
-STATIC_CHECK(DATABASES == 16, "that is the value of databases");
-
-static void format_notify(const struct kvapp_node *node, char ret_value[PARAMETER_SIZE_MAX])
-{
-    struct buf letters = {0};
-    event_classes_format(kv_notify(node->machine.kv), &letters);
-    (void)snprintf(ret_value, PARAMETER_SIZE_MAX, "%.*s", (int)letters.size,
-                   (const char *)letters.data);
-    buf_done(&letters);
-}
-
-/* Only the hash of a password is known. */
-static void format_password(const struct kvapp_node *node, char ret_value[PARAMETER_SIZE_MAX])
-{
-    const struct account *account = accounts_default(&node->front->redis->accounts);
-    const bool has_none = (account->user->flags & USER_NO_PASSWORD) != 0;
-    (void)snprintf(ret_value, PARAMETER_SIZE_MAX, "%s", has_none ? "" : "(redacted)");
-}
-
-static const struct parameter parameters[] = {
-    {"acl-pubsub-default", .value = "resetchannels",
-     .refusal = "new users may use no channels. `ACL SETUSER name allchannels` gives them all"},
-    {"aclfile", .value = "", .refusal = "users are part of the data, on all servers"},
-    {"client-query-buffer-limit", .value = "2097152",
-     .refusal = "a request has at most 2 MiB, since a write is one entry of the log"},
-    {"daemonize", .value = "no"},
-    {"databases", .value = "16"},
-    {"dir", .option = "data-dir"},
-    {"io-threads", .value = "1"},
-    {"latency-monitor-threshold", .format = format_latency_monitor,
-     .option = "latency-monitor-threshold", .parse = parse_number},
-    {"loglevel", .format = format_log_level, .option = "log-level", .parse = parse_log_level},
-    {"maxclients", .format = format_clients_max, .option = "clients-max",
-     .parse = parse_clients_max},
-    {"maxmemory", .format = format_memory, .option = "memory-max", .parse = parse_memory},
-    {"maxmemory-policy", .value = "noeviction",
-     .refusal = "kvapp evicts no keys: when memory is full, writes get OOM. Let keys expire"},
-    {"notify-keyspace-events", .format = format_notify},
-    {"port", .format = format_port,
-     .refusal = "start the server with another --bind or --client-port-offset"},
-    {"proto-max-bulk-len", .value = "1048576",
-     .refusal = "a value has at most 1 MiB, since a write is one entry of the log"},
-    {"protected-mode", .value = "no",
-     .refusal = "users (ACL SETUSER) and certificates (--tls-clients) say who may connect"},
-    {"requirepass", .format = format_password},
-    {"slowlog-log-slower-than", .format = format_slowlog_time, .option = "slowlog-log-slower-than",
-     .parse = parse_number_or_minus_one},
-    {"slowlog-max-len", .format = format_slowlog_entries, .option = "slowlog-max-len",
-     .parse = parse_number},
-    {"timeout", .format = format_client_timeout, .option = "client-timeout",
-     .parse = parse_client_timeout},
-    {"tls-ca-cert-file", .option = "tls-ca", .parse = parse_text},
-    {"tls-cert-file", .option = "tls-cert", .parse = parse_text},
-    {"tls-key-file", .option = "tls-key", .parse = parse_text},
-    {"tracking-table-max-keys", .format = format_tracking_keys, .option = "tracking-table-max-keys",
-     .parse = parse_number},
-};
-
-enum { PARAMETERS = sizeof parameters / sizeof parameters[0] };
-
-static const struct parameter *find_parameter(struct slice name)
-{
-    for (size_t i = 0; i < PARAMETERS; i++) {
-        if (redis_argument_is(name, parameters[i].name)) {
-            return &parameters[i];
-        }
-    }
-    return NULL;
-}
 
 /* The search for an option by its name. */
 struct search {
@@ -346,8 +108,8 @@ static void select_option(void *to, const struct kvapp_setting *setting)
     }
 }
 
-void cmd_config_get(struct client_connection *connection, const struct resp_request *request,
-                    const struct resp_writer *writer)
+static void cmd_config_get(struct client_connection *connection, const struct resp_request *request,
+                           const struct resp_writer *writer)
 {
     const struct kvapp_node *node = connection->node;
     const struct kvapp_settings *settings = node->options.settings;
@@ -362,10 +124,10 @@ void cmd_config_get(struct client_connection *connection, const struct resp_requ
                        letter >= 'A' && letter <= 'Z' ? (uint8_t)(letter + 'a' - 'A') : letter);
         }
     }
-    for (size_t i = 0; i < PARAMETERS; i++) {
+    const struct parameter *parameter;
+    for (size_t i = 0; (parameter = parameter_at(i)) != NULL; i++) {
         char text[PARAMETER_SIZE_MAX];
-        select_if_matching(&selection, parameters[i].name,
-                           parameter_value(node, &parameters[i], text));
+        select_if_matching(&selection, parameter->name, parameter_value(node, parameter, text));
     }
     const char *name;
     for (size_t i = 0; (name = kept_name(i)) != NULL; i++) {
@@ -566,16 +328,17 @@ void cmd_config_set(struct client_connection *connection, const struct resp_requ
 
 /* ---- CONFIG REWRITE, CONFIG RESETSTAT ---- */
 
-void cmd_config_resetstat(struct client_connection *connection, const struct resp_request *request,
-                          const struct resp_writer *writer)
+static void cmd_config_resetstat(struct client_connection *connection,
+                                 const struct resp_request *request,
+                                 const struct resp_writer *writer)
 {
     (void)request;
     server_stats_reset(connection->node);
     resp_status(writer, "OK");
 }
 
-void cmd_config_rewrite(struct client_connection *connection, const struct resp_request *request,
-                        const struct resp_writer *writer)
+static void cmd_config_rewrite(struct client_connection *connection,
+                               const struct resp_request *request, const struct resp_writer *writer)
 {
     (void)request;
     const struct kvapp_settings *settings = connection->node->options.settings;
@@ -588,3 +351,44 @@ void cmd_config_rewrite(struct client_connection *connection, const struct resp_
         resp_status(writer, "OK");
     }
 }
+
+/* ---- rows ---- */
+
+static const struct command_row rows[] = {
+    {.name = "config|get",
+     .arity = -3,
+     .flags = ROW_ADMIN | ROW_NOSCRIPT | ROW_ANY_TIME,
+     .group = "server",
+     .since = "2.0.0",
+     .complexity = "O(N), N patterns",
+     .summary = "Returns the settings whose names match the patterns",
+     .syntax = "{parameter}...",
+     .redis = HANDLER(.execute = cmd_config_get)},
+    {.name = "config|resetstat",
+     .arity = 2,
+     .flags = ROW_ADMIN | ROW_NOSCRIPT | ROW_ANY_TIME | ROW_BEGINS_BATCH,
+     .group = "server",
+     .since = "2.0.0",
+     .complexity = "O(1)",
+     .summary = "Starts the statistics of INFO and LATENCY HISTOGRAM again",
+     .redis = HANDLER(.execute = cmd_config_resetstat)},
+    {.name = "config|rewrite",
+     .arity = 2,
+     .flags = ROW_ADMIN | ROW_NOSCRIPT | ROW_ANY_TIME,
+     .group = "server",
+     .since = "2.8.0",
+     .complexity = "O(N), N settings",
+     .summary = "Writes the present settings to the configuration file",
+     .redis = HANDLER(.execute = cmd_config_rewrite)},
+    {.name = "config|set",
+     .arity = -4,
+     .flags = ROW_ADMIN | ROW_NOSCRIPT | ROW_ANY_TIME | ROW_BEGINS_BATCH,
+     .group = "server",
+     .since = "2.0.0",
+     .complexity = "O(N), N settings",
+     .summary = "Changes settings",
+     .syntax = "{parameter value}...",
+     .redis = HANDLER(.execute = cmd_config_set, .id = REDIS_CONFIG_SET)},
+};
+
+const struct command_rows redis_config_rows = COMMAND_ROWS(rows);

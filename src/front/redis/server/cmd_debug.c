@@ -318,7 +318,7 @@ static enum redis_taken before(struct client_connection *connection, struct resp
     buf_append(words, request->arguments + 2, (request->count - 2) * sizeof begin[0]);
     *request = (struct resp_request){.arguments = (const struct slice *)words->data,
                                      .count = request->count + 1};
-    redis_of(connection)->request.form.row = redis_find(request);
+    redis_of(connection)->request.form.row = redis_find(redis_index_of(connection->node), request);
     return REDIS_NOT_HANDLED;
 }
 
@@ -340,8 +340,8 @@ bool debug_owns_script(struct slice text)
     return false;
 }
 
-void cmd_debug(struct client_connection *connection, const struct resp_request *request,
-               const struct resp_writer *writer)
+static void cmd_debug(struct client_connection *connection, const struct resp_request *request,
+                      const struct resp_writer *writer)
 {
     const struct subcommand *found = find(request);
     if (!is_allowed(connection)) {
@@ -361,3 +361,19 @@ void cmd_debug(struct client_connection *connection, const struct resp_request *
         found->execute(connection, request, writer);
     }
 }
+
+/* ---- rows ---- */
+
+static const struct command_row rows[] = {
+    {.name = "debug",
+     .arity = -2,
+     .flags = ROW_ADMIN | ROW_NOSCRIPT | ROW_ANY_TIME | ROW_BEGINS_BATCH,
+     .group = "server",
+     .since = "1.0.0",
+     .complexity = "that of the subcommand",
+     .summary = "Helps tests of applications, if --enable-debug-command allows it",
+     .syntax = "subcommand [argument...]",
+     .redis = HANDLER(.execute = cmd_debug, .id = REDIS_DEBUG)},
+};
+
+const struct command_rows redis_debug_rows = COMMAND_ROWS(rows);

@@ -100,7 +100,7 @@ static enum redis_taken before(struct client_connection *connection, struct resp
         words[4] = password_rule(value, write);
         *request = (struct resp_request){.arguments = words, .count = 5};
     }
-    form->row = redis_find(request);
+    form->row = redis_find(redis_index_of(connection->node), request);
     return REDIS_NOT_HANDLED;
 }
 

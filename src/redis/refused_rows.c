@@ -1,0 +1,90 @@
+/* Commands of Redis that make no sense here. Their rows have a refusal, which says what to do
+ * instead. */
+#include "redis/command_table.h"
+
+#define REFUSED(...) HANDLER(.refusal = __VA_ARGS__)
+#define HAS_NO_MASTER                                                                              \
+    "kvapp's servers elect their leader and connect to no address that a client names. FAILOVER "  \
+    "changes the leader, `kvapp client member` the members, and `kvapp import` reads Redis's data"
+#define HAS_NO_STREAM                                                                              \
+    "kvapp does not replicate to servers and tools of Redis. `kvapp client backup` and `kvapp "    \
+    "export` copy the data"
+#define HAS_NO_MODULES "kvapp has no modules. Scripts and functions can add commands"
+
+static const struct command_row rows[] = {
+    {.name = "migrate",
+     .arity = -6,
+     .flags = ROW_WRITES | ROW_MOVABLE_KEYS,
+     .keys = {3, 3, 1},
+     .group = "generic",
+     .since = "2.6.0",
+     .complexity = "O(1)",
+     .summary = "Is refused: DUMP and RESTORE copy keys to another server",
+     .categories = "keyspace dangerous",
+     .redis = REFUSED("kvapp connects to no address that a client names. Read the keys with DUMP, "
+                      "and write them to the other server with RESTORE")},
+    {.name = "module|load",
+     .arity = -3,
+     .flags = ROW_ADMIN | ROW_NOSCRIPT,
+     .group = "server",
+     .since = "4.0.0",
+     .complexity = "O(1)",
+     .summary = "Is refused: there are no modules",
+     .syntax = "path [arg...]",
+     .redis = REFUSED(HAS_NO_MODULES)},
+    {.name = "module|loadex",
+     .arity = -3,
+     .flags = ROW_ADMIN | ROW_NOSCRIPT,
+     .group = "server",
+     .since = "7.0.0",
+     .complexity = "O(1)",
+     .summary = "Is refused: there are no modules",
+     .syntax = "path [arg...]",
+     .redis = REFUSED(HAS_NO_MODULES)},
+    {.name = "module|unload",
+     .arity = 3,
+     .flags = ROW_ADMIN | ROW_NOSCRIPT,
+     .group = "server",
+     .since = "4.0.0",
+     .complexity = "O(1)",
+     .summary = "Is refused: there are no modules",
+     .syntax = "name",
+     .redis = REFUSED(HAS_NO_MODULES)},
+    {.name = "psync",
+     .arity = -3,
+     .flags = ROW_ADMIN | ROW_NOSCRIPT | ROW_NO_MULTI,
+     .group = "server",
+     .since = "2.8.0",
+     .complexity = "O(1)",
+     .summary = "Is refused: there is no stream for replicas of Redis",
+     .syntax = "replicationid offset:integer",
+     .redis = REFUSED(HAS_NO_STREAM)},
+    {.name = "replicaof",
+     .arity = 3,
+     .flags = ROW_ADMIN | ROW_NOSCRIPT | ROW_STALE,
+     .group = "server",
+     .since = "5.0.0",
+     .complexity = "O(1)",
+     .summary = "Is refused: the servers elect their leader",
+     .syntax = "host port:integer",
+     .redis = REFUSED(HAS_NO_MASTER)},
+    {.name = "slaveof",
+     .arity = 3,
+     .flags = ROW_ADMIN | ROW_NOSCRIPT | ROW_STALE,
+     .group = "server",
+     .since = "1.0.0",
+     .complexity = "O(1)",
+     .summary = "Is refused: the servers elect their leader",
+     .syntax = "host port:integer",
+     .redis = REFUSED(HAS_NO_MASTER)},
+    {.name = "sync",
+     .arity = 1,
+     .flags = ROW_ADMIN | ROW_NOSCRIPT | ROW_NO_MULTI,
+     .group = "server",
+     .since = "1.0.0",
+     .complexity = "O(1)",
+     .summary = "Is refused: there is no stream for replicas of Redis",
+     .redis = REFUSED(HAS_NO_STREAM)},
+};
+
+const struct command_rows redis_refused_rows = COMMAND_ROWS(rows);
