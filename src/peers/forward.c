@@ -320,11 +320,28 @@ const struct caller *forward_applied(struct kvapp_node *node, struct slice paylo
                leader_answers(node, forwarded)) {
         forwarded->is_applied = true;
         reply_encode(&result.reply, &forwarded->reply);
+        if (forwarded->client.is_script) {
+            struct forwards *forwards = &node->peers->forwards;
+            forwards->kept_scripts[forwards->kept_script_count++ % KEPT_SCRIPTS_MAX] = logged.tag;
+        }
     } else {
         request_note(&forwarded->client, STEP_APPLIED, node->config.id);
         end(node, forwarded, &result);
     }
     return caller;
+}
+
+void forward_release_scripts(struct kvapp_node *node)
+{
+    struct forwards *forwards = &node->peers->forwards;
+    for (size_t i = 0; i < forwards->kept_script_count && i < KEPT_SCRIPTS_MAX; i++) {
+        struct forwarded *forwarded = find(node, forwards->kept_scripts[i]);
+        if (forwarded != NULL) {
+            request_note(&forwarded->client, STEP_APPLIED, node->config.id);
+            end_applied(node, forwarded);
+        }
+    }
+    forwards->kept_script_count = 0;
 }
 
 static void end_refused(struct kvapp_node *node, struct forwarded *forwarded)

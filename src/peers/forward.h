@@ -39,6 +39,8 @@ struct forward_marker {
     bool is_sent;      /* It has no response yet. */
 };
 
+enum { KEPT_SCRIPTS_MAX = 256 };
+
 struct forwards {
     struct caller caller; /* of requests that other servers forward to this one */
     struct forwarded *slots;
@@ -51,6 +53,9 @@ struct forwards {
     uint64_t term;       /* Requests for earlier terms have ended. */
     struct caller markers_caller;
     struct forward_marker markers[2]; /* for writes, and for scripts */
+    /* The tags of the newest scripts whose replies this server has kept, as a ring. */
+    uint64_t kept_scripts[KEPT_SCRIPTS_MAX];
+    size_t kept_script_count;
 };
 
 void forwards_start(struct kvapp_node *node, uint64_t random);
@@ -76,6 +81,10 @@ int forward_frame(struct kvapp_node *node, uint64_t from, const struct frame *fr
  * on_forwarded_applied in node/callbacks.h. */
 const struct caller *forward_applied(struct kvapp_node *node, struct slice payload,
                                      const struct reply *reply);
+
+/* Answers the scripts that are applied here, and that only wait for a leader which may hold their
+ * replies: see held_replies_release_scripts. */
+void forward_release_scripts(struct kvapp_node *node);
 
 /* A connection from or to the peer is lost, and with it perhaps responses. */
 void forward_lost(struct kvapp_node *node, uint64_t id);

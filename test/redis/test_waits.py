@@ -330,6 +330,24 @@ def a_server_that_hangs_takes_no_elements(env):
 
 
 @case(timeout=60)
+def the_message_of_a_script_does_not_overtake_the_reply_to_an_earlier_one(env):
+    """The earlier script pushes an element, and its reply waits for a server that hangs."""
+    cluster = env.cluster()
+    address, hangs = cluster.wait_leader().client_address, cluster.followers()[0]
+    waiter = Waiter(hangs.client_address, "BLPOP", "queue", 0).begin()
+    with resp.Connection(address) as subscriber, resp.Connection(address) as earlier:
+        subscriber.ask("SUBSCRIBE", "news")
+        hangs.pause()
+        earlier.send(resp.encode("EVAL", "return redis.call('RPUSH', KEYS[1], 'job')", 1, "queue"))
+        wait_until(lambda: resp.ask(address, "EXISTS", "queue"), WAIT_S, "the element is stored")
+        resp.ask(address, "EVAL", "return redis.call('PUBLISH', 'news', 'later')", 0)
+        expect_equal(subscriber.receive()[2], b"later", "the message")
+        expect_equal(earlier.receive(0.1), 1, "the reply to the earlier script")
+    hangs.kill()
+    waiter.end()
+
+
+@case(timeout=60)
 def a_server_that_stops_takes_no_elements(env):
     cluster = env.cluster()
     server = cluster.followers()[0]

@@ -48,7 +48,8 @@ static void end(struct held_reply *held)
     free(held);
 }
 
-void held_replies_release(struct held_replies *replies, uint64_t oldest)
+/* As held_replies_release; with `all_scripts` it also sends all replies to scripts. */
+static void release(struct held_replies *replies, uint64_t oldest, bool all_scripts)
 {
     struct list *all = &replies->all;
     struct list ended;
@@ -59,7 +60,7 @@ void held_replies_release(struct held_replies *replies, uint64_t oldest)
         const struct shared *shared = &held->request.caller->node->shared;
         next = at->next;
         if (held->cause < oldest || held->until_ms <= shared_now_ms(shared) ||
-            shared->state != NODE_SERVING) {
+            shared->state != NODE_SERVING || (all_scripts && held->request.is_script)) {
             list_remove(at);
             list_push(&ended, at);
         }
@@ -67,6 +68,11 @@ void held_replies_release(struct held_replies *replies, uint64_t oldest)
     while (!list_empty(&ended)) {
         end(CONTAINER_OF(ended.next, struct held_reply, link));
     }
+}
+
+void held_replies_release(struct held_replies *replies, uint64_t oldest)
+{
+    release(replies, oldest, false);
 }
 
 /* ---- writes for which clients wait ---- */
@@ -86,6 +92,11 @@ void held_replies_step(struct wait_queue *queue)
     if (!list_empty(&queue->held.all)) {
         held_replies_release(&queue->held, wait_queue_oldest_cause(queue));
     }
+}
+
+void held_replies_release_scripts(struct wait_queue *queue)
+{
+    release(&queue->held, 0, true);
 }
 
 /* ---- pipelines ---- */

@@ -35,6 +35,13 @@ bool held_replies_add(struct wait_queue *queue, uint64_t cause, const struct req
  * element of their entries. */
 void held_replies_step(struct wait_queue *queue);
 
+/*
+ * Sends the replies to scripts, since a later script publishes, and its message must not overtake
+ * them. Redisson's schedulers learn the time of the next job from both, and believe what comes
+ * last.
+ */
+void held_replies_release_scripts(struct wait_queue *queue);
+
 /* Returns `command`. If it is a pipeline that must not be logged as one entry, returns its first
  * part, in `scratch`. */
 struct slice held_replies_cut(const struct wait_queue *queue, struct slice command,

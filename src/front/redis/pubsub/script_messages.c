@@ -5,6 +5,7 @@
 #include "front/front.h"
 #include "front/redis/connection.h"
 #include "node/node.h"
+#include "peers/forward.h"
 
 #include <stdlib.h>
 
@@ -135,6 +136,8 @@ void script_messages_applied(struct kvapp_node *node, const struct entry *entry)
     const bool is_own = node->core.role == RAFT_LEADER && entry->term == raft_term(node->core.raft);
     struct reader reader = reader_of(entry_messages(entry->kind, entry->payload));
     struct publication publication = {.index = entry->index};
+    held_replies_release_scripts(&node->waits.queue);
+    forward_release_scripts(node);
     for (; next_message(&reader, &publication); publication.number++) {
         if (is_own) {
             pubsub_queue(node, FROM_SCRIPT, 0, &publication);
