@@ -29,7 +29,9 @@ class Main {
         for (Scanner numbers = new Scanner(System.in); numbers.hasNextInt();) {
             Job job = new Job();
             job.number = numbers.nextInt();
-            scheduler.schedule(job, 300, TimeUnit.MILLISECONDS);
+            // Longer than an election. Redisson's own threads race if a job is scheduled just
+            // when the only other one is due.
+            scheduler.schedule(job, 3, TimeUnit.SECONDS);
             System.out.println("added " + job.number);
         }
     }
