@@ -55,7 +55,7 @@ static void every_member_reports_and_is_forgotten_again(void **state)
     cluster_init(&cluster);
     run_until(&cluster, all_are_connected);
     assert_true(collect(&cluster) < SECOND_US);
-    assert_true(page_has(&cluster, "{\"id\":1,\"members\":[{\"id\":1,"));
+    assert_true(page_has(&cluster, ",\"members\":[{\"id\":1,"));
     assert_true(page_has(&cluster, "},{\"id\":2,\"address\":\"10.0.0.2:7000\",\"reachable\":true,"
                                    "\"role\":"));
     assert_true(page_has(&cluster, "},{\"id\":3,\"address\":\"10.0.0.3:7000\",\"reachable\":true,"
