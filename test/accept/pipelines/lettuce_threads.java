@@ -1,5 +1,6 @@
-// 50 threads share one connection, and together send 10,000 times INCR and 10,000 times EVAL. Prints
-// a line for each round: the seconds that this takes in turn, and sorted.
+// 50 threads share one connection, and together send 10,000 times INCR and 10,000 times EVAL.
+// Prints a line for each round: the seconds that this takes in turn, and sorted.
+
 import io.lettuce.core.RedisClient;
 import io.lettuce.core.ScriptOutputType;
 import io.lettuce.core.api.sync.RedisCommands;
@@ -11,6 +12,7 @@ import java.util.function.IntPredicate;
 public class Main {
     static final int THREADS = 50;
     static final int CALLS = 200;
+    static final String ADD = "return redis.call('INCR', KEYS[1])";
 
     // Each thread makes CALLS calls; `isScript` says of a number which kind it is.
     static double seconds(RedisCommands<String, String> redis, IntPredicate isScript)
@@ -22,7 +24,7 @@ public class Main {
             threads.add(new Thread(() -> {
                 for (int i = first; i < first + CALLS; i++) {
                     if (isScript.test(i)) {
-                        redis.eval("return redis.call('INCR', KEYS[1])", ScriptOutputType.INTEGER, "n");
+                        redis.eval(ADD, ScriptOutputType.INTEGER, "n");
                     } else {
                         redis.incr("n");
                     }
