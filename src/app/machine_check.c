@@ -173,10 +173,13 @@ size_t machine_check(const struct options *options, bool is_shared)
     struct machine machine = {.options = options};
     kvapp_node_options_init(&machine.node);
     CHECK(server_options_fill(options, &machine.node, sentence, sizeof sentence) == 0);
-    become_owner(&machine);
-    check_data_dir(&machine);
-    if (!is_shared) {
-        check_identity(&machine);
+    /* The default depends on where the server is started, which need not be here. */
+    if (options_given(options, OPTION_DATA_DIR)) {
+        become_owner(&machine);
+        check_data_dir(&machine);
+        if (!is_shared) {
+            check_identity(&machine);
+        }
     }
     check_audit(&machine);
     struct io *io = NULL;
