@@ -233,6 +233,8 @@ int client_new_for_server(struct kvapp_client *client, const char *address,
 void login_begin(struct endpoint *endpoint);
 /* Handles its answer. Returns 0 or the error that closes the connection. */
 int login_received(struct endpoint *endpoint, const struct client_response *response);
+/* Call it when the server has refused a request for lack of a login. */
+void login_was_missing(struct endpoint *endpoint);
 
 /* ---- trace.c ---- */
 

@@ -66,3 +66,13 @@ int login_received(struct endpoint *endpoint, const struct client_response *resp
     loop_mark(endpoint->client->loop, &endpoint->client->user);
     return 0;
 }
+
+/* The user `default` may have got this client's password only after the connection began. The next
+ * request then succeeds on a new connection. Requests that are on their way first get their
+ * answers. */
+void login_was_missing(struct endpoint *endpoint)
+{
+    if (endpoint->client->access->password[0] != '\0' && list_empty(&endpoint->sent)) {
+        connection_close(&endpoint->connection, "refuses the login");
+    }
+}

@@ -257,6 +257,9 @@ static int on_response(struct endpoint *endpoint, struct slice payload)
         }
         finish_with(endpoint, pending, &response);
     }
+    if (response.reply.status == KV_ERR_LOGIN) {
+        login_was_missing(endpoint);
+    }
     wake(client);
     return 0;
 }
