@@ -42,19 +42,35 @@ static bool download(struct backup_file *file, const char *url, char *error, siz
     file->spooled = spool_open(&file->spool, error, error_size);
     if (file->spooled) {
         place.s3.progress = isatty(STDERR_FILENO) == 1 ? backup_progress_show : NULL;
-        file->url = backup_place_download(&place, file->spool.file);
+        file->chosen = backup_place_download(&place, file->spool.file);
         if (place.s3.progress != NULL) {
             backup_progress_end();
         }
-        if (file->url == NULL) {
+        if (file->chosen == NULL) {
             (void)snprintf(error, error_size, "%s", place.error);
             spool_close(&file->spool);
         }
     }
     backup_place_done(&place);
-    file->name = file->url;
+    file->name = file->chosen;
     file->path = file->spool.path;
-    return file->url != NULL;
+    return file->chosen != NULL;
+}
+
+static bool choose_newest(struct backup_file *file, const char *folder, char *error,
+                          size_t error_size)
+{
+    struct backup_place place;
+    if (backup_place_init(&place, folder)) {
+        file->chosen = backup_place_find_newest(&place);
+        backup_place_done(&place);
+    }
+    if (file->chosen == NULL) {
+        (void)snprintf(error, error_size, "%s", place.error);
+        return false;
+    }
+    file->name = file->path = file->chosen;
+    return true;
 }
 
 bool backup_file_open(struct backup_file *file, const char *word, char *error, size_t error_size)
@@ -74,11 +90,8 @@ bool backup_file_open(struct backup_file *file, const char *word, char *error, s
         return false;
     }
     bool opened = true;
-    if (S_ISDIR(about.st_mode)) {
-        (void)snprintf(error, error_size,
-                       "%s: is a directory; a backup is one file, made by `kvapp client backup`",
-                       file->name);
-        opened = false;
+    if (S_ISDIR(about.st_mode) && input != STDIN_FILENO) {
+        opened = choose_newest(file, word, error, error_size);
     } else if (isatty(input) == 1) {
         (void)snprintf(error, error_size,
                        "%s: is a terminal; name a file, or read the backup from a pipe",
@@ -98,7 +111,7 @@ void backup_file_close(struct backup_file *file)
     if (file->spooled) {
         spool_close(&file->spool);
     }
-    free(file->url);
+    free(file->chosen);
 }
 
 void backup_file_name_it(const struct backup_file *file, char *sentence, size_t size)

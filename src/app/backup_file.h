@@ -1,6 +1,7 @@
 /*
  * A backup that the user names. Commands read it more than once, so bytes from a pipe, from
  * standard input ("-") or from a bucket (s3://) are first stored in a temporary file (cli/spool.h).
+ * A folder or a bucket of regular backups stands for its newest one.
  */
 #ifndef APP_BACKUP_FILE_H
 #define APP_BACKUP_FILE_H
@@ -10,7 +11,7 @@
 struct backup_file {
     const char *name; /* the name for messages, borrowed */
     const char *path; /* the path to open */
-    char *url;        /* of the object in a bucket that was chosen; NULL: another backup */
+    char *chosen;     /* the URL in a bucket, or the newest file of a folder; NULL: neither */
     bool spooled;
     struct spool spool;
 };

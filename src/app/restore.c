@@ -175,9 +175,9 @@ static int finish(struct restoring *restoring)
     printf("%s: server %" PRIu64 " of the new cluster %016" PRIx64
            ", with everything up to revision %" PRIu64 "\n",
            restoring->directory, identity.node_id, identity.cluster_id, restoring->header.index);
-    if (restoring->file.url != NULL) {
+    if (restoring->file.chosen != NULL) {
         /* A newer backup may arrive before the next member is restored. */
-        printf("Its file: %s\n", restoring->file.url);
+        printf("Its file: %s\n", restoring->file.chosen);
     }
     print_members(&restoring->config.members);
     if (restoring->config.members.count > 1) {

@@ -362,13 +362,16 @@ static void explain_variables(FILE *out)
     }
 }
 
-/* Says what the user may not know about the servers or the password. */
-static void explain_failure(const struct cli *cli, const struct options *options,
-                            const struct cli_connection *connection)
+void cli_explain_failure(const struct cli *cli)
 {
+    const struct cli_connection *connection = cli->connection;
+    if (connection == NULL || cli->output.json) {
+        return;
+    }
     const bool is_login =
         advice_unreachable_status(kvapp_client_error(cli->client)) == KV_ERR_LOGIN;
-    const char *note = is_login ? password_suspicion(connection->password) : options->found;
+    const char *note =
+        is_login ? password_suspicion(connection->password) : connection->given->found;
     if (note != NULL) {
         (void)fprintf(cli->output.complaints, "Note: %s\n", note);
     }
@@ -421,8 +424,8 @@ int cli_client_main(const struct options *options, const struct backup_functions
         exit_status = one_shot ? run_once(&cli, options) : shell_run(&cli);
     }
     exit_status = finish(&cli, exit_status);
-    if (err == 0 && exit_status == EXIT_NO_ANSWER && !cli.output.json) {
-        explain_failure(&cli, options, &connection);
+    if (err == 0 && exit_status == EXIT_NO_ANSWER) {
+        cli_explain_failure(&cli);
     }
     kvapp_client_free(err == 0 ? cli.client : NULL);
     output_done(&cli.output);

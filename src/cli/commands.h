@@ -36,6 +36,9 @@ static inline bool cli_is_interrupted(const struct cli *cli)
  * has changed. While the new files are not usable, it says so and keeps the old client. */
 void cli_read_login_again(struct cli *cli);
 
+/* After a failure, says what the user may not know about the servers or the password. */
+void cli_explain_failure(const struct cli *cli);
+
 struct cli_command;
 
 /* A command as the user typed it. */

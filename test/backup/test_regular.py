@@ -173,6 +173,24 @@ def a_user_for_backups_alone_goes_on_with_a_new_password_and_authority(env):
         regular.wait_for_more(2)
 
 
+@case(timeout=90)
+def backups_go_on_if_they_have_a_password_before_the_cluster_has_it(env):
+    """In Kubernetes, the backups and the job that sets the password start at the same time."""
+    cluster = env.cluster(size=1)
+    password = write_file(os.path.join(env.folder, "password"), "one")
+    with RegularBackups(env, cluster, "--password-file", password, "--every", "1s",
+                        new_folder(env)) as regular:
+        regular.wait_for_more()
+        succeed(env, cluster, "acl", "setuser", "default", "resetpass", ">one")
+        regular.wait_for_more(2)
+        errors = regular.output().count("Error")
+        write_file(password, "two")
+        wait_until(lambda: regular.output().count("Error") > errors, 20, "a refusal")
+        env.run("client", "--cluster", cluster.text, "acl", "setuser", "default", ">two",
+                environment={"KVAPP_PASSWORD": "one"})
+        regular.wait_for_more()
+
+
 @case()
 def a_user_who_may_not_take_backups_cannot_claim_one(env):
     cluster = env.cluster(size=1)
@@ -183,6 +201,42 @@ def a_user_who_may_not_take_backups_cannot_claim_one(env):
 
 
 # ---- file systems ----
+
+@case()
+def a_restore_from_a_folder_takes_its_newest_backup(env):
+    cluster = env.cluster(size=1)
+    folder = new_folder(env)
+    restore = ("restore", folder, "--data-dir", os.path.join(env.folder, "restored"))
+    done = env.run(*restore)
+    expect(done.returncode != 0 and b"without regular backups" in done.stderr, "refusal", done)
+    for _ in range(2):
+        newest = succeed(env, cluster, "backup", "--keep", "2", folder).split(": OK")[0]
+    done = env.run(*restore)
+    expect_equal(done.returncode, 0, "exit status of %r" % (done,))
+    expect("Its file: %s\n" % newest in done.stdout.decode(), "which file", done)
+
+
+@case()
+def backups_to_a_folder_that_cannot_be_written_name_the_cure(env):
+    cluster = env.cluster(size=1)
+    folder = new_folder(env)
+    os.chmod(folder, 0o500)
+    # Without its capabilities, root must keep to the permissions, too.
+    plain = ["setpriv", "--bounding-set=-all", "--inh-caps=-all"] if os.geteuid() == 0 else []
+    regular = RegularBackups(env, cluster, "--every", "1s", folder)
+    regular.command[:0] = plain
+    with regular:
+        regular.wait_for_text("give the folder to the user who takes the backups")
+
+
+@case()
+def failing_backups_name_a_mistyped_variable(env):
+    cluster = env.cluster(size=1)
+    succeed(env, cluster, "acl", "setuser", "default", "resetpass", ">word")
+    with RegularBackups(env, cluster, "--every", "1s", new_folder(env),
+                        variables={"KVAPP_PASWORD_FILE": "word"}) as regular:
+        regular.wait_for_text("did you mean KVAPP_PASSWORD_FILE?")
+
 
 @case(timeout=90)
 def a_full_volume_loses_its_oldest_backups_but_only_if_that_helps(env):

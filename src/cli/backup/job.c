@@ -92,6 +92,17 @@ static int fetch(struct attempt *attempt, int file, const char *path)
 
 /* ---- storing ---- */
 
+static void explain_closed_folder(struct attempt *attempt, int number)
+{
+    (void)snprintf(attempt->sentence, sizeof attempt->sentence,
+                   "%.200s cannot be written to: %s; %s", attempt->job->place->name,
+                   strerror(number),
+                   number == EROFS ? "a service of systemd needs the folder in ReadWritePaths=, "
+                                     "and a container needs a volume there"
+                                   : "give the folder to the user who takes the backups, or mount "
+                                     "its disk if that is missing");
+}
+
 static int save(struct attempt *attempt, const struct destination *destination)
 {
     const struct backup_place *place = attempt->job->place;
@@ -99,6 +110,9 @@ static int save(struct attempt *attempt, const struct destination *destination)
     char *error = attempt->sentence;
     if (!unfinished_file_create(&unfinished, destination, error, sizeof attempt->sentence)) {
         attempt->is_full = errno_means_full();
+        if (place != NULL && (errno == EACCES || errno == EPERM || errno == EROFS)) {
+            explain_closed_folder(attempt, errno);
+        }
         return KV_ERR_IO;
     }
     int err = fetch(attempt, unfinished.file, unfinished.path);

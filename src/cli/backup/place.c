@@ -172,6 +172,25 @@ const struct placed_backup *placed_backups_newest(const struct placed_backups *l
     return newest;
 }
 
+char *backup_place_find_newest(struct backup_place *place)
+{
+    struct placed_backups list;
+    if (!backup_place_list(place, &list)) {
+        return NULL;
+    }
+    /* The clock of this machine may be a little behind that of the one which took the backup. */
+    const struct placed_backup *newest = placed_backups_newest(&list, INT64_MAX);
+    if (newest == NULL) {
+        (void)snprintf(place->error, sizeof place->error, "%s: %s", place->name,
+                       place->is_bucket ? "there is no such file, and no backup below it"
+                                        : "is a directory without regular backups; name a file "
+                                          "that `kvapp client backup` has made");
+    }
+    char *path = newest == NULL ? NULL : backup_place_path(place, newest->name);
+    free(list.at);
+    return path;
+}
+
 bool backup_place_read(struct backup_place *place, const char *name, size_t size, struct buf *out)
 {
     if (place->is_bucket) {
@@ -232,21 +251,13 @@ bool backup_place_upload(struct backup_place *place, const char *name, int file,
 
 static char *download_newest(struct backup_place *place, int file)
 {
-    struct placed_backups list;
-    if (!backup_place_list(place, &list)) {
+    char *url = backup_place_find_newest(place);
+    const char *name = url == NULL ? NULL : strrchr(url, '/') + 1;
+    if (url != NULL && !s3_get(&place->s3, name, file)) {
+        (void)fail(place, name, "cannot be read");
+        free(url);
         return NULL;
     }
-    /* The clock of this machine may be a little behind that of the one which took the backup. */
-    const struct placed_backup *newest = placed_backups_newest(&list, INT64_MAX);
-    char *url = NULL;
-    if (newest == NULL) {
-        (void)snprintf(place->error, sizeof place->error,
-                       "%s: there is no such file, and no backup below it", place->name);
-    } else if (s3_get(&place->s3, newest->name, file) ||
-               fail(place, newest->name, "cannot be read")) {
-        url = backup_place_path(place, newest->name);
-    }
-    free(list.at);
     return url;
 }
 

@@ -53,6 +53,9 @@ bool backup_place_list(struct backup_place *place, struct placed_backups *ret_li
 /* Returns the backup with the latest time that is not after `until`, or NULL. */
 const struct placed_backup *placed_backups_newest(const struct placed_backups *list, time_t until);
 
+/* Returns the path or URL of the newest backup, which the caller frees; or NULL. */
+char *backup_place_find_newest(struct backup_place *place);
+
 /* Appends the first `size` bytes of a backup. Appends fewer, or none, if it is somebody else's. */
 bool backup_place_read(struct backup_place *place, const char *name, size_t size, struct buf *out);
 

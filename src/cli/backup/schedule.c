@@ -25,7 +25,8 @@ struct schedule {
     /* If deleting has not helped, as on a file system with snapshots, each retry would delete more.
      * So after that, room is not made again before this time. */
     uint64_t make_room_ns;
-    bool has_spoken; /* The user knows that the program works. */
+    bool has_spoken;    /* The user knows that the program works. */
+    bool has_explained; /* The notes about a failure were printed. */
 };
 
 static uint64_t smaller(uint64_t a, uint64_t b)
@@ -86,7 +87,10 @@ static uint64_t run_round(struct schedule *schedule, struct backup_place *place)
         .every_ms = schedule->every_ms,
         .may_make_room = began_ns >= schedule->make_room_ns,
     };
-    (void)backup_job_run(&job);
+    if (backup_job_run(&job) == EXIT_NO_ANSWER && !schedule->has_explained) {
+        schedule->has_explained = true;
+        cli_explain_failure(schedule->cli);
+    }
     const uint64_t next_ns = began_ns + schedule->every_ms * NS_PER_MS;
     if (job.is_stored) {
         return next_ns;

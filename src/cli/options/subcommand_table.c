@@ -203,6 +203,7 @@ const struct subcommand subcommand_table[] = {
             "interrupted, run it again.\n"
             "\n"
             "s3://BUCKET/PREFIX/FILE is a backup in a bucket; without FILE, the newest one there.\n"
+            "A folder of regular backups also stands for its newest one.\n"
             "\"kvapp client backup --help\" names the variables with the bucket's settings.\n"
             "\n"
             "Exit status: 0 success; 1 failure; 2 wrong usage.\n",
