@@ -26,14 +26,16 @@ ARCHITECTURES = {"x86_64": {"architecture": "amd64"},
                  "aarch64": {"architecture": "arm64", "variant": "v8"}}
 USER = 65532
 FOLDERS = [("bin", 0o755, 0), ("data", 0o700, USER), ("dev", 0o755, 0), ("etc", 0o755, 0),
-           ("etc/ssl", 0o755, 0), ("etc/ssl/certs", 0o755, 0), ("proc", 0o555, 0),
-           ("sys", 0o555, 0), ("tmp", 0o1777, 0)]
+           ("proc", 0o555, 0), ("sys", 0o555, 0), ("tmp", 0o1777, 0)]
 # Those of Debian's ca-certificates. The bundle in /etc may also have private ones of this machine.
 AUTHORITIES = "/usr/share/ca-certificates/mozilla/*.crt"
+# Only buckets trust them. At the system's path, a server without --tls-ca would let in every client
+# that has a certificate of a public authority.
+BUNDLE = "etc/public-authorities.pem"
 CONFIG = {
     "User": "%d:%d" % (USER, USER),
     "Env": ["PATH=/bin", "KVAPP_DATA_DIR=/data", "KVAPP_LISTEN=0.0.0.0:8080",
-            "KVAPP_HTTP_HOST=0.0.0.0"],
+            "KVAPP_HTTP_HOST=0.0.0.0", "AWS_CA_BUNDLE=/" + BUNDLE],
     "Entrypoint": ["kvapp"],
     "Cmd": ["server"],
     "WorkingDir": "/",
@@ -73,7 +75,7 @@ def layer(program, seconds):
             add(archive, name, None, seconds, mode, owner)
         with open(program, "rb") as file:
             add(archive, "bin/kvapp", file.read(), seconds, 0o755)
-        add(archive, "etc/ssl/certs/ca-certificates.crt", authorities(), seconds)
+        add(archive, BUNDLE, authorities(), seconds)
     return out.getvalue()
 
 

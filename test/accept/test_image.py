@@ -45,8 +45,9 @@ def the_image_has_only_the_program_and_authorities_for_both_processors(env):
         expect_equal(set(os.listdir(folder)), FOLDERS, "folders")
         files = sorted(os.path.join(path, name)
                        for path, _, names in os.walk(folder) for name in names)
-        expect_equal(files, [folder + "/bin/kvapp", folder + "/etc/ssl/certs/ca-certificates.crt"],
-                     "files")
+        bundle = "/etc/public-authorities.pem"  # Servers must not find it at a path of the system.
+        expect_equal(files, [folder + "/bin/kvapp", folder + bundle], "files")
+        expect("AWS_CA_BUNDLE=" + bundle in image(processor).config["Env"], "buckets trust it")
         trusted = ssl.create_default_context(cafile=files[1]).get_ca_certs()
         expect("Amazon Root CA 1" in str(trusted), "backups can trust S3")
         expect(os.path.getsize(files[0]) < 12 * MIB, "a small program:", os.path.getsize(files[0]))
