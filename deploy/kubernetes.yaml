@@ -1,5 +1,5 @@
 # Made from deploy/chart by ./dev manifests. docs/KUBERNETES.md explains both.
-# Checksum of the chart: 51a2f6d7299b029b2b010556f0eba088c3a4954ff2f46b33121a640d274a969b
+# Checksum of the chart: f704352d831f6058b0bc3c5e4ec919bbb0fc907cc0a8512e6b5972d7fe6ed403
 ---
 # Source: kvapp/templates/servers.yaml
 apiVersion: policy/v1

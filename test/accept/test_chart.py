@@ -99,6 +99,7 @@ def wrong_values_are_refused_by_their_names(_env):
                         ("options.tls-client=required", "tls-client"),
                         ("options.http-port=80", "http-port"), ("ingress.enabled=true", "host"),
                         ("backup.enabled=true,backup.bucket=s3://a", "backup.secret"),
+                        ("backup.enabled=true,backup.secret=a", "backup.bucket"),
                         ("preStopSeconds=25", "terminationGracePeriodSeconds")):
         done = chart.try_helm("template", "--kube-version", "1.31.0", "--set", wrong, CHART)
         expect(done.returncode != 0 and name in done.stderr, wrong, done.stderr)

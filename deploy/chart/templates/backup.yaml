@@ -2,7 +2,10 @@
 {{- define "kvapp.backupDestination" -}}
 {{- $backup := first . }}
 {{- $hasFiles := and $backup.bucket (or $backup.credentialsKey $backup.authorityKey) }}
-{{- if not $backup.bucket -}}
+{{- if not $backup.bucket }}
+{{- if or $backup.secret $backup.endpoint }}
+{{- fail "backup.secret and backup.endpoint need backup.bucket, or backups would go to a volume" }}
+{{- end -}}
 volumes: [{name: backups, persistentVolumeClaim: {claimName: {{ last . | quote }}}}]
 volumeMounts: [{name: backups, mountPath: /backups}]
 env: {{ toJson $backup.extraEnv }}
