@@ -10,7 +10,6 @@
 #include "base/list.h"
 #include "base/prng.h"
 #include "front/connections.h"
-#include "front/redis/clients/monitor.h"
 #include "front/redis/clients/pause.h"
 #include "front/redis/clients/tracking.h"
 #include "front/redis/feature.h"
@@ -192,7 +191,7 @@ struct redis_server {
     struct lua_interpreter interpreter;
     struct lua_interpreter compiler; /* checks new scripts, also while one has paused */
     struct client_pause pause;
-    struct monitors monitors;
+    struct monitors *monitors;
     struct tracking tracking;
     struct kept_parameters kept;
     struct config_write config_write;

@@ -1,19 +1,35 @@
-#include "front/redis/clients/monitor.h"
-
+/*
+ * MONITOR: shows operators the requests of this server's Redis clients, one line for each:
+ *
+ *     +1718000000.123456 [0 127.0.0.1:40000] "SET" "planet" "earth"
+ *
+ * A request is shown when it is executed, so those of a transaction stand before its EXEC.
+ * Passwords are not shown, nor are the commands of operators. The calls of scripts are shown by the
+ * leader, which runs them. As long as nobody looks, a request for the store costs nothing.
+ */
+#include "base/memory.h"
 #include "front/front.h"
 #include "front/redis/login.h"
 #include "node/node.h"
 
 #include <inttypes.h>
+#include <stdlib.h>
 
 enum {
     CALLS_SIZE_MAX = 8 * 1024 * 1024, /* bytes of lines for one script; its other calls are not
                                          shown */
 };
 
+struct monitors {
+    struct list all;     /* struct redis_connection */
+    uint64_t clock_us;   /* Unix time minus the time of io_clock_us */
+    struct buf text;     /* scratch space: a line */
+    struct buf of_calls; /* lines of a script that is not logged yet */
+};
+
 static struct monitors *monitors_of(const struct kvapp_node *node)
 {
-    return &node->front->redis->monitors;
+    return node->front->redis->monitors;
 }
 
 static bool is_watched(const struct kvapp_node *node)
@@ -234,6 +250,7 @@ static void end(struct client_connection *connection)
 
 static void init(struct kvapp_node *node)
 {
+    node->front->redis->monitors = memory_new(1, sizeof(struct monitors));
     list_init(&monitors_of(node)->all);
 }
 
@@ -241,6 +258,7 @@ static void done(struct kvapp_node *node)
 {
     buf_done(&monitors_of(node)->text);
     buf_done(&monitors_of(node)->of_calls);
+    free(monitors_of(node));
 }
 
 const struct redis_feature monitor_feature = {
