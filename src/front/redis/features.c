@@ -18,12 +18,21 @@ extern const struct redis_feature slowlog_feature;
 extern const struct redis_feature stats_feature;
 
 const struct redis_feature *const redis_features[FEATURES_MAX + 1] = {
-    &rights_feature,         &monitor_feature,       &pause_feature,    &debug_feature,
-    &cluster_config_feature, &client_limits_feature, &sentinel_feature, &tracking_feature,
-    &transactions_feature, /* The features behind it see no request that is queued. */
-    &pubsub_feature,       /* Its step sends what those before it have for clients. */
-    &login_feature,          &scripts_feature,       &replicas_feature, &slowlog_feature,
-    &stats_feature,
+    &rights_feature,         /* rejects what the user may not do */
+    &monitor_feature,        /* MONITOR */
+    &pause_feature,          /* CLIENT PAUSE */
+    &debug_feature,          /* DEBUG SLEEP, and the DEBUG commands that are scripts */
+    &cluster_config_feature, /* the CONFIG SET that is a write */
+    &client_limits_feature,  /* closes idle and large connections */
+    &sentinel_feature,       /* tells of a new leader */
+    &tracking_feature,       /* CLIENT TRACKING */
+    &transactions_feature,   /* MULTI; the features behind it check no request that is queued */
+    &pubsub_feature,         /* its step also sends what those before it have for clients */
+    &login_feature,          /* AUTH, HELLO, and what shows users */
+    &scripts_feature,        /* SCRIPT KILL */
+    &replicas_feature,       /* WAIT */
+    &slowlog_feature,        /* SLOWLOG and LATENCY */
+    &stats_feature,          /* the rates in INFO */
 };
 
 size_t features_listened(const struct redis_connection *redis, char ret_letters[FEATURES_MAX])
