@@ -238,7 +238,8 @@ static bool run_pipeline(struct execution *execution, struct slice pipeline)
         is_full =
             !done || is_for_log || is_much(state, state->steps - steps, replies->size - begin);
         if (is_full && (before > begin || is_for_log)) {
-            replies->size = state->is_killed && !is_for_log ? replies->size : before;
+            /* Its effects are dropped, so only a reply that says so may stay. */
+            replies->size = state->is_killed && !done && !is_for_log ? replies->size : before;
             state->messages.size = messages;
             state->calls.records.size = calls;
             state->reads = reads;

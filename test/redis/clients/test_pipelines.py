@@ -68,6 +68,19 @@ def a_request_that_fails_does_not_harm_its_neighbours(env):
 
 
 @case(timeout=60)
+def script_kill_does_not_undo_a_long_command_behind_a_script(env):
+    address = env.cluster(size=1).wait_leader().client_address
+    with resp.Connection(address) as connection, resp.Connection(address) as other:
+        connection.ask("RPUSH", "list", *(n * 7919 % 100003 for n in range(30000)))
+        connection.send(resp.encode("EVAL", "return 1", 0)
+                        + resp.encode("SORT", "list", "STORE", "sorted"))
+        for _ in range(50):
+            other.ask("SCRIPT", "KILL")
+        connection.receive()
+        expect_equal([connection.receive(), connection.ask("LLEN", "sorted")], [30000] * 2, "sizes")
+
+
+@case(timeout=60)
 def with_full_memory_only_what_stores_is_refused(env):
     cluster = env.cluster(size=1)
     with resp.Connection(cluster.wait_leader().client_address) as connection:
