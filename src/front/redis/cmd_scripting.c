@@ -8,6 +8,7 @@
 
 #include "base/limits.h"
 #include "base/memory.h"
+#include "commands/functions.h"
 #include "scripts/script.h"
 
 #include <stdlib.h>
@@ -63,6 +64,27 @@ static void add_request(struct redis_request *record, struct slice request, stru
     record->commands_size = (uint32_t)(sizeof(uint32_t) + request.size);
 }
 
+static bool mentions_publish(struct slice bytes)
+{
+    const size_t size = strlen("publish");
+    for (size_t at = 0; at + size <= bytes.size; at++) {
+        if (redis_argument_is(slice_of(bytes.data + at, size), "publish")) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Whether a script names PUBLISH in its text or its arguments, or a function in its library. */
+static bool may_publish(const struct kvapp_node *node, struct slice request, struct slice text)
+{
+    const struct map *map = kv_map(node->machine.kv);
+    struct stored_function function;
+    return mentions_publish(request) ||
+           (script_is_function(request) && (map == NULL || !functions_find(map, text, &function) ||
+                                            mentions_publish(function.text)));
+}
+
 /* Adds a script, or a function if the request is an FCALL. `arguments` begin with the number of
  * keys. */
 static bool add_script(struct client_connection *connection, struct slice text,
@@ -82,6 +104,10 @@ static bool add_script(struct client_connection *connection, struct slice text,
     const bool is_valid = script_translate(text, arguments, count, &caller, writer, &script);
     if (is_valid) {
         add_request(record, buf_slice(&script), commands);
+        if ((redis_of(connection)->batch.traits & TRAIT_MESSAGE) != 0 &&
+            may_publish(connection->node, buf_slice(&script), text)) {
+            record->traits |= TRAIT_OVERTAKES;
+        }
     }
     buf_done(&script);
     return is_valid;

@@ -239,6 +239,7 @@ static enum redis_taken queue_request(struct client_connection *connection,
     }
     if (!needs_store) {
         redis->request.kind = REPLY_LOCAL;
+        redis->request.traits = (row->flags & ROW_PUBSUB) != 0 ? TRAIT_MESSAGE : 0;
         redis->transaction.local_count += is_limited && !is_too_large;
         note_queued_select(redis, row, request);
     } else if (redis_translate_into(connection, queued, request, writer)) {

@@ -114,7 +114,7 @@ static bool leader_runs(const struct kvapp_node *node, unsigned traits, unsigned
     if (node->level.used >= LEVEL_MIXED || level >= LEVEL_MIXED) {
         return ((traits | other) & TRAIT_NO_FORK) == 0;
     }
-    return traits == TRAIT_SCRIPT && other == TRAIT_SCRIPT && node->level.used >= LEVEL_SERIES;
+    return (traits & ~(unsigned)TRAIT_MESSAGE) == TRAIT_SCRIPT && other == TRAIT_SCRIPT && node->level.used >= LEVEL_SERIES;
 }
 
 bool redis_batch_has_room(const struct redis_connection *redis, size_t commands_size)
@@ -123,7 +123,7 @@ bool redis_batch_has_room(const struct redis_connection *redis, size_t commands_
     const struct redis_request *record = &redis->request;
     return batch->command_count == 0 ||
            (batch->command_count + record->form.count <= PIPELINE_BATCH_COMMANDS_MAX &&
-            commands_size <= PIPELINE_BATCH_BYTES_MAX &&
+            commands_size <= PIPELINE_BATCH_BYTES_MAX && (record->traits & TRAIT_OVERTAKES) == 0 &&
             (((batch->traits | record->traits) & TRAITS_OF_FORK) == 0 ||
              leader_runs(redis->connection->node, batch->traits, record->traits)));
 }

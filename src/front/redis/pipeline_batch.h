@@ -39,6 +39,9 @@ enum batch_trait {
     TRAIT_NO_FORK = 1 << 3, /* The leader cannot run them like a script. */
     /* The reply waits until this server has applied the commands: struct request. */
     TRAIT_APPLIED_HERE = 1 << 4,
+    TRAIT_MESSAGE = 1 << 5, /* A PUBLISH, which is executed when the batch is answered. */
+    /* A script whose messages would overtake those of the batch, so it begins the next one. */
+    TRAIT_OVERTAKES = 1 << 6,
     TRAITS_OF_FORK = TRAIT_SCRIPT | TRAIT_ATOMIC,
 };
 

@@ -143,4 +143,22 @@ def a_subscriber_gets_no_message_of_an_earlier_script(env):
                          "messages")
 
 
+@case()
+def a_script_does_not_overtake_the_messages_before_it(env):
+    leader = env.cluster(size=1).wait_leader()
+    library = ("#!lua name=tell\nredis.register_function('tell', "
+               "function(_, words) return redis.call('publish', 'jobs', words[1]) end)")
+    with subscriber(leader) as listener, resp.Connection(leader.client_address) as one:
+        one.ask("FUNCTION", "LOAD", library)
+        one.pipeline([("MULTI",), ("INCR", "n"), ("PUBLISH", "jobs", 1), ("EXEC",),
+                      ("EVAL", JOB, 0, 2), ("PUBLISH", "jobs", 3), ("FCALL", "tell", 0, 4),
+                      ("PUBLISH", "jobs", 5), ("MULTI",), ("INCR", "n"),
+                      ("EVAL", "return redis.call(unpack(ARGV))", 0, "PUBLISH", "jobs", 6),
+                      ("EXEC",)])
+        expect_equal([int(listener.receive()[2]) for _ in range(6)], [1, 2, 3, 4, 5, 6], "messages")
+        before = applied(leader)
+        one.pipeline([("EVAL", ADD, 1, "n"), ("PUBLISH", "other", 1)] * 100)
+        expect(applied(leader) - before < 10, "other scripts share an entry")
+
+
 run()

@@ -252,6 +252,7 @@ static enum redis_taken take_publish(struct client_connection *connection)
     if (redis->batch.command_count > 0) {
         /* Subscribers must see the effects of the writes before the message. */
         redis->request.kind = REPLY_LOCAL;
+        redis->request.traits = TRAIT_MESSAGE;
         return REDIS_TAKEN;
     }
     if (may_publish(connection)) {
