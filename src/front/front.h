@@ -49,6 +49,8 @@ struct native_logins {
      * FRAME_READER_RETRY if that is not known before connection->login_due_ms. */
     int (*check)(struct client_connection *connection, const struct frame *frame,
                  struct login_refusal *ret_refusal);
+    /* Whether the user has changed since the request was checked. */
+    bool (*has_old_rights)(struct client_connection *connection, const struct request *request);
     /* Whether a client of the HTTP port may see what INFO tells, and with `keys` also the names of
      * all keys; `user` is empty if it sent no login. Returns 0, KV_ERR_LOGIN, KV_ERR_FORBIDDEN, or
      * FRAME_READER_RETRY as above. */

@@ -69,7 +69,7 @@ bool script_state_set_user(struct script_state *state, struct slice name)
         return true;
     }
     struct account *account = state->accounts == NULL ? NULL : accounts_find(state->accounts, name);
-    state->account = account == NULL ? NULL : account_ref(account);
+    state->account = account == NULL || account->is_unlimited ? NULL : account_ref(account);
     return account != NULL;
 }
 

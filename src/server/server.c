@@ -5,6 +5,7 @@
 #include "front/http/http_cluster.h"
 #include "front/native/native.h"
 #include "front/redis/connection.h"
+#include "front/redis/login.h"
 #include "io/process.h"
 #include "node/node.h"
 #include "peers/peers.h"
@@ -156,7 +157,7 @@ static const struct node_callbacks callbacks = {
     .must_abstain = empty_log_abstains,
     .must_ignore = empty_log_ignores,
     .is_receiving_snapshot = peers_receive_snapshot,
-    .forward = forward_send,
+    .forward = login_forward,
     .on_forwarded_applied = forward_applied,
     .notify = pubsub_notify,
     .publish = script_messages_applied,

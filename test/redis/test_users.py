@@ -106,6 +106,39 @@ def a_server_that_hung_during_a_change_executes_nothing_by_old_rights(env):
 
 
 @case()
+def nor_does_it_for_scripts_waits_logins_and_native_clients(env):
+    cluster = env.cluster()
+    leader = cluster.wait_leader()
+    follower = cluster.followers()[0]
+    resp.ask(leader.client_address, "RPUSH", "jobs", 1)
+    set_user(leader, "bob", "on", ">" + SECRET, "allkeys", "allchannels", "+@all")
+    pipelines = {"ERR": [("EVAL", "return redis.call('SET', 'k', 1)", 0)],
+                 "NOPERM": [("GET", "k"), ("RESET",)], "WRONGPASS": [("AUTH", "bob", SECRET)]}
+    clients = {code: login(follower, "bob") for code in pipelines}
+    worker = login(follower, "bob")
+    with native.Connection(follower.client_address) as reader:
+        reader.send(native.login_request(1, b"bob", SECRET.encode()))
+        reader.receive()
+        follower.pause()
+        for client in (worker, *clients.values()):
+            client.send(b"\r\n")  # The server then finds these before the messages of the leader.
+        get = native.read_request(2, native.LINEARIZABLE, native.command(native.GET, key=b"k"))
+        reader.send(get[:1])
+        set_user(leader, "bob", "-get", "-set", "-blpop", "resetpass", ">another")
+        for code, client in clients.items():
+            client.send(b"".join(resp.encode(*words) for words in pipelines[code]))
+        worker.send(resp.encode("BLPOP", "jobs", 0))
+        reader.send(get[1:])
+        follower.resume()
+        answer = reader.receive()
+        expect(answer.status in (native.BUSY, native.FORBIDDEN), "a native read", answer)
+    for code, client in clients.items():
+        expect_error(client.receive(), code, pipelines[code][0][0])
+    expect_error(worker.receive(), "NOPERM", "BLPOP")
+    expect_equal(resp.ask(leader.client_address, "EXISTS", "k", "jobs"), 1, "only the list")
+
+
+@case()
 def the_default_user_can_get_a_password(env):
     cluster = env.cluster()
     first, *others = cluster.servers

@@ -130,6 +130,15 @@ static void submit_traced(struct request *request, struct slice command)
 static void reply(struct client_connection *connection, const struct request *request,
                   const struct result *result)
 {
+    static const struct result outdated = {
+        .reply.status = KV_ERR_BUSY,
+        .sentence = "the rights of the user have just changed: try again",
+    };
+    /* A read has waited for all changes that were answered before, also for those of its user. */
+    if (request->is_read && !is_failure(result->reply.status) &&
+        connection->front->logins->has_old_rights(connection, request)) {
+        result = &outdated;
+    }
     struct buf *out = connection_reply_begin(connection);
     if (request->timeline != NULL) {
         end_timeline(request, out);

@@ -8,6 +8,7 @@
 
 #include "base/limits.h"
 #include "base/memory.h"
+#include "commands/call.h"
 #include "commands/functions.h"
 #include "scripts/script.h"
 
@@ -93,12 +94,15 @@ static bool add_script(struct client_connection *connection, struct slice text,
 {
     struct redis_request *record = &redis_of(connection)->request;
     const struct command_row *row = record->form.row;
-    const bool is_limited = !connection->account->is_unlimited && !debug_owns_script(text);
+    /* The leader may know of limits that this server has not heard of. */
+    const bool has_user =
+        (!connection->account->is_unlimited || connection->node->level.used >= LEVEL_USERS) &&
+        !debug_owns_script(text);
     const struct script_caller caller = {
         .read_only = (row->flags & ROW_READS) != 0,
         .calls_function = is_fcall(row),
         .database = record->database,
-        .user = slice_of_string(is_limited ? connection->account->name : ""),
+        .user = slice_of_string(has_user ? connection->account->name : ""),
     };
     struct buf script = {0};
     const bool is_valid = script_translate(text, arguments, count, &caller, writer, &script);

@@ -114,7 +114,8 @@ static bool leader_runs(const struct kvapp_node *node, unsigned traits, unsigned
     if (node->level.used >= LEVEL_MIXED || level >= LEVEL_MIXED) {
         return ((traits | other) & TRAIT_NO_FORK) == 0;
     }
-    return (traits & ~(unsigned)TRAIT_MESSAGE) == TRAIT_SCRIPT && other == TRAIT_SCRIPT && node->level.used >= LEVEL_SERIES;
+    return (traits & ~(unsigned)TRAIT_MESSAGE) == TRAIT_SCRIPT && other == TRAIT_SCRIPT &&
+           node->level.used >= LEVEL_SERIES;
 }
 
 bool redis_batch_has_room(const struct redis_connection *redis, size_t commands_size)

@@ -85,6 +85,9 @@ static void renew(struct client_connection *connection)
     if (redis != NULL && (now != before || !connection->has_logged_in)) {
         redis->batch.has_old_rights = !pipeline_batch_is_empty(&redis->batch);
     }
+    if (now != before) {
+        connection->user_changed_us = io_now_us(connection->node->io);
+    }
     if (now != before && (is_deleted || (redis != NULL && !features_may_listen(redis, now)))) {
         if (redis != NULL) {
             redis->is_ending = true;
@@ -97,6 +100,12 @@ static void renew(struct client_connection *connection)
         redis->transaction.has_new_rules = redis->mode == REDIS_MODE_MULTI;
         login_check_waiting(connection);
     }
+}
+
+bool login_forward(const struct request *request, struct slice command)
+{
+    return forward_send_checked(request, command,
+                                &request->caller->node->front->redis->accounts.digest);
 }
 
 /* ---- the present users ---- */

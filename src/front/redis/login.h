@@ -19,6 +19,10 @@ struct accounts *login_accounts(const struct client_connection *connection);
  * those of deleted users. Call it each turn, and before a command looks at the users. */
 void login_update(struct kvapp_node *node);
 
+/* Sends the command of a client to the leader, which refuses it if it has newer users than those by
+ * which this server has allowed it. See forward_send. */
+bool login_forward(const struct request *request, struct slice command);
+
 /* Call these when the server starts and ends. */
 void login_init(struct kvapp_node *node);
 void login_done(struct kvapp_node *node);

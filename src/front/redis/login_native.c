@@ -292,6 +292,12 @@ static int check(struct client_connection *connection, const struct frame *frame
     return ret_refusal->status;
 }
 
+static bool has_old_rights(struct client_connection *connection, const struct request *request)
+{
+    login_update(connection->node);
+    return connection->user_changed_us != 0 && connection->user_changed_us >= request->started_us;
+}
+
 /* ---- logging in ---- */
 
 /* See struct native_logins. After earlier wrong passwords, checks the password only when the delay
@@ -364,5 +370,6 @@ const struct native_logins native_logins = {
     .log_in = log_in,
     .accepts_rules = accepts_rules,
     .check = check,
+    .has_old_rights = has_old_rights,
     .may_watch = may_watch,
 };

@@ -174,7 +174,7 @@ void login_check_waiting(struct client_connection *connection)
     }
     if (error.size > 0) {
         /* Without "-" and the end of the line. */
-        waits_refuse(&connection->node->waits, &connection->caller,
+        waits_forbid(&connection->node->waits, &connection->caller,
                      slice_of(error.data + 1, error.size - 3));
     }
     buf_done(&error);
@@ -273,15 +273,18 @@ static enum redis_taken take(struct client_connection *connection, struct resp_r
         return take_after_read(redis);
     case REDIS_AUTH:
     case REDIS_HELLO:
+    case REDIS_RESET:
         break;
     default:
         return REDIS_NOT_HANDLED;
     }
-    if (!find_credentials(row, request, &name, &password)) {
-        return REDIS_NOT_HANDLED;
-    }
     if (redis->batch.command_count > 0) {
-        return REDIS_NEXT_BATCH; /* The batch may be checked again, so it must have one user. */
+        /* The batch may be checked again, so it must have one user. The replies within its
+         * transactions have the connection's version of the protocol. */
+        return REDIS_NEXT_BATCH;
+    }
+    if (redis_id(row) == REDIS_RESET || !find_credentials(row, request, &name, &password)) {
+        return REDIS_NOT_HANDLED;
     }
     const uint64_t delay_ms = redis->is_delay_over ? 0 : login_delay_ms(connection);
     if (delay_ms > 0) {
@@ -289,9 +292,12 @@ static enum redis_taken take(struct client_connection *connection, struct resp_r
                            shared_now_ms(&connection->node->shared) + delay_ms);
     }
     redis->is_delay_over = false;
-    /* Perhaps this server has not heard of the user yet. */
-    return accounts_accept(login_accounts(connection), name, password) ? REDIS_NOT_HANDLED
-                                                                       : take_after_read(redis);
+    /* Perhaps this server has not heard of the user yet, or of a new password. */
+    const struct core *core = &connection->node->core;
+    const bool follows = core->role != RAFT_LEADER && core->leader != 0;
+    return follows || !accounts_accept(login_accounts(connection), name, password)
+               ? take_after_read(redis)
+               : REDIS_NOT_HANDLED;
 }
 
 const struct redis_feature login_feature = {.before = take};

@@ -38,6 +38,7 @@ struct own_wait {
     uint32_t key;           /* which key of the command has an element, counted from 0 */
     uint64_t applied_index; /* Continue only when this entry is applied. */
     struct buf error;       /* what the client gets */
+    struct buf refusal;     /* what it gets unless the command on the way brings an element */
 };
 
 /* What a client of XREADGROUP gets, as from Redis. */

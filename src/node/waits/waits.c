@@ -52,6 +52,7 @@ void own_wait_finish(struct waits *waits, struct own_wait *wait, const struct re
     list_remove(&wait->link);
     buf_done(&wait->command);
     buf_done(&wait->error);
+    buf_done(&wait->refusal);
     free(wait);
     request.caller->wait = 0;
     request_finish(&request, result);
@@ -185,6 +186,15 @@ bool waits_refuse(struct waits *waits, const struct caller *caller, struct slice
         own_wait_end(waits, wait, error);
     }
     return may_end;
+}
+
+void waits_forbid(struct waits *waits, const struct caller *caller, struct slice error)
+{
+    struct own_wait *wait =
+        waits_refuse(waits, caller, error) ? NULL : own_wait_find(waits, caller->wait);
+    if (wait != NULL && wait->refusal.size == 0) {
+        buf_append_slice(&wait->refusal, error);
+    }
 }
 
 void waits_time_out(struct waits *waits, const struct caller *caller)

@@ -71,6 +71,9 @@ void waits_give_up(struct waits *waits, const struct caller *caller);
  * unless its command is on the way. Returns whether it does. */
 bool waits_refuse(struct waits *waits, const struct caller *caller, struct slice error);
 
+/* The same, but a command that is on the way only delays the error, unless it brings an element. */
+void waits_forbid(struct waits *waits, const struct caller *caller, struct slice error);
+
 /* Ends the caller's wait as if its time were up. */
 void waits_time_out(struct waits *waits, const struct caller *caller);
 

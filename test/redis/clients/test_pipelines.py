@@ -93,6 +93,14 @@ def with_full_memory_only_what_stores_is_refused(env):
                      [7, "OOM", b"1", "OOM", b"OK", b"QUEUED", b"QUEUED", [1, None], 0], "replies")
 
 
+@case()
+def a_transaction_is_answered_in_the_protocol_of_its_time(env):
+    with resp.Connection(env.cluster(size=1).wait_leader().client_address) as connection:
+        transaction = [("MULTI",), ("HSET", "h", "a", 1), ("HGETALL", "h"), ("EXEC",)]
+        answers = connection.pipeline([*transaction, ("HELLO", 3)])
+        expect_equal(answers[3], [1, [b"a", b"1"]], "RESP2")
+
+
 def subscriber(server):
     connection = resp.Connection(server.client_address)
     connection.ask("SUBSCRIBE", "jobs")
