@@ -37,8 +37,10 @@ static struct slice as_batch(struct slice part)
 
 struct script_parts script_parts_of(struct slice request)
 {
-    return has_parts(request) ? (struct script_parts){.outer = parts_of(request)}
-                              : (struct script_parts){.single = request};
+    if (has_parts(request)) {
+        return (struct script_parts){.outer = parts_of(request)};
+    }
+    return (struct script_parts){.single = request};
 }
 
 bool script_parts_next(struct script_parts *parts, struct slice *ret_part)
