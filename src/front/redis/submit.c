@@ -15,7 +15,6 @@
 
 #include "front/activity.h"
 #include "front/front.h"
-#include "front/redis/login.h"
 #include "node/node.h"
 #include "scripts/script.h"
 
@@ -211,7 +210,7 @@ static void send_command(struct client_connection *connection)
     request.may_go_to_leader = request.is_read && redis->sent.may_read != READ_HERE;
     const bool is_forwarded = !leads && (!request.is_read || must_ask_leader(redis, &request));
     redis->sent.reads_at_leader = is_forwarded && request.is_read;
-    if (is_forwarded && !login_forward(&request, command)) {
+    if (is_forwarded && !node->shared.callbacks->forward(&request, command)) {
         redis_wait_for_leader(connection);
         return;
     }
