@@ -137,7 +137,7 @@ class RedisCounter(Counter):
 class PipelineCounter(RedisCounter):
     """The same between scripts and transactions, which count in another key."""
 
-    SCRIPT = "redis.call('PUBLISH', 'news', 'one') return redis.call('INCR', KEYS[1])"
+    SCRIPT = "redis.call('PUBLISH', 'sums', 'one') return redis.call('INCR', KEYS[1])"
 
     def ask(self):
         other = self.key + "-beside"
