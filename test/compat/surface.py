@@ -169,6 +169,9 @@ def check_holds(found, wanted, where):
         expect_equal(len(found), len(wanted), "the length of " + where)
         for number, value in enumerate(wanted):
             check_holds(found[number], value, "%s[%d]" % (where, number))
+    elif where.endswith(".arity") and found < 0:
+        # -3 means three words or more: a command may gain options, but never need more words.
+        expect(-found == abs(wanted), "%s: was %d, is %d" % (where, wanted, found))
     else:
         expect_equal(found, wanted, where)
 
