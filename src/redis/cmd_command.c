@@ -84,7 +84,9 @@ static size_t subcommands_of(const struct redis_index *index, const struct comma
             subcommands[count++] = row;
         }
     }
-    qsort(subcommands, count, sizeof(const struct command_row *), compare_names);
+    if (count > 1) {
+        qsort(subcommands, count, sizeof(const struct command_row *), compare_names);
+    }
     return count;
 }
 

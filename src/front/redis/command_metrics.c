@@ -46,13 +46,14 @@ uint32_t redis_put_commands(const struct kvapp_node *node, struct buf *out)
 {
     const struct command_stats_table *table = &node->front->redis->command_stats;
     uint32_t count = 0;
-    for (size_t i = 0; i < table->row_count; i++) {
+    const struct command_row *row;
+    for (size_t i = 0; (row = redis_row(table->index, i)) != NULL; i++) {
         const struct histogram *executed = table->stats[i].executed;
         if (command_stats_count(executed) > 0) {
             const struct activity_entry entry = {
                 .kind = ACTIVITY_REDIS_COMMAND,
                 .numbers = {executed->count, executed->sum},
-                .name = slice_of_string(redis_row(table->index, i)->name),
+                .name = slice_of_string(row->name),
             };
             activity_entry_encode(&entry, out);
             count++;
@@ -63,13 +64,14 @@ uint32_t redis_put_commands(const struct kvapp_node *node, struct buf *out)
 
 static void count_commands(const struct command_stats_table *table, struct command_counts *counts)
 {
-    for (size_t i = 0; i < table->row_count; i++) {
+    const struct command_row *row;
+    for (size_t i = 0; (row = redis_row(table->index, i)) != NULL; i++) {
         const struct command_stats *stats = &table->stats[i];
         const uint64_t count =
             command_stats_count(stats->executed) - command_stats_count(stats->failed);
-        if ((redis_row(table->index, i)->flags & ROW_WRITES) != 0) {
+        if ((row->flags & ROW_WRITES) != 0) {
             counts->writes += count;
-        } else if ((redis_row(table->index, i)->flags & ROW_READS) != 0) {
+        } else if ((row->flags & ROW_READS) != 0) {
             counts->reads += count;
         }
     }
