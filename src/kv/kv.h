@@ -97,6 +97,7 @@ void kv_query(struct kv *kv, const struct command *command, size_t reply_size_ma
  * query with KV_ERR_REPLY_TOO_LARGE. */
 void kv_limit_reply(struct kv *kv, size_t size);
 
+/* While a call is suspended, this is the index of the last kv_keep_figures: it may go back. */
 uint64_t kv_applied_index(const struct kv *kv);
 
 /* Moves the applied index as if `count` entries without a command had been applied, all of the
