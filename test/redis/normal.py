@@ -359,8 +359,8 @@ def is_earlier_mistake(words, found, wanted):
         return True  # Redis finds the keys behind "1.5", too.
     is_script = words[0][:4].lower() in (b"eval", b"fcal")
     names = {word.lower() for word in words if is_script} | {words[0].lower()}
-    if b"restore" in names and b"-BUSYKEY" in wanted:
-        return b"-ERR" in found
+    if b"restore" in names and b"BUSYKEY " in wanted:
+        return b"ERR " in found  # A script that catches the error returns it as a string.
     if names & {b"getex", b"lcs", b"incrbyfloat", b"hscan", b"sscan", b"zscan"}:
         return b"-ERR" in found and \
             (wanted in NOTHING or b"-WRONGTYPE" in wanted or b"-ERR The specified keys" in wanted)
