@@ -357,6 +357,9 @@ def is_earlier_mistake(words, found, wanted):
     if wanted.startswith(b"-NOPERM") and \
             found.startswith((b"-ERR value is not an integer", b"-ERR numkeys should be")):
         return True  # Redis finds the keys behind "1.5", too.
+    if words[0].lower() == b"georadius" and found.startswith(b"-NOPERM"):
+        # STORE stands in place of the unit, where Redis looks for no key.
+        return is_error(wanted) and words[5].lower() in (b"store", b"storedist")
     is_script = words[0][:4].lower() in (b"eval", b"fcal")
     names = {word.lower() for word in words if is_script} | {words[0].lower()}
     if b"restore" in names and b"BUSYKEY " in wanted:
