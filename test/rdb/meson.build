@@ -12,6 +12,6 @@ test(
     python,
     args: [files('test_transfer.py'), '--kvapp', kvapp, '--io', 'portable'],
     protocol: 'tap',
-    suite: 'redis',
+    suite: ['redis', 'full'],
     timeout: 120,
 )

@@ -16,7 +16,7 @@ redis_suites = {
     },
     'restarts': {'timeout': 300, 'priority': 12, 'backends': ['uring']},
     'users': {'timeout': 120, 'priority': 6, 'backends': ['uring'], 'quick': 'uring'},
-    'admin': {'timeout': 60, 'priority': 5, 'backends': ['uring'], 'quick': 'uring'},
+    'admin': {'timeout': 60, 'priority': 5, 'backends': ['uring']},
     'connections': {'timeout': 60, 'priority': 5, 'backends': ['uring'], 'quick': 'uring'},
     'tracking': {'timeout': 120, 'priority': 8, 'backends': ['uring'], 'quick': 'uring'},
     'sentinel': {'timeout': 60, 'priority': 5, 'backends': ['uring'], 'folder': 'clients'},
