@@ -1,0 +1,75 @@
+/*
+ * One call of etcd's API, whether it came by gRPC or through the JSON gateway. Transports turn
+ * bytes into calls, and services answer them. Messages are Protocol Buffers on both sides.
+ *
+ *     transport ──on_message, for each──► service ──etcd_call_send, for each──► transport
+ *                                            └──etcd_call_finish──► over ──► on_free
+ *
+ * A call is also over when its client cancels it, its deadline passes or its connection closes.
+ * From then on, sending and finishing do nothing. No function of this header calls a method, so a
+ * service may use all of them while it walks through its lists.
+ */
+#ifndef FRONT_ETCD_CALL_H
+#define FRONT_ETCD_CALL_H
+
+#include "base/bytes.h"
+
+struct client_connection;
+struct etcd_call;
+struct kvapp_node;
+
+struct etcd_method {
+    const char *path;    /* as gRPC has it: "/etcdserverpb.KV/Range" */
+    bool takes_stream;   /* The client may send any number of messages; else exactly one. */
+    bool returns_stream; /* The same for the server. */
+    size_t state_size;   /* bytes of call->state, which begin as zeros */
+    /* Takes a message that has passed protobuf_is_message. Its bytes are borrowed. */
+    void (*on_message)(struct etcd_call *call, struct slice message);
+    /* takes_stream: the client sends no more messages. NULL: the call goes on. */
+    void (*on_last_message)(struct etcd_call *call);
+    /* The call has room again, after etcd_call_has_room has returned false. May be NULL. */
+    void (*on_room)(struct etcd_call *call);
+    /* The call is over and has no references. Frees what the state owns. May be NULL. */
+    void (*on_free)(struct etcd_call *call);
+};
+
+/* The methods of one file. */
+struct etcd_service {
+    const struct etcd_method *methods;
+    size_t count;
+};
+
+struct etcd_call {
+    const struct etcd_method *method;
+    struct kvapp_node *node;
+    struct client_connection *connection; /* valid until the call is over */
+    void *state;                          /* belongs to the method */
+    struct slice token;                   /* of Authenticate; valid as long as the call */
+    bool needs_leader;                    /* The client has sent the metadata `hasleader`. */
+    bool is_over;
+    uint32_t references; /* see etcd_call_ref */
+};
+
+/* Keeps the call from being freed, for example while a request is in the node. */
+void etcd_call_ref(struct etcd_call *call);
+void etcd_call_unref(struct etcd_call *call);
+
+/*
+ * Sends a message. etcd_call_send_begin announces its size, and etcd_call_send_more takes its bytes
+ * in any number of pieces, which may be turns apart. If a call ends in the middle of a message, the
+ * client gets the error as far as its transport can tell it.
+ */
+void etcd_call_send(struct etcd_call *call, struct slice message);
+void etcd_call_send_begin(struct etcd_call *call, size_t size);
+void etcd_call_send_more(struct etcd_call *call, struct slice piece);
+
+/*
+ * Whether the client has read enough to get more. Sending works in any case, but a service with
+ * much to send waits for on_room. A call without room gets no further messages from its client.
+ */
+bool etcd_call_has_room(struct etcd_call *call);
+
+/* Ends the call behind what was sent, with a status code of gRPC. `text` is copied; NULL: none. */
+void etcd_call_finish(struct etcd_call *call, unsigned code, const char *text);
+
+#endif
