@@ -10,7 +10,8 @@
 
 enum {
     KEY_SIZE_MAX = 4096,          /* bytes; at least 1 */
-    VALUE_SIZE_MAX = 1024 * 1024, /* bytes; a value may be empty */
+    VALUE_SIZE_MAX = 1024 * 1024, /* bytes of an element, or of a string in one piece; may be 0 */
+    STRING_SIZE_MAX = 512 * 1024 * 1024, /* bytes of a string in blocks: values/string_value.h */
     COMMAND_SIZE_MAX =
         1280 * 1024, /* bytes of one encoded command, which is the payload of a log entry */
     FRAME_SIZE_MAX = 4 * 1024 * 1024,            /* bytes of one frame's payload on either port */

@@ -46,6 +46,11 @@ static void seek_database(struct kv_snapshot *snapshot)
 
 uint32_t snapshot_format(const struct kv *kv)
 {
+    for (unsigned i = 0; i < kv->store.map.database_count; i++) {
+        if (kv->store.map.databases[i].large_strings > 0) {
+            return SNAPSHOT_FORMAT_NEWEST;
+        }
+    }
     if (backups_digest(&kv->store.map) != 0) {
         return SNAPSHOT_FORMAT_NEWEST;
     }
@@ -173,7 +178,8 @@ static bool put_elements(struct kv_snapshot *snapshot, const struct item *item, 
         snapshot->is_at_members ? &collection.members : &collection.elements;
     const size_t record = chunk->size;
     const unsigned mark = snapshot->is_at_members ? RECORD_HAS_MEMBERS : 0;
-    put_item(item, snapshot->database, collection.type | mark, 0, chunk);
+    const unsigned type = item->type == TYPE_LARGE_STRING ? item->type : collection.type;
+    put_item(item, snapshot->database, type | mark, 0, chunk);
     const size_t value = chunk->size;
     struct elements_place place;
     struct element element;

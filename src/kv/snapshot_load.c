@@ -117,7 +117,9 @@ static int take_elements(struct kv_load *load, struct slice key, unsigned record
                          struct slice run, const struct item_facts *facts)
 {
     const bool has_members = (record_type & RECORD_HAS_MEMBERS) != 0;
-    const enum value_type type = record_type & ~(unsigned)RECORD_HAS_MEMBERS;
+    const enum value_type type = record_type == TYPE_LARGE_STRING
+                                     ? TYPE_STRING
+                                     : record_type & ~(unsigned)RECORD_HAS_MEMBERS;
     if (type >= VALUE_TYPES) {
         return KV_ERR_VERSION;
     }
@@ -153,7 +155,7 @@ static int take_item(struct kv_load *load, struct reader *reader)
     bool sound = !reader->failed && key_size >= 1 && key_size <= KEY_SIZE_MAX &&
                  (value_size <= VALUE_SIZE_MAX || type != TYPE_STRING) &&
                  facts_are_sound(&facts, kv->store.map.applied) && take_database(load, database);
-    sound = sound && (database < DATABASES || type == TYPE_STRING);
+    sound = sound && (database < DATABASES || type == TYPE_STRING || type == TYPE_LARGE_STRING);
     if (sound && type != TYPE_STRING && load->format > SNAPSHOT_FORMAT_FIRST) {
         return take_elements(load, key, type, value, &facts);
     }

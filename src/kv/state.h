@@ -54,18 +54,19 @@ uint64_t kv_state_digest(const struct kv *kv, uint64_t databases, uint64_t sessi
  *                 The type is one of enum value_type. The value of a collection is a run of its
  *                 elements (elements.h). A large one becomes several records with the same facts,
  *                 one after the other. Those with the `members` of a stream come last; their type
- *                 has RECORD_HAS_MEMBERS.
+ *                 has RECORD_HAS_MEMBERS. A string in blocks is written as a large collection is,
+ *                 with TYPE_LARGE_STRING.
  *     SESSIONS    see session_snapshot.c
  *
  * The pieces are one STATE, then the items in the order of their databases and keys, then the
  * sessions. No piece is empty.
  *
- * Format 6 has what the cluster remembers of backups, in a database behind those of clients. Format
- * 5 has libraries of functions, in such a database, and fields of hashes that expire. Format 4 has
- * users, in such a database. Format 3 has none of these. Format 2 has only the first database, only
- * strings, and no data of stored replies. A state is written in the oldest format that has
- * everything in it, so that older versions can restore its backups. Format 1, which had no
- * expiries, is not supported any more.
+ * Format 6 has strings in blocks, and what the cluster remembers of backups, in a database behind
+ * those of clients. Format 5 has libraries of functions, in such a database, and fields of hashes
+ * that expire. Format 4 has users, in such a database. Format 3 has none of these. Format 2 has
+ * only the first database, only strings, and no data of stored replies. A state is written in the
+ * oldest format that has everything in it, so that older versions can restore its backups. Format
+ * 1, which had no expiries, is not supported any more.
  */
 enum {
     PIECE_STATE = 1,

@@ -29,8 +29,9 @@ enum value_type {
 };
 
 enum {
-    ITEM_TYPE = 0x07,     /* the bits of an item's type that have the enum value_type */
-    ITEM_HAS_TREES = 0x80 /* The value is a struct item_trees, since the collection is large. */
+    ITEM_TYPE = 0x07,      /* the bits of an item's type that have the enum value_type */
+    ITEM_HAS_TREES = 0x80, /* The value is large, and so is a struct item_trees. */
+    TYPE_LARGE_STRING = TYPE_STRING | ITEM_HAS_TREES, /* values/string_value.h */
 };
 
 /* A value outside the tree's nodes. Items share it by counting references. */
@@ -78,6 +79,12 @@ static inline uint64_t item_earliest(const struct item *item)
 static inline bool item_has_trees(const struct item *item)
 {
     return (item->type & ITEM_HAS_TREES) != 0;
+}
+
+/* Whether the item has a string of any size. Only with TYPE_STRING are its bytes in `value`. */
+static inline bool item_is_string(const struct item *item)
+{
+    return (item->type & ITEM_TYPE) == TYPE_STRING;
 }
 
 /* Reads the value of an item that has trees. */

@@ -8,6 +8,7 @@
 #include "values/map.h"
 #include "values/sorted_set.h"
 #include "values/stream.h"
+#include "values/string_value.h"
 
 /* The digest of a stream's members is multiplied by this, so that it differs from that of the same
  * elements in the other tree. */
@@ -31,7 +32,7 @@ struct collection collection_new(enum value_type type)
     return (struct collection){
         .type = type,
         .elements = {.is_sorted = type != TYPE_LIST,
-                     .has_values = type == TYPE_HASH || is_stream,
+                     .has_values = type == TYPE_HASH || type == TYPE_STRING || is_stream,
                      .has_digest = is_stream},
         .members = {.is_sorted = true, .has_values = true, .has_digest = is_stream},
     };
@@ -58,12 +59,13 @@ static struct collection collection_of(unsigned type, struct slice value)
     return collection;
 }
 
-/* Whether the elements are stored as a run. A stream always has trees. All servers store the same
- * elements alike, since work is counted from the size of a value. */
+/* Whether the elements are stored as a run. Streams and large strings always have trees. All
+ * servers store the same elements alike, since work is counted from the size of a value. */
 static bool is_stored_as_run(const struct collection *collection, uint8_t room[RUN_SIZE_MAX],
                              struct slice *ret_run)
 {
-    return collection->type != TYPE_STREAM && elements_as_run(&collection->elements, room, ret_run);
+    return collection->type != TYPE_STREAM && collection->type != TYPE_STRING &&
+           elements_as_run(&collection->elements, room, ret_run);
 }
 
 struct collection collection_of_item(const struct item *item, uint64_t time_ms)
@@ -137,6 +139,7 @@ void collection_check(const struct item *item)
         struct slice run;
         elements_check(&collection.elements);
         CHECK(!is_stored_as_run(&collection, room, &run));
+        CHECK(collection.type != TYPE_STRING || string_value_is_sound(&collection.elements));
         CHECK((collection.type == TYPE_SORTED_SET) == (collection.members.root != NULL));
         if (collection.members.root != NULL) {
             elements_check(&collection.members);
@@ -320,7 +323,9 @@ bool collection_load_end(struct map *map, struct items_loader *loader,
     struct elements_garbage garbage = {0};
     uint8_t room[RUN_SIZE_MAX];
     struct slice run = {0};
-    const bool is_sound = collection->type != TYPE_STREAM || stream_is_sound(collection);
+    const bool is_sound = collection->type == TYPE_STRING
+                              ? map != NULL && string_value_is_sound(&collection->elements)
+                              : collection->type != TYPE_STREAM || stream_is_sound(collection);
     if (map != NULL && is_sound && !is_stored_as_run(collection, room, &run)) {
         collection->elements.digest = elements_digest(&collection->elements);
         const struct item_trees trees = trees_of(collection);

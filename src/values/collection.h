@@ -9,6 +9,7 @@
  *                  members: each member with its score; unused while the set is small
  *     stream       elements: blocks of entries, by id
  *                  members: records of all other kinds (stream.h)
+ *     large string elements: its size and its blocks; commands use string_value.h
  *
  * A key exists as long as its collection has elements, and in a stream until it is deleted. A
  * command works like this:

@@ -186,12 +186,21 @@ void map_note_all(struct map *map)
     note_for(map, WRITES_FOR_COPIES, any);
 }
 
+/* Counts an item that is added to a database (1) or removed from it (-1). */
+static inline void count_item(struct database *database, unsigned type, int change)
+{
+    if (type != TYPE_STRING) {
+        *(type == TYPE_LARGE_STRING ? &database->large_strings : &database->collections) +=
+            (uint64_t)change;
+    }
+}
+
 /* Sets the item's digest and stores the item. */
 static void store(struct map *map, struct item_place *place, struct item *item)
 {
     item->digest = compute_digest(item, false);
     map->database->items_digest += item->digest;
-    map->database->collections += item->type != TYPE_STRING;
+    count_item(map->database, item->type, 1);
     items_put(&map->database->items, place, item, &map->garbage);
     note_for(map, WRITES_FOR_COPIES, item->key);
     if (item->type != TYPE_STRING) {
@@ -208,7 +217,7 @@ static void put(struct map *map, struct item_place *place, struct item *item, ui
     if (place->is_found) {
         const struct item *before = &place->item;
         map->database->items_digest -= digest_of(before);
-        map->database->collections -= before->type != TYPE_STRING;
+        count_item(map->database, before->type, -1);
         if (!map_is_expired(map, before)) {
             item->facts.create = before->facts.create;
             item->facts.version = before->facts.version + 1;
@@ -288,7 +297,7 @@ void map_delete(struct map *map, const struct item *item)
         note_written(map, item->type, item->key); /* Clients of XREADGROUP get an error. */
     }
     map->database->items_digest -= digest_of(item);
-    map->database->collections -= item->type != TYPE_STRING;
+    count_item(map->database, item->type, -1);
     CHECK(items_find(&map->database->items, item->key, &place) != NULL);
     items_remove(&map->database->items, &place, &map->garbage);
 }
@@ -332,7 +341,7 @@ void map_load(struct map *map, struct items_loader *loader, struct slice key, st
         .key = key, .value = value, .facts = *facts, .fields_ms = fields_ms, .type = (uint8_t)type};
     item.digest = compute_digest(&item, false);
     map->database->items_digest += item.digest;
-    map->database->collections += type != TYPE_STRING;
+    count_item(map->database, type, 1);
     items_load(&map->database->items, loader, &item);
 }
 
@@ -366,16 +375,17 @@ bool map_lazy_free_step(struct map *map, size_t nodes)
 static void check_database(const struct database *database)
 {
     items_check(&database->items);
-    uint64_t collections = 0;
+    struct database counted = {0};
     struct elements_place place;
     struct item room;
     items_seek(&database->items, slice_of(NULL, 0), &place);
     for (const struct item *item; (item = items_next(&database->items, &place, &room)) != NULL;) {
-        collections += item->type != TYPE_STRING;
+        count_item(&counted, item->type, 1);
         collection_check(item);
         CHECK(digest_of(item) == compute_digest(item, true));
     }
-    CHECK(collections == database->collections);
+    CHECK(counted.collections == database->collections);
+    CHECK(counted.large_strings == database->large_strings);
     CHECK(database->items_digest == recompute_items_digest(database));
 }
 

@@ -28,6 +28,7 @@ struct database {
     struct items items;
     uint64_t items_digest; /* sum of the digests of all items */
     uint64_t collections;  /* items that are no strings */
+    uint64_t large_strings;
 };
 
 /* Who wants to know of written keys. The map notes them separately for each. */

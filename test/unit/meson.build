@@ -40,7 +40,7 @@ unit_tests = {
     'access': {'tests': ['guesses'], 'dependencies': access},
     'tree': {'tests': ['elements', 'items'], 'dependencies': tree},
     'rdb': {'tests': ['rdb_values'], 'dependencies': rdb},
-    'values': {'tests': ['sorted_set'], 'dependencies': values},
+    'values': {'tests': ['sorted_set', 'string_value'], 'dependencies': values},
     'commands': {'tests': ['geo', 'kv_command', 'kv_pure', 'kv_reply'], 'dependencies': commands},
     'kv': {
         'tests': [
