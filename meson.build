@@ -43,6 +43,7 @@ foreach name : ['lua5.1-cjson', 'lua5.1-bitop', 'lua5.1']
     lua_shared += dependency(name)
 endforeach
 md = dependency('libmd')
+nghttp2 = dependency('libnghttp2')
 math = cc.find_library('m')
 threads = dependency('threads')
 
@@ -71,7 +72,7 @@ library_objects = [scripts_lib.extract_objects(scripts_sources)]
 foreach part : [
     base_lib, raft_lib, access_lib, tree_lib, values_lib, rdb_lib, commands_lib, kv_lib, io_lib,
     storage_lib, wire_lib, redis_lib, node_lib, peers_lib, pages_lib, front_lib,
-    front_redis_lib, server_lib, client_lib,
+    front_redis_lib, front_etcd_lib, server_lib, client_lib,
 ]
     library_objects += part.extract_all_objects(recursive: false)
 endforeach
@@ -81,7 +82,7 @@ endforeach
 kvapp_library = library(
     'kvapp',
     objects: library_objects,
-    dependencies: [xxhash, zstd, liburing, libuv, openssl, lua_shared, md, math, threads],
+    dependencies: [xxhash, zstd, liburing, libuv, openssl, lua_shared, md, nghttp2, math, threads],
     # A thread of the resolver may outlive dlclose.
     link_args: cc.get_supported_link_arguments('-Wl,-z,nodelete'),
     version: meson.project_version(),

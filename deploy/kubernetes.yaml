@@ -1,5 +1,5 @@
 # Made from deploy/chart by ./dev manifests. docs/KUBERNETES.md explains both.
-# Checksum of the chart: f704352d831f6058b0bc3c5e4ec919bbb0fc907cc0a8512e6b5972d7fe6ed403
+# Checksum of the chart: 8c5aa5361373f051a69f64d9526ae95a25eadd902aab45657a1e820c105f6368
 ---
 # Source: kvapp/templates/servers.yaml
 apiVersion: policy/v1

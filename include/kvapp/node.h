@@ -226,6 +226,12 @@ struct kvapp_node_options {
     /* The address at which a proxy shows the HTTP port, such as "https://example.com/kvapp/". The
      * port then answers requests for this name, and below this path [NULL: there is no proxy]. */
     const char *http_url;
+    /* A second port for etcd's clients, which also has etcd's JSON gateway. It listens at the
+     * address of the port for clients [0: there is no such port]. */
+    uint32_t etcd_port;
+    /* How often an idle watch of an etcd client gets a progress notification, if it has asked for
+     * them. At least 100 [600000]. */
+    uint64_t etcd_progress_interval_ms;
 };
 
 /* ---- changing options while the node runs ---- */

@@ -49,6 +49,9 @@ void connection_abort(struct client_connection *connection)
     waits_give_up(&connection->node->waits, &connection->caller);
     send_buffer_clear(&connection->out);
     backup_lost(connection);
+    if (connection->protocol != NULL && connection->protocol->lost != NULL) {
+        connection->protocol->lost(connection);
+    }
     unfinished_lost(connection);
     list_remove(&connection->stuck);
     io_stream_close(connection->node->io, connection->stream, &connection->close);
@@ -166,14 +169,48 @@ static void take_bytes(struct client_connection *connection, struct slice bytes)
     }
 }
 
-static void choose_protocol(struct client_connection *connection, uint8_t first)
+static void use_protocol(struct client_connection *connection, const struct protocol *protocol)
+{
+    connection->protocol = protocol;
+    protocol->open(connection);
+}
+
+static const struct protocol *protocol_by_byte(const struct client_connection *connection,
+                                               uint8_t first)
 {
     const struct protocol *const *protocol = connection->front->protocols;
-    while (!(*protocol)->begins_with(first)) {
+    if (connection->is_at_etcd_port) {
+        return connection->front->gateway;
+    }
+    while ((*protocol)->begins_with == NULL || !(*protocol)->begins_with(first)) {
         protocol++;
     }
-    connection->protocol = *protocol;
-    connection->protocol->open(connection);
+    return *protocol;
+}
+
+/* Chooses the protocol, unless the bytes so far are only the start of a preface. `ret_earlier` gets
+ * the bytes that have arrived before these. */
+static void choose_protocol(struct client_connection *connection, struct slice bytes,
+                            struct slice *ret_earlier)
+{
+    const struct protocol *const *protocol = connection->front->protocols;
+    while (*protocol != NULL && (*protocol)->preface == NULL) {
+        protocol++;
+    }
+    if (*protocol != NULL) {
+        *ret_earlier = slice_of((*protocol)->preface, connection->preface_size);
+        const struct slice missing = slice_of_string((*protocol)->preface + ret_earlier->size);
+        if (slice_has_prefix(bytes, missing)) {
+            use_protocol(connection, *protocol);
+            return;
+        }
+        if (slice_has_prefix(missing, bytes)) {
+            connection->preface_size += (uint8_t)bytes.size;
+            return;
+        }
+    }
+    const uint8_t first = ret_earlier->size > 0 ? ret_earlier->data[0] : bytes.data[0];
+    use_protocol(connection, protocol_by_byte(connection, first));
 }
 
 static void refuse(struct client_connection *connection, const char *sentence)
@@ -188,17 +225,21 @@ static void refuse(struct client_connection *connection, const char *sentence)
 static bool begin(struct client_connection *connection, struct slice bytes)
 {
     const struct node_tls *tls = &connection->node->tls;
-    const bool wants_tls = bytes.data[0] == IO_TLS_FIRST_BYTE;
+    const bool wants_tls = connection->preface_size == 0 && bytes.data[0] == IO_TLS_FIRST_BYTE;
     const bool is_plain = !io_tls_is_on(connection->stream);
     if (is_plain && wants_tls && tls->tls != NULL) {
         io_tls_accept(connection->node->io, connection->stream, tls->tls, tls->clients, bytes);
         io_receive_start(connection->node->io, connection->stream, &connection->receive);
         return false;
     }
-    connection->has_begun = true;
+    struct slice earlier = {0};
     if (connection->protocol == NULL) {
-        choose_protocol(connection, bytes.data[0]);
+        choose_protocol(connection, bytes, &earlier);
     }
+    if (connection->protocol == NULL) {
+        return false;
+    }
+    connection->has_begun = true;
     if (is_plain && wants_tls) {
         refuse(connection, "this server does not speak TLS, as it has no certificate (--tls-cert)");
         return false;
@@ -207,7 +248,10 @@ static bool begin(struct client_connection *connection, struct slice bytes)
         refuse(connection, "this server requires TLS (--tls require)");
         return false;
     }
-    return true;
+    if (earlier.size > 0) {
+        take_bytes(connection, earlier);
+    }
+    return !connection->ended;
 }
 
 static void receive_failed(struct client_connection *connection, int64_t result)
@@ -270,6 +314,9 @@ static void flush(struct client_connection *connection)
     }
     if (connection->caller.held.size > 0) {
         reads_reply_held(&connection->caller);
+    }
+    if (connection->protocol != NULL && connection->protocol->flush != NULL) {
+        connection->protocol->flush(connection);
     }
     send_buffer_flush(&connection->out);
     if (send_buffer_next_us(&connection->out) != UINT64_MAX) {
@@ -365,9 +412,9 @@ static bool make_room(struct front *front)
     return false;
 }
 
-static void on_accepted(struct io_accept *accept, struct io_stream *stream, int64_t error)
+static void admit(struct front *front, struct io_stream *stream, int64_t error,
+                  bool is_at_etcd_port)
 {
-    struct front *front = CONTAINER_OF(accept, struct front, accept);
     struct kvapp_node *node = front->node;
     if (stream == NULL) {
         TRACE(&node->trace, TRACE_WARN, "cannot accept a client: %s", io_error_sentence(error));
@@ -385,6 +432,7 @@ static void on_accepted(struct io_accept *accept, struct io_stream *stream, int6
     connection->node = node;
     connection->front = front;
     connection->stream = stream;
+    connection->is_at_etcd_port = is_at_etcd_port;
     connection->receive.on_done = on_received;
     connection->close.on_done = on_closed;
     list_init(&connection->link);
@@ -397,13 +445,23 @@ static void on_accepted(struct io_accept *accept, struct io_stream *stream, int6
     front->count++;
     front->counts.accepted++;
     if (front->is_http) {
-        choose_protocol(connection, 0);
+        use_protocol(connection, front->protocols[0]);
     }
     if (node->shared.state == NODE_SERVING || front->is_http) {
         io_receive_start(node->io, stream, &connection->receive);
     } else {
         connection->paused = true;
     }
+}
+
+static void on_accepted(struct io_accept *accept, struct io_stream *stream, int64_t error)
+{
+    admit(CONTAINER_OF(accept, struct front, accept), stream, error, false);
+}
+
+static void on_accepted_for_etcd(struct io_accept *accept, struct io_stream *stream, int64_t error)
+{
+    admit(CONTAINER_OF(accept, struct front, etcd_accept), stream, error, true);
 }
 
 struct front *front_new(struct kvapp_node *node)
@@ -413,6 +471,7 @@ struct front *front_new(struct kvapp_node *node)
     front->count_max = CLIENTS_MAX;
     front->count_limit = CLIENTS_MAX;
     front->accept.on_done = on_accepted;
+    front->etcd_accept.on_done = on_accepted_for_etcd;
     list_init(&front->connections);
     list_init(&front->dirty);
     list_init(&front->stuck);
@@ -444,6 +503,12 @@ void front_free(struct front *front)
 int front_listen(struct kvapp_node *node, const struct io_addresses *addresses)
 {
     return io_listen_all(node->io, addresses, &node->front->accept, &node->front->listeners);
+}
+
+int front_listen_for_etcd(struct kvapp_node *node, const struct io_addresses *addresses)
+{
+    struct front *front = node->front;
+    return io_listen_all(node->io, addresses, &front->etcd_accept, &front->etcd_listeners);
 }
 
 void front_start(struct kvapp_node *node)

@@ -6,8 +6,8 @@
  * A connection has ended when the client sends no more or broke its protocol. Requests that were
  * accepted before still get their replies. The struct is freed when no request refers to it.
  *
- * The first byte of a connection chooses its protocol. If it is that of TLS, the first byte inside
- * TLS does.
+ * The first bytes of a connection choose its protocol. If they are those of TLS, the first bytes
+ * inside TLS do.
  */
 #ifndef FRONT_CONNECTIONS_H
 #define FRONT_CONNECTIONS_H
@@ -28,7 +28,9 @@ struct command_counts {
 
 /* How a protocol turns bytes into requests, and results into bytes. */
 struct protocol {
+    /* A protocol is known by its first byte, or by a longer preface. Only one has a preface. */
     bool (*begins_with)(uint8_t byte);
+    const char *preface;
     /* Creates and frees connection->state. */
     void (*open)(struct client_connection *connection);
     void (*close)(struct client_connection *connection);
@@ -41,6 +43,10 @@ struct protocol {
     /* Sends the result of a request. */
     void (*reply)(struct client_connection *connection, const struct request *request,
                   const struct result *result);
+    /* Appends what the protocol has held back, before the turn's replies are sent. May be NULL. */
+    void (*flush)(struct client_connection *connection);
+    /* The connection is being closed, though requests may still be open. May be NULL. */
+    void (*lost)(struct client_connection *connection);
     /* Whether the protocol can handle more bytes now. NULL: always */
     bool (*takes_more)(const struct client_connection *connection);
     /* Whether every request that was received has its reply. NULL: connection->waiting == 0 says
@@ -77,7 +83,9 @@ struct client_connection {
     bool ended; /* The client sends no more, or broke the protocol: close after the last reply. */
     bool closing;
     bool has_begun; /* The first bytes have arrived, and were decrypted if the client uses TLS. */
-    size_t unfinished; /* bytes of a request that has not arrived completely (unfinished.h) */
+    bool is_at_etcd_port;
+    uint8_t preface_size; /* how many bytes of a preface have arrived, while there is no protocol */
+    size_t unfinished;    /* bytes of a request that has not arrived completely (unfinished.h) */
 
     /* The user: src/front/redis/login.c. */
     const struct account *limits; /* NULL: the user may do everything, so nothing is checked */

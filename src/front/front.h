@@ -10,6 +10,7 @@
 #include "front/native/native_stats.h"
 
 struct activity;
+struct etcd_front;
 struct io_process;
 struct redis_server;
 
@@ -92,15 +93,22 @@ struct front {
     struct backup backups[BACKUPS_MAX];
     const struct native_logins *logins;
     struct redis_server *redis; /* what src/redis stores for all its connections */
+    struct etcd_front *etcd;
+    /* The etcd port is a second entrance to the clients' port. A connection that does not begin
+     * with the preface of a protocol speaks `gateway` there. */
+    struct io_listeners etcd_listeners;
+    struct io_accept etcd_accept;
+    const struct protocol *gateway;
 };
 
 struct front *front_new(struct kvapp_node *node);
-/* The first protocol that accepts the first byte of a connection gets it. */
+/* A connection that begins with no preface gets the first protocol that accepts its first byte. */
 void front_add_protocol(struct front *front, const struct protocol *protocol);
 /* Call it when every connection is closed. NULL is fine. */
 void front_free(struct front *front);
 
 int front_listen(struct kvapp_node *node, const struct io_addresses *addresses);
+int front_listen_for_etcd(struct kvapp_node *node, const struct io_addresses *addresses);
 /* Connections that were accepted while the server started are read from now on. */
 void front_start(struct kvapp_node *node);
 /* Sends what the turn has produced. */

@@ -34,3 +34,14 @@ front_redis_lib = static_library(
     dependencies: [base, access, front, peers, node, raft, storage, kv, wire, redis, scripts, io],
 )
 front_redis = declare_dependency(link_with: front_redis_lib, include_directories: inc)
+
+# Connections of etcd's clients.
+front_etcd_lib = static_library(
+    'front_etcd',
+    'etcd/etcd_front.c',
+    'etcd/services.c',
+    include_directories: inc,
+    c_args: mutation,
+    dependencies: [base, access, front, peers, node, raft, storage, kv, wire, io, nghttp2, openssl],
+)
+front_etcd = declare_dependency(link_with: front_etcd_lib, include_directories: inc)

@@ -59,8 +59,35 @@ static void take_stamps(const struct io_tls *tls, struct stamp ret_stamps[FILES]
 
 /* ---- reading the files ---- */
 
+static const unsigned char *find_protocol(struct slice offer, const char *name)
+{
+    struct reader names = reader_of(offer);
+    while (names.left > 0 && !names.failed) {
+        const struct slice offered = reader_bytes(&names, reader_u8(&names));
+        if (slice_equal(offered, slice_of_string(name))) {
+            return offered.data;
+        }
+    }
+    return NULL;
+}
+
+/* ALPN: clients of gRPC offer only HTTP/2, and insist that the server chooses it. Browsers and curl
+ * offer HTTP/1.1, too, and use that if the server chooses nothing. */
+static int on_protocols_offered(SSL *session, const unsigned char **ret_name,
+                                unsigned char *ret_size, const unsigned char *names, unsigned size,
+                                void *context)
+{
+    (void)session;
+    (void)context;
+    const struct slice offer = slice_of(names, size);
+    *ret_name = find_protocol(offer, "http/1.1") == NULL ? find_protocol(offer, "h2") : NULL;
+    *ret_size = 2;
+    return *ret_name != NULL ? SSL_TLSEXT_ERR_OK : SSL_TLSEXT_ERR_NOACK;
+}
+
 static bool use_rules(SSL_CTX *context)
 {
+    SSL_CTX_set_alpn_select_cb(context, on_protocols_offered, NULL);
     (void)SSL_CTX_set_options(context, SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_TICKET |
                                            SSL_OP_NO_COMPRESSION | SSL_OP_CIPHER_SERVER_PREFERENCE |
                                            SSL_OP_IGNORE_UNEXPECTED_EOF);

@@ -3,6 +3,8 @@ server_lib = static_library(
     'change_options.c', 'options.c', 'own_name.c', 'ports.c', 'recovery.c', 'server.c', 'turn.c',
     include_directories: inc,
     c_args: mutation,
-    dependencies: [base, front_redis, front, peers, node, raft, storage, kv, wire, redis, scripts, io],
+    dependencies: [
+        base, front_etcd, front_redis, front, peers, node, raft, storage, kv, wire, redis, scripts, io,
+    ],
 )
 server = declare_dependency(link_with: server_lib, include_directories: inc)

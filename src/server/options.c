@@ -61,6 +61,7 @@ void kvapp_node_options_init(struct kvapp_node_options *ret_options)
         .clients_max = 10000,
         .slowlog_entries = 128,
         .tracking_keys = 1000 * 1000,
+        .etcd_progress_interval_ms = 10 * 60 * 1000,
     };
 }
 
@@ -345,6 +346,19 @@ static int take_http(const struct kvapp_node_options *options, struct node_confi
                      sizeof config->monitoring_host, error, error_size);
 }
 
+static int check_etcd(const struct kvapp_node_options *options, char *error, size_t error_size)
+{
+    if (options->etcd_port > UINT16_MAX) {
+        (void)snprintf(error, error_size, "the etcd port %u is above 65535", options->etcd_port);
+        return KV_ERR_INVALID;
+    }
+    if (options->etcd_progress_interval_ms < 100) {
+        (void)snprintf(error, error_size, "etcd's progress interval must be at least 100 ms");
+        return KV_ERR_INVALID;
+    }
+    return 0;
+}
+
 int node_config_init(const struct kvapp_node_options *options, struct node_config *ret_config,
                      char *error, size_t error_size)
 {
@@ -365,6 +379,9 @@ int node_config_init(const struct kvapp_node_options *options, struct node_confi
     }
     if (err == 0) {
         err = take_http(options, &config, error, error_size);
+    }
+    if (err == 0) {
+        err = check_etcd(options, error, error_size);
     }
     if (err == 0 && options->audit_keys != NULL) {
         err = copy_text("list of recorded keys", options->audit_keys, config.audit_keys,

@@ -1,6 +1,7 @@
 #include "server/server.h"
 
 #include "base/memory.h"
+#include "front/etcd/etcd_front.h"
 #include "front/front.h"
 #include "front/http/http_cluster.h"
 #include "front/native/native.h"
@@ -256,6 +257,7 @@ static void init_rooms(struct kvapp_node *node)
     node->front = front_new(node);
     front_add_protocol(node->front, &native_protocol);
     redis_server_init(node);
+    etcd_front_init(node);
     node->peers->reports.write_own = http_cluster_write_own;
     if (node->server->owns_io) {
         node->front->process = io_process;
@@ -269,6 +271,7 @@ static void free_parts(struct kvapp_node *node)
 {
     log_done(&node->log);
     if (node->peers != NULL) {
+        etcd_front_done(node);
         redis_server_done(node);
         front_free(node->front->http);
         front_free(node->front);

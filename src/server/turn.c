@@ -5,6 +5,7 @@
  *         └───────────────────┴──── failure ────┴──────────────────►┘
  */
 #include "front/activity.h"
+#include "front/etcd/etcd_front.h"
 #include "front/front.h"
 #include "front/redis/connection.h"
 #include "node/node.h"
@@ -34,6 +35,7 @@ static void end_requests(struct kvapp_node *node)
     waits_stop(&node->waits);
     held_replies_release(&node->user_changes.held, UINT64_MAX);
     redis_stop(node);
+    etcd_front_stop(node);
 }
 
 void server_close(struct kvapp_node *node)
@@ -43,6 +45,7 @@ void server_close(struct kvapp_node *node)
     io_timer_cancel(node->io, &node->server->listen_again);
     io_listeners_close(node->io, &node->peers->listeners);
     io_listeners_close(node->io, &node->front->listeners);
+    io_listeners_close(node->io, &node->front->etcd_listeners);
     if (node->core.raft != NULL) {
         end_requests(node);
         admin_stop(&node->admin);
@@ -188,6 +191,7 @@ static void run_stages(struct kvapp_node *node)
     reads_expire(node);
     forward_expire(node);
     redis_resume(node);
+    etcd_front_step(node);
     front_resume(node);
     inbound_resume(node);
     if (node->membership.has_changed) {
@@ -244,6 +248,7 @@ static void set_wake(struct kvapp_node *node)
         wake_us = earlier(wake_us, send_buffer_next_us(&node->peers->outbounds[i].out));
     }
     wake_us = earlier(earlier(wake_us, front_next_us(node)), waits_next_us(&node->waits));
+    wake_us = earlier(wake_us, etcd_front_next_us(node));
     if (!paced) {
         wake_us = earlier(wake_us, expiry_wake_us(node));
         /* Timers that expire within one period share a turn. */

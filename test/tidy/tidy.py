@@ -43,7 +43,9 @@ ARROWS = {
     "front": ["peers", "pages", "node", "storage", "commands", "wire", "io"],
     "front/redis": ["front", "peers", "node", "scripts", "redis", "raft", "values/events.h",
                     "commands", "access", "wire", "io"],
-    "server": ["front/redis", "front", "peers", "node", "io"],
+    "front/etcd": ["front", "peers", "node", "etcd", "kv", "raft", "storage", "tree", "commands",
+                   "access", "wire", "io"],
+    "server": ["front/etcd", "front/redis", "front", "peers", "node", "io"],
     "client": ["access/user.h", "wire", "commands", "io"],
     "cli": ["client", "commands/call.h", "kvapp/node.h", "io/tls.h"],
     "manual": ["cli"],
@@ -128,8 +130,9 @@ def sources(tree, pattern="src/*.[ch]"):
 
 
 def room_of(name):
-    """Of a file below src: its folder. Connections of Redis clients are above the other ones."""
-    return "front/redis" if name.startswith("front/redis/") else name.split("/")[0]
+    """Of a file below src: its folder. Redis's and etcd's clients are above the rest of front."""
+    parts = name.split("/")
+    return "/".join(parts[:2]) if name.startswith(("front/redis/", "front/etcd/")) else parts[0]
 
 
 def folder_of(path):

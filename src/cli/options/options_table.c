@@ -418,6 +418,27 @@ const struct option option_table[OPTION_COUNT] = {
                     "https://example.com/kvapp/. The server then answers requests for this name, "
                     "and below this path.",
         },
+    [OPTION_ETCD_PORT] =
+        {
+            OF_SERVER(OPTION_U64),
+            NAMES(ETCD_PORT, "etcd-port", "N"),
+            FIELD(etcd_port),
+            .max = 65535,
+            .initial = "0",
+            .help = "A port for etcd's clients, such as 2379, with gRPC, the JSON gateway, "
+                    "/version "
+                    "and /health. 0: none. gRPC also works at the port for clients.",
+        },
+    [OPTION_ETCD_PROGRESS_INTERVAL] =
+        {
+            OF_SERVER(OPTION_MS),
+            NAMES(ETCD_PROGRESS_INTERVAL, "etcd-progress-interval", "MS"),
+            FIELD(etcd_progress_interval_ms),
+            RANGE(100, YEAR_MS),
+            .initial = "600000",
+            .help = "How often an idle watch of an etcd client gets a progress notification, if it "
+                    "has asked for them, such as 5s or 10m.",
+        },
     [OPTION_TLS] =
         {
             .type = OPTION_ENUM,

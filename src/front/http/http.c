@@ -320,12 +320,6 @@ static int take(struct client_connection *connection, struct slice bytes)
 
 /* ---- the protocol ---- */
 
-static bool begins_with(uint8_t byte)
-{
-    (void)byte;
-    return true;
-}
-
 static void open_state(struct client_connection *connection)
 {
     struct http_connection *http = memory_new(1, sizeof *http);
@@ -362,7 +356,6 @@ static size_t partial_size(const struct client_connection *connection)
 }
 
 static const struct protocol http_protocol = {
-    .begins_with = begins_with,
     .open = open_state,
     .close = close_state,
     .take = take,
