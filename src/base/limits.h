@@ -18,14 +18,15 @@ enum {
     REPLY_SIZE_MAX = FRAME_SIZE_MAX - 64 * 1024, /* bytes of one reply's data */
     LOCAL_REPLY_SIZE_MAX =
         64 * 1024 * 1024, /* bytes of one reply's data, if it does not have to fit in a frame */
-    APPEND_SIZE_MAX = 2 * 1024 * 1024,  /* bytes of entries in one AppendEntries */
-    LIST_LIMIT_MAX = 10000,             /* keys in one page of a listing */
-    DELETE_LIMIT_MAX = 10000,           /* keys that one delete-range command removes */
-    DATABASES = 16,                     /* databases that Redis's clients can select */
-    BATCH_COUNT_MAX = 16384,            /* commands in one command batch */
-    SERIES_SIZE_MAX = 16 * 1024 * 1024, /* bytes of the command batches that are applied as one */
-    SERIES_COUNT_MAX = 64,              /* their number */
-    PATTERN_SIZE_MAX = 4096,            /* bytes of a pattern for keys */
+    APPEND_SIZE_MAX = 2 * 1024 * 1024,   /* bytes of entries in one AppendEntries */
+    ETCD_REQUEST_SIZE_MAX = 1536 * 1024, /* bytes of a request to etcd's keyspace */
+    LIST_LIMIT_MAX = 10000,              /* keys in one page of a listing */
+    DELETE_LIMIT_MAX = 10000,            /* keys that one delete-range command removes */
+    DATABASES = 16,                      /* databases that Redis's clients can select */
+    BATCH_COUNT_MAX = 16384,             /* commands in one command batch */
+    SERIES_SIZE_MAX = 16 * 1024 * 1024,  /* bytes of the command batches that are applied as one */
+    SERIES_COUNT_MAX = 64,               /* their number */
+    PATTERN_SIZE_MAX = 4096,             /* bytes of a pattern for keys */
     SESSION_WINDOW_MAX = 4096,   /* writes of one session, from its oldest unanswered one to its
                                     newest; servers keep the replies to this number of writes */
     ANSWER_SIZE_MAX = 64 * 1024, /* bytes of a script's answer in the log: storage/entry.h */

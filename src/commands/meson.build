@@ -18,6 +18,6 @@ commands_lib = static_library(
     'string/string_parts.c',
     include_directories: inc,
     c_args: mutation,
-    dependencies: [base, access, values, rdb, math],
+    dependencies: [base, access, values, rdb, etcd, math],
 )
-commands = declare_dependency(link_with: commands_lib, include_directories: inc, dependencies: [base, access, values, rdb, math])
+commands = declare_dependency(link_with: commands_lib, include_directories: inc, dependencies: [base, access, values, rdb, etcd, math])

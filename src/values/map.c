@@ -253,6 +253,16 @@ void map_put_copy(struct map *map, struct item_place *place, struct slice key,
     put(map, place, &item, expires_ms);
 }
 
+void map_put_with_facts(struct map *map, struct item_place *place, const struct item *item)
+{
+    struct item copy = *item;
+    if (place->is_found) {
+        map->database->items_digest -= digest_of(&place->item);
+        count_item(map->database, place->item.type, -1);
+    }
+    store(map, place, &copy);
+}
+
 void map_update_trees(struct map *map, struct item_place *place, const struct item_trees *trees,
                       uint64_t fields_ms)
 {
@@ -289,6 +299,13 @@ void map_change_byte(struct map *map, struct item_place *place, size_t at, uint8
 void map_delete(struct map *map, const struct item *item)
 {
     struct item_place place;
+    CHECK(items_find(&map->database->items, item->key, &place) != NULL);
+    map_delete_at(map, &place);
+}
+
+void map_delete_at(struct map *map, struct item_place *place)
+{
+    const struct item *item = &place->item;
     if (map->notify != 0) {
         event_deleted(map, item->key);
     }
@@ -298,8 +315,7 @@ void map_delete(struct map *map, const struct item *item)
     }
     map->database->items_digest -= digest_of(item);
     count_item(map->database, item->type, -1);
-    CHECK(items_find(&map->database->items, item->key, &place) != NULL);
-    items_remove(&map->database->items, &place, &map->garbage);
+    items_remove(&map->database->items, place, &map->garbage);
 }
 
 /* Removes expired keys and fields of the selected database. */

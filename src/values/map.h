@@ -19,7 +19,12 @@ enum {
     USERS_DATABASE = DATABASES, /* commands/users.h */
     LIBRARIES_DATABASE,         /* commands/functions.h */
     FUNCTIONS_DATABASE,
-    BACKUPS_DATABASE, /* commands/dump/backups.h */
+    BACKUPS_DATABASE,   /* commands/dump/backups.h */
+    ETCD_KEYS_DATABASE, /* src/etcd */
+    ETCD_HISTORY_DATABASE,
+    ETCD_CHANGES_DATABASE,
+    ETCD_LEASES_DATABASE,
+    ETCD_FACTS_DATABASE,
     STORED_DATABASES,
 };
 
@@ -134,6 +139,13 @@ void map_put_typed(struct map *map, struct item_place *place, struct slice key, 
 /* As map_put, with the value of an item of the map, whatever its type. */
 void map_put_copy(struct map *map, struct item_place *place, struct slice key,
                   const struct item *source, uint64_t expires_ms);
+
+/* Stores a string with the facts that `item` has, for a database whose revisions are no log
+ * indexes. Shares the value if item->outside is set. */
+void map_put_with_facts(struct map *map, struct item_place *place, const struct item *item);
+
+/* Deletes the key that was found at the place. */
+void map_delete_at(struct map *map, struct item_place *place);
 
 /* Stores the changed trees of the item at the place, which had trees before, as a write to the key.
  */

@@ -5,7 +5,7 @@ foreach name, room : {
     'commands': commands, 'kv': kv, 'io': io, 'io_sim': io_sim, 'storage': storage, 'wire': wire,
     'redis': redis, 'scripts': scripts, 'node': node, 'peers': peers, 'pages': pages,
     'front': front, 'front_redis': front_redis, 'server': server, 'client': client, 'cli': cli,
-    'front_etcd': front_etcd, 'sim': sim, 'watch': watch,
+    'etcd': etcd, 'front_etcd': front_etcd, 'sim': sim, 'watch': watch,
 }
     executable('room_' + name, 'room.c', dependencies: room.as_link_whole())
 endforeach
