@@ -45,6 +45,7 @@ enum {
     LEVEL_SHOWN_USERS = 6, /* They also show them to native clients: KV.USERS. */
     LEVEL_FUNCTIONS = 6,   /* Servers know libraries of functions: functions.c. */
     LEVEL_BACKUPS = 7,     /* Servers remember backups: backups.c. */
+    LEVEL_SETTINGS = 7,    /* Servers know settings of the cluster, and evictions. */
 };
 
 /*

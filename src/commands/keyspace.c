@@ -1,8 +1,9 @@
 /*
- * Commands on whole databases, the choice of keyspace events, and the rows of SORT.
+ * Commands on whole databases, the settings of the cluster, and the rows of SORT.
  */
 #include "base/limits.h"
 #include "base/number.h"
+#include "commands/arguments.h"
 #include "commands/call.h"
 #include "commands/operations.h"
 #include "commands/rendering.h"
@@ -118,20 +119,75 @@ static void execute_swapdb(struct store *store, struct reader *arguments, struct
     reply_put_ok(&store->page);
 }
 
-/* ---- notifications ---- */
+/* ---- settings ---- */
+
+static bool fail_setting(struct store *store, struct slice name, const char *problem)
+{
+    return fail_with(store, "ERR CONFIG SET failed (possibly related to argument '%.*s') - %s",
+                     TEXT(name), problem);
+}
+
+static bool parse_notify(struct store *store, struct slice letters, uint32_t *ret_classes)
+{
+    return event_classes_parse(letters, ret_classes) ||
+           fail_setting(store, slice_of_string("notify-keyspace-events"),
+                        "Invalid event class character. Use 'Ag$lshzxeKEtdn'.");
+}
 
 static void execute_kv_notify(struct store *store, struct reader *arguments, struct reply *reply)
 {
-    uint32_t classes = 0;
     (void)reply;
-    if (!event_classes_parse(reader_sized(arguments), &classes)) {
-        reply_put_error(&store->page,
-                        "ERR CONFIG SET failed (possibly related to argument "
-                        "'notify-keyspace-events') - Invalid event class character. Use "
-                        "'Ag$lshzxeKEtdn'.");
+    if (parse_notify(store, reader_sized(arguments), &store->map.notify)) {
+        reply_put_ok(&store->page);
+    }
+}
+
+/* What one KV.CONFIG sets. */
+struct new_settings {
+    struct setting values[SETTINGS];
+    bool is_named[SETTINGS];
+    uint32_t notify;
+};
+
+static bool parse_setting(struct store *store, struct slice name, struct slice value,
+                          struct new_settings *settings)
+{
+    char problem[SETTING_PROBLEM_SIZE];
+    const enum setting_id id = setting_find(name);
+    if (slice_is_word(name, "notify-keyspace-events")) {
+        return parse_notify(store, value, &settings->notify);
+    }
+    if (id == SETTINGS) {
+        return fail(store, "ERR no setting of the whole cluster has this name");
+    }
+    if (settings->is_named[id]) {
+        return fail_setting(store, name, "duplicate parameter");
+    }
+    settings->is_named[id] = true;
+    return setting_parse(id, value, &settings->values[id], problem) ||
+           fail_setting(store, name, problem);
+}
+
+static void execute_kv_config(struct store *store, struct reader *arguments, struct reply *reply)
+{
+    struct new_settings settings = {.notify = store->map.notify};
+    (void)reply;
+    if (reader_count_sized(*arguments) % 2 != 0) {
+        (void)fail_syntax(store);
         return;
     }
-    store->map.notify = classes;
+    while (arguments->left > 0) {
+        const struct slice name = reader_sized(arguments);
+        if (!parse_setting(store, name, reader_sized(arguments), &settings)) {
+            return;
+        }
+    }
+    store->map.notify = settings.notify;
+    for (enum setting_id id = 0; id < SETTINGS; id++) {
+        if (settings.is_named[id]) {
+            setting_store(&store->map, id, &settings.values[id]);
+        }
+    }
     reply_put_ok(&store->page);
 }
 
@@ -171,6 +227,17 @@ static const struct command_row rows[] = {
      .categories = "keyspace dangerous",
      .translate = translate_flushdb,
      .render = render_ok},
+    {.name = "kv.config",
+     .number = 206,
+     .level = LEVEL_SETTINGS,
+     .arity = -3,
+     .flags = ROW_WRITES | ROW_ADMIN | ROW_NOSCRIPT | ROW_CHANGES_SETTINGS,
+     .group = "server",
+     .since = "0.4",
+     .complexity = "O(N), N settings",
+     .summary = "Changes settings of the whole cluster, such as maxmemory-policy",
+     .syntax = "{parameter value}...",
+     .execute = execute_kv_config},
     {.name = "kv.notify",
      .number = 205,
      .level = LEVEL_COLLECTIONS,

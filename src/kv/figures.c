@@ -58,6 +58,11 @@ uint32_t kv_notify(const struct kv *kv)
     return kv->is_suspended ? kv->figures.notify : kv->store.map.notify;
 }
 
+const struct setting *kv_setting(const struct kv *kv, enum setting_id id)
+{
+    return &kv->store.map.settings[id];
+}
+
 uint64_t kv_next_expiry(const struct kv *kv)
 {
     return kv->is_suspended ? kv->figures.next_expiry_ms : map_next_expiry(&kv->store.map);

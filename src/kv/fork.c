@@ -21,6 +21,8 @@ struct kv *kv_fork(const struct kv *kv)
     forked->database_count = map->database_count;
     forked->applied = map->applied;
     forked->time_ms = map->time_ms;
+    memcpy(forked->settings, map->settings, sizeof map->settings);
+    forked->usage = map->usage;
     list_init(&fork->sessions.recent);
     list_init(&fork->sessions.holders);
     fork->sessions.clock_ms = kv->sessions.clock_ms;

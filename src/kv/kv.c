@@ -48,6 +48,7 @@ struct kv *kv_new(const struct kv_options *options)
 {
     struct kv *kv = memory_new(1, sizeof *kv);
     map_select(&kv->store.map, 0);
+    CHECK(settings_load(&kv->store.map));
     sessions_init(&kv->sessions, options);
     return kv;
 }
@@ -353,6 +354,11 @@ struct store *kv_store(struct kv *kv)
 {
     CHECK(!kv->is_suspended);
     return &kv->store;
+}
+
+void kv_use_table(struct kv *kv, struct usage *usage)
+{
+    kv->store.map.usage = usage;
 }
 
 void kv_note_written(struct kv *kv, enum map_waits waits, bool notes)

@@ -143,6 +143,12 @@ struct slice kv_last_events(const struct kv *kv);
 /* Returns which events are noted: bits of enum event_class (values/events.h). */
 uint32_t kv_notify(const struct kv *kv);
 
+/* Returns a setting of the cluster. It may be asked while a call is suspended. */
+const struct setting *kv_setting(const struct kv *kv, enum setting_id id);
+
+/* Gives the state machine a table in which it notes writes (values/usage.h), or NULL. */
+void kv_use_table(struct kv *kv, struct usage *usage);
+
 /* Returns the cluster time, the largest time of an entry so far. Expiries are compared with it. */
 uint64_t kv_time_ms(const struct kv *kv);
 

@@ -47,12 +47,11 @@ static void seek_database(struct kv_snapshot *snapshot)
 uint32_t snapshot_format(const struct kv *kv)
 {
     for (unsigned i = 0; i < kv->store.map.database_count; i++) {
-        if (kv->store.map.databases[i].large_strings > 0) {
+        const struct database *database = &kv->store.map.databases[i];
+        if (database->large_strings > 0 ||
+            (i >= BACKUPS_DATABASE && items_count(&database->items) > 0)) {
             return SNAPSHOT_FORMAT_NEWEST;
         }
-    }
-    if (backups_digest(&kv->store.map) != 0) {
-        return SNAPSHOT_FORMAT_NEWEST;
     }
     bool needs_fifth = functions_digest(&kv->store.map) != 0;
     for (unsigned i = 0; i < kv->store.map.database_count; i++) {

@@ -207,6 +207,12 @@ void memory_limit_compare(struct memory_limit *limit, uint64_t now_us,
 
 /* ---- of a node ---- */
 
+uint64_t memory_limit_max(const struct memory_limit *limit)
+{
+    const uint64_t of_cluster = (uint64_t)kv_setting(limit->machine->kv, SETTING_MAXMEMORY)->number;
+    return of_cluster != 0 ? of_cluster : limit->shared->options->memory_max;
+}
+
 static uint64_t state_size(const struct memory_limit *limit)
 {
     return kv_memory(limit->machine->kv) + snapshot_load_memory(limit->load);
@@ -257,7 +263,7 @@ void memory_limit_step(struct memory_limit *limit)
     struct peer_memory report;
     io_memory(limit->shared->io, &memory);
     expect_full_cache(limit, &memory);
-    if (memory_limit_judge(limit, &memory, limit->shared->options->memory_max, state, &report)) {
+    if (memory_limit_judge(limit, &memory, memory_limit_max(limit), state, &report)) {
         memory_limit_hear(limit, now_us, limit->shared->config->id, &report);
     }
     compare(limit);

@@ -99,6 +99,9 @@ static inline uint64_t memory_limit_share(const struct memory_limit *limit, uint
 
 /* ---- of a node ---- */
 
+/* Returns the `maxmemory` of the cluster, or else this server's --memory-max; 0: neither is set. */
+uint64_t memory_limit_max(const struct memory_limit *limit);
+
 /* Call it once a turn. */
 void memory_limit_step(struct memory_limit *limit);
 

@@ -114,6 +114,13 @@ uint64_t map_next_expiry(const struct map *map)
     return next_ms;
 }
 
+bool map_may_evict(const struct map *map, unsigned database, struct slice key)
+{
+    (void)map;
+    (void)key;
+    return database < DATABASES;
+}
+
 uint64_t map_count(const struct map *map)
 {
     uint64_t count = 0;

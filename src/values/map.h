@@ -13,6 +13,9 @@
 #include "base/limits.h"
 #include "tree/items.h"
 #include "values/events.h"
+#include "values/settings.h"
+
+struct usage;
 
 enum {
     /* Clients cannot select the databases behind theirs: */
@@ -20,6 +23,7 @@ enum {
     LIBRARIES_DATABASE,         /* commands/functions.h */
     FUNCTIONS_DATABASE,
     BACKUPS_DATABASE,   /* commands/dump/backups.h */
+    SETTINGS_DATABASE,  /* values/settings.h */
     ETCD_KEYS_DATABASE, /* src/etcd */
     ETCD_HISTORY_DATABASE,
     ETCD_CHANGES_DATABASE,
@@ -56,6 +60,7 @@ struct map_counts {
     uint64_t misses;  /* the same for keys that do not exist */
     uint64_t expired; /* expired keys that were removed */
     uint64_t expired_fields;
+    uint64_t evicted;
 };
 
 struct map {
@@ -65,6 +70,9 @@ struct map {
     struct elements_garbage garbage; /* deleted trees, which are freed in steps */
     uint64_t applied; /* index of the log entry that is being applied: the revision of its writes */
     uint64_t time_ms; /* cluster time */
+    struct setting settings[SETTINGS];
+    struct usage *usage; /* when keys were used, which is no part of the state; or NULL */
+    bool is_applying;    /* All servers execute the present command, with the same result. */
 
     /* What has happened to keys in the last entry. */
     uint32_t notify;          /* the events that are noted: bits of enum event_class */
@@ -91,6 +99,9 @@ static inline bool map_is_for_clients(const struct map *map)
 {
     return map->database < map->databases + DATABASES;
 }
+
+/* Whether a full cache may lose this key, as far as its name and database tell. */
+bool map_may_evict(const struct map *map, unsigned database, struct slice key);
 
 /* Returns the digest of all databases. The second function computes it from all items. */
 uint64_t map_digest(const struct map *map);

@@ -160,14 +160,24 @@ PARAMETERS = """
     appendonly yes timeout x
     save '' maxmemory 100mb timeout 0 notify-keyspace-events KEA
     maxmemory 0
+    maxmemory-policy lru
+    maxmemory-samples 0
+    lfu-log-factor x
+    maxmemory-policy allkeys-lru MAXMEMORY-POLICY allkeys-lfu
+    maxmemory-policy allkeys-lru timeout x
+    timeout 7 maxmemory-policy allkeys-lru maxmemory 1x
+    maxmemory-policy Volatile-TTL maxmemory 1gb lfu-decay-time 3 notify-keyspace-events Ee timeout 9
+    maxmemory-policy noeviction
+    maxmemory 0
     nosuch 1
 """
 KEPT = ("client-output-buffer-limit", "repl-backlog-size", "maxmemory-clients", "appendfsync",
         "appendonly", "save", "hash-max-listpack-entries", "zset-max-ziplist-value", "maxclients",
         "lua-time-limit", "busy-reply-threshold", "timeout", "tcp-keepalive", "slave-priority",
-        "latency-tracking-info-percentiles", "maxmemory", "notify-keyspace-events")
+        "latency-tracking-info-percentiles", "maxmemory", "notify-keyspace-events",
+        "maxmemory-policy", "maxmemory-samples", "lfu-*")
 # Here such a value would promise what kvapp does not do.
-HARMFUL = {"maxmemory-policy allkeys-lru": "evicts no keys", "protected-mode yes": "ACL SETUSER",
+HARMFUL = {"protected-mode yes": "ACL SETUSER",
            "proto-max-bulk-len 2gb": "1 MiB", "min-replicas-to-write 1": "a majority",
            "acl-pubsub-default allchannels": "allchannels` gives",
            "replica-priority 0": "any voter", "replica-serve-stale-data yes": "never stale",

@@ -160,10 +160,13 @@ struct replicas {
     size_t count;
 };
 
+enum { CONFIG_CHANGES_MAX = 64 }; /* parameters in one CONFIG SET */
+
 /* What a CONFIG SET becomes that is a write of the store: server/config_of_cluster.c. */
 struct config_write {
-    struct slice pair[4];  /* the arguments of a CONFIG SET of one parameter */
-    struct slice words[5]; /* the arguments of the write */
+    struct slice words[3 + 2 * CONFIG_CHANGES_MAX]; /* the arguments of the write */
+    bool has_set_memory; /* CONFIG SET has given this server its `maxmemory`. */
+    char memory[24];
     char password[1 + PASSWORD_HASH_SIZE + 1];
 };
 

@@ -127,7 +127,7 @@ void info_memory(struct kvapp_node *node, struct buf *out)
     if (use.machine != 0) {
         put_size(out, "total_system_memory", use.machine);
     }
-    put_size(out, "maxmemory", node->options.memory_max);
+    put_size(out, "maxmemory", memory_limit_max(&node->memory));
     buf_print(out, "maxmemory_policy:noeviction\r\n");
     if (use.resident >= use.used && use.used > 0) {
         buf_print(out, "mem_fragmentation_ratio:%.2f\r\nmem_fragmentation_bytes:%" PRIu64 "\r\n",

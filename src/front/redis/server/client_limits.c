@@ -62,7 +62,7 @@ static struct client_connection *check_all(struct kvapp_node *node)
             }
         }
     }
-    const uint64_t size_max = kept_clients_memory(kept, node->options.memory_max);
+    const uint64_t size_max = kept_clients_memory(kept, memory_limit_max(&node->memory));
     return size_max != 0 && size > size_max ? largest : NULL;
 }
 

@@ -1,9 +1,10 @@
 /*
- * CONFIG, for the server that the client is connected to. It has two kinds of parameters:
+ * CONFIG, for the server that the client is connected to. It has three kinds of parameters:
  *
  * - Those of Redis that clients and tools ask for. Some are facts of kvapp, such as `databases`,
  *   others stand for an option, such as `maxmemory` for --memory-max, and for the rest the server
  *   only keeps what a client sets (kept_parameters.h).
+ * - Settings of the whole cluster, which config_of_cluster.c changes.
  * - All other options of the server, under their own names (struct kvapp_settings).
  *
  * The names in a request may be in any case of letters, as in Redis.
@@ -20,8 +21,7 @@
 
 enum {
     NAME_SIZE_MAX = 64,
-    CHANGES_MAX = 64,         /* parameters in one CONFIG SET */
-    CHANGES_SIZE = 16 * 1024, /* bytes of their values */
+    CHANGES_SIZE = 16 * 1024, /* bytes of the values in one CONFIG SET */
     SENTENCE_SIZE_MAX = 1024,
 };
 
@@ -129,6 +129,12 @@ static void cmd_config_get(struct client_connection *connection, const struct re
         char text[PARAMETER_SIZE_MAX];
         select_if_matching(&selection, parameter->name, parameter_value(node, parameter, text));
     }
+    for (enum setting_id id = 0; id < SETTINGS; id++) {
+        if (find_parameter(slice_of_string(setting_name(id))) == NULL) {
+            select_if_matching(&selection, setting_name(id),
+                               kv_setting(node->machine.kv, id)->text);
+        }
+    }
     const char *name;
     for (size_t i = 0; (name = kept_name(i)) != NULL; i++) {
         const char *value = kept_value(&node->front->redis->kept, i);
@@ -150,9 +156,9 @@ static void cmd_config_get(struct client_connection *connection, const struct re
 
 /* The options that one request changes, with their new values. */
 struct changes {
-    struct kvapp_setting settings[CHANGES_MAX];
+    struct kvapp_setting settings[CONFIG_CHANGES_MAX];
     size_t count;
-    struct kvapp_setting kept[CHANGES_MAX]; /* other parameters, for kept_set */
+    struct kvapp_setting kept[CONFIG_CHANGES_MAX]; /* other parameters, for kept_set */
     size_t kept_count;
     char values[CHANGES_SIZE];
     size_t size;
@@ -164,7 +170,7 @@ struct changes {
 static const char *add_change(struct changes *changes, struct kvapp_setting *settings,
                               size_t *count, const char *name, struct slice value)
 {
-    CHECK(*count < CHANGES_MAX);
+    CHECK(*count < CONFIG_CHANGES_MAX);
     if (value.size >= CHANGES_SIZE - changes->size) {
         return "the request is too large";
     }
@@ -228,6 +234,9 @@ static const char *target_of(const struct kvapp_node *node, struct slice name)
     if (parameter != NULL) {
         return parameter->option != NULL ? parameter->option : parameter->name;
     }
+    if (setting_find(name) != SETTINGS) {
+        return setting_name(setting_find(name));
+    }
     if (kept_find(name) != KEPT_MAX) {
         return kept_name(kept_find(name));
     }
@@ -238,9 +247,9 @@ static const char *target_of(const struct kvapp_node *node, struct slice name)
 static bool check_names(const struct kvapp_node *node, const struct resp_request *request,
                         const struct resp_writer *writer)
 {
-    const char *targets[CHANGES_MAX];
+    const char *targets[CONFIG_CHANGES_MAX];
     const size_t count = (request->count - 2) / 2;
-    if (request->count % 2 != 0 || count > CHANGES_MAX) {
+    if (request->count % 2 != 0 || count > CONFIG_CHANGES_MAX) {
         resp_error(writer, "ERR syntax error");
         return false;
     }
@@ -275,6 +284,8 @@ static bool read_changes(const struct kvapp_node *node, const struct resp_reques
         const char *problem = "can't set immutable config";
         if (parameter != NULL) {
             problem = change_parameter(node, parameter, request->arguments[i + 1], changes);
+        } else if (setting_find(name) != SETTINGS) {
+            problem = NULL; /* It has this value already: config_of_cluster.c. */
         } else if (kept_find(name) != KEPT_MAX) {
             problem = change_kept(node, kept_find(name), request->arguments[i + 1], changes);
         } else if (option.at_run_time) {
@@ -317,6 +328,9 @@ void cmd_config_set(struct client_connection *connection, const struct resp_requ
             resp_error(writer, "ERR CONFIG SET failed - %s", sentence);
         }
         return;
+    }
+    for (size_t i = 2; i < request->count; i += 2) {
+        node->front->redis->config_write.has_set_memory |= argument_is(request, i, "maxmemory");
     }
     for (size_t i = 0; i < changes.kept_count; i++) {
         const struct slice name = slice_of_string(changes.kept[i].name);

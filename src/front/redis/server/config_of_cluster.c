@@ -1,57 +1,116 @@
 /*
- * Two parameters hold for the whole cluster: notify-keyspace-events and requirepass. A CONFIG SET
- * of one of them becomes a write of the store, before the request is queued or executed.
+ * Some parameters hold for the whole cluster: the settings of values/settings.h,
+ * notify-keyspace-events and requirepass. A CONFIG SET of them becomes one write of the store,
+ * before the request is queued or executed. The request's other parameters are set at once.
+ *
+ * `maxmemory` is this server's --memory-max until the cluster is a cache. A cache must keep its
+ * size when a server fails or restarts, so from then on the limit is a setting of the cluster.
  */
 #include "front/front.h"
 #include "front/redis/execute.h"
 #include "node/node.h"
 
+#include "commands/call.h"
 #include "values/events.h"
 
-enum { CHANGES_MAX = 64 }; /* parameters in one CONFIG SET */
+#include <inttypes.h>
+#include <stdio.h>
 
-static bool is_of_cluster(struct slice name)
+static const char notify_name[] = "notify-keyspace-events";
+
+/* The parameters of one request, by where they are set. */
+struct split {
+    struct slice local[2 + 2 * CONFIG_CHANGES_MAX]; /* a CONFIG SET for this server */
+    size_t local_count;
+    struct config_write *write; /* its words have the pairs for the cluster, from place 1 on */
+    size_t count;               /* of these words */
+    bool is_wrong;              /* The store will answer with an error. */
+    bool changes_state;
+};
+
+static void add_pair(struct slice *words, size_t *count, struct slice name, struct slice value)
 {
-    return redis_argument_is(name, "notify-keyspace-events") ||
-           redis_argument_is(name, "requirepass");
+    words[(*count)++] = name;
+    words[(*count)++] = value;
 }
 
-/* Several parameters can be set together. If one of them holds for the whole cluster, sets the
- * others, and leaves that one in the request. Returns false after it has appended an error; then
- * nothing is set. */
-static bool set_others(struct client_connection *connection, struct resp_request *request,
-                       const struct resp_writer *writer, struct config_write *ret_write)
+static void add_for_cluster(struct split *split, const struct kv *kv, struct slice name,
+                            struct slice value)
 {
-    const struct resp_request all = *request;
-    if (all.count < 6 || all.count % 2 != 0 || all.count > 2 + 2 * CHANGES_MAX ||
-        redis_of(connection)->mode != REDIS_MODE_NORMAL) {
-        return true;
-    }
-    struct slice others[2 + 2 * CHANGES_MAX] = {{0}};
-    size_t count = 2;
-    size_t found = 0;
-    for (size_t i = 2; i < all.count; i += 2) {
-        const bool is_other = !is_of_cluster(all.arguments[i]);
-        struct slice *to = is_other ? others + count : ret_write->pair + 2;
-        to[0] = all.arguments[i];
-        to[1] = all.arguments[i + 1];
-        count += is_other ? 2 : 0;
-        found += !is_other;
-    }
+    const enum setting_id id = setting_find(name);
+    struct setting setting;
+    char problem[SETTING_PROBLEM_SIZE];
     uint32_t classes;
-    const bool is_wrong = found == 1 &&
-                          redis_argument_is(ret_write->pair[2], "notify-keyspace-events") &&
-                          !event_classes_parse(ret_write->pair[3], &classes);
-    if (found != 1) {
-        return true; /* cmd_config_set sets all of them, or says why not. */
+    for (size_t i = 1; i < split->count; i += 2) {
+        split->is_wrong |= id != SETTINGS && setting_find(split->write->words[i]) == id;
     }
-    ret_write->pair[0] = others[0] = all.arguments[0];
-    ret_write->pair[1] = others[1] = all.arguments[1];
-    *request = (struct resp_request){.arguments = ret_write->pair, .count = 4};
-    if (is_wrong) {
-        return true; /* The store answers with the error. */
+    add_pair(split->write->words, &split->count, name, value);
+    if (id == SETTINGS) {
+        split->is_wrong |=
+            slice_is_word(name, notify_name) && !event_classes_parse(value, &classes);
+        split->changes_state = true;
+    } else if (setting_parse(id, value, &setting, problem)) {
+        split->changes_state |= strcmp(setting.text, kv_setting(kv, id)->text) != 0;
+    } else {
+        split->is_wrong = true;
     }
-    const struct resp_request local = {.arguments = others, .count = count};
+}
+
+/* Returns the value that the request has for a setting, or NULL. */
+static const struct slice *value_for(const struct resp_request *request, enum setting_id id)
+{
+    for (size_t i = 2; i < request->count; i += 2) {
+        if (setting_find(request->arguments[i]) == id) {
+            return &request->arguments[i + 1];
+        }
+    }
+    return NULL;
+}
+
+static void split_request(const struct kvapp_node *node, const struct resp_request *request,
+                          struct split *split)
+{
+    const struct kv *kv = node->machine.kv;
+    const struct slice *policy = value_for(request, SETTING_MAXMEMORY_POLICY);
+    const bool has_limit = kv_setting(kv, SETTING_MAXMEMORY)->number != 0;
+    const bool evicts = policy != NULL
+                            ? !slice_is_word(*policy, "noeviction")
+                            : kv_setting(kv, SETTING_MAXMEMORY_POLICY)->number != POLICY_NOEVICTION;
+    add_pair(split->local, &split->local_count, request->arguments[0], request->arguments[1]);
+    for (size_t i = 2; i < request->count; i += 2) {
+        const struct slice name = request->arguments[i];
+        const struct slice value = request->arguments[i + 1];
+        const enum setting_id id = setting_find(name);
+        const bool is_of_cluster = id == SETTING_MAXMEMORY
+                                       ? has_limit || evicts
+                                       : id != SETTINGS || slice_is_word(name, notify_name) ||
+                                             slice_is_word(name, "requirepass");
+        /* No limit for the cluster also means none that an earlier CONFIG SET has left here. */
+        const bool lifts_limit =
+            id == SETTING_MAXMEMORY && split->write->has_set_memory && slice_is_word(value, "0");
+        if (is_of_cluster) {
+            add_for_cluster(split, kv, name, value);
+        }
+        if (!is_of_cluster || lifts_limit) {
+            add_pair(split->local, &split->local_count, name, value);
+        }
+    }
+    /* Clients often set the limit first, and then the policy. */
+    if (policy != NULL && evicts && !has_limit && split->write->has_set_memory &&
+        value_for(request, SETTING_MAXMEMORY) == NULL) {
+        (void)snprintf(split->write->memory, sizeof split->write->memory, "%" PRIu64,
+                       node->options.memory_max);
+        add_for_cluster(split, kv, slice_of_string(setting_name(SETTING_MAXMEMORY)),
+                        slice_of_string(split->write->memory));
+    }
+}
+
+/* Sets the parameters of this server. Returns false after it has appended an error; then nothing is
+ * set. */
+static bool set_local(struct client_connection *connection, const struct split *split,
+                      const struct resp_writer *writer)
+{
+    const struct resp_request local = {.arguments = split->local, .count = split->local_count};
     cmd_config_set(connection, &local, writer);
     const bool is_set = writer->out->size > 0 && writer->out->data[0] == '+';
     if (is_set) {
@@ -71,35 +130,68 @@ static struct slice password_rule(struct slice password, struct config_write *wr
     return slice_of(write->password, 1 + PASSWORD_HASH_SIZE);
 }
 
-/* Puts the write of the store into a CONFIG SET of one of the two. */
-static enum redis_taken before(struct client_connection *connection, struct resp_request *request,
-                               const struct resp_writer *writer)
+/* Returns the write for the pairs of the cluster. Older servers know two of these writes. */
+static struct resp_request write_of(const struct split *split)
 {
-    struct reply_form *form = &redis_of(connection)->request.form;
-    struct config_write *write = &connection->node->front->redis->config_write;
-    if (redis_id(form->row) != REDIS_CONFIG_SET) {
-        return REDIS_NOT_HANDLED;
-    }
-    if (!set_others(connection, request, writer, write)) {
-        return REDIS_REJECTED;
-    }
-    if (request->count != 4) {
-        return REDIS_NOT_HANDLED;
-    }
-    struct slice *words = write->words;
-    const struct slice value = request->arguments[3];
-    if (argument_is(request, 2, "notify-keyspace-events")) {
-        words[0] = slice_of_string("kv.notify");
-        words[1] = value;
-        *request = (struct resp_request){.arguments = words, .count = 2};
-    } else if (argument_is(request, 2, "requirepass")) {
+    struct slice *words = split->write->words;
+    if (slice_is_word(words[1], "requirepass")) {
+        words[4] = password_rule(words[2], split->write);
         words[0] = slice_of_string("acl");
         words[1] = slice_of_string("setuser");
         words[2] = slice_of_string(user_default_name);
         words[3] = slice_of_string("resetpass");
-        words[4] = password_rule(value, write);
-        *request = (struct resp_request){.arguments = words, .count = 5};
+        return (struct resp_request){.arguments = words, .count = 5};
     }
+    if (split->count == 3 && slice_is_word(words[1], notify_name)) {
+        words[1] = slice_of_string("kv.notify");
+        return (struct resp_request){.arguments = words + 1, .count = 2};
+    }
+    words[0] = slice_of_string("kv.config");
+    return (struct resp_request){.arguments = words, .count = split->count};
+}
+
+/* Returns why the parameters cannot be set by one request, or NULL. */
+static const char *conflict_of(struct client_connection *connection, const struct split *split)
+{
+    for (size_t i = 1; i < split->count && split->count > 3; i += 2) {
+        if (slice_is_word(split->write->words[i], "requirepass")) {
+            return "requirepass and other parameters of the whole cluster need separate requests";
+        }
+    }
+    if (split->local_count > 2 && redis_of(connection)->mode != REDIS_MODE_NORMAL) {
+        return "in a transaction, parameters of this server and of the whole cluster need separate "
+               "requests";
+    }
+    return NULL;
+}
+
+/* Puts the write of the store in the place of a CONFIG SET with parameters of the cluster. */
+static enum redis_taken before(struct client_connection *connection, struct resp_request *request,
+                               const struct resp_writer *writer)
+{
+    struct reply_form *form = &redis_of(connection)->request.form;
+    const struct kvapp_node *node = connection->node;
+    if (redis_id(form->row) != REDIS_CONFIG_SET || request->count % 2 != 0 ||
+        request->count > 2 + 2 * CONFIG_CHANGES_MAX) {
+        return REDIS_NOT_HANDLED;
+    }
+    struct split split = {.write = &node->front->redis->config_write, .count = 1};
+    split_request(node, request, &split);
+    /* Some clients set the initial values when they connect. That must not end an upgrade. */
+    const bool is_needless =
+        !split.is_wrong && !split.changes_state && node->level.used < LEVEL_SETTINGS;
+    if (split.count == 1 || is_needless) {
+        return REDIS_NOT_HANDLED;
+    }
+    const char *conflict = conflict_of(connection, &split);
+    if (conflict != NULL) {
+        resp_error(writer, "ERR CONFIG SET failed - %s", conflict);
+        return REDIS_REJECTED;
+    }
+    if (!split.is_wrong && split.local_count > 2 && !set_local(connection, &split, writer)) {
+        return REDIS_REJECTED;
+    }
+    *request = write_of(&split);
     form->row = redis_find(redis_index_of(connection->node), request);
     return REDIS_NOT_HANDLED;
 }

@@ -36,31 +36,6 @@ struct kept_row {
 
 /* ---- checks ---- */
 
-bool redis_parse_memory(struct slice value, uint64_t *ret_bytes)
-{
-    static const struct {
-        const char *name;
-        uint64_t factor;
-    } units[] = {
-        {"", 1},        {"b", 1},        {"k", 1000},       {"kb", 1 << 10},
-        {"m", 1000000}, {"mb", 1 << 20}, {"g", 1000000000}, {"gb", 1 << 30},
-    };
-    size_t digits = 0;
-    uint64_t number = 0;
-    while (digits < value.size && value.data[digits] >= '0' && value.data[digits] <= '9') {
-        digits++;
-    }
-    const bool is_valid = number_parse_digits(slice_of(value.data, digits), &number);
-    const struct slice unit = slice_of(value.data + digits, value.size - digits);
-    for (size_t i = 0; i < sizeof units / sizeof units[0] && is_valid; i++) {
-        if (redis_argument_is(unit, units[i].name) && number <= UINT64_MAX / units[i].factor) {
-            *ret_bytes = number * units[i].factor;
-            return true;
-        }
-    }
-    return false;
-}
-
 static bool fail(const struct check *check, const char *sentence)
 {
     (void)snprintf(check->problem, KEPT_PROBLEM_SIZE, "%s", sentence);
@@ -90,7 +65,7 @@ static bool is_number(const struct check *check)
 static bool is_size(const struct check *check)
 {
     uint64_t bytes = 0;
-    return redis_parse_memory(check->value, &bytes) && bytes <= INT64_MAX
+    return setting_parse_memory(check->value, &bytes) && bytes <= INT64_MAX
                ? check_range(check, (int64_t)bytes)
                : fail(check, "argument must be a memory value");
 }
@@ -288,7 +263,7 @@ static bool is_buffer_limits(const struct check *check)
             if (!next_word(&left, &word)) {
                 return fail(check, "Wrong number of arguments in buffer limit configuration.");
             }
-            if (class < CLASSES && !(i < 2 ? redis_parse_memory(word, &limits.numbers[class][i])
+            if (class < CLASSES && !(i < 2 ? setting_parse_memory(word, &limits.numbers[class][i])
                                            : redis_parse_number(word, &limits.numbers[class][i]))) {
                 return fail(check, "Error in hard, soft or soft_seconds setting in buffer limit "
                                    "configuration.");
@@ -437,8 +412,6 @@ static const struct kept_row rows[] = {
     YES_NO("lazyfree-lazy-server-del", "no"),
     YES_NO("lazyfree-lazy-user-del", "no"),
     YES_NO("lazyfree-lazy-user-flush", "no"),
-    NUMBER("lfu-decay-time", "1", 0, INT32_MAX),
-    NUMBER("lfu-log-factor", "10", 0, INT32_MAX),
     NUMBER("list-compress-depth", "0", 0, INT32_MAX),
     {.name = "list-max-listpack-size",
      .old_name = "list-max-ziplist-size",
@@ -454,7 +427,6 @@ static const struct kept_row rows[] = {
      .max = INT64_MAX,
      .apply = apply_clients_memory},
     NUMBER("maxmemory-eviction-tenacity", "10", 0, 100),
-    NUMBER("maxmemory-samples", "5", 1, INT32_MAX),
     {.name = "min-replicas-max-lag",
      .old_name = "min-slaves-max-lag",
      .initial = "10",

@@ -65,9 +65,6 @@ const char *kept_value(const struct kept_parameters *kept, size_t place);
 bool kept_check(const struct kvapp_node *node, size_t place, struct slice value,
                 char ret_value[KEPT_SIZE_MAX], char ret_problem[KEPT_PROBLEM_SIZE]);
 
-/* Parses "100mb" as Redis does: k, m and g multiply by 1000, and kb, mb and gb by 1024. */
-bool redis_parse_memory(struct slice value, uint64_t *ret_bytes);
-
 /* Sets a value that kept_check has written. */
 void kept_set(struct redis_server *server, size_t place, const char *value);
 

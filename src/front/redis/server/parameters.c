@@ -50,13 +50,13 @@ static const char *parse_log_level(struct slice value, char ret_value[PARAMETER_
 
 static void format_memory(const struct kvapp_node *node, char ret_value[PARAMETER_SIZE_MAX])
 {
-    (void)snprintf(ret_value, PARAMETER_SIZE_MAX, "%" PRIu64, node->options.memory_max);
+    (void)snprintf(ret_value, PARAMETER_SIZE_MAX, "%" PRIu64, memory_limit_max(&node->memory));
 }
 
 static const char *parse_memory(struct slice value, char ret_value[PARAMETER_SIZE_MAX])
 {
     uint64_t bytes = 0;
-    if (!redis_parse_memory(value, &bytes)) {
+    if (!setting_parse_memory(value, &bytes)) {
         return "argument must be a memory value";
     }
     (void)snprintf(ret_value, PARAMETER_SIZE_MAX, "%" PRIu64, bytes);
@@ -197,8 +197,6 @@ static const struct parameter parameters[] = {
     {"maxclients", .format = format_clients_max, .option = "clients-max",
      .parse = parse_clients_max},
     {"maxmemory", .format = format_memory, .option = "memory-max", .parse = parse_memory},
-    {"maxmemory-policy", .value = "noeviction",
-     .refusal = "kvapp evicts no keys: when memory is full, writes get OOM. Let keys expire"},
     {"notify-keyspace-events", .format = format_notify},
     {"port", .format = format_port,
      .refusal = "start the server with another --bind or --client-port-offset"},
