@@ -175,42 +175,33 @@ static void use_protocol(struct client_connection *connection, const struct prot
     protocol->open(connection);
 }
 
-static const struct protocol *protocol_by_byte(const struct client_connection *connection,
-                                               uint8_t first)
+static const struct protocol *protocol_by_byte(const struct front *front, uint8_t first)
 {
-    const struct protocol *const *protocol = connection->front->protocols;
-    if (connection->is_at_etcd_port) {
-        return connection->front->gateway;
-    }
-    while ((*protocol)->begins_with == NULL || !(*protocol)->begins_with(first)) {
+    const struct protocol *const *protocol = front->protocols;
+    while (!(*protocol)->begins_with(first)) {
         protocol++;
     }
     return *protocol;
 }
 
-/* Chooses the protocol, unless the bytes so far are only the start of a preface. `ret_earlier` gets
- * the bytes that have arrived before these. */
-static void choose_protocol(struct client_connection *connection, struct slice bytes,
-                            struct slice *ret_earlier)
+/* Chooses the protocol, unless the bytes so far are only the start of the preface. Returns the
+ * bytes that have arrived before these. */
+static struct slice choose_protocol(struct client_connection *connection, struct slice bytes)
 {
-    const struct protocol *const *protocol = connection->front->protocols;
-    while (*protocol != NULL && (*protocol)->preface == NULL) {
-        protocol++;
+    const struct front *front = connection->front;
+    const struct slice earlier = slice_of(front->grpc->preface, connection->preface_size);
+    const struct slice missing = slice_of_string(front->grpc->preface + earlier.size);
+    if (slice_has_prefix(bytes, missing)) {
+        use_protocol(connection, front->grpc);
+    } else if (slice_has_prefix(missing, bytes)) {
+        connection->preface_size += (uint8_t)bytes.size;
+    } else if (connection->is_at_etcd_port) {
+        use_protocol(connection, front->gateway);
+    } else {
+        use_protocol(connection,
+                     protocol_by_byte(front, *(earlier.size > 0 ? earlier : bytes).data));
     }
-    if (*protocol != NULL) {
-        *ret_earlier = slice_of((*protocol)->preface, connection->preface_size);
-        const struct slice missing = slice_of_string((*protocol)->preface + ret_earlier->size);
-        if (slice_has_prefix(bytes, missing)) {
-            use_protocol(connection, *protocol);
-            return;
-        }
-        if (slice_has_prefix(missing, bytes)) {
-            connection->preface_size += (uint8_t)bytes.size;
-            return;
-        }
-    }
-    const uint8_t first = ret_earlier->size > 0 ? ret_earlier->data[0] : bytes.data[0];
-    use_protocol(connection, protocol_by_byte(connection, first));
+    return earlier;
 }
 
 static void refuse(struct client_connection *connection, const char *sentence)
@@ -234,7 +225,7 @@ static bool begin(struct client_connection *connection, struct slice bytes)
     }
     struct slice earlier = {0};
     if (connection->protocol == NULL) {
-        choose_protocol(connection, bytes, &earlier);
+        earlier = choose_protocol(connection, bytes);
     }
     if (connection->protocol == NULL) {
         return false;
@@ -295,7 +286,8 @@ static void on_sent(struct send_buffer *out, int64_t error)
     out->sent_bytes = 0;
     if (error != 0) {
         connection_abort(connection);
-    } else if (send_buffer_size(out) > 0 || connection->caller.held.size > 0 || connection->ended) {
+    } else if (send_buffer_size(out) > 0 || connection->caller.held.size > 0 || connection->ended ||
+               connection->protocol->flush != NULL) {
         connection_mark_dirty(connection);
     }
 }

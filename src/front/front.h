@@ -94,8 +94,9 @@ struct front {
     const struct native_logins *logins;
     struct redis_server *redis; /* what src/redis stores for all its connections */
     struct etcd_front *etcd;
+    const struct protocol *grpc; /* the last of `protocols`, but its preface is tried first */
     /* The etcd port is a second entrance to the clients' port. A connection that does not begin
-     * with the preface of a protocol speaks `gateway` there. */
+     * with the preface of gRPC speaks `gateway` there. */
     struct io_listeners etcd_listeners;
     struct io_accept etcd_accept;
     const struct protocol *gateway;

@@ -38,10 +38,12 @@ front_redis = declare_dependency(link_with: front_redis_lib, include_directories
 # Connections of etcd's clients.
 front_etcd_lib = static_library(
     'front_etcd',
-    'etcd/etcd_front.c',
+    'etcd/call.c', 'etcd/call_stats.c', 'etcd/etcd_front.c',
+    'etcd/cluster/health.c',
+    'etcd/grpc/connection.c', 'etcd/grpc/framing.c', 'etcd/grpc/stream.c',
     'etcd/services.c',
     include_directories: inc,
     c_args: mutation,
-    dependencies: [base, access, front, peers, node, raft, storage, kv, wire, io, nghttp2, openssl],
+    dependencies: [base, access, front, peers, node, raft, storage, kv, etcd, wire, io, nghttp2, openssl],
 )
 front_etcd = declare_dependency(link_with: front_etcd_lib, include_directories: inc)

@@ -98,7 +98,7 @@ static bool is_drained(struct kvapp_node *node)
         request_queue_size(&node->proposer.scripts) > 0) {
         return false;
     }
-    return redis_is_drained(node) && front_is_drained(node);
+    return redis_is_drained(node) && etcd_front_is_drained(node) && front_is_drained(node);
 }
 
 static bool is_closed(const struct kvapp_node *node)

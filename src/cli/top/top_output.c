@@ -164,6 +164,15 @@ static void set_client(json_t *object, struct slice name)
     }
 }
 
+/* Calls of etcd's clients come as Redis commands with a prefix, which older programs show, too. */
+static const char *protocol_of(const struct top_row *row)
+{
+    if (slice_has_prefix(buf_slice(&row->name), slice_of_string("etcd."))) {
+        return "etcd";
+    }
+    return row->is_native ? "native" : "redis";
+}
+
 static json_t *row_json(struct output *output, enum top_kind kind, const struct top_row *row)
 {
     json_t *object = json_object();
@@ -174,7 +183,7 @@ static json_t *row_json(struct output *output, enum top_kind kind, const struct 
         break;
     case TOP_COMMANDS:
         output_set_bytes(output, object, "command", name);
-        output_set(object, "protocol", json_string(row->is_native ? "native" : "redis"));
+        output_set(object, "protocol", json_string(protocol_of(row)));
         output_set(object, "calls_per_second", json_real(row->numbers[0]));
         output_set(object, "ms_each", json_real(ms_each(row)));
         return object;

@@ -1,6 +1,7 @@
 #include "front/etcd/etcd_front.h"
 
 #include "base/memory.h"
+#include "front/etcd/grpc/grpc.h"
 #include "front/etcd/services.h"
 #include "front/front.h"
 #include "node/node.h"
@@ -11,23 +12,41 @@ void etcd_front_init(struct kvapp_node *node)
 {
     struct etcd_front *etcd = memory_new(1, sizeof *etcd);
     node->front->etcd = etcd;
+    calls_init(&etcd->calls);
+    front_add_protocol(node->front, &grpc_protocol);
+    node->front->grpc = &grpc_protocol;
     etcd->services = etcd_services_new(node);
 }
 
 void etcd_front_done(struct kvapp_node *node)
 {
-    etcd_services_free(node->front->etcd->services);
-    free(node->front->etcd);
+    struct etcd_front *etcd = node->front->etcd;
+    calls_step(&etcd->calls);
+    etcd_services_free(etcd->services);
+    call_stats_done(&etcd->stats);
+    free(etcd);
 }
 
 void etcd_front_step(struct kvapp_node *node)
 {
+    struct etcd_front *etcd = node->front->etcd;
+    if (node->shared.state == NODE_DRAINING && !etcd->is_leaving) {
+        etcd->is_leaving = true;
+        grpc_send_away(node);
+        calls_end_streams(&etcd->calls);
+    }
     etcd_services_step(node);
+    calls_step(&etcd->calls);
 }
 
 uint64_t etcd_front_next_us(const struct kvapp_node *node)
 {
     return etcd_services_next_us(node);
+}
+
+bool etcd_front_is_drained(const struct kvapp_node *node)
+{
+    return node->front->etcd->is_leaving && node->front->etcd->unsent == 0;
 }
 
 void etcd_front_stop(struct kvapp_node *node)

@@ -2,7 +2,8 @@
 #ifndef FRONT_ETCD_ETCD_FRONT_H
 #define FRONT_ETCD_ETCD_FRONT_H
 
-#include <stdint.h>
+#include "front/etcd/call_stats.h"
+#include "front/etcd/transport.h"
 
 struct etcd_services;
 struct kvapp_node;
@@ -10,6 +11,10 @@ struct kvapp_node;
 /* node->front->etcd */
 struct etcd_front {
     struct etcd_services *services;
+    struct calls calls;
+    struct call_stats stats;
+    size_t unsent;   /* bytes that wait in all streams of gRPC */
+    bool is_leaving; /* The clients were told that the server stops. */
 };
 
 void etcd_front_init(struct kvapp_node *node);
@@ -20,6 +25,8 @@ void etcd_front_done(struct kvapp_node *node);
 void etcd_front_step(struct kvapp_node *node);
 /* Returns when the next step is due, or UINT64_MAX. */
 uint64_t etcd_front_next_us(const struct kvapp_node *node);
+/* Whether a server that stops has told its clients so, and sent what it has for them. */
+bool etcd_front_is_drained(const struct kvapp_node *node);
 /* The server stops: ends the calls that are still open. */
 void etcd_front_stop(struct kvapp_node *node);
 

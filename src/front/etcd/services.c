@@ -1,6 +1,7 @@
 #include "front/etcd/services.h"
 
 #include "base/memory.h"
+#include "front/etcd/cluster/cluster.h"
 
 #include <stdlib.h>
 
@@ -9,6 +10,7 @@ struct etcd_services {
 };
 
 static const struct etcd_service *const all_services[] = {
+    &etcd_health_service,
     NULL,
 };
 

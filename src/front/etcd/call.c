@@ -1,0 +1,314 @@
+/*
+ * Calls, between their transports and their services.
+ *
+ *     call_open ─► open ⇄ cramped ─► over ──last reference──► ended ──calls_step──► freed
+ *
+ * Services are called only with a client's message, and from calls_step.
+ */
+#include "front/etcd/call.h"
+
+#include "base/memory.h"
+#include "base/protobuf.h"
+#include "etcd/errors.h"
+#include "front/etcd/etcd_front.h"
+#include "front/etcd/transport.h"
+#include "front/front.h"
+#include "node/node.h"
+
+#include <stdalign.h>
+#include <stdlib.h>
+
+enum {
+    CALLS_SIZE_MAX = 256 * 1024 * 1024, /* bytes of all calls, without their messages */
+    CALL_COST = 1024,                   /* about what a call and its stream take */
+};
+
+struct open_call {
+    struct etcd_call call;
+    const struct transport *transport;
+    void *stream;
+    struct list link;    /* in calls->open or calls->ended */
+    struct list cramped; /* in calls->cramped */
+    struct io_timer deadline;
+    struct method_stats *stats;
+    uint64_t started_us;
+    bool has_message;
+    bool service_waits; /* for on_room */
+    bool stream_waits;  /* for resume */
+    /* the state of the method, then the token */
+    alignas(max_align_t) uint8_t bytes[];
+};
+
+static struct open_call *open_call_of(struct etcd_call *call)
+{
+    return CONTAINER_OF(call, struct open_call, call);
+}
+
+static struct calls *calls_of(const struct kvapp_node *node)
+{
+    return &node->front->etcd->calls;
+}
+
+static void fail(struct etcd_call *call, enum etcd_error error)
+{
+    etcd_call_finish(call, etcd_error_code(error), etcd_error_text(error));
+}
+
+/* ---- life ---- */
+
+static void on_deadline(struct io_timer *timer)
+{
+    etcd_call_finish(&CONTAINER_OF(timer, struct open_call, deadline)->call, CALL_DEADLINE_EXCEEDED,
+                     "context deadline exceeded");
+}
+
+static enum etcd_error refusal(const struct kvapp_node *node)
+{
+    if (node->shared.state != NODE_SERVING) {
+        return ETCD_ERR_STOPPED;
+    }
+    const uint64_t most = memory_limit_share(&node->memory, CALLS_SIZE_MAX) / CALL_COST;
+    return calls_of(node)->count < most ? ETCD_OK : ETCD_ERR_TOO_MANY_REQUESTS;
+}
+
+struct etcd_call *call_open(struct client_connection *connection, const struct call_head *head,
+                            const struct transport *transport, void *stream)
+{
+    struct kvapp_node *node = connection->node;
+    const enum etcd_error error = refusal(node);
+    if (error != ETCD_OK) {
+        transport->finish(stream, etcd_error_code(error), etcd_error_text(error));
+        return NULL;
+    }
+    const size_t state_size = head->method->state_size;
+    struct open_call *open = memory_new(1, sizeof *open + state_size + head->token.size);
+    if (head->token.size > 0) {
+        memcpy(open->bytes + state_size, head->token.data, head->token.size);
+    }
+    open->call = (struct etcd_call){
+        .method = head->method,
+        .node = node,
+        .connection = connection,
+        .state = open->bytes,
+        .token = slice_of(open->bytes + state_size, head->token.size),
+        .needs_leader = head->needs_leader,
+    };
+    open->transport = transport;
+    open->stream = stream;
+    open->stats = call_stats_begin(&node->front->etcd->stats, head->method);
+    open->started_us = io_now_us(node->io);
+    list_init(&open->link);
+    list_init(&open->cramped);
+    list_push(&calls_of(node)->open, &open->link);
+    calls_of(node)->count++;
+    io_timer_init(&open->deadline, on_deadline);
+    if (head->timeout_us != 0) {
+        io_timer_set(node->io, &open->deadline, open->started_us + head->timeout_us);
+    }
+    return &open->call;
+}
+
+static void end_if_unused(struct open_call *open)
+{
+    if (open->call.is_over && open->call.references == 0) {
+        list_push(&calls_of(open->call.node)->ended, &open->link);
+    }
+}
+
+static void set_over(struct open_call *open, unsigned code)
+{
+    struct io *io = open->call.node->io;
+    call_stats_end(open->stats, code, io_clock_us(io) - open->started_us);
+    io_timer_cancel(io, &open->deadline);
+    list_remove(&open->link);
+    list_remove(&open->cramped);
+    open->call.is_over = true;
+    end_if_unused(open);
+}
+
+void etcd_call_finish(struct etcd_call *call, unsigned code, const char *text)
+{
+    struct open_call *open = open_call_of(call);
+    CHECK(code < CALL_STATUSES);
+    if (!call->is_over) {
+        set_over(open, code);
+        open->transport->finish(open->stream, code, text == NULL ? "" : text);
+    }
+}
+
+void call_cancel(struct etcd_call *call)
+{
+    set_over(open_call_of(call), CALL_CANCELED);
+}
+
+void etcd_call_ref(struct etcd_call *call)
+{
+    if (call->is_over) {
+        list_remove(&open_call_of(call)->link);
+    }
+    call->references++;
+}
+
+void etcd_call_unref(struct etcd_call *call)
+{
+    CHECK(call->references > 0);
+    call->references--;
+    end_if_unused(open_call_of(call));
+}
+
+/* ---- messages to the client ---- */
+
+void etcd_call_send(struct etcd_call *call, struct slice message)
+{
+    etcd_call_send_begin(call, message.size);
+    etcd_call_send_more(call, message);
+}
+
+void etcd_call_send_begin(struct etcd_call *call, size_t size)
+{
+    if (size > INT32_MAX) {
+        etcd_call_finish(call, CALL_RESOURCE_EXHAUSTED,
+                         "the response has more than the 2 GiB that gRPC carries: set a limit");
+    }
+    if (!call->is_over) {
+        open_call_of(call)->transport->send_begin(open_call_of(call)->stream, size);
+    }
+}
+
+void etcd_call_send_more(struct etcd_call *call, struct slice piece)
+{
+    if (!call->is_over && piece.size > 0) {
+        open_call_of(call)->transport->send_more(open_call_of(call)->stream, piece);
+    }
+}
+
+/* Without room, notes in `waits` who has asked. */
+static bool has_room(struct open_call *open, bool *waits)
+{
+    if (open->transport->has_room(open->stream)) {
+        return true;
+    }
+    *waits = true;
+    if (list_empty(&open->cramped)) {
+        list_push(&calls_of(open->call.node)->cramped, &open->cramped);
+    }
+    return false;
+}
+
+bool etcd_call_has_room(struct etcd_call *call)
+{
+    struct open_call *open = open_call_of(call);
+    return !call->is_over && has_room(open, &open->service_waits);
+}
+
+/* ---- messages from the client ---- */
+
+bool call_takes_message(struct etcd_call *call)
+{
+    struct open_call *open = open_call_of(call);
+    return has_room(open, &open->stream_waits);
+}
+
+void call_take_message(struct etcd_call *call, struct slice message)
+{
+    struct open_call *open = open_call_of(call);
+    if (open->has_message && !call->method->takes_stream) {
+        return; /* The first one may have had its effect, so an error would mislead. */
+    }
+    open->has_message = true;
+    if (protobuf_is_message(message)) {
+        call->method->on_message(call, message);
+    } else {
+        fail(call, ETCD_ERR_MALFORMED);
+    }
+}
+
+void call_take_end(struct etcd_call *call)
+{
+    if (!call->method->takes_stream && !open_call_of(call)->has_message) {
+        etcd_call_finish(call, CALL_INTERNAL, "the call has no request");
+    } else if (call->method->on_last_message != NULL) {
+        call->method->on_last_message(call);
+    }
+}
+
+/* ---- all calls ---- */
+
+void calls_init(struct calls *calls)
+{
+    list_init(&calls->open);
+    list_init(&calls->cramped);
+    list_init(&calls->ended);
+}
+
+void calls_note_room(struct kvapp_node *node)
+{
+    if (!list_empty(&calls_of(node)->cramped)) {
+        calls_of(node)->has_more_room = true;
+        node->shared.more_work = true;
+    }
+}
+
+static void resume(struct open_call *open)
+{
+    const bool service_waits = open->service_waits;
+    const bool stream_waits = open->stream_waits;
+    open->service_waits = false;
+    open->stream_waits = false;
+    /* The client's messages go first, or a busy watch would keep its own cancellation waiting. */
+    if (stream_waits) {
+        open->transport->resume(open->stream);
+    }
+    if (service_waits && !open->call.is_over && open->call.method->on_room != NULL) {
+        open->call.method->on_room(&open->call);
+    }
+}
+
+static void resume_all(struct calls *calls)
+{
+    struct list turn;
+    struct list still;
+    list_init(&turn);
+    list_init(&still);
+    list_move(&turn, &calls->cramped);
+    for (struct list *at = list_pop(&turn); at != NULL; at = list_pop(&turn)) {
+        struct open_call *open = CONTAINER_OF(at, struct open_call, cramped);
+        if (open->transport->has_room(open->stream)) {
+            resume(open);
+        } else {
+            list_push(&still, at);
+        }
+    }
+    /* The calls that had no turn get the next room first. */
+    list_move(&still, &calls->cramped);
+    list_move(&calls->cramped, &still);
+}
+
+void calls_step(struct calls *calls)
+{
+    if (calls->has_more_room) {
+        calls->has_more_room = false;
+        resume_all(calls);
+    }
+    for (struct list *at = calls->ended.next; at != &calls->ended;) {
+        struct open_call *open = CONTAINER_OF(at, struct open_call, link);
+        if (open->call.method->on_free != NULL) {
+            open->call.method->on_free(&open->call);
+        }
+        at = at->next; /* only now, since on_free may end further calls */
+        list_remove(&open->link);
+        calls->count--;
+        free(open);
+    }
+}
+
+void calls_end_streams(struct calls *calls)
+{
+    for (struct list *at = calls->open.next; at != &calls->open;) {
+        struct etcd_call *call = &CONTAINER_OF(at, struct open_call, link)->call;
+        at = at->next;
+        if (call->method->returns_stream) {
+            fail(call, ETCD_ERR_STOPPED);
+        }
+    }
+}

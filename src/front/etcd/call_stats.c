@@ -1,0 +1,170 @@
+#include "front/etcd/call_stats.h"
+
+#include "base/memory.h"
+#include "front/etcd/etcd_front.h"
+#include "front/front.h"
+#include "front/http/metrics.h"
+#include "front/http/metrics_text.h"
+#include "node/node.h"
+#include "wire/activity.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+enum { NAME_SIZE = 64 };
+
+struct method_stats {
+    struct method_stats *next;
+    const struct etcd_method *method;
+    char service[NAME_SIZE]; /* such as "etcdserverpb.KV" */
+    const char *name;        /* such as "Range" */
+    uint64_t started;
+    uint64_t ended[CALL_STATUSES];
+    /* Durations in microseconds: of calls that succeeded, and of those that failed. NULL: there
+     * were none. Streams have none, since they last as long as their clients want. */
+    struct histogram *durations[2];
+};
+
+void call_stats_done(struct call_stats *stats)
+{
+    while (stats->first != NULL) {
+        struct method_stats *first = stats->first;
+        stats->first = first->next;
+        free(first->durations[0]);
+        free(first->durations[1]);
+        free(first);
+    }
+}
+
+struct method_stats *call_stats_begin(struct call_stats *stats, const struct etcd_method *method)
+{
+    struct method_stats **at = &stats->first;
+    while (*at != NULL && (*at)->method != method) {
+        at = &(*at)->next;
+    }
+    if (*at == NULL) {
+        const char *slash = strrchr(method->path, '/');
+        *at = memory_new(1, sizeof **at);
+        (*at)->method = method;
+        (*at)->name = slash + 1;
+        (void)snprintf((*at)->service, NAME_SIZE, "%.*s", (int)(slash - method->path - 1),
+                       method->path + 1);
+    }
+    (*at)->started++;
+    return *at;
+}
+
+void call_stats_end(struct method_stats *stats, unsigned code, uint64_t duration_us)
+{
+    stats->ended[code]++;
+    if (stats->method->returns_stream) {
+        return;
+    }
+    struct histogram **durations = &stats->durations[code != CALL_OK];
+    if (*durations == NULL) {
+        *durations = histogram_new(HISTOGRAM_COARSE);
+    }
+    histogram_add(*durations, duration_us);
+}
+
+/* ---- under etcd's names ---- */
+
+/* `code`: NULL if the metric has no such label */
+static void write_counter(struct buf *out, const char *metric, const struct method_stats *stats,
+                          const char *code, uint64_t value)
+{
+    const char *type = stats->method->takes_stream     ? "bidi_stream"
+                       : stats->method->returns_stream ? "server_stream"
+                                                       : "unary";
+    const struct metric_label labels[] = {
+        {"grpc_code", code},
+        {"grpc_method", stats->name},
+        {"grpc_service", stats->service},
+        {"grpc_type", type},
+        {0},
+    };
+    metric_value(out, metric, code == NULL ? labels + 1 : labels, value);
+}
+
+void call_stats_write_counters(const struct call_stats *stats, struct buf *out)
+{
+    static const char *const codes[CALL_STATUSES] = {
+        "OK",
+        "Canceled",
+        "Unknown",
+        "InvalidArgument",
+        "DeadlineExceeded",
+        "NotFound",
+        "AlreadyExists",
+        "PermissionDenied",
+        "ResourceExhausted",
+        "FailedPrecondition",
+        "Aborted",
+        "OutOfRange",
+        "Unimplemented",
+        "Internal",
+        "Unavailable",
+        "DataLoss",
+        "Unauthenticated",
+    };
+    static const char started[] = "grpc_server_started_total";
+    static const char handled[] = "grpc_server_handled_total";
+    metric_head(out, started, "counter", "Calls of etcd's clients that have begun.");
+    for (const struct method_stats *at = stats->first; at != NULL; at = at->next) {
+        write_counter(out, started, at, NULL, at->started);
+    }
+    metric_head(out, handled, "counter", "Calls of etcd's clients that have ended.");
+    for (const struct method_stats *at = stats->first; at != NULL; at = at->next) {
+        for (size_t code = 0; code < CALL_STATUSES; code++) {
+            if (code == CALL_OK || at->ended[code] > 0) {
+                write_counter(out, handled, at, codes[code], at->ended[code]);
+            }
+        }
+    }
+}
+
+/* ---- as the requests of other protocols ---- */
+
+void call_stats_write(struct kvapp_node *node, struct buf *out)
+{
+    const struct call_stats *stats = &node->front->etcd->stats;
+    for (const struct method_stats *at = stats->first; at != NULL; at = at->next) {
+        for (size_t i = 0; i < 2; i++) {
+            if (at->durations[i] != NULL) {
+                metrics_write_requests(out, "etcd", at->name, i == 1, at->durations[i]);
+            }
+        }
+    }
+}
+
+uint32_t call_stats_put(const struct kvapp_node *node, struct buf *out)
+{
+    const struct call_stats *stats = &node->front->etcd->stats;
+    uint32_t count = 0;
+    for (const struct method_stats *at = stats->first; at != NULL; at = at->next) {
+        char name[NAME_SIZE];
+        (void)snprintf(name, sizeof name, "etcd.%s", at->name);
+        struct activity_entry entry = {.kind = ACTIVITY_REDIS_COMMAND,
+                                       .name = slice_of_string(name)};
+        for (size_t i = 0; i < 2; i++) {
+            entry.numbers[0] += at->durations[i] == NULL ? 0 : at->durations[i]->count;
+            entry.numbers[1] += at->durations[i] == NULL ? 0 : at->durations[i]->sum;
+        }
+        if (entry.numbers[0] > 0) {
+            activity_entry_encode(&entry, out);
+            count++;
+        }
+    }
+    return count;
+}
+
+void call_stats_count(const struct kvapp_node *node, struct command_counts *counts)
+{
+    const struct call_stats *stats = &node->front->etcd->stats;
+    for (const struct method_stats *at = stats->first; at != NULL; at = at->next) {
+        if (strcmp(at->service, "etcdserverpb.KV") == 0) {
+            const bool reads = strncmp(at->name, "Range", strlen("Range")) == 0;
+            *(reads ? &counts->reads : &counts->writes) += at->ended[CALL_OK];
+        }
+    }
+}

@@ -1,0 +1,31 @@
+/* Counts the calls of each method, how they have ended, and how long they took. */
+#ifndef FRONT_ETCD_CALL_STATS_H
+#define FRONT_ETCD_CALL_STATS_H
+
+#include "base/bytes.h"
+
+struct command_counts;
+struct etcd_method;
+struct kvapp_node;
+struct method_stats;
+
+/* Zeroed: no call was counted. */
+struct call_stats {
+    struct method_stats *first; /* of the methods that were called, in that order */
+};
+
+void call_stats_done(struct call_stats *stats);
+
+/* Counts a new call. The result is for call_stats_end. */
+struct method_stats *call_stats_begin(struct call_stats *stats, const struct etcd_method *method);
+void call_stats_end(struct method_stats *stats, unsigned code, uint64_t duration_us);
+
+/* Appends the counters of gRPC to the page /metrics, under the names that etcd has for them. */
+void call_stats_write_counters(const struct call_stats *stats, struct buf *out);
+
+/* See write_metrics, put_commands and count_commands in front/connections.h. */
+void call_stats_write(struct kvapp_node *node, struct buf *out);
+uint32_t call_stats_put(const struct kvapp_node *node, struct buf *out);
+void call_stats_count(const struct kvapp_node *node, struct command_counts *counts);
+
+#endif

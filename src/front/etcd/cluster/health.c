@@ -1,0 +1,30 @@
+/*
+ * gRPC's own service for load balancers. As in etcd, it says whether the server takes calls, even
+ * without a leader. A server that stops takes no new call, and ends each Watch.
+ */
+#include "base/protobuf.h"
+#include "front/etcd/cluster/cluster.h"
+#include "front/etcd/status.h"
+
+enum { REQUEST_SERVICE = 1, SERVING = 1, SERVICE_UNKNOWN = 3 };
+
+static void on_request(struct etcd_call *call, struct slice request)
+{
+    const bool is_known = protobuf_bytes(request, REQUEST_SERVICE).size == 0;
+    const uint8_t response[] = {1 << 3, is_known ? SERVING : SERVICE_UNKNOWN};
+    if (call->method->returns_stream) {
+        etcd_call_send(call, slice_of(response, sizeof response));
+    } else if (is_known) {
+        etcd_call_send(call, slice_of(response, sizeof response));
+        etcd_call_finish(call, CALL_OK, NULL);
+    } else {
+        etcd_call_finish(call, CALL_NOT_FOUND, "unknown service");
+    }
+}
+
+static const struct etcd_method methods[] = {
+    {.path = "/grpc.health.v1.Health/Check", .on_message = on_request},
+    {.path = "/grpc.health.v1.Health/Watch", .returns_stream = true, .on_message = on_request},
+};
+
+const struct etcd_service etcd_health_service = {methods, sizeof methods / sizeof methods[0]};

@@ -1,0 +1,64 @@
+/*
+ * The side of a call (call.h) that transports see. A transport has a stream for each call: one of
+ * HTTP/2, or a connection of the gateway. The two part when the call is over. Then the stream still
+ * sends what it has, and the call waits for its last reference.
+ */
+#ifndef FRONT_ETCD_TRANSPORT_H
+#define FRONT_ETCD_TRANSPORT_H
+
+#include "base/list.h"
+#include "front/etcd/call.h"
+#include "front/etcd/status.h"
+
+enum { CALL_MESSAGE_SIZE_MAX = 2 * 1024 * 1024 }; /* bytes of a client's message */
+
+/* What a call does with its stream. */
+struct transport {
+    void (*send_begin)(void *stream, size_t size);
+    void (*send_more)(void *stream, struct slice piece);
+    /* The call is over, and the stream must not use it any more. */
+    void (*finish)(void *stream, unsigned code, const char *text);
+    bool (*has_room)(const void *stream);
+    /* The call takes messages again, after call_takes_message has returned false. */
+    void (*resume)(void *stream);
+};
+
+/* What a client has said before its first message. */
+struct call_head {
+    const struct etcd_method *method;
+    struct slice token; /* is copied */
+    bool needs_leader;
+    uint64_t timeout_us; /* 0: none */
+};
+
+/* All calls of a server. */
+struct calls {
+    struct list open;
+    struct list cramped; /* open calls that wait for room */
+    struct list ended;   /* calls that are over and have no references */
+    size_t count;        /* of all calls that are not freed */
+    bool has_more_room;  /* Clients have read something since `cramped` was looked at. */
+};
+
+/* Opens a call. Returns NULL if the server takes no more; then it has called transport->finish. */
+struct etcd_call *call_open(struct client_connection *connection, const struct call_head *head,
+                            const struct transport *transport, void *stream);
+
+/* Whether the client's next message may be handed over now. */
+bool call_takes_message(struct etcd_call *call);
+/* Hands over a message, which is borrowed. The call may be over afterwards. */
+void call_take_message(struct etcd_call *call, struct slice message);
+/* The client sends no more messages. The call may be over afterwards. */
+void call_take_end(struct etcd_call *call);
+/* The client has cancelled the call, or is gone. The transport is not called any more. */
+void call_cancel(struct etcd_call *call);
+
+void calls_init(struct calls *calls);
+/* A client has read something, so calls may have room again. */
+void calls_note_room(struct kvapp_node *node);
+/* Continues the calls that have room again, and frees those that have ended. */
+void calls_step(struct calls *calls);
+/* Ends the calls that return a stream with "server stopped". Their clients go to another member. */
+void calls_end_streams(struct calls *calls);
+
+#endif
