@@ -5,6 +5,7 @@
 #include "base/number.h"
 #include "commands/operations.h"
 #include "commands/reply_value.h"
+#include "etcd/calls.h"
 
 #include <strings.h>
 
@@ -42,10 +43,12 @@ static const struct command_rows *const files[] = {
 
 enum { FILES = sizeof files / sizeof files[0], NUMBERS_PER_FILE = 100 };
 
+STATIC_CHECK(FILES *NUMBERS_PER_FILE < ETCD_CALL_FIRST, "etcd's calls have numbers of their own");
+
 const struct command_row *call_row(int64_t number)
 {
     if (number < NUMBERS_PER_FILE || number >= FILES * NUMBERS_PER_FILE) {
-        return NULL;
+        return etcd_call_row(number);
     }
     const struct command_rows *file = files[number / NUMBERS_PER_FILE];
     const size_t place = (size_t)(number % NUMBERS_PER_FILE) - 1;
@@ -329,6 +332,10 @@ int call_check(const struct command *call)
     }
     if (!command_row_fits_arity(row, count)) {
         return KV_ERR_INVALID;
+    }
+    if (etcd_is_call(call)) {
+        const bool fits = call->arguments.size <= sizeof(uint32_t) + ETCD_REQUEST_SIZE_MAX;
+        return fits && call->session == 0 ? 0 : KV_ERR_INVALID;
     }
     if (fit_keys && (row->flags & ROW_HAS_RULES) == 0) {
         return 0; /* So it does not matter which of them are keys. */

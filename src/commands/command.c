@@ -11,6 +11,7 @@
 #include "base/limits.h"
 #include "commands/call.h"
 #include "commands/operations.h"
+#include "etcd/calls.h"
 
 enum { REPLY_MORE = 1 << 0 };
 
@@ -327,8 +328,8 @@ static int check_commands(const struct command *batch)
             return err;
         }
         const struct operation_row *row = operation_row(command.operation);
-        bool allowed =
-            is_batched(row) && command.session == 0 && (may_write || (row->traits & IS_WRITE) == 0);
+        bool allowed = is_batched(row) && command.session == 0 && !etcd_is_call(&command) &&
+                       (may_write || (row->traits & IS_WRITE) == 0);
         err = allowed ? check_alone(row, &command) : KV_ERR_INVALID;
         if (err != 0) {
             return err;
@@ -340,6 +341,9 @@ static int check_commands(const struct command *batch)
 
 int command_check(const struct command *command)
 {
+    if (etcd_is_call(command)) {
+        return KV_ERR_COMMAND_UNKNOWN; /* Only servers make these calls. */
+    }
     const bool is_batch = command->operation == OPERATION_BATCH;
     return is_batch && (command->options & OPTIONS_OF_SERIES) != 0 ? KV_ERR_INVALID
                                                                    : command_check_logged(command);

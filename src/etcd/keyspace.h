@@ -11,6 +11,7 @@
 #include "base/bytes.h"
 #include "tree/elements.h"
 
+struct item_facts;
 struct map;
 
 /* Returns the newest revision. That of an unused keyspace is 1. Any entry may change it. */
@@ -36,6 +37,10 @@ struct etcd_sizes etcd_sizes(const struct map *map);
 
 /* Whether the map has anything of the keyspace. */
 bool etcd_is_used(const struct map *map);
+
+/* Whether an item that a snapshot has in one of the keyspace's databases can be one of them. */
+bool etcd_item_is_sound(unsigned database, struct slice key, struct slice value,
+                        const struct item_facts *facts);
 
 /* For a state from a backup: continues a billion revisions higher, and compacts to there. So no
  * client sees a revision again that it saw after the backup. An unused keyspace stays so. */

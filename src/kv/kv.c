@@ -288,7 +288,7 @@ void kv_query(struct kv *kv, const struct command *command, size_t reply_size_ma
 {
     CHECK(reply_size_max <= LOCAL_REPLY_SIZE_MAX);
     CHECK(!kv->is_suspended);
-    struct reply reply = {.status = command_check(command)};
+    struct reply reply = {.status = command_check_logged(command)};
     kv->store.map.counts = (struct map_counts){0};
     if (reply.status == 0 && operation_is_write(command->operation)) {
         reply.status = KV_ERR_INVALID;

@@ -5,6 +5,7 @@
  */
 #include "base/limits.h"
 #include "base/memory.h"
+#include "etcd/keyspace.h"
 #include "kv/state.h"
 #include "values/collection.h"
 
@@ -152,9 +153,13 @@ static int take_item(struct kv_load *load, struct reader *reader)
     facts.expires_ms = reader_u64(reader);
     struct slice key = reader_bytes(reader, key_size);
     struct slice value = reader_bytes(reader, value_size);
-    bool sound = !reader->failed && key_size >= 1 && key_size <= KEY_SIZE_MAX &&
-                 (value_size <= VALUE_SIZE_MAX || type != TYPE_STRING) &&
-                 facts_are_sound(&facts, kv->store.map.applied) && take_database(load, database);
+    const bool is_possible =
+        database >= ETCD_KEYS_DATABASE && database <= ETCD_FACTS_DATABASE
+            ? type == TYPE_STRING && etcd_item_is_sound(database, key, value, &facts)
+            : (value_size <= VALUE_SIZE_MAX || type != TYPE_STRING) &&
+                  facts_are_sound(&facts, kv->store.map.applied);
+    bool sound = !reader->failed && key_size >= 1 && key_size <= KEY_SIZE_MAX && is_possible &&
+                 take_database(load, database);
     sound = sound && (database < DATABASES || type == TYPE_STRING || type == TYPE_LARGE_STRING);
     if (sound && type != TYPE_STRING && load->format > SNAPSHOT_FORMAT_FIRST) {
         return take_elements(load, key, type, value, &facts);

@@ -92,6 +92,10 @@ STATIC_CHECK((int)KV_CHUNK_SIZE_MAX >=
                  (int)PIECE_HEADER_SIZE + ITEM_HEADER_SIZE + KEY_SIZE_MAX + COMMAND_SIZE_MAX,
              "the largest element, which one command has created, fits a chunk");
 
+STATIC_CHECK((int)KV_CHUNK_SIZE_MAX >= (int)PIECE_HEADER_SIZE + ITEM_HEADER_SIZE + KEY_SIZE_MAX +
+                                           ETCD_REQUEST_SIZE_MAX + 16,
+             "the largest value of etcd's keyspace fits a chunk, with its lease");
+
 /* ---- series.c ---- */
 
 /* Executes or keeps a BATCH that is part of a series. */

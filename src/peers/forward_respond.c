@@ -1,6 +1,7 @@
 /* The leader takes a request that another server has forwarded, and responds: see forward.c. */
 #include "peers/forward.h"
 
+#include "etcd/calls.h"
 #include "node/node.h"
 #include "peers/peers.h"
 #include "scripts/script.h"
@@ -55,6 +56,7 @@ int forward_take_request(struct kvapp_node *node, uint64_t from, struct slice pa
     struct forward_request request;
     struct command command;
     bool is_read = false;
+    bool is_etcd = false;
     int err = forward_request_decode(payload, &request);
     if (err == 0 && request.command.size == 1 && request.command.data[0] == FORWARD_REPLICAS) {
         forward_tell_replicas(node, from, request.tag);
@@ -67,7 +69,8 @@ int forward_take_request(struct kvapp_node *node, uint64_t from, struct slice pa
         err = command_decode(request.command, &command);
         if (err == 0) {
             is_read = !operation_is_write(command.operation);
-            err = command_check(&command);
+            is_etcd = etcd_is_call(&command);
+            err = is_etcd ? command_check_logged(&command) : command_check(&command);
         }
     }
     if (err != 0) {
@@ -86,7 +89,7 @@ int forward_take_request(struct kvapp_node *node, uint64_t from, struct slice pa
         .is_script = is_script,
         .waits_for_outcome = true,
         .has_large_reply =
-            is_script && level_is_spoken_by(&node->shared, from, LEVEL_LARGE_ANSWERS),
+            (is_script || is_etcd) && level_is_spoken_by(&node->shared, from, LEVEL_LARGE_ANSWERS),
     };
     request_accept(&taken);
     const bool is_late = request.term != 0 && request.term != raft_term(node->core.raft);

@@ -5,6 +5,8 @@
 #include "base/hash.h"
 #include "kvapp/err.h"
 
+STATIC_CHECK((int)ENTRY_PAYLOAD_MAX > (int)ETCD_REQUEST_SIZE_MAX + 1024, "etcd's requests fit");
+
 enum {
     AT_INDEX = ENTRY_INDEX_OFFSET,
     AT_TERM = ENTRY_TERM_OFFSET,

@@ -1,0 +1,143 @@
+#include "etcd/calls.h"
+
+#include "commands/command_row.h"
+#include "commands/reply_value.h"
+#include "etcd/execute.h"
+
+enum {
+    LEVEL_ETCD = 7,
+    /* places in the data of a reply */
+    AT_SIZE = 1,
+    AT_ERROR = AT_SIZE + 4,
+    AT_REVISION = AT_ERROR + 1,
+    AT_FIELDS = AT_REVISION + 8,
+};
+
+struct call {
+    struct command_row row;
+    enum etcd_kind kind; /* as which the request is checked */
+    enum etcd_error (*execute)(struct writer *writer, struct slice request);
+};
+
+static void execute_call(struct store *store, struct reader *arguments, struct reply *reply);
+
+#define CALL(call, text, row_flags, request_kind, function)                                        \
+    [(call)-ETCD_CALL_FIRST] = {                                                                   \
+        .row = {.name = "etcd." text,                                                              \
+                .number = (call),                                                                  \
+                .level = LEVEL_ETCD,                                                               \
+                .arity = 2,                                                                        \
+                .flags = (row_flags),                                                              \
+                .execute = execute_call},                                                          \
+        .kind = (request_kind),                                                                    \
+        .execute = (function),                                                                     \
+    }
+
+enum { GROWS = ROW_WRITES | ROW_DENYOOM };
+
+/* The leader's own requests are one number, as that of a Compact is. */
+static const struct call calls[ETCD_CALL_END - ETCD_CALL_FIRST] = {
+    CALL(ETCD_CALL_PUT, "put", GROWS, ETCD_PUT, etcd_execute_put),
+    CALL(ETCD_CALL_DELETE_RANGE, "delete", ROW_WRITES, ETCD_DELETE_RANGE,
+         etcd_execute_delete_range),
+    CALL(ETCD_CALL_TXN, "txn", GROWS, ETCD_TXN, etcd_execute_txn),
+    CALL(ETCD_CALL_TXN_WITHOUT_PUTS, "txn-delete", ROW_WRITES, ETCD_TXN, etcd_execute_txn),
+    CALL(ETCD_CALL_TXN_READ, "txn-read", ROW_READS, ETCD_TXN, etcd_execute_txn),
+    CALL(ETCD_CALL_COMPACT, "compact", ROW_WRITES, ETCD_COMPACT, etcd_execute_compact),
+    CALL(ETCD_CALL_LEASE_GRANT, "grant", GROWS, ETCD_LEASE_GRANT, etcd_execute_grant),
+    CALL(ETCD_CALL_LEASE_REVOKE, "revoke", ROW_WRITES, ETCD_LEASE_REVOKE, etcd_execute_revoke),
+    CALL(ETCD_CALL_LEASE_KEEP_ALIVE, "keep-alive", ROW_WRITES, ETCD_LEASE_KEEP_ALIVE,
+         etcd_execute_keep_alive),
+    CALL(ETCD_CALL_END_LEASES, "end-leases", ROW_WRITES, ETCD_COMPACT, etcd_execute_end_leases),
+    CALL(ETCD_CALL_SWEEP, "sweep", ROW_WRITES, ETCD_COMPACT, etcd_execute_sweep),
+};
+
+const struct command_row *etcd_call_row(int64_t number)
+{
+    const bool exists = number >= ETCD_CALL_FIRST && number < ETCD_CALL_END;
+    return exists ? &calls[number - ETCD_CALL_FIRST].row : NULL;
+}
+
+enum etcd_call_number etcd_call_for(enum etcd_kind kind, const struct etcd_summary *summary)
+{
+    if (kind == ETCD_TXN && !summary->needs_space) {
+        return summary->writes ? ETCD_CALL_TXN_WITHOUT_PUTS : ETCD_CALL_TXN_READ;
+    }
+    CHECK(kind != ETCD_RANGE);
+    size_t first = 0;
+    while (calls[first].kind != kind) {
+        first++;
+    }
+    return (enum etcd_call_number)calls[first].row.number;
+}
+
+struct command etcd_call_make(enum etcd_call_number number, struct slice request, uint64_t random,
+                              struct buf *arguments)
+{
+    const bool writes = (etcd_call_row(number)->flags & ROW_WRITES) != 0;
+    buf_clear(arguments);
+    buf_put_sized(arguments, request);
+    return (struct command){
+        .operation = writes ? OPERATION_CALL : OPERATION_READ_CALL,
+        .number = number,
+        .last = number == ETCD_CALL_LEASE_GRANT ? (int64_t)random : 0,
+        .arguments = buf_slice(arguments),
+    };
+}
+
+struct etcd_reply etcd_reply_decode(struct slice data)
+{
+    if (data.size < AT_FIELDS || data.data[0] != VALUE_BYTES ||
+        get_u32(data.data + AT_SIZE) != data.size - AT_ERROR ||
+        data.data[AT_ERROR] >= ETCD_ERRORS) {
+        return (struct etcd_reply){.error = ETCD_ERR_MALFORMED};
+    }
+    return (struct etcd_reply){
+        .error = (enum etcd_error)data.data[AT_ERROR],
+        .revision = (int64_t)get_u64(data.data + AT_REVISION),
+        .fields = slice_of(data.data + AT_FIELDS, data.size - AT_FIELDS),
+    };
+}
+
+/* ---- executing ---- */
+
+/* Checks the request again, because the log and other servers may bring any bytes. */
+static enum etcd_error execute_checked(const struct call *call, struct writer *writer,
+                                       struct slice request)
+{
+    struct etcd_summary summary;
+    enum etcd_error error = etcd_request_check(call->kind, request, &summary);
+    if (error != ETCD_OK) {
+        return error;
+    }
+    if (summary.writes && (call->row.flags & ROW_WRITES) == 0) {
+        return ETCD_ERR_MALFORMED;
+    }
+    error = call->execute(writer, request);
+    const bool fits = writer->store->page.size <= writer->store->room;
+    return error == ETCD_OK && !fits ? ETCD_ERR_RESPONSE_TOO_LARGE : error;
+}
+
+static void execute_call(struct store *store, struct reader *arguments, struct reply *reply)
+{
+    const struct call *call = &calls[store->row->number - ETCD_CALL_FIRST];
+    struct buf *page = &store->page;
+    (void)reply;
+    if ((call->row.flags & ROW_WRITES) != 0) {
+        store->room = LOCAL_REPLY_SIZE_MAX; /* No such reply has to fit a frame. */
+    }
+    buf_shrink(page, FRAME_SIZE_MAX);
+    (void)buf_extend(page, AT_FIELDS);
+    struct writer writer = writer_begin(store);
+    const enum etcd_error error = execute_checked(call, &writer, reader_sized(arguments));
+    if (error == ETCD_OK) {
+        writer_commit(&writer);
+    } else {
+        writer_undo(&writer);
+        page->size = AT_FIELDS;
+    }
+    page->data[0] = VALUE_BYTES;
+    put_u32(page->data + AT_SIZE, (uint32_t)(page->size - AT_ERROR));
+    page->data[AT_ERROR] = (uint8_t)error;
+    put_u64(page->data + AT_REVISION, (uint64_t)writer.keyspace.revision);
+}

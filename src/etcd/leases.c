@@ -1,0 +1,235 @@
+/*
+ * Leases. The end of each is a cluster time in the state, so a new leader changes nothing. A lease
+ * whose end has passed exists until an entry ends it, and a keepalive before that entry renews it.
+ */
+#include "base/protobuf.h"
+#include "etcd/execute.h"
+
+enum { TTL_MIN = 2 }; /* seconds */
+
+/* The fields of the responses to a grant and a keepalive. */
+enum { RESPONSE_ID = 2, RESPONSE_TTL = 3 };
+
+static const struct slice nothing = {0};
+
+static const struct items *items_of(const struct map *map)
+{
+    return layout_items(map, ETCD_LEASES_DATABASE);
+}
+
+static uint64_t number_at(const uint8_t *at)
+{
+    return __builtin_bswap64(get_u64(at));
+}
+
+/* Returns the walk's next item if its key begins with this letter, or NULL. */
+static const struct item *next_item(struct etcd_lease_walk *walk, uint8_t letter, struct item *room)
+{
+    const struct item *item = items_next(items_of(walk->map), &walk->place, room);
+    const bool fits =
+        item != NULL && item->key.size >= LEASE_PREFIX_SIZE && item->key.data[0] == letter;
+    return fits ? item : NULL;
+}
+
+static void begin_behind(struct etcd_lease_walk *walk, const struct map *map, struct slice key)
+{
+    struct item room;
+    walk->map = map;
+    if (elements_find(&items_of(map)->elements, key, &walk->place)) {
+        (void)items_next(items_of(map), &walk->place, &room);
+    }
+}
+
+static struct etcd_lease lease_of(const struct item *item)
+{
+    struct reader reader = reader_of(item->value);
+    struct etcd_lease lease = {.id = (int64_t)number_at(item->key.data + 1)};
+    lease.ttl = (int64_t)reader_u64(&reader);
+    lease.end_ms = reader_u64(&reader);
+    return lease;
+}
+
+/* ---- reading ---- */
+
+bool etcd_lease_find(const struct map *map, int64_t id, struct etcd_lease *ret_lease)
+{
+    struct key_room key_room;
+    struct item room;
+    const struct item *item =
+        items_get(items_of(map), lease_key(LEASE_FACTS, (uint64_t)id, nothing, &key_room), &room);
+    if (item != NULL) {
+        *ret_lease = lease_of(item);
+    }
+    return item != NULL;
+}
+
+int64_t etcd_lease_seconds_left(const struct etcd_lease *lease, uint64_t now_ms)
+{
+    const int64_t seconds = lease->end_ms > now_ms ? (int64_t)((lease->end_ms - now_ms) / 1000) : 0;
+    return seconds < lease->ttl ? seconds : lease->ttl;
+}
+
+/* Finds id and end of the lease that ends first. Its item is the first of the database. */
+static bool first_to_end(const struct map *map, struct etcd_lease *ret_lease)
+{
+    struct etcd_lease_walk walk;
+    struct item room;
+    begin_behind(&walk, map, nothing);
+    const struct item *item = next_item(&walk, LEASE_ENDS, &room);
+    if (item == NULL || item->key.size != LEASE_PREFIX_SIZE + 8) {
+        return false;
+    }
+    *ret_lease = (struct etcd_lease){.id = (int64_t)number_at(item->key.data + LEASE_PREFIX_SIZE),
+                                     .end_ms = number_at(item->key.data + 1)};
+    return true;
+}
+
+uint64_t etcd_leases_first_end_ms(const struct map *map)
+{
+    struct etcd_lease lease;
+    return first_to_end(map, &lease) ? lease.end_ms : UINT64_MAX;
+}
+
+void etcd_leases_begin(struct etcd_lease_walk *walk, const struct map *map, int64_t after)
+{
+    struct key_room room;
+    begin_behind(walk, map, lease_key(LEASE_FACTS, (uint64_t)after, nothing, &room));
+}
+
+bool etcd_leases_next(struct etcd_lease_walk *walk, struct etcd_lease *ret_lease)
+{
+    struct item room;
+    const struct item *item = next_item(walk, LEASE_FACTS, &room);
+    if (item != NULL) {
+        *ret_lease = lease_of(item);
+    }
+    return item != NULL;
+}
+
+void etcd_lease_keys_begin(struct etcd_lease_walk *walk, const struct map *map, int64_t id,
+                           struct slice after)
+{
+    struct key_room room;
+    walk->id = id;
+    begin_behind(walk, map, lease_key(LEASE_KEYS, (uint64_t)id, after, &room));
+}
+
+bool etcd_lease_keys_next(struct etcd_lease_walk *walk, struct slice *ret_key)
+{
+    struct item room;
+    const struct item *item = next_item(walk, LEASE_KEYS, &room);
+    if (item == NULL || number_at(item->key.data + 1) != (uint64_t)walk->id) {
+        return false;
+    }
+    *ret_key = slice_of(item->key.data + LEASE_PREFIX_SIZE, item->key.size - LEASE_PREFIX_SIZE);
+    return true;
+}
+
+/* ---- writing ---- */
+
+static struct slice end_key(const struct etcd_lease *lease, struct key_room *room)
+{
+    uint8_t id[8];
+    put_u64(id, __builtin_bswap64((uint64_t)lease->id));
+    return lease_key(LEASE_ENDS, lease->end_ms, slice_of(id, sizeof id), room);
+}
+
+/* Stores the lease with its whole time from now on, and responds with it. */
+static void renew(struct store *store, struct etcd_lease lease)
+{
+    struct map *map = &store->map;
+    struct key_room room;
+    uint8_t value[16];
+    lease.end_ms = map->time_ms + 1000 * (uint64_t)lease.ttl;
+    put_u64(value, (uint64_t)lease.ttl);
+    put_u64(value + 8, lease.end_ms);
+    layout_put(map, ETCD_LEASES_DATABASE,
+               lease_key(LEASE_FACTS, (uint64_t)lease.id, nothing, &room),
+               slice_of(value, sizeof value), 1);
+    layout_put(map, ETCD_LEASES_DATABASE, end_key(&lease, &room), nothing, 1);
+    protobuf_put_number(&store->page, RESPONSE_ID, (uint64_t)lease.id);
+    protobuf_put_number(&store->page, RESPONSE_TTL, (uint64_t)lease.ttl);
+}
+
+/* Removes a lease, and its keys in one revision. Returns how many keys it had. */
+static uint64_t revoke(struct writer *writer, const struct etcd_lease *lease)
+{
+    struct map *map = &writer->store->map;
+    struct key_room room;
+    struct etcd_lease_walk walk;
+    struct slice key;
+    etcd_lease_keys_begin(&walk, map, lease->id, nothing);
+    while (etcd_lease_keys_next(&walk, &key)) {
+        key = layout_copy_key(key, &room);
+        writer_delete(writer, key);
+        etcd_lease_keys_begin(&walk, map, lease->id, key);
+    }
+    layout_remove(map, ETCD_LEASES_DATABASE, end_key(lease, &room));
+    layout_remove(map, ETCD_LEASES_DATABASE,
+                  lease_key(LEASE_FACTS, (uint64_t)lease->id, nothing, &room));
+    const uint64_t count = writer->changes;
+    writer_commit(writer);
+    return count;
+}
+
+static int64_t unused_id(const struct map *map, uint64_t random)
+{
+    struct etcd_lease lease;
+    while ((random & INT64_MAX) == 0 ||
+           etcd_lease_find(map, (int64_t)(random & INT64_MAX), &lease)) {
+        random++;
+    }
+    return (int64_t)(random & INT64_MAX);
+}
+
+enum etcd_error etcd_execute_grant(struct writer *writer, struct slice request)
+{
+    struct store *store = writer->store;
+    const int64_t ttl = (int64_t)protobuf_number(request, 1);
+    const int64_t id = (int64_t)protobuf_number(request, 2);
+    struct etcd_lease lease;
+    if (etcd_lease_find(&store->map, id, &lease)) {
+        return ETCD_ERR_LEASE_EXISTS;
+    }
+    renew(store, (struct etcd_lease){.id = id != 0 ? id : unused_id(&store->map, store->random),
+                                     .ttl = ttl < TTL_MIN ? TTL_MIN : ttl});
+    return ETCD_OK;
+}
+
+enum etcd_error etcd_execute_revoke(struct writer *writer, struct slice request)
+{
+    struct etcd_lease lease;
+    if (!etcd_lease_find(&writer->store->map, (int64_t)protobuf_number(request, 1), &lease)) {
+        return ETCD_ERR_LEASE_NOT_FOUND;
+    }
+    (void)revoke(writer, &lease);
+    return ETCD_OK;
+}
+
+enum etcd_error etcd_execute_keep_alive(struct writer *writer, struct slice request)
+{
+    struct store *store = writer->store;
+    const uint64_t id = protobuf_number(request, 1);
+    struct etcd_lease lease;
+    struct key_room room;
+    if (etcd_lease_find(&store->map, (int64_t)id, &lease)) {
+        layout_remove(&store->map, ETCD_LEASES_DATABASE, end_key(&lease, &room));
+        renew(store, lease);
+    } else {
+        protobuf_put_number(&store->page, RESPONSE_ID, id);
+    }
+    return ETCD_OK;
+}
+
+/* Each lease and each key counts as one unit of work. */
+enum etcd_error etcd_execute_end_leases(struct writer *writer, struct slice request)
+{
+    const struct map *map = &writer->store->map;
+    const uint64_t work_max = protobuf_number(request, 1);
+    struct etcd_lease lease;
+    for (uint64_t work = 0;
+         work < work_max && first_to_end(map, &lease) && lease.end_ms <= map->time_ms;) {
+        work += 1 + revoke(writer, &lease);
+    }
+    return ETCD_OK;
+}

@@ -1,0 +1,144 @@
+#include "etcd/writer.h"
+
+#include "base/pause.h"
+#include "base/protobuf.h"
+
+struct writer writer_begin(struct store *store)
+{
+    const struct keyspace keyspace = keyspace_of(&store->map);
+    return (struct writer){.store = store, .keyspace = keyspace, .before = keyspace.revision};
+}
+
+/* `item` may be NULL. */
+static int64_t lease_of(const struct item *item)
+{
+    return item == NULL ? 0 : pair_of(item->key, item).lease;
+}
+
+static void move_to_lease(struct map *map, struct slice key, int64_t from, int64_t to)
+{
+    struct key_room room;
+    if (from != to && from != 0) {
+        layout_remove(map, ETCD_LEASES_DATABASE, lease_key(LEASE_KEYS, (uint64_t)from, key, &room));
+    }
+    if (from != to && to != 0) {
+        layout_put(map, ETCD_LEASES_DATABASE, lease_key(LEASE_KEYS, (uint64_t)to, key, &room),
+                   slice_of(NULL, 0), 1);
+    }
+}
+
+/* Stores a version under a key of another database. A large value is not copied. */
+static void copy_version(struct map *map, const struct item *version, unsigned database,
+                         struct slice key)
+{
+    struct item copy = *version;
+    struct item_place place;
+    copy.key = key;
+    pause_point(copy.value.size / PAUSE_COPIED_BYTES);
+    (void)layout_locate(map, database, key, &place);
+    map_put_with_facts(map, &place, &copy);
+}
+
+/* Puts the newest version into the history. Its place in KEYS stays valid. */
+static void retire(struct writer *writer, const struct item *newest)
+{
+    struct map *map = &writer->store->map;
+    struct key_room room;
+    copy_version(map, newest, ETCD_HISTORY_DATABASE,
+                 history_key(newest->key, writer->before + 1, &room));
+    map_select(map, ETCD_KEYS_DATABASE);
+}
+
+static void add_change(struct writer *writer, enum change_kind kind, struct slice key)
+{
+    writer->keyspace.revision = writer->before + 1;
+    const struct change change = {
+        .revision = writer->keyspace.revision, .sub = writer->changes++, .kind = kind, .key = key};
+    change_store(&writer->store->map, &change, &writer->store->value);
+}
+
+void writer_put(struct writer *writer, struct slice key, struct slice value, int64_t lease)
+{
+    struct map *map = &writer->store->map;
+    struct buf *stored = &writer->store->value;
+    buf_clear(stored);
+    protobuf_put_varint(stored, (uint64_t)lease);
+    buf_append_slice(stored, value);
+    pause_point(value.size / PAUSE_COPIED_BYTES);
+
+    const uint64_t revision = (uint64_t)writer->before + 1;
+    struct item item = {.key = key,
+                        .value = buf_slice(stored),
+                        .facts = {.create = revision, .modify = revision, .version = 1}};
+    struct item_place place;
+    const struct item *old = layout_locate(map, ETCD_KEYS_DATABASE, key, &place);
+    const int64_t old_lease = lease_of(old);
+    if (old != NULL) {
+        item.facts.create = old->facts.create;
+        item.facts.version = old->facts.version + 1;
+        retire(writer, old);
+    }
+    map_put_with_facts(map, &place, &item);
+    move_to_lease(map, key, old_lease, lease);
+    add_change(writer, old == NULL ? CHANGE_CREATES : CHANGE_REPLACES, key);
+}
+
+void writer_delete(struct writer *writer, struct slice key)
+{
+    struct map *map = &writer->store->map;
+    struct item_place place;
+    const struct item *old = layout_locate(map, ETCD_KEYS_DATABASE, key, &place);
+    if (old == NULL) {
+        return;
+    }
+    const int64_t old_lease = lease_of(old);
+    retire(writer, old);
+    map_delete_at(map, &place);
+    move_to_lease(map, key, old_lease, 0);
+    add_change(writer, CHANGE_DELETES, key);
+}
+
+void writer_commit(struct writer *writer)
+{
+    if (writer->changes > 0) {
+        keyspace_save(&writer->keyspace, &writer->store->map);
+    }
+    writer->before = writer->keyspace.revision;
+    writer->changes = 0;
+}
+
+/* Gives a key the version back that it had before the revision. */
+static void restore(struct map *map, struct slice key, int64_t revision)
+{
+    struct item room;
+    struct key_room key_room;
+    struct item_place place;
+    const int64_t lease = lease_of(items_get(layout_items(map, ETCD_KEYS_DATABASE), key, &room));
+    const struct item *old =
+        layout_locate(map, ETCD_HISTORY_DATABASE, history_key(key, revision, &key_room), &place);
+    move_to_lease(map, key, lease, lease_of(old));
+    if (old == NULL) {
+        layout_remove(map, ETCD_KEYS_DATABASE, key);
+        return;
+    }
+    copy_version(map, old, ETCD_KEYS_DATABASE, key);
+    map_select(map, ETCD_HISTORY_DATABASE);
+    map_delete_at(map, &place);
+}
+
+void writer_undo(struct writer *writer)
+{
+    struct map *map = &writer->store->map;
+    const int64_t revision = writer->before + 1;
+    for (; writer->changes > 0; writer->changes--) {
+        uint8_t change_room[CHANGE_KEY_SIZE_MAX];
+        struct key_room room;
+        struct item_place place;
+        const struct slice change = change_key(revision, writer->changes - 1, change_room);
+        CHECK(layout_locate(map, ETCD_CHANGES_DATABASE, change, &place) != NULL);
+        const struct slice key = layout_copy_key(change_of(&place.item).key, &room);
+        map_delete_at(map, &place);
+        restore(map, key, revision);
+    }
+    writer->keyspace.revision = writer->before;
+}

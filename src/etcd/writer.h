@@ -1,0 +1,32 @@
+/*
+ * Changes keys within one revision, together with their history and the keys of leases. No key may
+ * change twice in it. The history has all that an undo needs, so a failing Txn needs no copy.
+ *
+ *     writer_begin ──► writer_put, writer_delete ... ──► writer_commit or writer_undo ──► again
+ */
+#ifndef ETCD_WRITER_H
+#define ETCD_WRITER_H
+
+#include "commands/store.h"
+#include "etcd/layout.h"
+
+struct writer {
+    struct store *store;
+    struct keyspace keyspace; /* with the changes so far */
+    int64_t before;           /* the revision without them */
+    uint64_t changes;
+};
+
+struct writer writer_begin(struct store *store);
+
+/* The lease exists, or is 0. `value` may point into the map, but `key` must not. */
+void writer_put(struct writer *writer, struct slice key, struct slice value, int64_t lease);
+
+/* Does nothing if the key is absent. `key` must not point into the map. */
+void writer_delete(struct writer *writer, struct slice key);
+
+/* Without changes, these two do nothing. */
+void writer_commit(struct writer *writer);
+void writer_undo(struct writer *writer);
+
+#endif
