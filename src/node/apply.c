@@ -7,6 +7,7 @@
 #include "node/node.h"
 
 #include "base/mutation.h"
+#include "etcd/calls.h"
 
 #include <inttypes.h>
 #include <limits.h>
@@ -90,6 +91,14 @@ static bool begin_entry(struct apply *apply, struct slice encoded, struct reply 
     return false;
 }
 
+static bool is_of_etcd(const struct entry *entry)
+{
+    const struct slice bytes = entry_command(entry->kind, entry->payload);
+    struct command command;
+    return bytes.size > 0 && bytes.data[0] == OPERATION_CALL &&
+           command_decode(bytes, &command) == 0 && etcd_is_call(&command);
+}
+
 /* The entry is applied: answers the requests that wait for it. */
 static void end_entry(struct kvapp_node *node, struct reply reply)
 {
@@ -104,6 +113,8 @@ static void end_entry(struct kvapp_node *node, struct reply reply)
     if (kv_last_events(node->machine.kv).size > 0) {
         node->shared.callbacks->notify(node, kv_last_events(node->machine.kv));
         reads_announce_commit(&node->reads, entry.index);
+    } else if (is_of_etcd(&entry)) {
+        reads_announce_commit(&node->reads, entry.index); /* Followers may have watches. */
     }
     if (entry.kind == ENTRY_PUBLISHING) {
         node->shared.callbacks->publish(node, &entry);

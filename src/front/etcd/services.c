@@ -2,14 +2,20 @@
 
 #include "base/memory.h"
 #include "front/etcd/cluster/cluster.h"
+#include "front/etcd/etcd_front.h"
+#include "front/front.h"
+#include "node/node.h"
 
 #include <stdlib.h>
 
-struct etcd_services {
-    struct kvapp_node *node;
-};
+enum { PIECE_KEPT = 512 * 1024 };
 
 static const struct etcd_service *const all_services[] = {
+    &etcd_kv_service,
+    &etcd_lease_service,
+    &etcd_watch_service,
+    &etcd_lock_service,
+    &etcd_election_service,
     &etcd_health_service,
     NULL,
 };
@@ -17,29 +23,86 @@ static const struct etcd_service *const all_services[] = {
 struct etcd_services *etcd_services_new(struct kvapp_node *node)
 {
     struct etcd_services *services = memory_new(1, sizeof *services);
-    services->node = node;
+    etcd_submitter_init(&services->submitter, node);
+    etcd_watches_init(&services->watches, node);
+    list_init(&services->lasting);
     return services;
 }
 
 void etcd_services_free(struct etcd_services *services)
 {
+    etcd_watches_done(&services->watches);
+    etcd_submitter_done(&services->submitter);
+    buf_done(&services->piece);
     free(services);
+}
+
+struct etcd_services *etcd_services_of(const struct kvapp_node *node)
+{
+    return node->front->etcd->services;
+}
+
+bool etcd_lasting_begin(struct etcd_lasting *lasting, struct etcd_call *call)
+{
+    if (lasting->call != NULL) {
+        return false;
+    }
+    lasting->call = call;
+    list_init(&lasting->link);
+    list_push(&etcd_services_of(call->node)->lasting, &lasting->link);
+    return true;
+}
+
+void etcd_lasting_end(struct etcd_lasting *lasting)
+{
+    if (lasting->call != NULL) {
+        list_remove(&lasting->link);
+    }
+}
+
+static void end_lasting(struct etcd_services *services, enum etcd_error error)
+{
+    for (struct list *at = services->lasting.next; at != &services->lasting; at = at->next) {
+        struct etcd_call *call = CONTAINER_OF(at, struct etcd_lasting, link)->call;
+        if (error != ETCD_ERR_NO_LEADER || call->needs_leader) {
+            (void)etcd_fail(call, error);
+        }
+    }
 }
 
 void etcd_services_step(struct kvapp_node *node)
 {
-    (void)node;
+    struct etcd_services *services = etcd_services_of(node);
+    if (node->shared.state != NODE_SERVING) {
+        etcd_services_stop(node);
+        return;
+    }
+    etcd_submitter_step(&services->submitter);
+    if (!list_empty(&services->lasting)) {
+        if (etcd_lacks_leader(node)) {
+            end_lasting(services, ETCD_ERR_NO_LEADER);
+        }
+        etcd_watches_step(&services->watches);
+    }
+    buf_clear(&services->piece);
+    buf_shrink(&services->piece, PIECE_KEPT);
 }
 
 uint64_t etcd_services_next_us(const struct kvapp_node *node)
 {
-    (void)node;
-    return UINT64_MAX;
+    const struct etcd_services *services = etcd_services_of(node);
+    const uint64_t progress_ms = services->watches.progress_ms;
+    const uint64_t later_ms = services->submitter.later_ms;
+    const uint64_t next_ms = progress_ms < later_ms ? progress_ms : later_ms;
+    return next_ms == UINT64_MAX ? UINT64_MAX : next_ms * 1000;
 }
 
 void etcd_services_stop(struct kvapp_node *node)
 {
-    (void)node;
+    struct etcd_services *services = etcd_services_of(node);
+    end_lasting(services, ETCD_ERR_STOPPED);
+    etcd_submitter_stop(&services->submitter);
+    services->watches.progress_ms = UINT64_MAX;
 }
 
 const struct etcd_method *etcd_method_named(struct slice path)

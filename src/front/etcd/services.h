@@ -3,11 +3,19 @@
 #define FRONT_ETCD_SERVICES_H
 
 #include "front/etcd/call.h"
+#include "front/etcd/submit.h"
+#include "front/etcd/watch/watches.h"
 
-struct etcd_services; /* node->front->etcd->services */
+struct etcd_services {
+    struct etcd_submitter submitter;
+    struct etcd_watches watches;
+    struct list lasting; /* struct etcd_lasting */
+    struct buf piece;    /* a piece of a response, while it is made */
+};
 
 struct etcd_services *etcd_services_new(struct kvapp_node *node);
 void etcd_services_free(struct etcd_services *services);
+struct etcd_services *etcd_services_of(const struct kvapp_node *node);
 
 /* These do for the services what etcd_front.h says. */
 void etcd_services_step(struct kvapp_node *node);
@@ -16,5 +24,22 @@ void etcd_services_stop(struct kvapp_node *node);
 
 /* Returns the method with this path of gRPC, or NULL. */
 const struct etcd_method *etcd_method_named(struct slice path);
+
+/* A call that may stay open for ever, such as a stream of watches. The server ends it when it
+ * stops, and when it lacks a leader that the call needs. A zeroed struct has not begun. */
+struct etcd_lasting {
+    struct list link;
+    struct etcd_call *call;
+};
+
+/* Returns false if it has begun before. */
+bool etcd_lasting_begin(struct etcd_lasting *lasting, struct etcd_call *call);
+void etcd_lasting_end(struct etcd_lasting *lasting);
+
+extern const struct etcd_service etcd_kv_service;
+extern const struct etcd_service etcd_lease_service;
+extern const struct etcd_service etcd_watch_service;
+extern const struct etcd_service etcd_lock_service;
+extern const struct etcd_service etcd_election_service;
 
 #endif

@@ -1,12 +1,33 @@
 /*
  * Hands the requests of etcd's calls to the node, at any member: a follower forwards writes, and a
- * request that was certainly not logged waits for a leader and is sent again.
+ * request that was certainly not logged waits for a leader and is sent again. Calls that wait for
+ * something else, or work in steps, also continue from here.
  */
 #ifndef FRONT_ETCD_SUBMIT_H
 #define FRONT_ETCD_SUBMIT_H
 
+#include "etcd/calls.h"
 #include "front/etcd/call.h"
+#include "front/etcd/status.h"
 #include "node/request.h"
+
+struct map;
+
+struct etcd_submitter {
+    /* Reads have a caller of their own, or they would wait for the writes of other clients. */
+    struct caller writes;
+    struct caller reads;
+    struct list due;   /* what continues in the next step */
+    struct list later; /* what waits for a time */
+    uint64_t later_ms; /* the earliest of these times; UINT64_MAX: none */
+    struct buf scratch;
+};
+
+void etcd_submitter_init(struct etcd_submitter *submitter, struct kvapp_node *node);
+void etcd_submitter_done(struct etcd_submitter *submitter);
+void etcd_submitter_step(struct etcd_submitter *submitter);
+/* Ends the calls that wait here. */
+void etcd_submitter_stop(struct etcd_submitter *submitter);
 
 /* Gets a reply with status 0. It is not called if the call is over, or ends with an error of the
  * node, such as "no leader". */
@@ -15,8 +36,28 @@ typedef void etcd_on_reply(struct etcd_call *call, const struct reply *reply);
 /* Submits a read or a write. The command is copied. A call may have several at a time. */
 void etcd_submit(struct etcd_call *call, const struct command *command, etcd_on_reply *on_reply);
 
-/* Calls on_reply when this server has applied all that is committed now. kv_map works in it. */
+/* Checks a request of the keyspace and the caller's rights for it, and submits it. Returns false if
+ * it has ended the call instead. */
+bool etcd_submit_request(struct etcd_call *call, enum etcd_kind kind, struct slice request,
+                         etcd_on_reply *on_reply);
+/* Submits a Txn that writes, on behalf of no call. Nobody learns whether it takes effect. */
+void etcd_submit_cleanup(struct kvapp_node *node, struct slice txn);
+/* Decodes the reply to such a request. Returns false if it has ended the call with an error. */
+bool etcd_take_reply(struct etcd_call *call, const struct reply *reply,
+                     struct etcd_reply *ret_reply);
+/* An etcd_on_reply that ends the call with the response or the error. */
+void etcd_pass_reply(struct etcd_call *call, const struct reply *reply);
+
+/* Returns the state, or NULL while an entry has paused or a snapshot is loaded. */
+const struct map *etcd_map(const struct kvapp_node *node);
+
+/* These call on_reply with an empty reply, and etcd_map works in it. The first one waits until this
+ * server has applied all that is committed now. The second one waits for a later turn. */
 void etcd_await_present(struct etcd_call *call, etcd_on_reply *on_reply);
+void etcd_await_turn(struct etcd_call *call, uint64_t delay_ms, etcd_on_reply *on_reply);
+
+/* Whether this server has known no leader for three election timeouts. */
+bool etcd_lacks_leader(const struct kvapp_node *node);
 
 /* Appends the field `header` that each response begins with. */
 void etcd_put_header(const struct kvapp_node *node, int64_t revision, struct buf *out);
@@ -24,5 +65,10 @@ void etcd_put_header(const struct kvapp_node *node, int64_t revision, struct buf
 /* Sends a response, which is the header and then `fields`. etcd_respond also ends the call. */
 void etcd_send(struct etcd_call *call, int64_t revision, struct slice fields);
 void etcd_respond(struct etcd_call *call, int64_t revision, struct slice fields);
+/* Sends the header of a response whose fields have `size` bytes: etcd_call_send_more takes them. */
+void etcd_send_header(struct etcd_call *call, int64_t revision, size_t size);
+
+/* Ends the call if `error` is one, and returns whether it is. */
+bool etcd_fail(struct etcd_call *call, enum etcd_error error);
 
 #endif

@@ -1,0 +1,228 @@
+/*
+ * The service KV. Writes and transactions are commands of the state machine. A Range reads the
+ * state directly, piece by piece while its client takes the answer (etcd/range.h).
+ */
+#include "front/etcd/services.h"
+
+#include "base/protobuf.h"
+#include "etcd/keyspace.h"
+#include "etcd/range.h"
+#include "front/etcd/rights.h"
+
+enum {
+    PIECE_SIZE = 256 * 1024,
+    SWEPT_POLL_MS = 10,
+    STREAM_RANGE_RESPONSE = 1,
+};
+enum { COMPACT_REVISION = 1, COMPACT_PHYSICAL };
+
+/* ---- Range and RangeStream ---- */
+
+struct range_call {
+    struct etcd_range *range;
+    struct buf first; /* the first piece of a large answer, while its size is not known */
+    bool has_begun;
+    etcd_on_reply *on_room; /* how the call continues when it has room; NULL: it does not wait */
+};
+
+static bool has_failed(struct etcd_call *call, struct etcd_progress progress)
+{
+    struct range_call *state = call->state;
+    if (state->has_begun && progress.error != ETCD_OK) {
+        /* The revision was there when the call began, so the client should repeat it. */
+        etcd_call_finish(call, CALL_UNAVAILABLE,
+                         "the revision was compacted while the answer was sent");
+        return true;
+    }
+    state->has_begun = true;
+    return etcd_fail(call, progress.error);
+}
+
+static struct etcd_progress read_piece(struct etcd_call *call, struct slice *ret_piece)
+{
+    const struct range_call *state = call->state;
+    struct buf *piece = &etcd_services_of(call->node)->piece;
+    buf_clear(piece);
+    const struct etcd_progress progress =
+        etcd_range_step(state->range, etcd_map(call->node), PIECE_SIZE, piece);
+    *ret_piece = buf_slice(piece);
+    return progress;
+}
+
+static void continue_or_finish(struct etcd_call *call, bool is_done, etcd_on_reply *step)
+{
+    struct range_call *state = call->state;
+    if (is_done) {
+        etcd_call_finish(call, CALL_OK, NULL);
+    } else if (etcd_call_has_room(call)) {
+        etcd_await_turn(call, 0, step);
+    } else {
+        state->on_room = step;
+    }
+}
+
+static void on_range_room(struct etcd_call *call)
+{
+    struct range_call *state = call->state;
+    if (state->on_room != NULL) {
+        etcd_await_turn(call, 0, state->on_room);
+        state->on_room = NULL;
+    }
+}
+
+static void send_rest(struct etcd_call *call, const struct reply *reply)
+{
+    (void)reply;
+    struct slice piece;
+    const struct etcd_progress progress = read_piece(call, &piece);
+    if (!has_failed(call, progress)) {
+        etcd_call_send_more(call, piece);
+        continue_or_finish(call, progress.is_done, send_rest);
+    }
+}
+
+/* gRPC puts the size of a message before its bytes. */
+static void measure(struct etcd_call *call, const struct reply *reply)
+{
+    (void)reply;
+    struct range_call *state = call->state;
+    const struct etcd_progress progress = etcd_range_measure(state->range, etcd_map(call->node));
+    if (has_failed(call, progress)) {
+        return;
+    }
+    if (!progress.is_done) {
+        etcd_await_turn(call, 0, measure);
+    } else {
+        etcd_send_header(call, progress.revision, progress.size);
+        etcd_call_send_more(call, buf_slice(&state->first));
+        buf_done(&state->first);
+        continue_or_finish(call, false, send_rest);
+    }
+}
+
+static void send_first(struct etcd_call *call, const struct reply *reply)
+{
+    (void)reply;
+    struct range_call *state = call->state;
+    struct slice piece;
+    const struct etcd_progress progress = read_piece(call, &piece);
+    if (has_failed(call, progress)) {
+        return;
+    }
+    if (progress.is_done) {
+        etcd_respond(call, progress.revision, piece);
+    } else {
+        buf_append_slice(&state->first, piece);
+        etcd_await_turn(call, 0, measure);
+    }
+}
+
+static void stream_piece(struct etcd_call *call, const struct reply *reply)
+{
+    (void)reply;
+    struct slice piece;
+    const struct etcd_progress progress = read_piece(call, &piece);
+    if (etcd_fail(call, progress.error)) {
+        return;
+    }
+    if (piece.size > 0 || progress.is_done) {
+        struct buf message = {0};
+        const size_t begin = protobuf_begin(&message, STREAM_RANGE_RESPONSE);
+        if (progress.is_done) {
+            etcd_put_header(call->node, progress.revision, &message);
+        }
+        buf_append_slice(&message, piece);
+        protobuf_end(&message, begin);
+        etcd_call_send(call, buf_slice(&message));
+        buf_done(&message);
+    }
+    continue_or_finish(call, progress.is_done, stream_piece);
+}
+
+static void on_range(struct etcd_call *call, struct slice request)
+{
+    struct range_call *state = call->state;
+    struct etcd_summary summary;
+    if (etcd_fail(call, etcd_request_check(ETCD_RANGE, request, &summary)) ||
+        etcd_fail(call, etcd_rights_for_request(call, ETCD_RANGE, request))) {
+        return;
+    }
+    state->range = etcd_range_new(request);
+    etcd_on_reply *first_step = call->method->returns_stream ? stream_piece : send_first;
+    if (call->method->returns_stream && !etcd_range_is_plain(state->range)) {
+        etcd_call_finish(call, CALL_UNIMPLEMENTED,
+                         "RangeStream neither sorts nor filters by revisions: use Range");
+    } else if (!summary.is_serializable) {
+        etcd_await_present(call, first_step);
+    } else if (etcd_map(call->node) == NULL) {
+        etcd_await_turn(call, 0, first_step);
+    } else {
+        first_step(call, NULL);
+    }
+}
+
+static void free_range(struct etcd_call *call)
+{
+    struct range_call *state = call->state;
+    etcd_range_free(state->range);
+    buf_done(&state->first);
+}
+
+/* ---- writes ---- */
+
+static void on_put(struct etcd_call *call, struct slice request)
+{
+    (void)etcd_submit_request(call, ETCD_PUT, request, etcd_pass_reply);
+}
+
+static void on_delete_range(struct etcd_call *call, struct slice request)
+{
+    (void)etcd_submit_request(call, ETCD_DELETE_RANGE, request, etcd_pass_reply);
+}
+
+static void on_txn(struct etcd_call *call, struct slice request)
+{
+    (void)etcd_submit_request(call, ETCD_TXN, request, etcd_pass_reply);
+}
+
+static void respond_when_swept(struct etcd_call *call, const struct reply *reply)
+{
+    (void)reply;
+    const struct map *map = etcd_map(call->node);
+    if (etcd_is_swept(map, *(const int64_t *)call->state)) {
+        etcd_respond(call, etcd_revision(map), slice_of(NULL, 0));
+    } else {
+        etcd_await_turn(call, SWEPT_POLL_MS, respond_when_swept);
+    }
+}
+
+static void await_sweep(struct etcd_call *call, const struct reply *reply)
+{
+    struct etcd_reply decoded;
+    if (etcd_take_reply(call, reply, &decoded)) {
+        etcd_await_turn(call, 0, respond_when_swept);
+    }
+}
+
+static void on_compact(struct etcd_call *call, struct slice request)
+{
+    *(int64_t *)call->state = (int64_t)protobuf_number(request, COMPACT_REVISION);
+    const bool is_physical = protobuf_number(request, COMPACT_PHYSICAL) != 0;
+    (void)etcd_submit_request(call, ETCD_COMPACT, request,
+                              is_physical ? await_sweep : etcd_pass_reply);
+}
+
+#define READS_RANGE                                                                                \
+    .state_size = sizeof(struct range_call), .on_message = on_range, .on_room = on_range_room,     \
+    .on_free = free_range
+
+static const struct etcd_method methods[] = {
+    {.path = "/etcdserverpb.KV/Range", READS_RANGE},
+    {.path = "/etcdserverpb.KV/Put", .on_message = on_put},
+    {.path = "/etcdserverpb.KV/Txn", .on_message = on_txn},
+    {.path = "/etcdserverpb.KV/DeleteRange", .on_message = on_delete_range},
+    {.path = "/etcdserverpb.KV/RangeStream", .returns_stream = true, READS_RANGE},
+    {.path = "/etcdserverpb.KV/Compact", .state_size = sizeof(int64_t), .on_message = on_compact},
+};
+
+const struct etcd_service etcd_kv_service = {methods, sizeof methods / sizeof methods[0]};

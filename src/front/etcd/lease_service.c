@@ -1,0 +1,186 @@
+/*
+ * The service Lease. Keepalives are logged like grants, so every server knows when a lease ends,
+ * and a new leader has nothing to guess.
+ */
+#include "front/etcd/services.h"
+
+#include "base/protobuf.h"
+#include "etcd/keyspace.h"
+#include "front/etcd/rights.h"
+#include "node/node.h"
+
+enum { LISTED_PER_STEP = 5000 };
+
+enum { ASKED_ID = 1, ASKED_KEYS };
+enum { LEFT_ID = 2, LEFT_TTL, LEFT_GRANTED_TTL, LEFT_KEYS };
+enum { LIST_LEASES = 2, STATUS_ID = 1 };
+
+static void on_grant(struct etcd_call *call, struct slice request)
+{
+    (void)etcd_submit_request(call, ETCD_LEASE_GRANT, request, etcd_pass_reply);
+}
+
+static void on_revoke(struct etcd_call *call, struct slice request)
+{
+    (void)etcd_submit_request(call, ETCD_LEASE_REVOKE, request, etcd_pass_reply);
+}
+
+/* ---- LeaseKeepAlive ---- */
+
+struct keep_alives {
+    struct etcd_lasting lasting;
+    size_t unanswered;
+    bool has_last;
+};
+
+static void finish_if_answered(struct etcd_call *call)
+{
+    const struct keep_alives *state = call->state;
+    if (state->has_last && state->unanswered == 0) {
+        etcd_call_finish(call, CALL_OK, NULL);
+    }
+}
+
+static void on_kept_alive(struct etcd_call *call, const struct reply *reply)
+{
+    struct keep_alives *state = call->state;
+    struct etcd_reply decoded;
+    if (etcd_take_reply(call, reply, &decoded)) {
+        etcd_send(call, decoded.revision, decoded.fields);
+        state->unanswered--;
+        finish_if_answered(call);
+    }
+}
+
+static void on_keep_alive(struct etcd_call *call, struct slice request)
+{
+    struct keep_alives *state = call->state;
+    (void)etcd_lasting_begin(&state->lasting, call);
+    state->unanswered++;
+    (void)etcd_submit_request(call, ETCD_LEASE_KEEP_ALIVE, request, on_kept_alive);
+}
+
+static void on_last_keep_alive(struct etcd_call *call)
+{
+    ((struct keep_alives *)call->state)->has_last = true;
+    finish_if_answered(call);
+}
+
+static void free_keep_alives(struct etcd_call *call)
+{
+    etcd_lasting_end(&((struct keep_alives *)call->state)->lasting);
+}
+
+/* ---- LeaseTimeToLive and LeaseLeases, whose long lists grow in steps ---- */
+
+struct listing {
+    int64_t id; /* the lease that was asked for, or the last one that is listed */
+    bool with_keys;
+    struct buf last_key;
+    struct buf fields;
+};
+
+static void list_keys(struct etcd_call *call, const struct reply *reply)
+{
+    (void)reply;
+    struct listing *state = call->state;
+    const struct map *map = etcd_map(call->node);
+    struct etcd_lease_walk walk;
+    struct slice key;
+    etcd_lease_keys_begin(&walk, map, state->id, buf_slice(&state->last_key));
+    for (int count = 1; state->with_keys && etcd_lease_keys_next(&walk, &key); count++) {
+        if (etcd_fail(call, etcd_rights_to_read(call, key, slice_of(NULL, 0)))) {
+            return;
+        }
+        protobuf_put_message(&state->fields, LEFT_KEYS, key);
+        if (count == LISTED_PER_STEP) {
+            buf_clear(&state->last_key);
+            buf_append_slice(&state->last_key, key);
+            etcd_await_turn(call, 0, list_keys);
+            return;
+        }
+    }
+    etcd_respond(call, etcd_revision(map), buf_slice(&state->fields));
+}
+
+static void tell_time_left(struct etcd_call *call, const struct reply *reply)
+{
+    struct listing *state = call->state;
+    struct etcd_lease lease = {0};
+    const int64_t left =
+        etcd_lease_find(etcd_map(call->node), state->id, &lease)
+            ? etcd_lease_seconds_left(&lease, cluster_clock_now_ms(&call->node->clock))
+            : -1;
+    protobuf_put_number(&state->fields, LEFT_ID, (uint64_t)state->id);
+    protobuf_put_number(&state->fields, LEFT_TTL, (uint64_t)left);
+    protobuf_put_number(&state->fields, LEFT_GRANTED_TTL, (uint64_t)lease.ttl);
+    list_keys(call, reply);
+}
+
+static void on_time_to_live(struct etcd_call *call, struct slice request)
+{
+    struct listing *state = call->state;
+    state->id = (int64_t)protobuf_number(request, ASKED_ID);
+    state->with_keys = protobuf_number(request, ASKED_KEYS) != 0;
+    if (!etcd_fail(call, etcd_rights_of_user(call))) {
+        etcd_await_present(call, tell_time_left);
+    }
+}
+
+static void list_leases(struct etcd_call *call, const struct reply *reply)
+{
+    (void)reply;
+    struct listing *state = call->state;
+    const struct map *map = etcd_map(call->node);
+    struct etcd_lease_walk walk;
+    struct etcd_lease lease;
+    etcd_leases_begin(&walk, map, state->id);
+    for (int count = 1; etcd_leases_next(&walk, &lease); count++) {
+        const size_t begin = protobuf_begin(&state->fields, LIST_LEASES);
+        protobuf_put_number(&state->fields, STATUS_ID, (uint64_t)lease.id);
+        protobuf_end(&state->fields, begin);
+        if (count == LISTED_PER_STEP) {
+            state->id = lease.id;
+            etcd_await_turn(call, 0, list_leases);
+            return;
+        }
+    }
+    etcd_respond(call, etcd_revision(map), buf_slice(&state->fields));
+}
+
+static void on_leases(struct etcd_call *call, struct slice request)
+{
+    (void)request;
+    if (!etcd_fail(call, etcd_rights_of_user(call))) {
+        etcd_await_present(call, list_leases);
+    }
+}
+
+static void free_listing(struct etcd_call *call)
+{
+    struct listing *state = call->state;
+    buf_done(&state->last_key);
+    buf_done(&state->fields);
+}
+
+static const struct etcd_method methods[] = {
+    {.path = "/etcdserverpb.Lease/LeaseGrant", .on_message = on_grant},
+    {.path = "/etcdserverpb.Lease/LeaseRevoke", .on_message = on_revoke},
+    {.path = "/etcdserverpb.Lease/LeaseKeepAlive",
+     .takes_stream = true,
+     .returns_stream = true,
+     .state_size = sizeof(struct keep_alives),
+     .on_message = on_keep_alive,
+     .on_last_message = on_last_keep_alive,
+     .on_free = free_keep_alives},
+    {.path = "/etcdserverpb.Lease/LeaseTimeToLive",
+     .state_size = sizeof(struct listing),
+     .on_message = on_time_to_live,
+     .on_free = free_listing},
+    {.path = "/etcdserverpb.Lease/LeaseLeases",
+     .state_size = sizeof(struct listing),
+     .on_message = on_leases,
+     .on_free = free_listing},
+};
+
+const struct etcd_service etcd_lease_service = {methods, sizeof methods / sizeof methods[0]};

@@ -1,0 +1,249 @@
+#include "front/etcd/lock/contest.h"
+
+#include "base/protobuf.h"
+#include "etcd/messages.h"
+
+#include <inttypes.h>
+
+enum { DEFAULT_TTL = 60 };
+
+enum { ENTER_NAME = 1, ENTER_LEASE, ENTER_VALUE };
+enum { GRANT_TTL = 1, GRANTED_ID };
+enum { TXN_SUCCEEDED = 2, TXN_RESPONSES };
+enum { COMPARE_TARGET = 2, COMPARE_KEY, COMPARE_CREATE_REVISION = 5, COMPARE_MOD_REVISION };
+enum { OPERATION_OF_RANGE = 1, OPERATION_OF_PUT, OPERATION_OF_DELETE };
+enum { PUT_KEY = 1, PUT_VALUE, PUT_LEASE };
+enum {
+    RANGE_KEY = 1,
+    RANGE_END,
+    RANGE_LIMIT,
+    RANGE_REVISION,
+    RANGE_SORT_ORDER,
+    RANGE_SORT_TARGET,
+    RANGE_MAX_CREATE_REVISION = 13,
+    RANGE_KVS = 2,
+};
+
+/* ---- transactions ---- */
+
+static void put_compare(struct slice key, bool is_of_creation, int64_t revision, struct buf *txn)
+{
+    const size_t begin = protobuf_begin(txn, TXN_COMPARE);
+    protobuf_put_number(txn, COMPARE_TARGET, is_of_creation ? OF_CREATE : OF_MODIFY);
+    protobuf_put_bytes(txn, COMPARE_KEY, key);
+    protobuf_put_number(txn, is_of_creation ? COMPARE_CREATE_REVISION : COMPARE_MOD_REVISION,
+                        (uint64_t)revision);
+    protobuf_end(txn, begin);
+}
+
+void contest_if_created(struct slice key, int64_t revision, struct buf *txn)
+{
+    put_compare(key, true, revision, txn);
+}
+
+/* Frees `request`. */
+static void put_operation(uint32_t kind, struct buf *request, struct buf *txn)
+{
+    protobuf_put_head(txn, TXN_SUCCESS, protobuf_message_size(kind, request->size));
+    protobuf_put_message(txn, kind, buf_slice(request));
+    buf_done(request);
+}
+
+void contest_then_put(struct slice key, struct slice value, int64_t lease, struct buf *txn)
+{
+    struct buf request = {0};
+    protobuf_put_bytes(&request, PUT_KEY, key);
+    protobuf_put_bytes(&request, PUT_VALUE, value);
+    protobuf_put_number(&request, PUT_LEASE, (uint64_t)lease);
+    put_operation(OPERATION_OF_PUT, &request, txn);
+}
+
+static void then_use_key(uint32_t kind, struct slice key, struct buf *txn)
+{
+    struct buf request = {0};
+    protobuf_put_bytes(&request, RANGE_KEY, key);
+    put_operation(kind, &request, txn);
+}
+
+void contest_then_delete(struct slice key, struct buf *txn)
+{
+    then_use_key(OPERATION_OF_DELETE, key, txn);
+}
+
+void contest_set_range(struct slice name, struct buf *room, struct indexed_range *range)
+{
+    buf_append_slice(room, name);
+    buf_put_u8(room, '/');
+    buf_append_slice(room, name);
+    buf_put_u8(room, '/' + 1);
+    range->key = slice_of(room->data, name.size + 1);
+    range->end = slice_of(room->data + name.size + 1, name.size + 1);
+}
+
+/* Reads the first contender in an order of their age. `field` narrows the choice. */
+static void then_get_first(struct slice name, unsigned order, uint32_t field, int64_t revision,
+                           struct buf *txn)
+{
+    struct buf room = {0};
+    struct buf request = {0};
+    struct indexed_range range;
+    contest_set_range(name, &room, &range);
+    protobuf_put_bytes(&request, RANGE_KEY, range.key);
+    protobuf_put_bytes(&request, RANGE_END, range.end);
+    protobuf_put_number(&request, RANGE_LIMIT, 1);
+    protobuf_put_number(&request, RANGE_SORT_ORDER, order);
+    protobuf_put_number(&request, RANGE_SORT_TARGET, BY_CREATE);
+    protobuf_put_number(&request, field, (uint64_t)revision);
+    put_operation(OPERATION_OF_RANGE, &request, txn);
+    buf_done(&room);
+}
+
+void contest_then_get_winner(struct slice name, int64_t revision, struct buf *txn)
+{
+    then_get_first(name, ORDER_ASCEND, RANGE_REVISION, revision, txn);
+}
+
+void contest_submit(struct etcd_call *call, struct buf *txn, etcd_on_reply *on_reply)
+{
+    (void)etcd_submit_request(call, ETCD_TXN, buf_slice(txn), on_reply);
+    buf_done(txn);
+}
+
+void contest_pass_header(struct etcd_call *call, const struct reply *reply)
+{
+    struct etcd_reply txn;
+    if (etcd_take_reply(call, reply, &txn)) {
+        etcd_respond(call, txn.revision, slice_of(NULL, 0));
+    }
+}
+
+bool contest_has_succeeded(const struct etcd_reply *txn)
+{
+    return protobuf_number(txn->fields, TXN_SUCCEEDED) != 0;
+}
+
+struct slice contest_found(const struct etcd_reply *txn)
+{
+    const struct slice last = protobuf_bytes(txn->fields, TXN_RESPONSES);
+    return protobuf_bytes(protobuf_bytes(last, OPERATION_OF_RANGE), RANGE_KVS);
+}
+
+/* ---- a contender: lease ──► key ──► find the predecessor ⇄ wait until it changes ──► won ---- */
+
+static void on_predecessor(struct etcd_call *call, const struct reply *reply)
+{
+    struct contender *contender = call->state;
+    struct etcd_watches *watches = &etcd_services_of(call->node)->watches;
+    struct etcd_reply txn;
+    if (!etcd_take_reply(call, reply, &txn)) {
+        return;
+    }
+    const struct slice key = protobuf_bytes(contest_found(&txn), PAIR_KEY);
+    range_index_remove(&watches->index, &contender->awaited);
+    contender->is_asking = false;
+    if (!contest_has_succeeded(&txn)) {
+        etcd_call_finish(call, CALL_UNKNOWN, "mutex: session is expired");
+    } else if (key.size == 0) {
+        contender->entered = 0;
+        contender->on_won(call, txn.revision);
+    } else {
+        buf_clear(&contender->predecessor);
+        buf_append_slice(&contender->predecessor, key);
+        contender->awaited.key = buf_slice(&contender->predecessor);
+        etcd_watches_add(watches, etcd_map(call->node), &contender->awaited);
+    }
+}
+
+static void find_predecessor(struct contender *contender)
+{
+    struct buf txn = {0};
+    contender->is_asking = true;
+    contest_if_created(buf_slice(&contender->key), contender->created, &txn);
+    then_get_first(buf_slice(&contender->name), ORDER_DESCEND, RANGE_MAX_CREATE_REVISION,
+                   contender->created - 1, &txn);
+    contest_submit(contender->lasting.call, &txn, on_predecessor);
+}
+
+/* A read that is under way is executed later, and so sees the change. */
+static void on_change(struct indexed_range *range, int64_t first, int64_t last)
+{
+    (void)first;
+    (void)last;
+    struct contender *contender = CONTAINER_OF(range, struct contender, awaited);
+    if (!contender->is_asking && !contender->lasting.call->is_over) {
+        find_predecessor(contender);
+    }
+}
+
+static void on_entered(struct etcd_call *call, const struct reply *reply)
+{
+    struct contender *contender = call->state;
+    struct etcd_reply txn;
+    if (etcd_take_reply(call, reply, &txn)) {
+        contender->entered = txn.revision;
+        contender->created = (int64_t)protobuf_number(contest_found(&txn), PAIR_CREATE_REVISION);
+        find_predecessor(contender);
+    }
+}
+
+/* A client that repeats its call keeps its place, since the key is not created again. */
+static void put_key(struct etcd_call *call)
+{
+    struct contender *contender = call->state;
+    struct buf txn = {0};
+    buf_append_slice(&contender->key, buf_slice(&contender->name));
+    buf_print(&contender->key, "/%" PRIx64, (uint64_t)contender->lease);
+    const struct slice key = buf_slice(&contender->key);
+    contest_then_put(key, buf_slice(&contender->value), contender->lease, &txn);
+    then_use_key(OPERATION_OF_RANGE, key, &txn);
+    contest_submit(call, &txn, on_entered);
+}
+
+static void on_granted(struct etcd_call *call, const struct reply *reply)
+{
+    struct etcd_reply grant;
+    if (etcd_take_reply(call, reply, &grant)) {
+        ((struct contender *)call->state)->lease =
+            (int64_t)protobuf_number(grant.fields, GRANTED_ID);
+        put_key(call);
+    }
+}
+
+void contest_enter(struct etcd_call *call, struct slice request,
+                   void (*on_won)(struct etcd_call *call, int64_t revision))
+{
+    struct contender *contender = call->state;
+    (void)etcd_lasting_begin(&contender->lasting, call);
+    contender->on_won = on_won;
+    contender->awaited.on_change = on_change;
+    contender->lease = (int64_t)protobuf_number(request, ENTER_LEASE);
+    buf_append_slice(&contender->name, protobuf_bytes(request, ENTER_NAME));
+    buf_append_slice(&contender->value, protobuf_bytes(request, ENTER_VALUE));
+    if (contender->lease != 0) {
+        put_key(call);
+        return;
+    }
+    struct buf grant = {0};
+    protobuf_put_number(&grant, GRANT_TTL, DEFAULT_TTL);
+    (void)etcd_submit_request(call, ETCD_LEASE_GRANT, buf_slice(&grant), on_granted);
+    buf_done(&grant);
+}
+
+void contest_leave(struct etcd_call *call)
+{
+    struct contender *contender = call->state;
+    if (contender->entered != 0) {
+        /* The key stays if the client has meanwhile repeated its call, perhaps elsewhere. */
+        struct buf txn = {0};
+        put_compare(buf_slice(&contender->key), false, contender->entered, &txn);
+        contest_then_delete(buf_slice(&contender->key), &txn);
+        etcd_submit_cleanup(call->node, buf_slice(&txn));
+        buf_done(&txn);
+    }
+    range_index_remove(&etcd_services_of(call->node)->watches.index, &contender->awaited);
+    etcd_lasting_end(&contender->lasting);
+    buf_done(&contender->name);
+    buf_done(&contender->key);
+    buf_done(&contender->value);
+    buf_done(&contender->predecessor);
+}

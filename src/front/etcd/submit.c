@@ -1,0 +1,395 @@
+#include "front/etcd/submit.h"
+
+#include "base/memory.h"
+#include "base/protobuf.h"
+#include "front/etcd/rights.h"
+#include "front/etcd/services.h"
+#include "node/node.h"
+
+#include <stdlib.h>
+
+enum {
+    STEPS_PER_TURN = 8, /* of long reads, which take up to a millisecond each */
+    SCRATCH_KEPT = 64 * 1024,
+};
+
+/* A request, or without a command a call that waits for a later turn. */
+struct pending {
+    struct list link;
+    struct etcd_call *call; /* NULL: a cleanup */
+    etcd_on_reply *on_reply;
+    uint64_t due_ms;
+    uint64_t deadline_ms; /* for finding a leader */
+    enum kvapp_reads reads;
+    bool is_read;
+    uint32_t size;
+    uint8_t command[];
+};
+
+static struct etcd_submitter *submitter_of(const struct kvapp_node *node)
+{
+    return &etcd_services_of(node)->submitter;
+}
+
+static struct pending *pending_new(struct etcd_call *call, etcd_on_reply *on_reply,
+                                   struct slice command)
+{
+    struct pending *pending = memory_grow(NULL, sizeof *pending + command.size);
+    *pending = (struct pending){.call = call, .on_reply = on_reply, .size = (uint32_t)command.size};
+    list_init(&pending->link);
+    if (command.size > 0) {
+        memcpy(pending->command, command.data, command.size);
+    }
+    if (call != NULL) {
+        etcd_call_ref(call);
+    }
+    return pending;
+}
+
+static void pending_free(struct pending *pending)
+{
+    if (pending->call != NULL) {
+        etcd_call_unref(pending->call);
+    }
+    free(pending);
+}
+
+static bool is_unwanted(const struct pending *pending)
+{
+    return pending->call != NULL && pending->call->is_over;
+}
+
+/* ---- ending ---- */
+
+static enum etcd_error error_of(int status)
+{
+    switch (status) {
+    case KV_ERR_NOT_LEADER:
+    case KV_ERR_NO_LEADER:
+        return ETCD_ERR_NO_LEADER;
+    case KV_ERR_BUSY:
+        return ETCD_ERR_TOO_MANY_REQUESTS;
+    case KV_ERR_OUTCOME_UNKNOWN:
+        return ETCD_ERR_TIMEOUT_LEADER_FAILED;
+    case KV_ERR_TIMEOUT:
+        return ETCD_ERR_TIMEOUT;
+    case KV_ERR_STOPPED:
+        return ETCD_ERR_STOPPED;
+    case KV_ERR_FULL:
+        return ETCD_ERR_NO_SPACE;
+    case KV_ERR_REPLY_TOO_LARGE:
+        return ETCD_ERR_RESPONSE_TOO_LARGE;
+    default:
+        return ETCD_OK;
+    }
+}
+
+static void end(struct pending *pending, const struct result *result)
+{
+    struct etcd_call *call = pending->call;
+    const int status = result->reply.status;
+    if (call != NULL && !call->is_over) {
+        if (status == 0) {
+            pending->on_reply(call, &result->reply);
+        } else if (!etcd_fail(call, error_of(status))) {
+            etcd_call_finish(call, CALL_FAILED_PRECONDITION,
+                             result->sentence != NULL ? result->sentence
+                                                      : kvapp_err_sentence(status));
+        }
+    }
+    pending_free(pending);
+}
+
+static void end_with(struct pending *pending, int status)
+{
+    const struct result result = {.reply.status = status};
+    end(pending, &result);
+}
+
+/* ---- sending ---- */
+
+static void put_off(struct kvapp_node *node, struct pending *pending, uint64_t delay_ms)
+{
+    struct etcd_submitter *submitter = submitter_of(node);
+    if (node->shared.state == NODE_CLOSING) {
+        end_with(pending, KV_ERR_STOPPED);
+    } else if (delay_ms == 0) {
+        list_push(&submitter->due, &pending->link);
+        node->shared.more_work = true;
+    } else {
+        pending->due_ms = shared_now_ms(&node->shared) + delay_ms;
+        list_push(&submitter->later, &pending->link);
+        if (pending->due_ms < submitter->later_ms) {
+            submitter->later_ms = pending->due_ms;
+        }
+    }
+}
+
+/* The request was certainly not logged. */
+static void send_later(struct kvapp_node *node, struct pending *pending, int status)
+{
+    if (shared_now_ms(&node->shared) >= pending->deadline_ms || is_unwanted(pending)) {
+        end_with(pending, status);
+    } else {
+        put_off(node, pending, node->config.timing.heartbeat_ms);
+    }
+}
+
+static void on_result(struct caller *caller, const struct request *request,
+                      const struct result *result)
+{
+    struct kvapp_node *node = caller->node;
+    struct pending *pending = (struct pending *)(uintptr_t)request->id;
+    const int status = result->reply.status;
+    if (status == KV_ERR_NOT_LEADER && request->term != 0) {
+        /* The leader was lost with the command, perhaps after a long stall. */
+        pending->deadline_ms = leader_deadline_ms(&node->core, shared_now_ms(&node->shared));
+    }
+    if (status == KV_ERR_NOT_LEADER || status == KV_ERR_NO_LEADER || status == KV_ERR_BUSY) {
+        send_later(node, pending, status);
+    } else {
+        end(pending, result);
+    }
+}
+
+static void send_now(struct kvapp_node *node, struct pending *pending)
+{
+    struct etcd_submitter *submitter = submitter_of(node);
+    const struct slice command = slice_of(pending->command, pending->size);
+    if (node->shared.state != NODE_SERVING) {
+        end_with(pending, KV_ERR_STOPPED);
+        return;
+    }
+    if (pending->call != NULL && pending->call->needs_leader && etcd_lacks_leader(node)) {
+        end_with(pending, KV_ERR_NO_LEADER);
+        return;
+    }
+    const bool leads = raft_role(node->core.raft) == RAFT_LEADER;
+    const bool has_lease = leads && node->options.reads == KVAPP_READS_LEASE &&
+                           pending->reads == KVAPP_READS_LINEARIZABLE;
+    const struct request request = {
+        .caller = pending->is_read ? &submitter->reads : &submitter->writes,
+        .id = (uintptr_t)pending,
+        .started_us = io_now_us(node->io),
+        .size = pending->size,
+        .reads = has_lease ? KVAPP_READS_LEASE : pending->reads,
+        .is_read = pending->is_read,
+        .waits_for_outcome = true,
+        .waits_until_applied = true, /* A serializable read at this server then sees the write. */
+        .fails_without_leader = true,
+        .has_large_reply = true,
+    };
+    const bool is_forwarded = !leads && !pending->is_read;
+    if (is_forwarded && !node->shared.callbacks->forward(&request, command)) {
+        send_later(node, pending, KV_ERR_NO_LEADER);
+        return;
+    }
+    request_accept(&request);
+    if (!is_forwarded) {
+        request_submit(&request, command);
+    }
+    node->shared.more_work = true;
+}
+
+static void submit(struct kvapp_node *node, struct etcd_call *call, const struct command *command,
+                   enum kvapp_reads reads, etcd_on_reply *on_reply)
+{
+    struct buf *bytes = &submitter_of(node)->scratch;
+    command_encode(command, bytes);
+    struct pending *pending = pending_new(call, on_reply, buf_slice(bytes));
+    buf_clear(bytes);
+    buf_shrink(bytes, SCRATCH_KEPT);
+    pending->is_read = !operation_is_write(command->operation);
+    pending->reads = reads;
+    pending->deadline_ms = leader_deadline_ms(&node->core, shared_now_ms(&node->shared));
+    send_now(node, pending);
+}
+
+void etcd_submit(struct etcd_call *call, const struct command *command, etcd_on_reply *on_reply)
+{
+    submit(call->node, call, command, KVAPP_READS_LINEARIZABLE, on_reply);
+}
+
+static void submit_checked(struct kvapp_node *node, struct etcd_call *call, enum etcd_kind kind,
+                           struct slice request, const struct etcd_summary *summary,
+                           etcd_on_reply *on_reply)
+{
+    struct buf arguments = {0};
+    const uint64_t random = kind == ETCD_LEASE_GRANT ? io_random(node->io) : 0;
+    const struct command command =
+        etcd_call_make(etcd_call_for(kind, summary), request, random, &arguments);
+    submit(node, call, &command,
+           summary->is_serializable ? KVAPP_READS_STALE : KVAPP_READS_LINEARIZABLE, on_reply);
+    buf_done(&arguments);
+}
+
+bool etcd_submit_request(struct etcd_call *call, enum etcd_kind kind, struct slice request,
+                         etcd_on_reply *on_reply)
+{
+    struct etcd_summary summary;
+    if (etcd_fail(call, etcd_request_check(kind, request, &summary)) ||
+        etcd_fail(call, etcd_rights_for_request(call, kind, request))) {
+        return false;
+    }
+    submit_checked(call->node, call, kind, request, &summary, on_reply);
+    return !call->is_over;
+}
+
+void etcd_submit_cleanup(struct kvapp_node *node, struct slice txn)
+{
+    struct etcd_summary summary;
+    if (node->shared.state == NODE_SERVING &&
+        etcd_request_check(ETCD_TXN, txn, &summary) == ETCD_OK) {
+        submit_checked(node, NULL, ETCD_TXN, txn, &summary, NULL);
+    }
+}
+
+/* ---- waiting ---- */
+
+const struct map *etcd_map(const struct kvapp_node *node)
+{
+    return node->machine.kv == NULL || node->load.has_dropped_state ? NULL
+                                                                    : kv_map(node->machine.kv);
+}
+
+void etcd_await_present(struct etcd_call *call, etcd_on_reply *on_reply)
+{
+    static const struct command any_read = {.operation = OPERATION_COUNT};
+    etcd_submit(call, &any_read, on_reply);
+}
+
+void etcd_await_turn(struct etcd_call *call, uint64_t delay_ms, etcd_on_reply *on_reply)
+{
+    put_off(call->node, pending_new(call, on_reply, slice_of(NULL, 0)), delay_ms);
+}
+
+bool etcd_lacks_leader(const struct kvapp_node *node)
+{
+    return node->core.leader == 0 &&
+           shared_now_ms(&node->shared) >=
+               node->core.leaderless_ms + 3 * (uint64_t)node->config.timing.election_max_ms;
+}
+
+void etcd_submitter_init(struct etcd_submitter *submitter, struct kvapp_node *node)
+{
+    *submitter = (struct etcd_submitter){.later_ms = UINT64_MAX};
+    caller_init(&submitter->writes, node, on_result);
+    caller_init(&submitter->reads, node, on_result);
+    submitter->writes.has_many_clients = true;
+    submitter->writes.keeps_writes = true;
+    list_init(&submitter->due);
+    list_init(&submitter->later);
+}
+
+void etcd_submitter_done(struct etcd_submitter *submitter)
+{
+    CHECK(list_empty(&submitter->due) && list_empty(&submitter->later));
+    caller_done(&submitter->writes);
+    caller_done(&submitter->reads);
+    buf_done(&submitter->scratch);
+}
+
+/* Sends requests again whose time has come, and makes the other calls due. */
+static void take_later(struct etcd_submitter *submitter, uint64_t now_ms)
+{
+    struct kvapp_node *node = submitter->writes.node;
+    struct list waiting;
+    list_init(&waiting);
+    list_move(&waiting, &submitter->later);
+    submitter->later_ms = UINT64_MAX;
+    for (struct list *at; (at = list_pop(&waiting)) != NULL;) {
+        struct pending *pending = CONTAINER_OF(at, struct pending, link);
+        if (is_unwanted(pending)) {
+            pending_free(pending);
+        } else if (pending->due_ms > now_ms) {
+            put_off(node, pending, pending->due_ms - now_ms);
+        } else if (pending->size > 0) {
+            send_now(node, pending);
+        } else {
+            put_off(node, pending, 0);
+        }
+    }
+}
+
+void etcd_submitter_step(struct etcd_submitter *submitter)
+{
+    struct kvapp_node *node = submitter->writes.node;
+    if (submitter->later_ms != UINT64_MAX && shared_now_ms(&node->shared) >= submitter->later_ms) {
+        take_later(submitter, shared_now_ms(&node->shared));
+    }
+    if (list_empty(&submitter->due) || etcd_map(node) == NULL) {
+        return;
+    }
+    for (int i = 0; i < STEPS_PER_TURN && !list_empty(&submitter->due); i++) {
+        end_with(CONTAINER_OF(list_pop(&submitter->due), struct pending, link), 0);
+    }
+    node->shared.more_work = node->shared.more_work || !list_empty(&submitter->due);
+}
+
+void etcd_submitter_stop(struct etcd_submitter *submitter)
+{
+    list_move(&submitter->due, &submitter->later);
+    submitter->later_ms = UINT64_MAX;
+    for (struct list *at; (at = list_pop(&submitter->due)) != NULL;) {
+        end_with(CONTAINER_OF(at, struct pending, link), KV_ERR_STOPPED);
+    }
+}
+
+/* ---- responding ---- */
+
+enum { FIELD_HEADER = 1 };
+enum { HEADER_CLUSTER_ID = 1, HEADER_MEMBER_ID, HEADER_REVISION, HEADER_RAFT_TERM };
+
+void etcd_put_header(const struct kvapp_node *node, int64_t revision, struct buf *out)
+{
+    const size_t begin = protobuf_begin(out, FIELD_HEADER);
+    protobuf_put_number(out, HEADER_CLUSTER_ID, node->cluster_id);
+    protobuf_put_number(out, HEADER_MEMBER_ID, node->config.id);
+    protobuf_put_number(out, HEADER_REVISION, (uint64_t)revision);
+    protobuf_put_number(out, HEADER_RAFT_TERM, raft_term(node->core.raft));
+    protobuf_end(out, begin);
+}
+
+void etcd_send_header(struct etcd_call *call, int64_t revision, size_t size)
+{
+    struct buf *header = &submitter_of(call->node)->scratch;
+    etcd_put_header(call->node, revision, header);
+    etcd_call_send_begin(call, header->size + size);
+    etcd_call_send_more(call, buf_slice(header));
+    buf_clear(header);
+}
+
+void etcd_send(struct etcd_call *call, int64_t revision, struct slice fields)
+{
+    etcd_send_header(call, revision, fields.size);
+    etcd_call_send_more(call, fields);
+}
+
+void etcd_respond(struct etcd_call *call, int64_t revision, struct slice fields)
+{
+    etcd_send(call, revision, fields);
+    etcd_call_finish(call, CALL_OK, NULL);
+}
+
+bool etcd_fail(struct etcd_call *call, enum etcd_error error)
+{
+    if (error != ETCD_OK) {
+        etcd_call_finish(call, etcd_error_code(error), etcd_error_text(error));
+    }
+    return error != ETCD_OK;
+}
+
+bool etcd_take_reply(struct etcd_call *call, const struct reply *reply,
+                     struct etcd_reply *ret_reply)
+{
+    *ret_reply = etcd_reply_decode(reply->data);
+    return !etcd_fail(call, ret_reply->error);
+}
+
+void etcd_pass_reply(struct etcd_call *call, const struct reply *reply)
+{
+    struct etcd_reply decoded;
+    if (etcd_take_reply(call, reply, &decoded)) {
+        etcd_respond(call, decoded.revision, decoded.fields);
+    }
+}

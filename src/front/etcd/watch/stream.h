@@ -1,0 +1,82 @@
+/*
+ * One call of Watch, which carries any number of watches.
+ *
+ * The revision in a header promises that the watch has got every event up to it: clients continue
+ * behind it when they reconnect. So all events of a revision are in one message, and a message
+ * about progress is only sent for watches that are not behind.
+ */
+#ifndef FRONT_ETCD_WATCH_STREAM_H
+#define FRONT_ETCD_WATCH_STREAM_H
+
+#include "front/etcd/services.h"
+
+enum watch_response_field {
+    WATCH_ID = 2,
+    WATCH_CREATED,
+    WATCH_CANCELED,
+    WATCH_COMPACT_REVISION,
+    WATCH_CANCEL_REASON,
+    WATCH_FRAGMENT,
+};
+
+struct watch {
+    struct indexed_range range;
+    struct watch_stream *stream;
+    struct hash_node node;   /* in stream->by_id */
+    struct list link;        /* in stream->all */
+    struct list behind_link; /* in stream->behind, while `next` is not 0 */
+    int64_t id;
+    int64_t start; /* The client wants no earlier revision. */
+    int64_t next;  /* the first revision that may have events to send; 0: none has */
+    int64_t last;  /* the last one */
+    bool omits_puts;
+    bool omits_deletes;
+    bool with_prev_kv;
+    bool may_fragment;
+    bool wants_progress;
+    bool has_sent; /* events, since the last notification of progress was due */
+    uint8_t range_bytes[];
+};
+
+/* A revision with more events than one step may send. Nothing else is sent meanwhile. */
+struct long_revision {
+    struct watch *watch; /* whose `next` it is; NULL: there is none */
+    int64_t compacted;   /* etcd_compacted when it began */
+    uint64_t sub;        /* the change to continue with */
+    size_t size;         /* of the events so far, while the message is measured */
+    bool is_measured;
+};
+
+struct watch_stream {
+    struct etcd_lasting lasting;
+    struct etcd_watches *watches;
+    struct list link;       /* in watches->streams */
+    struct list ready_link; /* in watches->ready */
+    struct list all;
+    struct list behind;
+    struct hash_table by_id;
+    int64_t next_id;
+    struct long_revision long_revision;
+    bool owes_progress;
+
+    /* Requests wait here, each with its size. A new watch must begin behind all that was
+     * acknowledged before its request, so it waits until the state is known to have that. */
+    struct buf requests;
+    size_t confirmed;  /* bytes of the requests for which it is known */
+    size_t confirming; /* bytes for which it will be known next; 0: nobody is asked */
+};
+
+/* ---- stream.c ---- */
+
+void watch_stream_step(struct watch_stream *stream, const struct map *map);
+void watch_stream_notify_progress(struct watch_stream *stream);
+/* Tells the client that the watch has ended, and frees it. `compacted` is 0 if that is not why. */
+void watch_cancel(struct watch *watch, int64_t revision, int64_t compacted);
+
+/* ---- events.c ---- */
+
+/* Sends the next events of the stream's first watch that is behind. Returns false if the watch has
+ * to wait for a later turn. */
+bool watch_send_events(struct watch_stream *stream, const struct map *map);
+
+#endif
