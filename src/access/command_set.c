@@ -84,13 +84,28 @@ uint32_t access_categories(const struct command_row *row)
     }
     for (size_t i = 0; i < CATEGORIES; i++) {
         const char *group = row->categories == NULL ? categories[i].group : NULL;
-        const bool is_of_group = group != NULL && strcmp(row->group, group) == 0;
+        const bool is_of_group =
+            group != NULL && group[0] == row->group[0] && strcmp(row->group, group) == 0;
         bits |= (uint32_t)(is_of_group || (flags & categories[i].flag) != 0) << i;
     }
     return bits;
 }
 
 /* ---- commands ---- */
+
+/* Compares as strncasecmp does, if `lower` has no capital letters, but most names differ in the
+ * first letter and need no call. */
+static bool comes_before(const char *lower, struct slice name)
+{
+    for (size_t i = 0; i < name.size; i++) {
+        const int letter =
+            name.data[i] + (name.data[i] >= 'A' && name.data[i] <= 'Z' ? 'a' - 'A' : 0);
+        if (lower[i] != letter || letter == '\0') {
+            return lower[i] < letter;
+        }
+    }
+    return false;
+}
 
 /* Returns how many names come before this one. */
 static size_t place_of(const struct access_commands *commands, struct slice name)
@@ -100,8 +115,7 @@ static size_t place_of(const struct access_commands *commands, struct slice name
     while (from < to) {
         const size_t middle = from + (to - from) / 2;
         const char *other = commands->all[middle].name;
-        const int order = strncasecmp(other, (const char *)name.data, name.size);
-        if (order < 0) {
+        if (comes_before(other, name)) {
             from = middle + 1;
         } else {
             to = middle;

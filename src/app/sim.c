@@ -5,6 +5,7 @@
 #include "watch/scenes.h"
 
 #include <inttypes.h>
+#include <malloc.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -14,6 +15,7 @@ enum {
     SIM_USAGE = 2,
     SECONDS_DEFAULT = 10,
     JOBS_MAX = 64,
+    FREED_KEPT = 64 * 1024 * 1024,
 };
 
 static int refuse(const char *sentence)
@@ -173,6 +175,9 @@ int sim_main(const struct options *options)
     if (options_given(options, OPTION_SCENE) || options_given(options, OPTION_PORT)) {
         return refuse("--scene and --port belong to --watch, which shows a cluster on a web page");
     }
+    /* Each seed would otherwise get its memory from the system again, page by page. */
+    (void)mallopt(M_MMAP_THRESHOLD, FREED_KEPT / 2);
+    (void)mallopt(M_TRIM_THRESHOLD, 4 * FREED_KEPT);
     const struct trace trace = {.sink = print_trace, .context = stdout, .level = TRACE_DEBUG};
     bool alone = plan.first == plan.last && !plan.crash_points;
     if (options_number(options, OPTION_TRACE) != 0) {

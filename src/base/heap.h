@@ -37,6 +37,9 @@ void heap_push(struct heap *heap, struct heap_node *node, uint64_t key);
 void heap_remove(struct heap *heap, struct heap_node *node);
 
 /* The node with the smallest key, or NULL. */
-struct heap_node *heap_top(const struct heap *heap);
+static inline struct heap_node *heap_top(const struct heap *heap)
+{
+    return heap->count == 0 ? NULL : heap->nodes[0];
+}
 
 #endif

@@ -40,7 +40,6 @@ struct history_step {
     uint64_t a;
     uint64_t b;
     uint64_t mark; /* a hash of the step; the search adds these up to identify a set of steps */
-    bool placed;
 };
 
 struct tokens {

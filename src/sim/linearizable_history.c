@@ -25,10 +25,17 @@ struct choice { /* a step that was placed, and the key's state before it */
     bool free;    /* the step is a read that fits, so no other candidate needs to be tried */
 };
 
+struct neighbours {
+    size_t before;
+    size_t next;
+};
+
 struct search {
     struct history_step *steps; /* sorted by `began` */
     size_t count;
-    size_t first;    /* all steps before this one are placed */
+    /* The steps that are not placed, as a ring that begins and ends at `count`. A placed step keeps
+     * its neighbours, and steps return in the reverse order, so each finds its place again. */
+    struct neighbours *ring;
     size_t answered; /* steps with a reply that are not placed yet */
     struct choice *choices;
     size_t depth;
@@ -60,13 +67,21 @@ static bool cache_add(struct search *search, uint64_t key)
     return true;
 }
 
+/* Returns the next step that is not placed, if it began before the limit; otherwise search->count.
+ * The first one comes after search->count. */
+static size_t next_step(const struct search *search, size_t after, uint64_t limit)
+{
+    const size_t i = search->ring[after].next;
+    return i < search->count && search->steps[i].began < limit ? i : search->count;
+}
+
 /* Returns the earliest end of all unplaced steps. The next step to place must have begun before. */
 static uint64_t next_limit(const struct search *search)
 {
     uint64_t limit = UINT64_MAX;
-    for (size_t i = search->first; i < search->count && search->steps[i].began < limit; i++) {
+    for (size_t i = search->count; (i = next_step(search, i, limit)) < search->count;) {
         const struct history_step *step = &search->steps[i];
-        if (!step->placed && step->ended < limit) {
+        if (step->ended < limit) {
             limit = step->ended;
         }
     }
@@ -81,9 +96,9 @@ static size_t candidate(const struct search *search, size_t skip)
 {
     uint64_t limit = next_limit(search);
     for (int pass = 0; pass < 2; pass++) {
-        for (size_t i = search->first; i < search->count && search->steps[i].began < limit; i++) {
+        for (size_t i = search->count; (i = next_step(search, i, limit)) < search->count;) {
             const struct history_step *step = &search->steps[i];
-            if (!step->placed && (step->ended == UINT64_MAX) == (pass == 1) && skip-- == 0) {
+            if ((step->ended == UINT64_MAX) == (pass == 1) && skip-- == 0) {
                 return i;
             }
         }
@@ -100,7 +115,7 @@ static uint64_t mix(uint64_t hash, uint64_t state)
 
 static void place(struct search *search, size_t i, bool free, size_t tried)
 {
-    struct history_step *step = &search->steps[i];
+    const struct history_step *step = &search->steps[i];
     uint64_t state = history_step_result(step, search->state);
     search->choices[search->depth] =
         (struct choice){.step = i, .state = search->state, .tried = tried, .free = free};
@@ -108,10 +123,8 @@ static void place(struct search *search, size_t i, bool free, size_t tried)
     search->state = state;
     search->hash += step->mark;
     search->answered -= step->ended != UINT64_MAX;
-    step->placed = true;
-    while (search->first < search->count && search->steps[search->first].placed) {
-        search->first++;
-    }
+    search->ring[search->ring[i].before].next = search->ring[i].next;
+    search->ring[search->ring[i].next].before = search->ring[i].before;
 }
 
 /* Places a step, unless it contradicts the state, changes nothing, or leads to a visited state. */
@@ -138,10 +151,9 @@ static void place_free(struct search *search)
     while (placed) {
         placed = false;
         uint64_t limit = next_limit(search);
-        for (size_t i = search->first; i < search->count && search->steps[i].began < limit; i++) {
+        for (size_t i = search->count; (i = next_step(search, i, limit)) < search->count;) {
             const struct history_step *step = &search->steps[i];
-            if (!step->placed && history_step_is_read(step) &&
-                history_step_is_possible(step, search->state)) {
+            if (history_step_is_read(step) && history_step_is_possible(step, search->state)) {
                 place(search, i, true, 0);
                 placed = true;
             }
@@ -153,14 +165,12 @@ static void unplace(struct search *search)
 {
     search->depth--;
     const struct choice *choice = &search->choices[search->depth];
-    struct history_step *step = &search->steps[choice->step];
+    const struct history_step *step = &search->steps[choice->step];
     search->state = choice->state;
     search->hash -= step->mark;
     search->answered += step->ended != UINT64_MAX;
-    step->placed = false;
-    if (choice->step < search->first) {
-        search->first = choice->step;
-    }
+    search->ring[search->ring[choice->step].before].next = choice->step;
+    search->ring[search->ring[choice->step].next].before = choice->step;
 }
 
 /* Goes back to the last step that has untried alternatives. Returns false if there is none. */
@@ -213,7 +223,10 @@ static void check_key(struct simulation *simulation, size_t key, struct search *
     for (size_t i = 0; i < search->count; i++) {
         search->answered += search->steps[i].ended != UINT64_MAX;
     }
-    search->first = 0;
+    for (size_t i = 0; i <= search->count; i++) {
+        search->ring[i] = (struct neighbours){.before = i == 0 ? search->count : i - 1,
+                                              .next = i == search->count ? 0 : i + 1};
+    }
     search->depth = 0;
     search->state = 0;
     search->hash = 0;
@@ -241,6 +254,7 @@ void linearizable_history_check(struct simulation *simulation)
     const size_t steps_max = history_steps_count_max(simulation);
     search.steps = memory_new(steps_max, sizeof *search.steps);
     search.choices = memory_new(steps_max, sizeof *search.choices);
+    search.ring = memory_new(steps_max + 1, sizeof *search.ring);
     search.cache = memory_new((size_t)1 << CACHE_BITS, sizeof *search.cache);
     for (size_t key = 0; key < KEYS_ALL && !simulation_failed(simulation); key++) {
         if (key < workload->key_count || key >= KEY_COUNTERS) {
@@ -249,5 +263,6 @@ void linearizable_history_check(struct simulation *simulation)
     }
     free(search.steps);
     free(search.choices);
+    free(search.ring);
     free(search.cache);
 }
