@@ -1,29 +1,34 @@
 /*
  * Figures about the state. While a call is suspended, its changes must not be seen yet, and the
  * trees may be in the middle of a change. So these functions then return what was kept before the
- * call: figures of one moment.
+ * call. The counts may be some entries older than the applied index, its time and its digest.
  */
 #include "commands/users.h"
 #include "kv/state.h"
 
-void kv_keep_figures(struct kv *kv)
+void kv_keep_position(struct kv *kv)
 {
     CHECK(!kv->is_suspended);
+    kv->figures.applied = kv->store.map.applied;
+    kv->figures.time_ms = kv->store.map.time_ms;
+    kv->figures.digest = kv_digest(kv);
+    kv->figures.next_expiry_ms = map_next_expiry(&kv->store.map);
+    kv->figures.notify = kv->store.map.notify;
+}
+
+void kv_keep_figures(struct kv *kv)
+{
     const struct kv_figures before = kv->figures;
     const uint64_t digest = users_digest(&kv->store.map);
     const bool knows_users = before.knows_users && before.users_digest == digest;
     kv->figures = (struct kv_figures){
-        .applied = kv->store.map.applied,
-        .time_ms = kv->store.map.time_ms,
-        .digest = kv_digest(kv),
-        .next_expiry_ms = map_next_expiry(&kv->store.map),
         .memory = kv_memory(kv),
         .sessions = kv->sessions.count,
-        .notify = kv->store.map.notify,
         .needs_no_password = knows_users ? before.needs_no_password : kv_needs_no_password(kv),
         .knows_users = true,
         .users_digest = digest,
     };
+    kv_keep_position(kv);
     for (unsigned i = 0; i < kv->store.map.database_count; i++) {
         kv->figures.databases[i] = kv_database_counts(kv, i);
     }

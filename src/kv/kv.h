@@ -76,6 +76,8 @@ void kv_apply(struct kv *kv, uint64_t index, uint64_t time_ms, struct slice comm
  *                            └──goes on── kv_suspend(false) ◄──────────┘
  */
 void kv_keep_figures(struct kv *kv);
+/* A cheaper kv_keep_figures, which leaves out the counts, the memory and what is known of users. */
+void kv_keep_position(struct kv *kv);
 void kv_suspend(struct kv *kv, bool is_suspended);
 bool kv_is_suspended(const struct kv *kv);
 
@@ -97,7 +99,7 @@ void kv_query(struct kv *kv, const struct command *command, size_t reply_size_ma
  * query with KV_ERR_REPLY_TOO_LARGE. */
 void kv_limit_reply(struct kv *kv, size_t size);
 
-/* While a call is suspended, this is the index of the last kv_keep_figures: it may go back. */
+/* While a call is suspended, this is the last entry before the call. */
 uint64_t kv_applied_index(const struct kv *kv);
 
 /* Moves the applied index as if `count` entries without a command had been applied, all of the

@@ -145,7 +145,9 @@ static bool start(struct state_machine *machine, enum state_call call,
 {
     CHECK(machine->present == STATE_CALL_NONE);
     machine->is_query = call == STATE_CALL_QUERY;
-    if (!machine->has_figures) {
+    if (machine->has_figures) {
+        kv_keep_position(machine->kv); /* The applied index must not go back in a pause. */
+    } else {
         kv_keep_figures(machine->kv);
         machine->has_figures = true;
     }

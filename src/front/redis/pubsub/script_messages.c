@@ -96,7 +96,7 @@ bool script_messages_receive(struct kvapp_node *node, const struct publication *
 {
     struct script_messages *messages = messages_of(node);
     const struct message_id id = {publication->index, publication->number};
-    if (id.index <= messages->applied_index || id.index <= kv_applied_index(node->machine.kv)) {
+    if (id.index <= kv_applied_index(node->machine.kv)) {
         return id.index == 0;
     }
     if (messages->received.size - messages->received_at == RECEIVED_MAX * sizeof id) {
@@ -136,7 +136,6 @@ void script_messages_applied(struct kvapp_node *node, const struct entry *entry)
     const bool is_own = node->core.role == RAFT_LEADER && entry->term == raft_term(node->core.raft);
     struct reader reader = reader_of(entry_messages(entry->kind, entry->payload));
     struct publication publication = {.index = entry->index};
-    messages_of(node)->applied_index = entry->index;
     held_replies_release_scripts(&node->waits.queue);
     forward_release_scripts(node);
     for (; next_message(&reader, &publication); publication.number++) {

@@ -26,8 +26,6 @@ struct script_messages {
     struct buf received;
     size_t received_at;
     uint64_t forgotten_index; /* There were too many: all up to this entry count as received. */
-    /* The last applied entry with messages. While one pauses, kv_applied_index may be lower. */
-    uint64_t applied_index;
 };
 
 void script_messages_init(struct kvapp_node *node);
