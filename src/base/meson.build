@@ -3,7 +3,7 @@ base_lib = static_library(
     'address_list.c', 'assert.c', 'base64.c', 'bytes.c', 'edit_distance.c', 'err.c', 'extended.c',
     'glob.c', 'hash.c', 'hash_table.c', 'heap.c', 'heavy_hitters.c', 'histogram.c', 'json.c',
     'last_words.c', 'log_terms.c', 'memory.c', 'number.c', 'pause.c', 'prng.c', 'protobuf.c', 'secret.c',
-    'sorter.c', 'trace.c', 'utf8.c',
+    'relocation.c', 'sorter.c', 'trace.c', 'utf8.c',
     include_directories: inc,
     implicit_include_directories: false, # else <assert.h> of xxhash.h would be ours
     dependencies: [xxhash, openssl],

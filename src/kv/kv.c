@@ -99,6 +99,21 @@ bool kv_lazy_free_step(struct kv *kv, size_t nodes)
     return map_lazy_free_step(&kv->store.map, nodes);
 }
 
+bool kv_pack_step(struct kv *kv, struct kv_pack_cursor *cursor, struct relocation *relocation)
+{
+    CHECK(!kv->is_suspended);
+    if (cursor->database >= kv->store.map.database_count) {
+        return true;
+    }
+    struct items *items = &kv->store.map.databases[cursor->database].items;
+    items->known.is_found = false;
+    cursor->rank = elements_pack(&items->elements, cursor->rank, relocation);
+    if (cursor->rank == UINT64_MAX) {
+        *cursor = (struct kv_pack_cursor){.database = cursor->database + 1};
+    }
+    return false;
+}
+
 /* ---- entries ---- */
 
 /* Executes a write to the map. If the write has a session, sessions_admit has accepted it

@@ -57,6 +57,18 @@ void kv_drop_content(struct kv *kv);
  */
 bool kv_lazy_free_step(struct kv *kv, size_t nodes);
 
+struct relocation;
+
+/* Where kv_pack_step goes on. A zeroed struct is the beginning. */
+struct kv_pack_cursor {
+    unsigned database;
+    uint64_t rank;
+};
+
+/* Makes the next keys take less memory (elements_pack). Returns true behind the last key. Only
+ * kv_memory tells a difference. Entries may be applied between two steps. */
+bool kv_pack_step(struct kv *kv, struct kv_pack_cursor *cursor, struct relocation *relocation);
+
 /*
  * Applies the entry `index`, which must follow the last applied one; the first index is 1.
  * `command` is the entry's payload. It is empty for an entry without a command, which only moves

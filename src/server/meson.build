@@ -1,6 +1,7 @@
 server_lib = static_library(
     'server',
-    'change_options.c', 'options.c', 'own_name.c', 'ports.c', 'recovery.c', 'server.c', 'turn.c',
+    'change_options.c', 'defragment.c',
+    'options.c', 'own_name.c', 'ports.c', 'recovery.c', 'server.c', 'turn.c',
     include_directories: inc,
     c_args: mutation,
     dependencies: [

@@ -287,6 +287,7 @@ static void free_parts(struct kvapp_node *node)
     buf_done(&node->proposer.writes.records);
     buf_done(&node->proposer.scripts.records);
     raft_free(node->core.raft);
+    defragment_done(&node->server->defragment);
     snapshot_done(&node->snapshot);
     snapshot_load_done(&node->load);
     if (node->machine.kv != NULL && !kv_is_suspended(node->machine.kv)) {

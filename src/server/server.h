@@ -6,6 +6,7 @@
 
 #include "io/io.h"
 #include "node/request.h"
+#include "server/defragment.h"
 
 struct kvapp_node_options;
 
@@ -27,6 +28,7 @@ struct server_state {
     uint64_t next_turn_us;  /* the earliest time of the next turn; only for the timing modes for
                                demonstrations */
     struct caller embedder; /* the program that embeds this server: kvapp_node_propose */
+    struct defragment defragment;
 };
 
 /* As kvapp_node_new, but uses the caller's `io`, which the caller frees. NULL: the server creates

@@ -137,9 +137,13 @@ static void free_deleted(struct kvapp_node *node)
 {
     const bool is_busy =
         kv_is_suspended(node->machine.kv) && !state_machine_lacks_memory(&node->machine);
-    if (!is_busy && node->load.kv == NULL) {
-        node->shared.more_work =
-            !kv_lazy_free_step(node->machine.kv, LAZY_FREE_NODES) || node->shared.more_work;
+    if (is_busy || node->load.kv != NULL) {
+        return;
+    }
+    if (kv_lazy_free_step(node->machine.kv, LAZY_FREE_NODES)) {
+        defragment_step(node);
+    } else {
+        node->shared.more_work = true;
     }
 }
 

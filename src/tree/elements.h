@@ -19,6 +19,7 @@
 #include "base/bytes.h"
 
 struct elements_node; /* elements_node.h */
+struct relocation;
 
 enum {
     RUN_SIZE_MAX = 984, /* bytes of a leaf or run; one with a single element may have more */
@@ -145,6 +146,13 @@ void elements_remove(struct elements *elements, struct elements_place *place);
 /* Removes `count` elements, the first of which has this rank. This is much faster than to remove
  * them one by one. */
 void elements_remove_range(struct elements *elements, uint64_t first, uint64_t count);
+
+/*
+ * Fills up the leaves around the element of this rank, at most 60 KiB, if they are thin, and hands
+ * their nodes to relocation_move. Leaves out nodes that other trees share, since copies would take
+ * more memory. Returns the rank at which to go on, or UINT64_MAX at the end.
+ */
+uint64_t elements_pack(struct elements *elements, uint64_t rank, struct relocation *relocation);
 
 /* These three are for elements that are sorted by their keys. */
 /* Returns false if the key does not exist. */

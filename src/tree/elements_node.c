@@ -404,7 +404,7 @@ uint64_t node_earliest(const struct elements_node *node)
     return earliest;
 }
 
-static size_t allocation_of(const struct elements_node *node)
+size_t elements_node_size(const struct elements_node *node)
 {
     return node->level == 0 ? leaf_allocation(leaf_of(node)->size) : inner_size(node->holds);
 }
@@ -414,13 +414,13 @@ struct elements_node *elements_node_own(struct elements_node *node)
     if (node->references == 1) {
         return node;
     }
-    struct elements_node *copy = memory_grow(NULL, allocation_of(node));
+    struct elements_node *copy = memory_grow(NULL, elements_node_size(node));
     if (node->references == 1) {
         free(copy);
         return node; /* The other trees were freed while this one waited for memory. */
     }
     node->references--;
-    memcpy(copy, node, allocation_of(node));
+    memcpy(copy, node, elements_node_size(node));
     copy->references = 1;
     for (size_t i = 0; copy->level > 0 && i < copy->count; i++) {
         inner_of(copy)->children[i]->references++;
@@ -433,5 +433,5 @@ struct elements_node *elements_node_own(struct elements_node *node)
 
 size_t elements_node_footprint(const struct elements_node *node)
 {
-    return allocation_footprint(allocation_of(node));
+    return allocation_footprint(elements_node_size(node));
 }

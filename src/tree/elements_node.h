@@ -180,6 +180,9 @@ uint64_t run_earliest(struct slice run, bool has_values, bool has_items);
  * trees share it. */
 struct elements_node *elements_node_own(struct elements_node *node);
 
+/* Returns the size of the node's allocation. */
+size_t elements_node_size(const struct elements_node *node);
+
 /* Returns the memory that the node takes. */
 size_t elements_node_footprint(const struct elements_node *node);
 
@@ -194,6 +197,16 @@ struct slice elements_leaf_bytes(const struct elements *elements,
 
 /* Moves from a leaf to the beginning of the next one. Returns false if it is the last. */
 bool elements_next_leaf(struct elements_place *place);
+
+/* Replaces the node at this depth of the path, and the pointer to it. */
+void elements_set_node(struct elements *elements, struct elements_place *path, unsigned depth,
+                       struct elements_node *node);
+
+/* Frees a node that has left the tree, but not what it refers to. */
+void elements_free_node(struct elements *elements, struct elements_node *node);
+
+/* Removes empty nodes from the path, and merges small ones, from its end up. */
+void elements_tidy_path(struct elements *elements, struct elements_place *path);
 
 /* These functions update the digest before an element is inserted at the place, before `count` ones
  * are removed from there on, and before one gets another value, or in a list is replaced. */

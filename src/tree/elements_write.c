@@ -26,9 +26,8 @@ enum {
 
 /* ---- the path ---- */
 
-/* Replaces the node at this depth of the path, and the pointer to it. */
-static void set_node(struct elements *elements, struct elements_place *path, unsigned depth,
-                     struct elements_node *node)
+void elements_set_node(struct elements *elements, struct elements_place *path, unsigned depth,
+                       struct elements_node *node)
 {
     path->nodes[depth] = node;
     if (depth == 0) {
@@ -53,7 +52,7 @@ void elements_own(struct elements *elements, struct elements_place *path)
     /* A copied node has the same children, which then have one more reference. */
     for (unsigned depth = 0; depth <= path->leaf; depth++) {
         if (path->nodes[depth]->references > 1) {
-            set_node(elements, path, depth, elements_node_own(path->nodes[depth]));
+            elements_set_node(elements, path, depth, elements_node_own(path->nodes[depth]));
         }
     }
 }
@@ -84,7 +83,7 @@ static void add_earliest(struct elements *elements, struct elements_place *path)
     for (unsigned depth = 0; depth < path->leaf; depth++) {
         if (!has_earliest(path->nodes[depth])) {
             elements->memory -= elements_node_footprint(path->nodes[depth]);
-            set_node(elements, path, depth, inner_add_earliest(path->nodes[depth]));
+            elements_set_node(elements, path, depth, inner_add_earliest(path->nodes[depth]));
             elements->memory += elements_node_footprint(path->nodes[depth]);
         }
     }
@@ -112,7 +111,7 @@ static void note_earliest(const struct elements_place *path)
     }
 }
 
-static void free_node(struct elements *elements, struct elements_node *node)
+void elements_free_node(struct elements *elements, struct elements_node *node)
 {
     elements->memory -= elements_node_footprint(node);
     free(node);
@@ -129,7 +128,7 @@ static uint8_t *splice(struct elements *elements, struct elements_place *path, s
     elements->memory -= elements_node_footprint(leaf);
     leaf = leaf_splice(leaf, offset, old_size, new_size);
     elements->memory += elements_node_footprint(leaf);
-    set_node(elements, path, path->leaf, leaf);
+    elements_set_node(elements, path, path->leaf, leaf);
     return leaf_of(leaf)->bytes + offset;
 }
 
@@ -165,7 +164,7 @@ static void split_inner(struct elements *elements, const struct elements_place *
     left = slot == 0 ? count / 4 : left;
     parts->count = 0;
     const unsigned level = old->node.level;
-    free_node(elements, &old->node);
+    elements_free_node(elements, &old->node);
     add_part(elements, parts, inner_new(level, children, left, elements->is_sorted));
     add_part(elements, parts, inner_new(level, &children[left], count - left, elements->is_sorted));
 }
@@ -263,7 +262,7 @@ static void insert_leaf(struct elements *elements, struct elements_place *path,
         add_leaf(elements, &parts, leaf->bytes, place, node->holds);
         add_part(elements, &parts, alone);
         add_leaf(elements, &parts, place, leaf->bytes + leaf->size, node->holds);
-        free_node(elements, node);
+        elements_free_node(elements, node);
     }
     replace_leaf(elements, path, &parts);
 }
@@ -284,7 +283,7 @@ static void split_leaf(struct elements *elements, struct elements_place *path,
     note_value(elements, node, element);
     add_leaf(elements, &parts, bytes, middle, node->holds);
     add_leaf(elements, &parts, middle, end, node->holds);
-    free_node(elements, node);
+    elements_free_node(elements, node);
     replace_leaf(elements, path, &parts);
 }
 
@@ -369,7 +368,7 @@ static struct elements_node *merge_nodes(struct elements *elements, struct eleme
         left = inner_new(level, children, count, elements->is_sorted);
     }
     elements->memory += elements_node_footprint(left);
-    free_node(elements, right);
+    elements_free_node(elements, right);
     return left;
 }
 
@@ -394,14 +393,13 @@ static void merge(struct elements *elements, const struct elements_place *path, 
     }
 }
 
-/* Removes empty nodes from the path, and merges small ones, from the leaf up. */
-static void tidy_path(struct elements *elements, struct elements_place *path)
+void elements_tidy_path(struct elements *elements, struct elements_place *path)
 {
     for (unsigned depth = path->leaf; depth > 0; depth--) {
         struct elements_node *node = path->nodes[depth];
         if (node->count == 0) {
             inner_remove(inner_of(path->nodes[depth - 1]), path->slots[depth - 1]);
-            free_node(elements, node);
+            elements_free_node(elements, node);
         } else if (is_small(node)) {
             merge(elements, path, depth);
         } else {
@@ -414,7 +412,7 @@ static void tidy_path(struct elements *elements, struct elements_place *path)
                              ? inner_of(root)->children[0]
                              : leaf_new(slice_of(NULL, 0), 0, root->holds & HOLDS_ITEMS);
         elements->memory += root->count == 1 ? 0 : elements_node_footprint(elements->root);
-        free_node(elements, root);
+        elements_free_node(elements, root);
     }
 }
 
@@ -437,7 +435,7 @@ static uint64_t remove_from_leaf(struct elements *elements, struct elements_plac
     place->nodes[place->leaf]->count = (uint16_t)(place->nodes[place->leaf]->count - removed);
     add_count(elements, place, -(int64_t)removed);
     note_earliest(place);
-    tidy_path(elements, place);
+    elements_tidy_path(elements, place);
     return removed;
 }
 

@@ -1,8 +1,9 @@
 """
 What a key takes of a server's memory besides its own bytes and those of its value: one server of
-kvapp next to redis-server, without snapshots, by the resident memory of the process. Keys have 15
-bytes and come in random order. Each is written once; then those with values of 100 bytes are
-overwritten twice, in random order, with 50 to 150 bytes.
+kvapp next to redis-server, by the resident memory of the process. Keys have 15 bytes and come in
+random order. Each is written once; then those with values of 100 bytes are overwritten twice, in
+random order, with 50 to 150 bytes. kvapp takes its snapshots as usual, and both systems take one
+before each measurement.
 """
 
 import argparse
@@ -34,6 +35,7 @@ def write_all(address, keys, sizes):
                 for number in some))
             for _ in some:
                 connection.receive_raw()
+        connection.ask("SAVE")
 
 
 def resident(process):
@@ -47,15 +49,14 @@ def measure(process, address, keys, size):
     found = []
     for sizes in [[size]] + ([range(50, 151)] * 2 if size == 100 else []):
         write_all(address, keys, sizes)
-        time.sleep(2)
+        time.sleep(8)  # kvapp gives memory back once the writes have ended.
         found.append((resident(process) - empty) / keys - KEY_SIZE - size)
     return found[0], found[-1]
 
 
 def measure_kvapp(options, folder, ports, size):
     os.mkdir(folder)
-    cluster = library.Cluster(options.kvapp, folder, ports, size=1, arguments=[
-        "--snapshot-entries", "1000000000", "--snapshot-bytes", "1000G"])
+    cluster = library.Cluster(options.kvapp, folder, ports, size=1)
     try:
         cluster.start()
         server = cluster.wait_leader()

@@ -3,6 +3,8 @@ lacks memory for a command."""
 
 import contextlib
 import os
+import random
+import re
 import resource
 import sys
 
@@ -215,6 +217,45 @@ def clients_of_redis_are_refused_as_by_redis(env):
             queued = redis.pipeline([("MULTI",), ("EVAL", "return 1", 0), ("SET", "k", "x"),
                                      ("EXEC",)])
             expect_equal(queued[3].code, "EXECABORT", "EXEC with a script")
+
+
+def resident(server):
+    with open("/proc/%d/status" % server.process.pid, encoding="ascii") as file:
+        return 1024 * int(re.search(r"VmRSS:\s+(\d+)", file.read()).group(1))
+
+
+def for_all(redis, request, numbers):
+    for first in range(0, len(numbers), 2000):
+        some = numbers[first:first + 2000]
+        redis.send(b"".join(request % number for number in some) + b"ECHO end\r\n")
+        while redis.receive() != b"end":
+            pass
+
+
+@case(timeout=100)
+def memory_comes_back_after_a_snapshot_and_after_deletions(env):
+    """Writes during a snapshot copy their leaves, and leave holes behind."""
+    keys, size = 300000, 15 + 100
+    if env.release is None or not os.path.exists(env.release):
+        raise Skip("no release build: a sanitizer has a heap of its own")
+    cluster = env.cluster(size=1, binary=env.release,
+                          arguments=["--cache-size", "1M", "--snapshot-rate", "20M"])
+    server = cluster.wait_leader()
+    most = resident(server) + 8 * MIB  # buffers and the log's cache
+    numbers = random.Random(1).sample(range(keys), keys)
+    request = b"SET key:%011d " + b"x" * 100 + b"\r\n"
+    with resp.Connection(server.client_address, timeout=60) as redis:
+        for_all(redis, request, numbers[30000:])
+        redis.ask("BGSAVE")
+        for_all(redis, request, numbers[:30000])
+        expect_equal(redis.ask("SAVE"), b"OK", "SAVE")
+        wait_until(lambda: resident(server) < most + keys * (size + 30), 20,
+                   "a key takes less than 30 bytes beside its own")
+        for_all(redis, b"DEL key:%011d\r\n", numbers[keys // 3:])
+        wait_until(lambda: resident(server) < most + keys // 3 * (size + 30), 20,
+                   "the same for the remaining keys")
+        names = ["key:%011d" % number for number in numbers[:keys // 3:10]]
+        expect_equal(redis.ask("EXISTS", *names), len(names), "the remaining keys")
 
 
 if __name__ == "__main__":

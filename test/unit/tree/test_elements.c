@@ -4,6 +4,7 @@
  */
 #include "base/memory.h"
 #include "base/prng.h"
+#include "base/relocation.h"
 #include "tree/elements.h"
 
 #include <setjmp.h>
@@ -210,6 +211,19 @@ static void free_elements(struct test *test, const struct elements *elements)
     assert_true(elements_free_step(&test->garbage, &nodes));
 }
 
+/* Packs all leaves, and moves those that lie more than `size` bytes behind the lowest one. */
+static void pack(struct elements *elements, uint64_t size)
+{
+    struct relocation relocation = {0};
+    for (int pass = 0; pass < 2; pass++) {
+        for (uint64_t rank = 0; rank != UINT64_MAX;) {
+            rank = elements_pack(elements, rank, &relocation);
+        }
+        relocation_draw_line(&relocation, size, elements->memory);
+    }
+    assert_true(relocation_free_step(&relocation, SIZE_MAX));
+}
+
 /* Begins with a run, grows, shrinks to nothing, and grows again. */
 static void behaves_as_an_array(uint64_t seed, bool is_sorted, bool has_values)
 {
@@ -226,6 +240,9 @@ static void behaves_as_an_array(uint64_t seed, bool is_sorted, bool has_values)
         if (prng_chance(&test->prng, 1, 100)) {
             remove_range(test);
             walk(test);
+        }
+        if (prng_chance(&test->prng, 1, 500)) {
+            pack(&test->elements, prng_between(&test->prng, 0, 1000 * 1000));
         }
         if (i % CHECK_INTERVAL != 0) {
             continue;
@@ -327,6 +344,31 @@ static void elements_in_order_fill_their_leaves(void **state)
     }
 }
 
+static void packing_fills_the_leaves_that_deletions_have_thinned_out(void **state)
+{
+    (void)state;
+    enum { COUNT = 90000 };
+    struct elements elements = {.is_sorted = true, .has_digest = true};
+    char text[16];
+    for (unsigned i = 0; i < COUNT; i++) {
+        (void)snprintf(text, sizeof text, "%010u", i);
+        assert_true(elements_put(&elements, slice_of_string(text), slice_of(NULL, 0)));
+    }
+    for (unsigned i = 0; i < COUNT; i++) {
+        (void)snprintf(text, sizeof text, "%010u", i);
+        assert_true(i % 3 == 0 || elements_delete(&elements, slice_of_string(text)));
+    }
+    assert_true(elements.memory > COUNT / 3 * 14);
+    pack(&elements, 0);
+    elements_check(&elements);
+    assert_int_equal(elements.count, COUNT / 3);
+    assert_true(elements.memory < COUNT / 3 * 13);
+    struct elements_garbage garbage = {0};
+    size_t nodes = SIZE_MAX;
+    elements_drop(elements.root, &garbage);
+    assert_true(elements_free_step(&garbage, &nodes));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -335,6 +377,7 @@ int main(void)
         cmocka_unit_test(a_list_behaves_as_an_array),
         cmocka_unit_test(a_run_is_read_in_place_and_copied_by_the_first_write),
         cmocka_unit_test(elements_in_order_fill_their_leaves),
+        cmocka_unit_test(packing_fills_the_leaves_that_deletions_have_thinned_out),
     };
     cmocka_set_message_output(CM_OUTPUT_TAP);
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,0 +1,37 @@
+/*
+ * Moves allocations from the end of the heap into the holes at its beginning. The C library can
+ * only return whole free pages to the system, and few pages are free if every other allocation is.
+ *
+ *     before    █░█░░██░█░░█│░█░░█░██░░█░
+ *     after     ████████████│░░░░░░░░░░░░
+ *                          line
+ *
+ * malloc() cannot be asked for a low address. So whatever it offers behind the line is held until
+ * the end, and so is the memory that was moved out of: neither is offered again.
+ */
+#ifndef BASE_RELOCATION_H
+#define BASE_RELOCATION_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+/* A zeroed struct moves nothing, and only finds out where the heap begins. */
+struct relocation {
+    uintptr_t lowest; /* address that relocation_move has seen; 0: none */
+    uintptr_t line;   /* 0: not drawn yet */
+    uint64_t holes;   /* bytes of holes behind the line that may still be held */
+    void *held;       /* a list; each allocation begins with the address of the next one */
+};
+
+/* Draws the line `size` bytes behind the lowest address. The heap has about `holes` free bytes. */
+void relocation_draw_line(struct relocation *relocation, uint64_t size, uint64_t holes);
+
+/* Takes over an allocation of `size` bytes, at least those of a pointer. Returns it, or a copy in
+ * front of the line. Never fails, and does not pause. */
+void *relocation_move(struct relocation *relocation, void *memory, size_t size);
+
+/* Frees up to `count` of the held allocations. Returns true when none is left. */
+bool relocation_free_step(struct relocation *relocation, size_t count);
+
+#endif

@@ -1,0 +1,104 @@
+#include "server/defragment.h"
+
+#include "base/memory.h"
+#include "node/node.h"
+#include "server/server.h"
+
+enum {
+    CHECK_INTERVAL_US = 500 * 1000,
+    STATE_MIN = 16 * 1024 * 1024, /* A smaller state leaves too little behind to matter. */
+    /* Writes are calm if the log needs more checks than this to become as large as the state. */
+    CALM_CHECKS = 128,
+    /* The system takes about 50 ms to take back so much, and that cannot be done in steps. */
+    HOLES_MAX = 512 * 1024 * 1024,
+    FREED_PER_STEP = 512,
+};
+
+static uint64_t least(uint64_t one, uint64_t other)
+{
+    return one < other ? one : other;
+}
+
+/* Waits until writes are calm: otherwise the next snapshot would soon need the memory again, and
+ * fresh pages are expensive. Packing needs some free memory, since full leaves fit no small hole.
+ */
+static bool is_due(struct defragment *defragment, const struct kvapp_node *node)
+{
+    struct storage_stats stats;
+    storage_stats(node->core.storage, &stats);
+    const uint64_t written = stats.bytes - defragment->log_bytes;
+    defragment->log_bytes = stats.bytes;
+    const uint64_t state = kv_memory(node->machine.kv);
+    const uint64_t peak = state > defragment->state_peak ? state : defragment->state_peak;
+    defragment->state_peak = peak;
+    const bool has_holes =
+        node->snapshot.taken_count != defragment->snapshots || state < peak / 4 * 3;
+    return has_holes && peak >= STATE_MIN && written < peak / CALM_CHECKS &&
+           node->snapshot.state == SNAPSHOT_IDLE && node->snapshot.releasing == NULL &&
+           node->memory.available >= state / 4;
+}
+
+static void check(struct defragment *defragment, const struct kvapp_node *node)
+{
+    defragment->check_us = io_now_us(node->io) + CHECK_INTERVAL_US;
+    if (is_due(defragment, node)) {
+        defragment->snapshots = node->snapshot.taken_count;
+        defragment->phase = DEFRAGMENT_PACKING;
+    }
+}
+
+static void end(struct defragment *defragment, const struct kvapp_node *node)
+{
+    *defragment = (struct defragment){.snapshots = defragment->snapshots,
+                                      .state_peak = kv_memory(node->machine.kv)};
+}
+
+/* Begins to move leaves, unless the heap has too few holes, or too many. */
+static void end_packing(struct defragment *defragment, const struct kvapp_node *node)
+{
+    struct io_memory memory;
+    io_memory(node->io, &memory);
+    const uint64_t state = kv_memory(node->machine.kv);
+    const uint64_t needed = state + state / 16;
+    if (memory.used <= needed || memory.used - needed > HOLES_MAX) {
+        end(defragment, node);
+        return;
+    }
+    const uint64_t holes = least(memory.used - needed, defragment->state_peak);
+    relocation_draw_line(&defragment->relocation, needed + node->options.cache_size,
+                         least(holes, node->memory.available / 2));
+    defragment->cursor = (struct kv_pack_cursor){0};
+    defragment->phase = DEFRAGMENT_MOVING;
+}
+
+void defragment_step(struct kvapp_node *node)
+{
+    struct defragment *defragment = &node->server->defragment;
+    if (defragment->phase == DEFRAGMENT_IDLE) {
+        if (io_now_us(node->io) >= defragment->check_us) {
+            check(defragment, node);
+        }
+        return;
+    }
+    node->shared.more_work = true;
+    if (defragment->phase == DEFRAGMENT_FREEING) {
+        if (relocation_free_step(&defragment->relocation, FREED_PER_STEP)) {
+            memory_trim();
+            end(defragment, node);
+        }
+    } else if (kv_is_suspended(node->machine.kv)) {
+        /* The command waits for memory, perhaps for what is held here. */
+        defragment->phase = DEFRAGMENT_FREEING;
+    } else if (kv_pack_step(node->machine.kv, &defragment->cursor, &defragment->relocation)) {
+        if (defragment->phase == DEFRAGMENT_PACKING) {
+            end_packing(defragment, node);
+        } else {
+            defragment->phase = DEFRAGMENT_FREEING;
+        }
+    }
+}
+
+void defragment_done(struct defragment *defragment)
+{
+    CHECK(relocation_free_step(&defragment->relocation, SIZE_MAX));
+}

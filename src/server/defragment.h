@@ -1,0 +1,40 @@
+/*
+ * Gives memory back that a snapshot or deletions have left in pieces. While a snapshot is written,
+ * each write copies its leaf; afterwards the old leaves are holes all over the heap.
+ *
+ *     IDLE ──► PACKING ──► MOVING ──► FREEING ──► free pages go to the system ──► IDLE
+ *              thin leaves   leaves go into holes (base/relocation.h)
+ *
+ * A turn does one short step. Each server decides for itself, and nothing is logged: neither the
+ * digest nor any reply depends on the shape of the tree.
+ */
+#ifndef SERVER_DEFRAGMENT_H
+#define SERVER_DEFRAGMENT_H
+
+#include "base/relocation.h"
+#include "node/node.h"
+
+enum defragment_phase {
+    DEFRAGMENT_IDLE,
+    DEFRAGMENT_PACKING,
+    DEFRAGMENT_MOVING,
+    DEFRAGMENT_FREEING,
+};
+
+/* A zeroed struct is ready. */
+struct defragment {
+    enum defragment_phase phase;
+    uint64_t check_us;   /* when to check next whether to begin */
+    uint64_t log_bytes;  /* that storage had written at the last check */
+    uint64_t snapshots;  /* that had been taken when the last run began */
+    uint64_t state_peak; /* the largest size of the state since the last run */
+    struct kv_pack_cursor cursor;
+    struct relocation relocation;
+};
+
+/* Call it once a turn, when no deleted data wait to be freed, and no command has paused
+ * except for lack of memory. */
+void defragment_step(struct kvapp_node *node);
+void defragment_done(struct defragment *defragment);
+
+#endif
