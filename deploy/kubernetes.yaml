@@ -1,5 +1,5 @@
 # Made from deploy/chart by ./dev manifests. docs/KUBERNETES.md explains both.
-# Checksum of the chart: 8c5aa5361373f051a69f64d9526ae95a25eadd902aab45657a1e820c105f6368
+# Checksum of the chart: 879bfa776e6c7c43cbd45272a91cae337accfecc142f081567810ac6c6e042ef
 ---
 # Source: kvapp/templates/servers.yaml
 apiVersion: policy/v1

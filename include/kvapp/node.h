@@ -232,6 +232,10 @@ struct kvapp_node_options {
     /* How often an idle watch of an etcd client gets a progress notification, if it has asked for
      * them. At least 100 [600000]. */
     uint64_t etcd_progress_interval_ms;
+    /* The leader compacts the history of etcd's keyspace that is older than this [3600000; 0:
+     * never], as soon as all history takes so many percent of the memory for the state [10]. */
+    uint64_t etcd_history_ms;
+    uint32_t etcd_history_percent;
 };
 
 /* ---- changing options while the node runs ---- */

@@ -2,6 +2,8 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "commands/store.h"
+#include "etcd/keyspace.h"
 #include "kv/kv.h"
 #include "kvapp/err.h"
 #include "kvapp/node.h"
@@ -366,6 +368,7 @@ int blocking_storage_begin_with(struct blocking_storage *store, struct kv *kv, u
                                 struct slice membership)
 {
     kv_skip_entries(kv, INDEXES_LEFT_OUT);
+    etcd_continue_restored(&kv_store(kv)->map);
     struct kv_snapshot *frozen = kv_freeze(kv);
     const struct storage_snapshot_meta meta = {
         .index = kv_snapshot_index(frozen),

@@ -79,7 +79,7 @@ int blocking_storage_apply_log(struct blocking_storage *store, struct kv *kv);
  * The new indexes begin far above the old ones. The old cluster may have had more entries than this
  * state, and its clients still have sessions and revisions from that time. If the same numbers were
  * used again, a write could be taken for an old one of another client that was already answered, or
- * an expired lock for one that is held.
+ * an expired lock for one that is held. The same goes for the revisions of etcd's keyspace.
  */
 int blocking_storage_begin_with(struct blocking_storage *store, struct kv *kv, uint64_t term,
                                 struct slice membership);

@@ -1,7 +1,7 @@
 etcd_lib = static_library(
     'etcd',
-    'calls.c', 'compact.c', 'errors.c', 'keyspace.c', 'layout.c', 'leases.c', 'listing.c',
-    'messages.c', 'range.c', 'request.c', 'selection.c', 'txn.c', 'view.c', 'writer.c',
+    'calls.c', 'compact.c', 'describe.c', 'errors.c', 'keyspace.c', 'layout.c', 'leases.c',
+    'listing.c', 'messages.c', 'range.c', 'request.c', 'selection.c', 'txn.c', 'view.c', 'writer.c',
     include_directories: inc,
     dependencies: [base, values],
 )

@@ -6,7 +6,7 @@ node_lib = static_library(
     'orphaned_writes.c', 'pending_writes.c', 'propose.c', 'read_delay.c', 'reads.c',
     'reads_reply.c', 'request.c', 'request_queue.c', 'snapshot_create.c', 'snapshot_load.c',
     'state_machine.c', 'state_digest.c', 'step.c', 'tls.c', 'write_delay.c',
-    'write_phases.c',
+    'write_phases.c', 'etcd_duties.c',
     'members/membership.c', 'members/membership_plan.c', 'members/other_cluster.c',
     'waits/held_replies.c', 'waits/queued_wait.c', 'waits/served_waits.c', 'waits/stream_ends.c',
     'waits/stream_waits.c',

@@ -30,6 +30,7 @@
 #include "node/compaction.h"
 #include "node/config.h"
 #include "node/disk_full.h"
+#include "node/etcd_duties.h"
 #include "node/latency_monitor.h"
 #include "node/leadership_transfer.h"
 #include "node/level.h"
@@ -116,6 +117,7 @@ struct kvapp_node {
     struct waits waits;
     struct user_changes user_changes;
     struct admin admin;
+    struct etcd_duties etcd_duties;
 };
 
 /* ---- node.c ---- */

@@ -62,6 +62,8 @@ void kvapp_node_options_init(struct kvapp_node_options *ret_options)
         .slowlog_entries = 128,
         .tracking_keys = 1000 * 1000,
         .etcd_progress_interval_ms = 10 * 60 * 1000,
+        .etcd_history_ms = 60 * 60 * 1000,
+        .etcd_history_percent = 10,
     };
 }
 
@@ -350,6 +352,11 @@ static int check_etcd(const struct kvapp_node_options *options, char *error, siz
 {
     if (options->etcd_port > UINT16_MAX) {
         (void)snprintf(error, error_size, "the etcd port %u is above 65535", options->etcd_port);
+        return KV_ERR_INVALID;
+    }
+    if (options->etcd_history_percent > 100) {
+        (void)snprintf(error, error_size, "etcd's history cannot take %u percent of the memory",
+                       options->etcd_history_percent);
         return KV_ERR_INVALID;
     }
     if (options->etcd_progress_interval_ms < 100) {

@@ -236,6 +236,7 @@ static void init_node(struct kvapp_node *node, const struct node_config *config,
     reads_init(&node->reads);
     waits_init(&node->waits, node);
     list_init(&node->user_changes.held.all);
+    etcd_duties_init(&node->etcd_duties, node);
     memory_limit_init(&node->memory);
     snapshot_init(&node->snapshot);
     state_machine_init(&node->machine, &node->shared);

@@ -188,6 +188,7 @@ static void run_stages(struct kvapp_node *node)
     if (!kv_is_suspended(node->machine.kv)) {
         use_state(node);
     }
+    etcd_duties_step(node);
     activity_step(node);
     free_deleted(node);
     reads_reply_ready(node);
@@ -254,7 +255,7 @@ static void set_wake(struct kvapp_node *node)
     wake_us = earlier(earlier(wake_us, front_next_us(node)), waits_next_us(&node->waits));
     wake_us = earlier(wake_us, etcd_front_next_us(node));
     if (!paced) {
-        wake_us = earlier(wake_us, expiry_wake_us(node));
+        wake_us = earlier(wake_us, earlier(expiry_wake_us(node), node->etcd_duties.wake_us));
         /* Timers that expire within one period share a turn. */
         wake_us += pace_us - 1;
         wake_us -= wake_us % pace_us;

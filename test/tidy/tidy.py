@@ -53,7 +53,7 @@ ARROWS = {
     "cli": ["client", "commands/call.h", "kvapp/node.h", "io/tls.h"],
     "manual": ["cli"],
     "app": ["node", "server", "cli", "client", "rdb", "values/hash_fields.h", "scripts/library.h",
-            "sim", "watch", "pages", "storage", "commands", "kv", "kvapp/raft.h",
+            "sim", "watch", "pages", "etcd", "storage", "commands", "kv", "kvapp/raft.h",
             "wire/membership.h", "front/http/http_request.h", "front/http/browser_ports.h",
             "io/io.h", "io/tls.h"],
     "sim": ["server", "front", "peers", "node", "client", "io", "commands", "kv", "storage", "raft",

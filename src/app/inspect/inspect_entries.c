@@ -4,6 +4,8 @@
 
 #include "cli/escape.h"
 #include "commands/call.h"
+#include "etcd/calls.h"
+#include "etcd/describe.h"
 #include "storage/log_walk.h"
 #include "wire/membership.h"
 
@@ -175,11 +177,20 @@ static bool is_password(const struct command_row *row, struct slice argument)
            strchr("#!><", argument.data[0]) != NULL;
 }
 
+static void append_etcd_word(struct buf *out, struct slice bytes)
+{
+    append_word(out, bytes, VALUE_SHOWN_MAX);
+}
+
 /* Appends the name and the first COMMANDS_SHOWN_MAX arguments. */
 static void describe_call(const struct command *call, struct buf *out)
 {
     const struct command_row *row = call_row(call->number);
     buf_print(out, "%s", row->name);
+    if (etcd_is_call(call)) {
+        etcd_call_describe(call, append_etcd_word, out);
+        return;
+    }
     struct reader arguments = reader_of(call->arguments);
     for (size_t i = 0; i < COMMANDS_SHOWN_MAX && arguments.left > 0; i++) {
         const struct slice argument = reader_sized(&arguments);

@@ -20,6 +20,7 @@
 #include "cli/cli.h"
 #include "cli/destination.h"
 #include "cli/interrupt.h"
+#include "etcd/keyspace.h"
 #include "io/io.h"
 #include "kv/kv.h"
 
@@ -231,7 +232,8 @@ static bool write_file(struct export *export, struct export_counts *ret_counts)
     return is_finished;
 }
 
-static void report(const struct export *export, const struct export_counts *counts)
+static void report(const struct export *export, const struct export_counts *counts,
+                   uint64_t etcd_keys)
 {
     /* Standard output may be the file. */
     FILE *out = export->destination.stream == STDOUT_FILENO ? stderr : stdout;
@@ -246,6 +248,12 @@ static void report(const struct export *export, const struct export_counts *coun
                       " hashes have fields that expire. In the file they do not, since "
                       "Redis 7.0 knows no such fields\n",
                       counts->expiring_hashes);
+    }
+    if (etcd_keys > 0) {
+        (void)fprintf(out,
+                      "  %" PRIu64 " keys of etcd's keyspace are left out, since Redis has no "
+                      "place for them. A backup has them, and `etcdctl make-mirror` copies them\n",
+                      etcd_keys);
     }
 }
 
@@ -266,11 +274,12 @@ static int run(struct export *export)
     } else {
         is_written = write_keys(export, stream, "the output", &counts);
     }
+    const uint64_t etcd_keys = etcd_sizes(kv_map(export->kv)).keys;
     kv_free(export->kv);
     if (!is_written) {
         return refuse(export->sentence, TRANSFER_NOT_ALL);
     }
-    report(export, &counts);
+    report(export, &counts, etcd_keys);
     return TRANSFER_DONE;
 }
 

@@ -439,6 +439,27 @@ const struct option option_table[OPTION_COUNT] = {
             .help = "How often an idle watch of an etcd client gets a progress notification, if it "
                     "has asked for them, such as 5s or 10m.",
         },
+    [OPTION_ETCD_HISTORY] =
+        {
+            OF_SERVER(OPTION_MS),
+            NAMES(ETCD_HISTORY, "etcd-history", "MS"),
+            FIELD(etcd_history_ms),
+            RANGE(0, YEAR_MS),
+            .initial = "3600000",
+            .help = "The leader compacts the history of etcd's keys that is older than this, such "
+                    "as 5m or 24h, once history takes --etcd-history-percent of the memory. 0: "
+                    "only clients compact.",
+        },
+    [OPTION_ETCD_HISTORY_PERCENT] =
+        {
+            OF_SERVER(OPTION_U64),
+            NAMES(ETCD_HISTORY_PERCENT, "etcd-history-percent", "N"),
+            FIELD(etcd_history_percent),
+            .max = 100,
+            .initial = "10",
+            .help = "How many percent of the memory for keys the history of etcd's keys may take "
+                    "before the leader compacts it. 0: it always does.",
+        },
     [OPTION_TLS] =
         {
             .type = OPTION_ENUM,

@@ -1,0 +1,35 @@
+/*
+ * What the leader does for etcd's keyspace without a client. It submits these calls as a client
+ * would, each of little work, and only one of a kind at a time:
+ *
+ *     the first lease has reached its end            ─► end leases
+ *     compacted history is still stored              ─► sweep
+ *     history takes much memory, and some is old     ─► Compact
+ *
+ * The state machine decides what a call ends or removes. So a leader whose state is behind, or that
+ * has been deposed, does no harm.
+ */
+#ifndef NODE_ETCD_DUTIES_H
+#define NODE_ETCD_DUTIES_H
+
+#include "node/request.h"
+
+enum etcd_duty { DUTY_END_LEASES, DUTY_SWEEP, DUTY_COMPACT, ETCD_DUTIES };
+
+struct etcd_duties {
+    struct caller caller;
+    uint64_t term;    /* in which this server was last seen to lead */
+    uint64_t wake_us; /* when the next duty is due; UINT64_MAX: none is */
+    struct etcd_duty_state {
+        bool is_open;     /* Its request has no result yet. */
+        uint64_t next_us; /* It waits until then. */
+        uint64_t passed;  /* entries that were applied while its last request was open */
+    } duties[ETCD_DUTIES];
+};
+
+void etcd_duties_init(struct etcd_duties *duties, struct kvapp_node *node);
+
+/* Call it once a turn, after entries were applied. */
+void etcd_duties_step(struct kvapp_node *node);
+
+#endif
