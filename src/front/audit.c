@@ -272,6 +272,21 @@ void audit_expect_key(struct client_connection *connection, const struct request
     }
 }
 
+void audit_expect_range(struct client_connection *connection, const struct request *request,
+                        const char *command, struct slice key, struct slice end)
+{
+    const char *prefixes = connection->node->config.audit_keys;
+    if (end.size > 0 ? prefixes[0] != '\0' : is_recorded(prefixes, key)) {
+        struct buf *record = audit_begin(connection, "write");
+        audit_text(record, "command", slice_of_string(command));
+        audit_text(record, "key", key);
+        if (end.size > 0) {
+            audit_text(record, "end", end);
+        }
+        expect(connection, request, 0, false, record);
+    }
+}
+
 static void put_edits(const struct admin_request *admin, struct buf *record)
 {
     static const char *const names[] = {[EDIT_ADD_LEARNER] = "add",

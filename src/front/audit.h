@@ -42,6 +42,9 @@ void audit_expect_write(struct client_connection *connection, const struct reque
 /* The same for a key of a script, which the client has named. */
 void audit_expect_key(struct client_connection *connection, const struct request *request,
                       const char *command, uint8_t database, struct slice key);
+/* The same for a key of etcd's keyspace, or for a range if it has an end. */
+void audit_expect_range(struct client_connection *connection, const struct request *request,
+                        const char *command, struct slice key, struct slice end);
 void audit_expect_admin(struct client_connection *connection, const struct request *request,
                         const struct admin_request *admin);
 /* Call it for every request that ends. */

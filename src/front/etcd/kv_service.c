@@ -7,6 +7,7 @@
 #include "base/protobuf.h"
 #include "etcd/keyspace.h"
 #include "etcd/range.h"
+#include "front/etcd/notes.h"
 #include "front/etcd/rights.h"
 
 enum {
@@ -147,6 +148,7 @@ static void on_range(struct etcd_call *call, struct slice request)
         etcd_fail(call, etcd_rights_for_request(call, ETCD_RANGE, request))) {
         return;
     }
+    etcd_note_keys(call, ETCD_RANGE, request);
     state->range = etcd_range_new(request);
     etcd_on_reply *first_step = call->method->returns_stream ? stream_piece : send_first;
     if (call->method->returns_stream && !etcd_range_is_plain(state->range)) {

@@ -2,6 +2,7 @@
 
 #include "base/memory.h"
 #include "base/protobuf.h"
+#include "front/etcd/notes.h"
 #include "front/etcd/rights.h"
 #include "front/etcd/services.h"
 #include "node/node.h"
@@ -18,6 +19,7 @@ struct pending {
     struct list link;
     struct etcd_call *call; /* NULL: a cleanup */
     etcd_on_reply *on_reply;
+    struct etcd_audited *audited;
     uint64_t due_ms;
     uint64_t deadline_ms; /* for finding a leader */
     enum kvapp_reads reads;
@@ -44,14 +46,6 @@ static struct pending *pending_new(struct etcd_call *call, etcd_on_reply *on_rep
         etcd_call_ref(call);
     }
     return pending;
-}
-
-static void pending_free(struct pending *pending)
-{
-    if (pending->call != NULL) {
-        etcd_call_unref(pending->call);
-    }
-    free(pending);
 }
 
 static bool is_unwanted(const struct pending *pending)
@@ -88,6 +82,7 @@ static void end(struct pending *pending, const struct result *result)
 {
     struct etcd_call *call = pending->call;
     const int status = result->reply.status;
+    etcd_audit_end(pending->audited, result);
     if (call != NULL && !call->is_over) {
         if (status == 0) {
             pending->on_reply(call, &result->reply);
@@ -97,7 +92,10 @@ static void end(struct pending *pending, const struct result *result)
                                                       : kvapp_err_sentence(status));
         }
     }
-    pending_free(pending);
+    if (call != NULL) {
+        etcd_call_unref(call);
+    }
+    free(pending);
 }
 
 static void end_with(struct pending *pending, int status)
@@ -191,8 +189,8 @@ static void send_now(struct kvapp_node *node, struct pending *pending)
     node->shared.more_work = true;
 }
 
-static void submit(struct kvapp_node *node, struct etcd_call *call, const struct command *command,
-                   enum kvapp_reads reads, etcd_on_reply *on_reply)
+static struct pending *prepare(struct kvapp_node *node, struct etcd_call *call,
+                               const struct command *command, etcd_on_reply *on_reply)
 {
     struct buf *bytes = &submitter_of(node)->scratch;
     command_encode(command, bytes);
@@ -200,14 +198,14 @@ static void submit(struct kvapp_node *node, struct etcd_call *call, const struct
     buf_clear(bytes);
     buf_shrink(bytes, SCRATCH_KEPT);
     pending->is_read = !operation_is_write(command->operation);
-    pending->reads = reads;
+    pending->reads = KVAPP_READS_LINEARIZABLE;
     pending->deadline_ms = leader_deadline_ms(&node->core, shared_now_ms(&node->shared));
-    send_now(node, pending);
+    return pending;
 }
 
 void etcd_submit(struct etcd_call *call, const struct command *command, etcd_on_reply *on_reply)
 {
-    submit(call->node, call, command, KVAPP_READS_LINEARIZABLE, on_reply);
+    send_now(call->node, prepare(call->node, call, command, on_reply));
 }
 
 static void submit_checked(struct kvapp_node *node, struct etcd_call *call, enum etcd_kind kind,
@@ -218,9 +216,14 @@ static void submit_checked(struct kvapp_node *node, struct etcd_call *call, enum
     const uint64_t random = kind == ETCD_LEASE_GRANT ? io_random(node->io) : 0;
     const struct command command =
         etcd_call_make(etcd_call_for(kind, summary), request, random, &arguments);
-    submit(node, call, &command,
-           summary->is_serializable ? KVAPP_READS_STALE : KVAPP_READS_LINEARIZABLE, on_reply);
+    struct pending *pending = prepare(node, call, &command, on_reply);
     buf_done(&arguments);
+    if (summary->is_serializable) {
+        pending->reads = KVAPP_READS_STALE;
+    } else if (call != NULL && summary->writes) {
+        pending->audited = etcd_audit_begin(call, kind, request);
+    }
+    send_now(node, pending);
 }
 
 bool etcd_submit_request(struct etcd_call *call, enum etcd_kind kind, struct slice request,
@@ -231,6 +234,7 @@ bool etcd_submit_request(struct etcd_call *call, enum etcd_kind kind, struct sli
         etcd_fail(call, etcd_rights_for_request(call, kind, request))) {
         return false;
     }
+    etcd_note_keys(call, kind, request);
     submit_checked(call->node, call, kind, request, &summary, on_reply);
     return !call->is_over;
 }
@@ -300,7 +304,7 @@ static void take_later(struct etcd_submitter *submitter, uint64_t now_ms)
     for (struct list *at; (at = list_pop(&waiting)) != NULL;) {
         struct pending *pending = CONTAINER_OF(at, struct pending, link);
         if (is_unwanted(pending)) {
-            pending_free(pending);
+            end_with(pending, KV_ERR_NO_LEADER);
         } else if (pending->due_ms > now_ms) {
             put_off(node, pending, pending->due_ms - now_ms);
         } else if (pending->size > 0) {

@@ -1,0 +1,79 @@
+#include "front/etcd/notes.h"
+
+#include "base/memory.h"
+#include "etcd/calls.h"
+#include "front/activity.h"
+#include "front/front.h"
+#include "node/node.h"
+
+#include <stdlib.h>
+
+/* Its request keeps the connection alive, also if the client leaves before the outcome is known. */
+struct etcd_audited {
+    struct client_connection *connection;
+    struct request request;
+    const char *command;
+};
+
+static bool note_use(void *connection, const struct etcd_use *use)
+{
+    if (use->key.size <= KEY_SIZE_MAX) {
+        const struct command command = {.operation = use->writes ? OPERATION_DELETE : OPERATION_GET,
+                                        .key = use->key};
+        struct buf bytes = {0};
+        command_encode(&command, &bytes);
+        activity_note(connection, slice_of_string("etcd"), buf_slice(&bytes));
+        buf_done(&bytes);
+    }
+    return true;
+}
+
+void etcd_note_keys(const struct etcd_call *call, enum etcd_kind kind, struct slice request)
+{
+    if (call->node->front->activity != NULL && !call->is_over) {
+        (void)etcd_request_visit(kind, request, note_use, call->connection);
+    }
+}
+
+static bool expect_use(void *context, const struct etcd_use *use)
+{
+    struct etcd_audited *audited = context;
+    if (use->writes) {
+        audit_expect_range(audited->connection, &audited->request, audited->command, use->key,
+                           use->range_end);
+    }
+    return true;
+}
+
+struct etcd_audited *etcd_audit_begin(const struct etcd_call *call, enum etcd_kind kind,
+                                      struct slice request)
+{
+    if (call->node->options.audit == NULL || call->is_over) {
+        return NULL;
+    }
+    struct etcd_audited *audited = memory_new(1, sizeof *audited);
+    audited->connection = call->connection;
+    audited->request.caller = &call->connection->caller;
+    audited->request.id = (uintptr_t)audited;
+    audited->command = call->method->path;
+    connection_accept(audited->connection, &audited->request);
+    (void)etcd_request_visit(kind, request, expect_use, audited);
+    return audited;
+}
+
+void etcd_audit_end(struct etcd_audited *audited, const struct result *result)
+{
+    if (audited == NULL) {
+        return;
+    }
+    struct result outcome = {.reply.status = result->reply.status};
+    if (outcome.reply.status == 0) {
+        const struct etcd_reply reply = etcd_reply_decode(result->reply.data);
+        outcome.reply.status =
+            reply.error == ETCD_OK ? 0 : KV_ERR_CONDITION; /* It had no effect. */
+        outcome.reply.revision = (uint64_t)reply.revision;
+    }
+    audit_ended(audited->connection, &audited->request, &outcome);
+    connection_finish(audited->connection, &audited->request);
+    free(audited);
+}
