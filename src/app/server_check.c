@@ -157,6 +157,23 @@ static void check_http(struct judge *judge, const struct node_config *config)
     }
 }
 
+static void check_etcd_port(struct judge *judge, const struct node_config *config)
+{
+    const uint64_t port = options_number(judge->options, OPTION_ETCD_PORT);
+    const char *user = takes_port(config->listen, "::", port)                     ? "other servers"
+                       : takes_port(config->client_listen, "::", port)            ? "clients"
+                       : port == options_number(judge->options, OPTION_HTTP_PORT) ? "HTTP"
+                                                                                  : NULL;
+    char sentence[OPTIONS_ERROR_SIZE];
+    if (port != 0 && user != NULL) {
+        (void)snprintf(sentence, sizeof sentence,
+                       "--etcd-port cannot be %llu, since the server uses this port for %s; choose "
+                       "another",
+                       (unsigned long long)port, user);
+        report_named(judge, sentence);
+    }
+}
+
 /* ---- TLS ---- */
 
 /* While a server runs, clients may set the options one after the other. Nothing is encrypted before
@@ -233,6 +250,7 @@ size_t server_check_options(const struct options *options, server_mistake_fn mis
     check_member(&judge, &config, &is_known);
     if (is_known) {
         check_http(&judge, &config);
+        check_etcd_port(&judge, &config);
     }
     return judge.count;
 }

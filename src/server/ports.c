@@ -1,10 +1,10 @@
 /*
- * The ports of a server: for members, for clients and for HTTP. Without the first two it does not
- * start. After a reboot the address of a VPN, a bridge or DHCP may come later than the server, and
- * so may the name server. Then the server waits for them. The HTTP port is left out, with a
- * warning, if the user did not choose it and another server of the same machine has it or will need
- * it. It is closed when such a server becomes a member. If browsers refuse the HTTP port, as they
- * do with the default 10080, a second port serves the same pages.
+ * The ports of a server: for members, for clients, perhaps for etcd, and for HTTP. Without those
+ * before HTTP it does not start. After a reboot the address of a VPN, a bridge or DHCP may come
+ * later than the server, and so may the name server. Then the server waits for them. The HTTP port
+ * is left out, with a warning, if the user did not choose it and another server of the same machine
+ * has it or will need it. It is closed when such a server becomes a member. If browsers refuse the
+ * HTTP port, as they do with the default 10080, a second port serves the same pages.
  */
 #include "front/front.h"
 #include "front/http/browser_ports.h"
@@ -362,13 +362,20 @@ static const char *address_option(const struct kvapp_node_options *options)
 static int open_ports(struct kvapp_node *node, char *error, size_t error_size)
 {
     const char *option = address_option(&node->options);
+    char host[ADDRESS_SIZE_MAX];
+    char digits[PORT_TEXT_SIZE_MAX];
+    char etcd_address[ADDRESS_SIZE_MAX + 16];
+    CHECK(address_split(node->config.client_listen, host, digits));
+    join_address(host, node->options.etcd_port, etcd_address, sizeof etcd_address);
     const struct port ports[] = {
         {"raft", node->config.listen, option, "--listen", PORT_TRIES, inbound_listen},
         {"client", node->config.client_listen, "--client-port-offset", "--listen", PORT_TRIES,
          front_listen},
+        {"etcd", etcd_address, "--etcd-port", "--listen", PORT_TRIES, front_listen_for_etcd},
     };
+    const size_t count = sizeof ports / sizeof ports[0] - (node->options.etcd_port == 0);
     struct server_state *server = node->server;
-    for (; server->ports_open < sizeof ports / sizeof ports[0]; server->ports_open++) {
+    for (; server->ports_open < count; server->ports_open++) {
         const int err = open_port(node, &ports[server->ports_open], error, error_size);
         if (err != 0) {
             return err;

@@ -71,6 +71,14 @@ static enum etcd_error refusal(const struct kvapp_node *node)
     return calls_of(node)->count < most ? ETCD_OK : ETCD_ERR_TOO_MANY_REQUESTS;
 }
 
+static struct slice without_scheme(struct slice token)
+{
+    const struct slice scheme = slice_of_string("Bearer ");
+    return slice_has_prefix(token, scheme)
+               ? slice_of(token.data + scheme.size, token.size - scheme.size)
+               : token;
+}
+
 struct etcd_call *call_open(struct client_connection *connection, const struct call_head *head,
                             const struct transport *transport, void *stream)
 {
@@ -80,17 +88,18 @@ struct etcd_call *call_open(struct client_connection *connection, const struct c
         transport->finish(stream, etcd_error_code(error), etcd_error_text(error));
         return NULL;
     }
+    const struct slice token = without_scheme(head->token);
     const size_t state_size = head->method->state_size;
-    struct open_call *open = memory_new(1, sizeof *open + state_size + head->token.size);
-    if (head->token.size > 0) {
-        memcpy(open->bytes + state_size, head->token.data, head->token.size);
+    struct open_call *open = memory_new(1, sizeof *open + state_size + token.size);
+    if (token.size > 0) {
+        memcpy(open->bytes + state_size, token.data, token.size);
     }
     open->call = (struct etcd_call){
         .method = head->method,
         .node = node,
         .connection = connection,
         .state = open->bytes,
-        .token = slice_of(open->bytes + state_size, head->token.size),
+        .token = slice_of(open->bytes + state_size, token.size),
         .needs_leader = head->needs_leader,
     };
     open->transport = transport;

@@ -1,6 +1,7 @@
 #include "front/etcd/etcd_front.h"
 
 #include "base/memory.h"
+#include "front/etcd/gateway/gateway.h"
 #include "front/etcd/grpc/grpc.h"
 #include "front/etcd/services.h"
 #include "front/front.h"
@@ -15,6 +16,7 @@ void etcd_front_init(struct kvapp_node *node)
     calls_init(&etcd->calls);
     front_add_protocol(node->front, &grpc_protocol);
     node->front->grpc = &grpc_protocol;
+    node->front->gateway = &gateway_protocol;
     etcd->services = etcd_services_new(node);
 }
 

@@ -41,33 +41,6 @@ struct http_connection {
 
 /* ---- replies ---- */
 
-static const char *reason_of(int status)
-{
-    static const struct {
-        int status;
-        const char *reason;
-    } reasons[] = {
-        {200, "OK"},
-        {307, "Temporary Redirect"},
-        {400, "Bad Request"},
-        {401, "Unauthorized"},
-        {403, "Forbidden"},
-        {404, "Not Found"},
-        {405, "Method Not Allowed"},
-        {417, "Expectation Failed"},
-        {421, "Misdirected Request"},
-        {431, "Request Header Fields Too Large"},
-        {503, "Service Unavailable"},
-        {505, "HTTP Version Not Supported"},
-    };
-    for (size_t i = 0; i < sizeof reasons / sizeof reasons[0]; i++) {
-        if (reasons[i].status == status) {
-            return reasons[i].reason;
-        }
-    }
-    return "Error";
-}
-
 /* The names of days and months do not depend on the locale of the program. */
 static void put_date(struct buf *out, uint64_t wall_ms)
 {
@@ -110,7 +83,7 @@ static void reply(const struct http_connection *http, const struct http_page *pa
     if (out == NULL) {
         return;
     }
-    buf_print(out, "HTTP/1.1 %d %s\r\n", page->status, reason_of(page->status));
+    buf_print(out, "HTTP/1.1 %d %s\r\n", page->status, http_reason(page->status));
     put_date(out, io_wall_ms(connection->node->io));
     put_special_headers(out, &connection->node->config, request, page);
     buf_print(out,

@@ -147,6 +147,9 @@ static int take_target(struct head *head, struct slice target)
         size++;
     }
     head->request.path = size == 0 ? slice_of_string("/") : slice_of(rest.data, size);
+    if (size < rest.size && rest.data[size] == '?') {
+        head->request.query = slice_of(rest.data + size + 1, rest.size - size - 1);
+    }
     return 0;
 }
 
@@ -165,6 +168,7 @@ static int take_request_line(struct head *head, struct slice line)
     } else if (slice_equal(method, slice_of_string("OPTIONS"))) {
         head->request.method = HTTP_OPTIONS;
     }
+    head->request.is_post = slice_equal(method, slice_of_string("POST"));
     /* "OPTIONS *" asks about the whole server, and not about a page. */
     if (head->request.method == HTTP_OPTIONS && slice_equal(target, slice_of_string("*"))) {
         target = slice_of_string("/");
@@ -211,7 +215,7 @@ static int take_content_length(struct head *head, struct slice value)
 
 static int take_transfer_encoding(struct head *head, struct slice value)
 {
-    (void)value;
+    head->request.is_chunked = !head->is_encoded && equals(value, "chunked");
     head->is_encoded = true;
     return 0;
 }
@@ -238,6 +242,25 @@ static int take_requested_with(struct head *head, struct slice value)
     return 0;
 }
 
+static int take_origin(struct head *head, struct slice value)
+{
+    (void)value;
+    head->request.has_origin = true;
+    return 0;
+}
+
+static int take_has_leader(struct head *head, struct slice value)
+{
+    head->request.needs_leader = equals(value, "true");
+    return 0;
+}
+
+static int take_grpc_timeout(struct head *head, struct slice value)
+{
+    head->request.grpc_timeout = value;
+    return 0;
+}
+
 static const struct {
     const char *name;
     int (*take)(struct head *head, struct slice value);
@@ -249,6 +272,9 @@ static const struct {
     {"Expect", take_expect},
     {"Authorization", take_authorization},
     {"X-Requested-With", take_requested_with},
+    {"Origin", take_origin},
+    {"Grpc-Metadata-Hasleader", take_has_leader},
+    {"Grpc-Timeout", take_grpc_timeout},
 };
 
 static int take_header(struct head *head, struct slice line)
@@ -281,6 +307,7 @@ static int finish(struct head *head)
     if (head->is_encoded) {
         head->request.body_size = UINT64_MAX;
     }
+    head->request.is_version_1_0 = head->minor == 0;
     head->request.is_persistent = !head->says_close && (head->minor >= 1 || head->says_keep_alive);
     return 0;
 }
@@ -346,4 +373,37 @@ bool http_request_login(const struct http_request *request, struct buf *out, str
     }
     *ret_password = buf_slice(out);
     return take_until(ret_password, ':', ret_user);
+}
+
+const char *http_reason(int status)
+{
+    static const struct {
+        int status;
+        const char *reason;
+    } reasons[] = {
+        {200, "OK"},
+        {307, "Temporary Redirect"},
+        {400, "Bad Request"},
+        {401, "Unauthorized"},
+        {403, "Forbidden"},
+        {404, "Not Found"},
+        {405, "Method Not Allowed"},
+        {408, "Request Timeout"},
+        {409, "Conflict"},
+        {417, "Expectation Failed"},
+        {421, "Misdirected Request"},
+        {429, "Too Many Requests"},
+        {431, "Request Header Fields Too Large"},
+        {500, "Internal Server Error"},
+        {501, "Not Implemented"},
+        {503, "Service Unavailable"},
+        {504, "Gateway Timeout"},
+        {505, "HTTP Version Not Supported"},
+    };
+    for (size_t i = 0; i < sizeof reasons / sizeof reasons[0]; i++) {
+        if (reasons[i].status == status) {
+            return reasons[i].reason;
+        }
+    }
+    return "Error";
 }

@@ -1,6 +1,6 @@
 /*
- * Requests of HTTP/1.0 and 1.1: the request line and the headers that matter to a server that only
- * reads. It has no sockets and no state, so tests and the fuzzer give it bytes directly.
+ * Requests of HTTP/1.0 and 1.1: the request line and the headers that matter to this server's
+ * ports. It has no sockets and no state, so tests and the fuzzer give it bytes directly.
  */
 #ifndef FRONT_HTTP_HTTP_REQUEST_H
 #define FRONT_HTTP_HTTP_REQUEST_H
@@ -15,14 +15,21 @@ enum http_method { HTTP_GET, HTTP_HEAD, HTTP_OPTIONS, HTTP_OTHER };
 struct http_request {
     enum http_method method;
     struct slice path;          /* without the query */
+    struct slice query;         /* behind the "?" */
     struct slice host;          /* "host" or "host:port"; empty: the client does not name one */
     struct slice authorization; /* the header's value; empty: there is none */
     bool is_persistent;         /* The client may send another request on this connection. */
     bool expects;               /* Before it sends the body, the client waits for a reply. */
     bool is_by_script;          /* X-Requested-With: the script of a web page asks, not a person. */
-    /* bytes that follow the headers; UINT64_MAX: not known, because the body is sent in chunks, in
-     * which nobody here looks for the end */
+    bool is_post;               /* which is one of HTTP_OTHER */
+    bool is_version_1_0;
+    bool has_origin; /* A browser sends the request for a web page. */
+    /* bytes that follow the headers; UINT64_MAX: not known, because of a Transfer-Encoding */
     uint64_t body_size;
+    bool is_chunked; /* That encoding is the one that http_body.h reads. */
+    /* Metadata for etcd's gateway. */
+    bool needs_leader;
+    struct slice grpc_timeout;
 };
 
 /* Why a request is refused. */
@@ -38,6 +45,9 @@ struct http_refusal {
  */
 int http_request_decode(struct slice bytes, struct http_request *ret_request, size_t *ret_size,
                         struct http_refusal *ret_refusal);
+
+/* Returns the words for a status, such as "Not Found". */
+const char *http_reason(int status);
 
 /* Finds the name and the password that a client sent (RFC 7617). They lie in *out. Returns false if
  * it sent none. */

@@ -3,6 +3,17 @@
 #define FRONT_ETCD_CLUSTER_CLUSTER_H
 
 #include "front/etcd/call.h"
+#include "node/health.h"
+
+/* The version of etcd that this server says it is. Clients choose features by it. */
+#define ETCD_VERSION "3.6.11"
+#define ETCD_CLUSTER_VERSION "3.6.0"
+
+/* Whether a finding is etcd's alarm NOSPACE: puts are refused for lack of memory or disk space. */
+static inline bool etcd_is_nospace(const struct health_finding *finding)
+{
+    return finding->problem == HEALTH_MEMORY_FULL || finding->problem == HEALTH_DISK_FULL;
+}
 
 extern const struct etcd_service etcd_health_service;
 

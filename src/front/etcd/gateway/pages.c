@@ -1,0 +1,112 @@
+#include "front/etcd/gateway/pages.h"
+
+#include "front/etcd/cluster/cluster.h"
+#include "node/health.h"
+#include "node/node.h"
+
+#include <stdio.h>
+
+static bool is(struct slice text, const char *word)
+{
+    return slice_equal(text, slice_of_string(word));
+}
+
+/* Whether the query has "name=value"; with an empty value, also just "name". */
+static bool has_parameter(struct slice query, const char *name, const char *value)
+{
+    char wanted[64];
+    (void)snprintf(wanted, sizeof wanted, "%s=%s", name, value);
+    for (size_t at = 0, end = 0; at < query.size; at = ++end) {
+        while (end < query.size && query.data[end] != '&') {
+            end++;
+        }
+        const struct slice parameter = slice_of(query.data + at, end - at);
+        if (is(parameter, wanted) || (value[0] == '\0' && is(parameter, name))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void write_health(struct kvapp_node *node, struct slice query, struct http_page *page)
+{
+    struct health health;
+    const char *reason = "";
+    health_check(node, &health);
+    if (!health.serves_reads && !has_parameter(query, "serializable", "true")) {
+        reason = "RAFT NO LEADER";
+    }
+    for (size_t i = 0; i < health.count; i++) {
+        if (etcd_is_nospace(&health.findings[i]) && !has_parameter(query, "exclude", "NOSPACE")) {
+            reason = "ALARM NOSPACE";
+        }
+    }
+    page->status = reason[0] == '\0' ? 200 : 503;
+    buf_print(&page->body, "{\"health\":\"%s\",\"reason\":\"%s\"}",
+              reason[0] == '\0' ? "true" : "false", reason);
+}
+
+/* Writes the checks of /livez or /readyz, or only the one that the path names. Returns false if
+ * the path names none. */
+static bool write_checks(struct kvapp_node *node, const struct http_request *request,
+                         const char *base, struct http_page *page)
+{
+    struct health health;
+    health_check(node, &health);
+    const struct raft_member *own = node_member(&node->core, node->config.id);
+    const struct {
+        const char *name;
+        const char *failure; /* NULL: it passes */
+    } checks[] = {
+        /* A server that answers here has its state, and one with a wrong state stops. */
+        {"serializable_read", NULL},
+        {"data_corruption", NULL},
+        {"linearizable_read", health.serves_reads ? NULL : "etcdserver: no leader"},
+        {"non_learner", own != NULL && own->voter ? NULL : "not supported for learner"},
+    };
+    const size_t count = strcmp(base, "/livez") == 0 ? 1 : sizeof checks / sizeof checks[0];
+    bool is_known = is(request->path, base);
+    for (size_t i = 0; i < count; i++) {
+        char path[64];
+        (void)snprintf(path, sizeof path, "%s/%s", base, checks[i].name);
+        is_known = is_known || is(request->path, path);
+        if ((!is(request->path, base) && !is(request->path, path)) ||
+            has_parameter(request->query, "exclude", checks[i].name)) {
+            continue;
+        }
+        if (checks[i].failure == NULL) {
+            buf_print(&page->body, "[+]%s ok\n", checks[i].name);
+        } else {
+            buf_print(&page->body, "[-]%s failed: %s\n", checks[i].name, checks[i].failure);
+            page->status = 503;
+        }
+    }
+    if (is_known && page->status == 200) {
+        if (!has_parameter(request->query, "verbose", "") &&
+            !has_parameter(request->query, "verbose", "true")) {
+            buf_clear(&page->body);
+        }
+        buf_print(&page->body, "ok\n");
+    }
+    page->type = "text/plain; charset=utf-8";
+    return is_known;
+}
+
+bool gateway_page_write(struct kvapp_node *node, const struct http_request *request,
+                        struct http_page *ret_page)
+{
+    *ret_page = (struct http_page){.status = 200, .type = "application/json"};
+    if (is(request->path, "/version")) {
+        buf_print(&ret_page->body,
+                  "{\"etcdserver\":\"%s\",\"etcdcluster\":\"%s\",\"storage\":\"%s\"}", ETCD_VERSION,
+                  ETCD_CLUSTER_VERSION, ETCD_CLUSTER_VERSION);
+        return true;
+    }
+    if (is(request->path, "/health")) {
+        write_health(node, request->query, ret_page);
+        return true;
+    }
+    const char *base =
+        slice_has_prefix(request->path, slice_of_string("/livez")) ? "/livez" : "/readyz";
+    return write_checks(node, request, base, ret_page);
+}

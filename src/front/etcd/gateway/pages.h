@@ -1,0 +1,12 @@
+/* The pages of the etcd port: /version, /health, /livez and /readyz. They need no login. */
+#ifndef FRONT_ETCD_GATEWAY_PAGES_H
+#define FRONT_ETCD_GATEWAY_PAGES_H
+
+#include "front/http/http_pages.h"
+#include "front/http/http_request.h"
+
+/* Returns false, and writes nothing, if there is no page at the request's path. */
+bool gateway_page_write(struct kvapp_node *node, const struct http_request *request,
+                        struct http_page *ret_page);
+
+#endif

@@ -1,0 +1,13 @@
+# etcd's API on real servers, with Debian's etcdctl and plain HTTP. etcd.py has what the tests share.
+foreach name, how : {
+    'gateway': {'timeout': 120},
+}
+    test(
+        'etcd-' + name,
+        python,
+        args: [files('test_@0@.py'.format(name)), '--kvapp', kvapp, '--io', 'portable'],
+        protocol: 'tap',
+        suite: ['e2e', 'full'],
+        timeout: how['timeout'],
+    )
+endforeach
