@@ -162,6 +162,8 @@ KVAPP_PUBLIC bool kvapp_reply_next(const struct kvapp_reply *reply, bool is_scan
 
 /* ---- waiting calls; each returns reply->status ---- */
 
+/* Reads a string of any size: one that is too large for a reply in pieces of one revision. If that
+ * changes during each of three attempts, the status is KV_ERR_REPLY_TOO_LARGE. */
 KVAPP_PUBLIC int kvapp_get(struct kvapp_client *client, const void *key, size_t key_size,
                            struct kvapp_reply *ret_reply);
 KVAPP_PUBLIC int kvapp_put(struct kvapp_client *client, const void *key, size_t key_size,

@@ -7,4 +7,7 @@
 uint64_t hash_bytes(const void *data, size_t size);
 uint64_t hash_bytes_seeded(const void *data, size_t size, uint64_t seed);
 
+/* As hash_bytes, for the pieces that `next` returns before the first empty one. */
+uint64_t hash_pieces(struct slice (*next)(void *context), void *context);
+
 #endif

@@ -68,6 +68,9 @@ const char *advice_for(int status, const char *detail, bool in_shell)
         return "use a shorter key";
     case KV_ERR_VALUE_TOO_LARGE:
         return "split the value over several keys";
+    case KV_ERR_REPLY_TOO_LARGE:
+        return "ask for less at once, such as a part of a string by `getrange`, or use a Redis "
+               "client";
     case KV_ERR_NO_LEADER:
     case KV_ERR_TIMEOUT:
         if (advice_is_leader_out_of_reach(detail)) {

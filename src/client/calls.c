@@ -81,11 +81,57 @@ static int call_command(struct kvapp_client *client, const struct kvapp_command 
 
 /* ---- single keys ---- */
 
+/* Appends a string that is too large for one reply. Returns false if it has changed meanwhile.
+ * Otherwise the reply is that to the last piece, or an error. */
+static bool get_pieces(struct kvapp_client *client, struct slice key, struct buf *value,
+                       struct kvapp_reply *ret_reply)
+{
+    uint64_t revision = 0;
+    do {
+        const struct command command = {.operation = OPERATION_GET_RANGE,
+                                        .key = key,
+                                        .number = (int64_t)value->size,
+                                        .last = (int64_t)value->size + VALUE_SIZE_MAX - 1};
+        if (call(client, &command, ret_reply) != 0) {
+            return true;
+        }
+        /* An empty first piece may also be that of a key that is gone. */
+        if (value->size == 0 ? ret_reply->size == 0 : ret_reply->revision != revision) {
+            return false;
+        }
+        revision = ret_reply->revision;
+        buf_append(value, ret_reply->data, ret_reply->size);
+    } while (ret_reply->size == VALUE_SIZE_MAX);
+    return true;
+}
+
 int kvapp_get(struct kvapp_client *client, const void *key, size_t key_size,
               struct kvapp_reply *ret_reply)
 {
-    struct command command = {.operation = OPERATION_GET, .key = slice_of(key, key_size)};
-    return call(client, &command, ret_reply);
+    enum { ATTEMPTS_MAX = 3 };
+    const struct command command = {.operation = OPERATION_GET, .key = slice_of(key, key_size)};
+    struct buf last = client_take_last_reply(client);
+    for (int i = 1; call(client, &command, ret_reply) == KV_ERR_REPLY_TOO_LARGE; i++) {
+        if (i > ATTEMPTS_MAX) {
+            client_explain(client, "the value is read in pieces, and has changed each time");
+            break;
+        }
+        struct buf value = {0};
+        const bool has_ended = get_pieces(client, command.key, &value, ret_reply);
+        if (has_ended && ret_reply->status == 0) {
+            buf_done(&client->reply);
+            client->reply = value;
+            ret_reply->data = value.data;
+            ret_reply->size = value.size;
+        } else {
+            buf_done(&value);
+        }
+        if (has_ended) {
+            break;
+        }
+    }
+    buf_done(&last);
+    return ret_reply->status;
 }
 
 int kvapp_put(struct kvapp_client *client, const void *key, size_t key_size, const void *value,

@@ -371,6 +371,9 @@ static bool needs_databases(const struct command *command)
 
 uint32_t command_level(const struct command *command)
 {
+    if ((command->options & OPTION_LARGE) != 0) {
+        return LEVEL_LARGE_STRINGS;
+    }
     if (command_is_call(command->operation)) {
         const struct command_row *row = call_row(command->number);
         return command->number == row->number ? row->level : row->newer.level;
@@ -384,8 +387,8 @@ uint32_t command_level(const struct command *command)
     return needs_databases(command) ? LEVEL_DATABASES : commands_level(command->commands);
 }
 
-/* Most commands of a batch are no calls and use the first database, which their first bytes say. So
- * only the others are decoded. */
+/* Most commands of a batch are no calls, have no options and use the first database, which their
+ * first bytes say. So only the others are decoded. */
 uint32_t commands_level(struct slice commands)
 {
     uint32_t level = 0;
@@ -396,6 +399,7 @@ uint32_t commands_level(struct slice commands)
         const uint8_t operation = bytes.data[0];
         const bool is_plain = !command_is_call(operation) && operation != OPERATION_MATCH &&
                               operation != OPERATION_RENAME && operation != OPERATION_COPY &&
+                              (get_u16(bytes.data + 1) & COMMAND_OPTIONS) == 0 &&
                               bytes.data[DATABASE_OFFSET] == 0;
         if (!is_plain && command_decode(bytes, &command) == 0) {
             const uint32_t needed = command_level(&command);
@@ -443,6 +447,10 @@ void call_execute(struct store *store, const struct command *command, struct rep
     const struct command_row *row = call_row(command->number);
     store->row = row;
     store->is_newer = command->number != row->number;
+    /* A session would store the loan, which differs from server to server. */
+    store->call_may_lend = command->operation == OPERATION_READ_CALL
+                               ? store->reads_may_lend
+                               : store->is_newer && command->session == 0;
     store->random = (uint64_t)command->last;
     store->wait = (row->flags & ROW_BLOCKING) != 0 ? store->random : 0;
     buf_clear(&store->page);

@@ -13,7 +13,7 @@
 #include "commands/operations.h"
 #include "etcd/calls.h"
 
-enum { REPLY_MORE = 1 << 0 };
+enum { REPLY_MORE = 1 << 0, REPLY_LOAN = 1 << 1 };
 
 /* ---- parts ---- */
 
@@ -461,7 +461,7 @@ void reply_encode(const struct reply *reply, struct buf *out)
 {
     CHECK(reply->status <= 0);
     buf_put_u32(out, (uint32_t)reply->status);
-    buf_put_u8(out, reply->more ? REPLY_MORE : 0);
+    buf_put_u8(out, (reply->more ? REPLY_MORE : 0) | (reply->is_loan ? REPLY_LOAN : 0));
     buf_put_u8(out, 0);
     buf_put_u16(out, 0);
     buf_put_u64(out, reply->revision);
@@ -477,10 +477,12 @@ int reply_decode(struct slice bytes, struct reply *ret_reply)
     unsigned zero = reader_u8(&reader);
     zero |= reader_u16(&reader);
     reply.more = (flags & REPLY_MORE) != 0;
+    reply.is_loan = (flags & REPLY_LOAN) != 0;
     reply.revision = reader_u64(&reader);
     reply.count = reader_u64(&reader);
     reply.data = reader_sized(&reader);
-    bool sound = reply.status <= 0 && (flags & ~(unsigned)REPLY_MORE) == 0 && zero == 0;
+    bool sound =
+        reply.status <= 0 && (flags & ~(unsigned)(REPLY_MORE | REPLY_LOAN)) == 0 && zero == 0;
     if (!reader_finished(&reader) || !sound) {
         return KV_ERR_MALFORMED;
     }

@@ -104,6 +104,10 @@ enum command_option {
     OPTION_CONTINUED = 1 << 10, /* The next entry continues the batch. Nothing is executed yet. */
     OPTION_CONTINUES = 1 << 11, /* The batch continues that of the previous entry. */
     OPTIONS_OF_SERIES = OPTION_CONTINUED | OPTION_CONTINUES,
+    /* APPEND, SET_RANGE: The value may grow beyond VALUE_SIZE_MAX. With RETURN, and for the reads
+     * of a BATCH: The reply may have a loan in place of a large string. Needs LEVEL_LARGE_STRINGS.
+     */
+    OPTION_LARGE = 1 << 12,
 };
 
 /* When a key expires, in cluster time. */
@@ -256,7 +260,9 @@ int command_check_logged(const struct command *command);
 /*
  * A reply.
  *
- *     status i32 │ flags u8 (1: more) │ zero u8 ×3 │ revision u64 │ count u64 │ size u32, data
+ *     status i32 │ flags u8 │ zero u8 ×3 │ revision u64 │ count u64 │ size u32, data
+ *
+ * The flags are 1: more, and 2: is_loan.
  *
  * GET: data = value, revision = modify revision; or status NOT_FOUND.
  * PUT: revision = this write's. DELETE: likewise, count 1; or NOT_FOUND, count 0.
@@ -302,6 +308,7 @@ int command_check_logged(const struct command *command);
 struct reply {
     int status; /* 0 or KV_ERR_* */
     bool more;
+    bool is_loan; /* The data stand for a large string: string/loans.h. */
     uint64_t revision;
     uint64_t count;
     struct slice data; /* borrowed */

@@ -49,8 +49,8 @@ void key_stat_read(struct store *store, const struct command *command, struct re
                             .now_ms = store->map.time_ms};
     key_stat_encode(&stat, &store->page);
     reply->revision = item->facts.modify;
-    reply->count = item->type == TYPE_STRING
-                       ? item->value.size
+    reply->count = item_is_string(item)
+                       ? string_value_of(item).size
                        : stat_count(item->type & ITEM_TYPE, item_value_memory(item));
     reply->data = buf_slice(&store->page);
 }

@@ -1,5 +1,7 @@
 #include "commands/largest_keys.h"
 
+#include "values/string_value.h"
+
 #include "values/map.h"
 
 static void free_keys(struct large_keys *keys)
@@ -39,7 +41,7 @@ static void insert(struct large_keys *keys, unsigned database, const struct item
 static void look_at(struct large_keys *keys, unsigned database, const struct item *item)
 {
     const uint64_t size =
-        (item->type & ITEM_TYPE) == TYPE_STRING ? item->value.size : item_value_memory(item);
+        item_is_string(item) ? string_value_of(item).size : item_value_memory(item);
     if (keys->count < LARGEST_KEYS_MAX || size > keys->at[LARGEST_KEYS_MAX - 1].size) {
         insert(keys, database, item, size);
     }

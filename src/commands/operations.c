@@ -9,6 +9,8 @@
 #include "commands/operations.h"
 
 #include "base/limits.h"
+#include "commands/fork_notes.h"
+#include "commands/reply_value.h"
 
 /* Name, function, traits, the parts of a command (those that it needs, those that it may have, and
  * its options), and the command of Redis that does the same. */
@@ -16,9 +18,10 @@ static const struct operation_row operations[] = {
     [OPERATION_GET] = {"get", string_get, 0, COMMAND_KEY, 0, 0, "get"},
     [OPERATION_PUT] = {"put", string_put, IS_WRITE | NEEDS_SPACE, COMMAND_KEY | COMMAND_VALUE,
                        COMMAND_SESSION | COMMAND_EXPECT | COMMAND_OPTIONS | COMMAND_EXPIRY,
-                       OPTION_ABSENT | OPTION_PRESENT | OPTION_RETURN, "set"},
+                       OPTION_ABSENT | OPTION_PRESENT | OPTION_RETURN | OPTION_LARGE, "set"},
     [OPERATION_DELETE] = {"delete", key_delete, IS_WRITE, COMMAND_KEY,
-                          COMMAND_SESSION | COMMAND_EXPECT | COMMAND_OPTIONS, OPTION_RETURN, "del"},
+                          COMMAND_SESSION | COMMAND_EXPECT | COMMAND_OPTIONS,
+                          OPTION_RETURN | OPTION_LARGE, "del"},
     [OPERATION_LIST] = {"list", range_list, IS_RANGE | HAS_POSITION, 0,
                         COMMAND_LIMIT | COMMAND_RANGE, 0, "scan"},
     [OPERATION_SCAN] = {"scan", range_list, IS_RANGE | HAS_POSITION, 0,
@@ -34,13 +37,15 @@ static const struct operation_row operations[] = {
     [OPERATION_ADD_FLOAT] = {"add-float", string_add_float, IS_WRITE | NEEDS_SPACE,
                              COMMAND_KEY | COMMAND_VALUE, 0, 0, "incrbyfloat"},
     [OPERATION_APPEND] = {"append", string_append, IS_WRITE | NEEDS_SPACE,
-                          COMMAND_KEY | COMMAND_VALUE, COMMAND_SESSION, 0, "append"},
+                          COMMAND_KEY | COMMAND_VALUE, COMMAND_SESSION | COMMAND_OPTIONS,
+                          OPTION_LARGE, "append"},
     [OPERATION_SET_RANGE] = {"set-range", string_set_range, IS_WRITE | NEEDS_SPACE,
-                             COMMAND_KEY | COMMAND_VALUE | COMMAND_NUMBER, 0, 0, "setrange"},
+                             COMMAND_KEY | COMMAND_VALUE | COMMAND_NUMBER, COMMAND_OPTIONS,
+                             OPTION_LARGE, "setrange"},
     [OPERATION_EXPIRE] = {"expire", key_expire, IS_WRITE, COMMAND_KEY | COMMAND_EXPIRY,
                           COMMAND_SESSION | COMMAND_OPTIONS,
                           OPTION_UNLIMITED | OPTION_LIMITED | OPTION_LATER | OPTION_EARLIER |
-                              OPTION_RETURN,
+                              OPTION_RETURN | OPTION_LARGE,
                           "pexpire"},
     [OPERATION_RENAME] = {"rename", key_rename, IS_WRITE | MAY_WAKE, COMMAND_KEY | COMMAND_TARGET,
                           COMMAND_OPTIONS | COMMAND_NUMBER, OPTION_ABSENT, "rename"},
@@ -50,8 +55,8 @@ static const struct operation_row operations[] = {
     [OPERATION_CLEAR] = {"clear", keyspace_clear, IS_WRITE, 0, 0, 0, "flushdb"},
     [OPERATION_PURGE] = {"purge", NULL, IS_WRITE, 0, 0, 0, NULL},
     [OPERATION_BATCH] = {"batch", NULL, IS_WRITE, COMMAND_COMMANDS,
-                         COMMAND_SESSION | COMMAND_OPTIONS, OPTION_PARTLY | OPTIONS_OF_SERIES,
-                         NULL},
+                         COMMAND_SESSION | COMMAND_OPTIONS,
+                         OPTION_PARTLY | OPTIONS_OF_SERIES | OPTION_LARGE, NULL},
     [OPERATION_GUARD] = {"guard", NULL, 0, COMMAND_KEY | COMMAND_NUMBER,
                          COMMAND_EXPECT | COMMAND_OPTIONS, OPTION_PRESENT, "watch"},
     [OPERATION_STAT] = {"stat", key_stat_read, 0, COMMAND_KEY, 0, 0, "exists"},
@@ -137,6 +142,69 @@ bool condition_holds(const struct command *command, const struct item *item, str
     return false;
 }
 
+static bool has_room(const struct store *store, size_t size, struct reply *reply)
+{
+    reply->status = size <= store->room ? reply->status : KV_ERR_REPLY_TOO_LARGE;
+    return size <= store->room;
+}
+
+/* A script gets the whole string at once, so it cannot have every size. */
+static bool lend(struct store *store, const struct string_value *string, size_t from, size_t size,
+                 enum loan_form form, struct reply *reply)
+{
+    const bool is_for_script = store->notes != NULL && store->notes->is_for_script;
+    if (!has_room(store, is_for_script && size > LOCAL_REPLY_SIZE_MAX ? size : LOAN_SIZE, reply)) {
+        return false;
+    }
+    struct loan loan = loans_add(store->loans, string, from, size);
+    loan.form = form;
+    loan_encode(&loan, &store->page);
+    reply->is_loan = true;
+    return true;
+}
+
+static void append_string(struct buf *out, const struct string_value *string, size_t from,
+                          size_t size)
+{
+    if (size > 0) {
+        string_value_read(string, from, size, buf_extend(out, size));
+    }
+}
+
+bool return_string(struct store *store, const struct string_value *string, size_t from, size_t size,
+                   bool may_lend, struct reply *reply)
+{
+    const bool is_lent = may_lend && size > VALUE_SIZE_MAX;
+    buf_clear(&store->page);
+    if (is_lent ? !lend(store, string, from, size, LOAN_PLAIN, reply)
+                : !has_room(store, size, reply)) {
+        return false;
+    }
+    append_string(&store->page, string, from, is_lent ? 0 : size);
+    reply->data = buf_slice(&store->page);
+    return true;
+}
+
+bool put_string_value(struct store *store, const struct string_value *string, struct reply *reply)
+{
+    if (!has_room(store, store->page.size + 1 + sizeof(uint32_t) + string->size, reply)) {
+        return false;
+    }
+    buf_put_u8(&store->page, VALUE_BYTES);
+    buf_put_u32(&store->page, (uint32_t)string->size);
+    append_string(&store->page, string, 0, string->size);
+    return true;
+}
+
+bool put_string_result(struct store *store, const struct item *item, enum loan_form form,
+                       struct reply *reply)
+{
+    const struct string_value string = string_value_of(item);
+    return store->call_may_lend && string_value_has_blocks(&string)
+               ? lend(store, &string, 0, string.size, form, reply)
+               : put_string_value(store, &string, reply);
+}
+
 bool return_previous_value(struct store *store, const struct command *command,
                            const struct item *item, struct reply *reply)
 {
@@ -150,14 +218,11 @@ bool return_previous_value(struct store *store, const struct command *command,
     if (!is_string(item, reply)) {
         return false;
     }
-    if (item->value.size > store->room) {
-        reply->status = KV_ERR_REPLY_TOO_LARGE;
+    const struct string_value string = string_value_of(item);
+    if (!return_string(store, &string, 0, string.size, (command->options & OPTION_LARGE) != 0,
+                       reply)) {
         return false;
     }
-    /* The item is about to change, so the reply needs a copy. */
-    buf_clear(&store->page);
-    buf_append_slice(&store->page, item->value);
-    reply->data = buf_slice(&store->page);
     reply->count = 1;
     return true;
 }
@@ -175,6 +240,21 @@ uint64_t value_rewrite_work(size_t before, size_t after)
 {
     uint64_t growth = after > before ? after - before : 0;
     return after + growth * WORK_NEW_BYTE;
+}
+
+uint64_t blocks_write_work(const struct string_value *before, size_t places, size_t size)
+{
+    const size_t moved = string_value_has_blocks(before) ? 0 : before->size;
+    return (uint64_t)places * STRING_BLOCK_SIZE + value_rewrite_work(0, moved + size);
+}
+
+uint64_t string_read_size(const struct string_value *string, size_t size)
+{
+    if (!string_value_has_blocks(string)) {
+        return string->size;
+    }
+    const uint64_t stored = string->blocks.count * STRING_BLOCK_SIZE;
+    return (stored < size ? stored : size) + size / STRING_BLOCK_SIZE * WORK_ELEMENT_READ;
 }
 
 uint64_t item_expiry_ms(const struct item *item)

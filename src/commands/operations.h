@@ -11,6 +11,7 @@
 
 #include "commands/command.h"
 #include "commands/store.h"
+#include "commands/string/loans.h"
 
 typedef void operation_function(struct store *store, const struct command *command,
                                 struct reply *reply);
@@ -77,7 +78,6 @@ void execute_sort_ro(struct store *store, struct reader *arguments, struct reply
 
 /* ---- string.c ---- */
 
-void string_get(struct store *store, const struct command *command, struct reply *reply);
 void string_put(struct store *store, const struct command *command, struct reply *reply);
 
 /* ---- string_compare.c ---- */
@@ -85,14 +85,15 @@ void string_put(struct store *store, const struct command *command, struct reply
 /*
  * Compares the string of an item, or NULL, as SET and DELEX do. `condition` is IFEQ or IFNE if the
  * operand is a value, and IFDEQ or IFDNE if it is the digest of one. A key that does not exist
- * differs from every value. Returns false after it has put an error.
+ * differs from every value. Returns false after it has put an error or set the status.
  */
 bool compare_string(struct store *store, const struct item *item, struct slice condition,
-                    struct slice operand, bool *ret_holds);
+                    struct slice operand, struct reply *reply, bool *ret_holds);
 
 /* ---- string_parts.c ---- */
 
 void string_append(struct store *store, const struct command *command, struct reply *reply);
+void string_get(struct store *store, const struct command *command, struct reply *reply);
 void string_get_range(struct store *store, const struct command *command, struct reply *reply);
 void string_set_range(struct store *store, const struct command *command, struct reply *reply);
 
@@ -145,10 +146,25 @@ bool condition_holds(const struct command *command, const struct item *item, str
 /* Whether the item is a string, or NULL. Otherwise the reply gets KV_ERR_WRONG_TYPE. */
 static inline bool is_string(const struct item *item, struct reply *reply)
 {
-    const bool is = item == NULL || item->type == TYPE_STRING;
+    const bool is = item == NULL || item_is_string(item);
     reply->status = is ? reply->status : KV_ERR_WRONG_TYPE;
     return is;
 }
+
+/*
+ * Makes `size` bytes of a string, from `from` on, the reply's data: a copy, or if they are many and
+ * `may_lend`, a loan. Returns false, with the status set, if the reply has no room for them.
+ */
+bool return_string(struct store *store, const struct string_value *string, size_t from, size_t size,
+                   bool may_lend, struct reply *reply);
+
+/* The same for a call whose result is the string of an item, in this form if it is lent. */
+bool put_string_result(struct store *store, const struct item *item, enum loan_form form,
+                       struct reply *reply);
+
+/* Appends a string of any size to the result of a call, unless the reply has no room for it. Then
+ * it returns false, with the status set. */
+bool put_string_value(struct store *store, const struct string_value *string, struct reply *reply);
 
 /*
  * Copies the item's value into the reply if the command has OPTION_RETURN. Returns false, with the
@@ -170,6 +186,14 @@ void put_last_key(struct buf *page, struct slice key);
 
 /* Returns the work of replacing a value of `before` bytes by one of `after` bytes. */
 uint64_t value_rewrite_work(size_t before, size_t after);
+
+/* Returns the work of writing `size` bytes at so many places of a string that is in blocks
+ * afterwards. */
+uint64_t blocks_write_work(const struct string_value *before, size_t places, size_t size);
+
+/* Returns how many bytes a command looks at that reads `size` bytes of a string and skips its gaps.
+ * A small string counts as a whole, as it does in the logs of released versions. */
+uint64_t string_read_size(const struct string_value *string, size_t size);
 
 /* The expiry of a key that never expires, so that comparisons treat it as the latest one. */
 static const uint64_t EXPIRES_NEVER = UINT64_MAX;

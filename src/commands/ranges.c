@@ -70,7 +70,8 @@ void range_list(struct store *store, const struct command *command, struct reply
     const struct item *item;
     seek_range(&store->map, command, &place);
     while ((item = range_next(&store->map, command, &place, &room)) != NULL) {
-        /* A page does not contain expired keys, and one with values only strings. */
+        /* A page does not contain expired keys, and one with values only strings that are not in
+         * blocks. */
         const bool is_shown =
             !map_is_expired(&store->map, item) && (!with_value || item->type == TYPE_STRING);
         size_t size = is_shown ? entry_size(item, with_value) : 0;

@@ -1,5 +1,7 @@
 #include "commands/rendering.h"
 
+#include "commands/string/loans.h"
+
 struct reply store_replies_next(struct store_replies *replies)
 {
     struct reply reply = {.status = KV_ERR_MALFORMED};
@@ -81,10 +83,23 @@ void rendering_many(const struct rendering *rendering, enum reply_value_kind kin
     put(rendering, (struct reply_value){.kind = kind, .integer = (int64_t)count});
 }
 
-void rendering_data(const struct rendering *rendering, const struct reply *reply)
+void rendering_string(struct rendering *rendering, const struct reply *reply)
+{
+    const struct value_sink *sink = rendering->sink;
+    struct loan loan;
+    if (!reply->is_loan) {
+        rendering_bytes(rendering, reply->data);
+    } else if (!loan_decode(reply->data, &loan)) {
+        rendering->status = KV_ERR_MALFORMED;
+    } else if (sink->put_loan == NULL || !sink->put_loan(sink, &loan)) {
+        rendering->status = KV_ERR_REPLY_TOO_LARGE;
+    }
+}
+
+void rendering_data(struct rendering *rendering, const struct reply *reply)
 {
     if (reply->status == 0) {
-        rendering_bytes(rendering, reply->data);
+        rendering_string(rendering, reply);
     } else {
         rendering_null(rendering);
     }
@@ -119,7 +134,7 @@ void render_value(struct rendering *rendering)
 void render_bytes(struct rendering *rendering)
 {
     struct reply reply = rendering_next(rendering, ACCEPT_NOT_FOUND);
-    rendering_bytes(rendering, reply.data);
+    rendering_string(rendering, &reply);
 }
 
 void render_call(struct rendering *rendering)
@@ -127,7 +142,9 @@ void render_call(struct rendering *rendering)
     const struct reply reply = rendering_next(rendering, 0);
     struct reader reader = reader_of(reply.data);
     struct reply_value value;
-    if (reply.status == 0 && reply_value_next(&reader, &value)) {
+    if (reply.is_loan) {
+        rendering_string(rendering, &reply);
+    } else if (reply.status == 0 && reply_value_next(&reader, &value)) {
         put(rendering, value);
     } else if (rendering->status == 0) {
         rendering->status = KV_ERR_MALFORMED;

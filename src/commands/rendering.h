@@ -9,6 +9,9 @@
 #include "commands/reply_value.h"
 #include "commands/translation.h"
 
+struct loan;
+struct loans;
+
 /* The replies to the commands of a batch, in order. */
 struct store_replies {
     struct reader reader;      /* reads the replies in the data of a batch's reply */
@@ -22,6 +25,8 @@ struct reply store_replies_next(struct store_replies *replies);
  */
 struct value_sink {
     void (*put)(const struct value_sink *sink, const struct reply_value *value);
+    /* Puts the string of a loan. Returns false if it is too large for that. NULL: it always is. */
+    bool (*put_loan)(const struct value_sink *sink, const struct loan *loan);
 };
 
 /* What a few commands need besides the store's replies. */
@@ -29,6 +34,9 @@ struct rendering_context {
     uint64_t now_ms;       /* cluster time, for TTL */
     const struct map *map; /* this server's keys, to end the page of a SCAN; NULL: not available */
     struct slice notes;    /* what `translate` has noted */
+    /* Where the strings of loans (string/loans.h) go: */
+    struct buf *gaps;    /* The reply leaves them out, and this gets a struct reply_gap for each. */
+    struct loans *loans; /* Without `gaps`, they are copied from here. */
 };
 
 /* A reply that is being written. */
@@ -71,8 +79,11 @@ void rendering_integer(const struct rendering *rendering, int64_t integer);
 void rendering_bytes(const struct rendering *rendering, struct slice bytes);
 void rendering_many(const struct rendering *rendering, enum reply_value_kind kind, uint64_t count);
 
-/* Puts the reply's data, or null for a status other than 0. */
-void rendering_data(const struct rendering *rendering, const struct reply *reply);
+/* Puts the string that the reply has as its data, or as a loan. */
+void rendering_string(struct rendering *rendering, const struct reply *reply);
+
+/* The same, or null for a status other than 0. */
+void rendering_data(struct rendering *rendering, const struct reply *reply);
 
 /* What several commands return. */
 void render_ok(struct rendering *rendering);

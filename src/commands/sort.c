@@ -99,10 +99,10 @@ static bool find_field(const struct store *store, const struct item *item, struc
 /* Finds the value that a pattern names for an element: "#" is the element itself, "weight_*" a
  * string, and "object_*->field" the field of a hash. */
 static bool find_value(struct store *store, struct slice pattern, struct slice element,
-                       struct slice *ret_value)
+                       struct string_value *ret_value)
 {
     if (slice_equal(pattern, slice_of("#", 1))) {
-        *ret_value = element;
+        *ret_value = string_value_of_bytes(element);
         return true;
     }
     const uint8_t *star = memchr(pattern.data, '*', pattern.size);
@@ -127,10 +127,14 @@ static bool find_value(struct store *store, struct slice pattern, struct slice e
         return false;
     }
     if (has_field) {
-        return find_field(store, item, slice_of(arrow + 2, (size_t)(end - arrow - 2)), ret_value);
+        struct slice field = {0};
+        const bool exists =
+            find_field(store, item, slice_of(arrow + 2, (size_t)(end - arrow - 2)), &field);
+        *ret_value = string_value_of_bytes(field);
+        return exists;
     }
-    *ret_value = item->value;
-    return item->type == TYPE_STRING;
+    *ret_value = string_value_of(item_is_string(item) ? item : NULL);
+    return item_is_string(item);
 }
 
 /* ---- sorting ---- */
@@ -214,19 +218,19 @@ static bool parse_weight(struct store *store, struct slice text, double *ret_num
 }
 
 /* Sets what the element at this position is sorted by. Returns false if it should be a number and
- * is not. */
+ * is not, or is a large string. */
 static bool weigh(struct store *store, const struct sort_options *options, struct slice element,
                   uint64_t position, struct sort_entry *entry)
 {
-    struct slice weight = element;
+    struct string_value found = string_value_of_bytes(element);
     if (options->is_text) {
         entry->position_and_size = position << TEXT_SIZE_BITS;
     }
-    const bool exists =
-        options->by.data == NULL || find_value(store, options->by, element, &weight);
-    if (!exists) {
-        return true;
+    const bool exists = options->by.data == NULL || find_value(store, options->by, element, &found);
+    if (!exists || string_value_has_blocks(&found)) {
+        return !exists;
     }
+    const struct slice weight = slice_of(found.bytes, found.size);
     if (!options->is_text) {
         return parse_weight(store, weight, &entry->number);
     }
@@ -323,7 +327,9 @@ static bool sort_all(struct store *store, const struct collection *source,
     for (uint64_t i = 0; i < chosen->first && is_complete; i++) {
         (void)sorter_next(&chosen->sorter);
     }
-    return is_complete || fail(store, "ERR One or more scores can't be converted into double");
+    return is_complete ||
+           fail(store, options->is_text ? "ERR kvapp does not sort by strings of more than 1 MiB"
+                                        : "ERR One or more scores can't be converted into double");
 }
 
 static struct slice next_chosen(const struct sort_options *options, struct chosen *chosen)
@@ -340,16 +346,22 @@ static struct slice next_chosen(const struct sort_options *options, struct chose
 
 /* Adds a value to the new list, or to the reply if there is none. `value` is NULL if the key of a
  * GET does not exist. Returns false if that is too much. */
-static bool add(struct store *store, struct collection *list, const struct slice *value,
+static bool add(struct store *store, struct collection *list, const struct string_value *value,
                 struct reply *reply)
 {
     if (!spend_work(store, WORK_ELEMENT + (value == NULL ? 0 : value->size), reply)) {
         return false;
     }
+    if (value != NULL && string_value_has_blocks(value)) {
+        return list == NULL ? put_string_value(store, value, reply)
+                            : fail(store, "ERR kvapp does not store elements of more than 1 MiB");
+    }
+    const struct slice bytes =
+        value == NULL ? slice_of(NULL, 0) : slice_of(value->bytes, value->size);
     if (list != NULL) {
-        push_at(list, RIGHT, value == NULL ? slice_of(NULL, 0) : *value);
+        push_at(list, RIGHT, bytes);
     } else if (value != NULL) {
-        reply_put_bytes(&store->page, *value);
+        reply_put_bytes(&store->page, bytes);
     } else {
         reply_put_null(&store->page);
     }
@@ -360,12 +372,12 @@ static bool add(struct store *store, struct collection *list, const struct slice
 static bool add_element(struct store *store, const struct sort_options *options,
                         struct collection *list, struct slice element, struct reply *reply)
 {
+    struct string_value value = string_value_of_bytes(element);
     if (options->pattern_count == 0) {
-        return add(store, list, &element, reply);
+        return add(store, list, &value, reply);
     }
     struct reader patterns = reader_of(buf_slice(&options->patterns));
     while (patterns.left > 0) {
-        struct slice value;
         const bool exists = find_value(store, reader_sized(&patterns), element, &value);
         if (!add(store, list, exists ? &value : NULL, reply)) {
             return false;

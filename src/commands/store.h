@@ -10,6 +10,7 @@
 #include "values/map.h"
 
 struct command_row;
+struct loans;
 
 struct store {
     struct map map;
@@ -22,6 +23,9 @@ struct store {
     struct buf page;               /* the data of the reply, unless these are in an item */
     struct buf value;              /* a new value, while it is computed */
     struct buf replies;            /* the replies to the commands of a batch */
+    struct loans *loans;           /* of this server; NULL: nobody reads large strings of replies */
+    bool reads_may_lend;           /* The reply to a read may have a loan (string/loans.h), */
+    bool call_may_lend;            /* and so may that to the call that is being executed. */
     struct fork_notes *notes;      /* of a fork; else NULL */
 };
 

@@ -68,6 +68,11 @@ bool translation_add(struct translation *translation, const struct command *comm
     return true;
 }
 
+uint32_t translation_large_option(const struct translation *translation)
+{
+    return translation->context->level >= LEVEL_LARGE_STRINGS ? OPTION_LARGE : 0;
+}
+
 bool translation_fail(struct translation *translation, const char *format, ...)
 {
     va_list arguments;

@@ -58,6 +58,9 @@ enum { WAITS_NOT = -1 };
  * the command exceeds a limit of the store, writes an error and returns false. */
 bool translation_add(struct translation *translation, const struct command *command);
 
+/* Returns OPTION_LARGE if the cluster's feature level allows it, else 0. */
+uint32_t translation_large_option(const struct translation *translation);
+
 /* Writes the error and returns false. */
 bool translation_fail(struct translation *translation, const char *format, ...)
     __attribute__((format(printf, 2, 3)));

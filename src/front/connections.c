@@ -67,7 +67,7 @@ static uint64_t out_max(const struct client_connection *connection)
 
 bool connection_is_clogged(const struct client_connection *connection)
 {
-    return send_buffer_size(&connection->out) > out_max(connection);
+    return send_buffer_size(&connection->out) > out_max(connection) || connection->out.is_holding;
 }
 
 /* A closed connection accepts every reply, and drops it. */
@@ -348,7 +348,7 @@ static bool may_resume(struct client_connection *connection)
     return (protocol->takes_more == NULL || protocol->takes_more(connection)) &&
            connection->waiting <= CLIENT_WAITING_MAX / 2 &&
            send_buffer_size(&connection->out) <= out_max(connection) / 2 &&
-           unfinished_may_go_on(connection);
+           !connection->out.is_holding && unfinished_may_go_on(connection);
 }
 
 static void resume_all(struct front *front)

@@ -117,13 +117,22 @@ void send_buffer_done(struct send_buffer *buffer)
     buf_done(&buffer->in_flight);
     buf_done(&buffer->ready);
     buf_done(&buffer->delayed);
+    buf_done(&buffer->held);
     drop_inserts(buffer, &buffer->ready_inserts);
     free(buffer->marks);
     buffer->marks = NULL;
 }
 
+static void end_holding(struct send_buffer *buffer)
+{
+    buffer->is_holding = false;
+    buffer->held_passed = 0;
+    buf_done(&buffer->held);
+}
+
 void send_buffer_clear(struct send_buffer *buffer)
 {
+    end_holding(buffer);
     buf_clear(&buffer->ready);
     buf_clear(&buffer->delayed);
     buf_shrink(&buffer->ready, IDLE_CAPACITY_MAX);
@@ -144,10 +153,22 @@ static bool is_delayed(const struct send_buffer *buffer)
 
 struct buf *send_buffer_begin(struct send_buffer *buffer)
 {
-    return is_delayed(buffer) ? &buffer->delayed : &buffer->ready;
+    return buffer->is_holding ? &buffer->held : send_buffer_begin_ahead(buffer);
 }
 
 void send_buffer_end(struct send_buffer *buffer)
+{
+    if (!buffer->is_holding) {
+        send_buffer_end_ahead(buffer);
+    }
+}
+
+struct buf *send_buffer_begin_ahead(struct send_buffer *buffer)
+{
+    return is_delayed(buffer) ? &buffer->delayed : &buffer->ready;
+}
+
+void send_buffer_end_ahead(struct send_buffer *buffer)
 {
     if (!is_delayed(buffer)) {
         return;
@@ -169,10 +190,37 @@ void send_buffer_end(struct send_buffer *buffer)
     buffer->mark_count++;
 }
 
+size_t send_buffer_hold(struct send_buffer *buffer, size_t at)
+{
+    if (buffer->is_holding) {
+        return at;
+    }
+    struct buf *out = send_buffer_begin_ahead(buffer);
+    buf_append(&buffer->held, out->data + at, out->size - at);
+    out->size = at;
+    send_buffer_end_ahead(buffer);
+    buffer->is_holding = true;
+    return 0;
+}
+
+void send_buffer_pass(struct send_buffer *buffer, size_t position)
+{
+    const size_t end = position < buffer->held.size ? position : buffer->held.size;
+    if (end > buffer->held_passed) {
+        buf_append(send_buffer_begin_ahead(buffer), buffer->held.data + buffer->held_passed,
+                   end - buffer->held_passed);
+        send_buffer_end_ahead(buffer);
+        buffer->held_passed = end;
+    }
+    if (position == SIZE_MAX) {
+        end_holding(buffer);
+    }
+}
+
 void send_buffer_share(struct send_buffer *buffer, struct shared_bytes *bytes)
 {
-    if (is_delayed(buffer)) {
-        buf_append(&buffer->delayed, bytes->data, bytes->size);
+    if (is_delayed(buffer) || buffer->is_holding) {
+        buf_append(send_buffer_begin(buffer), bytes->data, bytes->size);
         send_buffer_end(buffer);
         return;
     }
@@ -233,6 +281,11 @@ void send_buffer_flush(struct send_buffer *buffer)
 }
 
 size_t send_buffer_size(const struct send_buffer *buffer)
+{
+    return send_buffer_size_ahead(buffer) + buffer->held.size - buffer->held_passed;
+}
+
+size_t send_buffer_size_ahead(const struct send_buffer *buffer)
 {
     return buffer->ready.size + buffer->delayed.size + buffer->in_flight.size + buffer->shared_size;
 }

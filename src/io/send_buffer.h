@@ -6,6 +6,11 @@
  * of its own until its delay has passed. Without a delay that buffer stays empty.
  *
  * A large message for many connections is stored once, and each of their buffers refers to it.
+ *
+ * A message may have a gap that its owner fills piece by piece. Then all bytes behind the gap, and
+ * all later messages, are held:
+ *
+ *     in flight │ ready: send_buffer_begin_ahead appends here │ held: send_buffer_begin does here
  */
 #ifndef IO_SEND_BUFFER_H
 #define IO_SEND_BUFFER_H
@@ -55,6 +60,9 @@ struct send_buffer {
     size_t shared_size;           /* size of all these shared bytes */
     size_t sent_own;              /* with in_flight_inserts: bytes of `in_flight`, */
     size_t sent_inserts;          /* and bytes of in_flight_inserts, that the send has reached */
+    bool is_holding;
+    struct buf held;
+    size_t held_passed; /* bytes at the beginning of `held` that are not held any more */
     struct send_buffer_mark *marks;
     size_t mark_first;
     size_t mark_count;
@@ -74,6 +82,17 @@ void send_buffer_end(struct send_buffer *buffer);
 
 /* Appends one message without copying it, unless messages are delayed. */
 void send_buffer_share(struct send_buffer *buffer, struct shared_bytes *bytes);
+
+/* Between send_buffer_begin and send_buffer_end: holds the bytes from offset `at` of that buffer
+ * on, unless earlier ones are held. Returns their position, for send_buffer_pass. */
+size_t send_buffer_hold(struct send_buffer *buffer, size_t at);
+/* Lets the held bytes before a position be sent. SIZE_MAX ends the holding. */
+void send_buffer_pass(struct send_buffer *buffer, size_t position);
+/* As send_buffer_begin and send_buffer_end, for bytes that go before those that are held. */
+struct buf *send_buffer_begin_ahead(struct send_buffer *buffer);
+void send_buffer_end_ahead(struct send_buffer *buffer);
+/* Returns the number of bytes that wait or are in flight, and are not held. */
+size_t send_buffer_size_ahead(const struct send_buffer *buffer);
 
 /* Sends everything whose delay has passed, unless a send is in flight. */
 void send_buffer_flush(struct send_buffer *buffer);

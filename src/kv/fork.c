@@ -60,6 +60,7 @@ void kv_fork_execute(struct kv *fork, struct slice commands, bool is_for_script,
     /* A write must have the room that it will have when it is applied. */
     fork->store.room =
         is_for_script && only_reads(commands) ? LOCAL_REPLY_SIZE_MAX : REPLY_SIZE_MAX;
+    fork->store.reads_may_lend = true;
     fork->store.work.spent = 0;
     fork->store.notes->is_for_script = is_for_script;
     batch_execute(&fork->store, &batch, &reply);

@@ -121,6 +121,7 @@ bool kv_pack_step(struct kv *kv, struct kv_pack_cursor *cursor, struct relocatio
 static void apply_to_map(struct kv *kv, const struct command *command, struct reply *reply)
 {
     kv->store.room = REPLY_SIZE_MAX;
+    kv->store.reads_may_lend = (command->options & OPTION_LARGE) != 0;
     kv->store.work = (struct work_budget){.shared = UINT64_MAX};
     if ((command->options & OPTIONS_OF_SERIES) != 0) {
         series_execute(kv, command, reply);
@@ -301,6 +302,12 @@ static void query_outcome(struct kv *kv, const struct command *command, struct r
 void kv_query(struct kv *kv, const struct command *command, size_t reply_size_max,
               struct reply *ret_reply)
 {
+    kv_query_lending(kv, command, reply_size_max, false, ret_reply);
+}
+
+void kv_query_lending(struct kv *kv, const struct command *command, size_t reply_size_max,
+                      bool may_lend, struct reply *ret_reply)
+{
     CHECK(reply_size_max <= LOCAL_REPLY_SIZE_MAX);
     CHECK(!kv->is_suspended);
     struct reply reply = {.status = command_check_logged(command)};
@@ -310,6 +317,7 @@ void kv_query(struct kv *kv, const struct command *command, size_t reply_size_ma
     }
     if (reply.status == 0) {
         kv->store.room = reply_size_max;
+        kv->store.reads_may_lend = may_lend;
         kv->store.work = (struct work_budget){.shared = UINT64_MAX};
         switch (command->operation) {
         case OPERATION_OUTCOME:

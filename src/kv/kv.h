@@ -107,6 +107,10 @@ size_t kv_prefetch(const struct kv *kv, const struct slice commands[], size_t co
  */
 void kv_query(struct kv *kv, const struct command *command, size_t reply_size_max,
               struct reply *ret_reply);
+/* The same. If `may_lend`, the reply has loans in place of large strings, from the store's `loans`
+ * (commands/string/loans.h). */
+void kv_query_lending(struct kv *kv, const struct command *command, size_t reply_size_max,
+                      bool may_lend, struct reply *ret_reply);
 /* While a query has paused: lets its reply grow by so many bytes at most. A larger one ends the
  * query with KV_ERR_REPLY_TOO_LARGE. */
 void kv_limit_reply(struct kv *kv, size_t size);

@@ -106,7 +106,8 @@ static void end_entry(struct kvapp_node *node, struct reply reply)
     struct request request;
     node->snapshot.log_bytes += node->apply.entry_size;
     const bool is_client = pending_writes_take(&node->pending_writes, entry.index, &request);
-    if (!orphaned_writes_none(&node->orphaned_writes)) {
+    const bool has_orphans = !orphaned_writes_none(&node->orphaned_writes);
+    if (has_orphans) {
         orphaned_writes_applied(&node->orphaned_writes, &entry, &reply);
     }
     apply_count_keys(&node->apply, is_client);
@@ -126,6 +127,9 @@ static void end_entry(struct kvapp_node *node, struct reply reply)
         const struct caller *forwarder = node->shared.callbacks->on_forwarded_applied(
             node, entry_forwarded(entry.kind, entry.payload), &reply);
         writer = forwarder != NULL ? forwarder : writer;
+    }
+    if (writer == NULL && !has_orphans) {
+        state_machine_end_loans(&node->machine);
     }
     node->apply.term = entry.term;
     if (node->waits.queue.notes_written || node->waits.streams.notes_written ||

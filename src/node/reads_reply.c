@@ -50,7 +50,7 @@ static bool execute(struct state_machine *machine, const struct request *request
     /* A batch that may be executed in part gets small replies; the rest follows later. */
     const bool is_large = request->has_large_reply && (command.options & OPTION_PARTLY) == 0;
     return state_machine_query(machine, &command, is_large ? LOCAL_REPLY_SIZE_MAX : REPLY_SIZE_MAX,
-                               ret_reply);
+                               request->takes_loans, ret_reply);
 }
 
 static bool takes_replies(const struct caller *caller)

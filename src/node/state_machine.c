@@ -1,5 +1,6 @@
 #include "node/state_machine.h"
 
+#include "commands/store.h"
 #include "io/fiber.h"
 #include "node/node.h"
 
@@ -53,11 +54,13 @@ void state_machine_init(struct state_machine *machine, struct shared *shared)
         .turn_budget = TURN_BUDGET,
         .fiber = fiber_new(),
     };
+    loans_init(&machine->loans);
 }
 
 void state_machine_done(struct state_machine *machine)
 {
     fiber_free(machine->fiber);
+    loans_done(&machine->loans);
     memory_reserve_done(&machine->reserve);
 }
 
@@ -71,6 +74,14 @@ void state_machine_begin_turn(struct state_machine *machine)
         machine->busy_ms += shared_now_ms(machine->shared) - machine->turn_ms;
     }
     machine->turn_ms = shared_now_ms(machine->shared);
+    if (machine->loans.server == 0) {
+        /* Another server may still ask for a loan of the process before this one. */
+        machine->loans.server = machine->shared->config->id;
+        machine->loans.next_number = io_wall_ms(machine->shared->io) << 20;
+    }
+    if (!loans_step(&machine->loans, machine->turn_ms)) {
+        machine->shared->more_work = true;
+    }
 }
 
 /* ---- on the fiber ---- */
@@ -85,7 +96,8 @@ static void apply(void *context)
 static void query(void *context)
 {
     struct state_machine *machine = context;
-    kv_query(machine->kv, &machine->command, machine->reply_size_max, &machine->reply);
+    kv_query_lending(machine->kv, &machine->command, machine->reply_size_max, machine->may_lend,
+                     &machine->reply);
 }
 
 /* ---- beside it ---- */
@@ -145,6 +157,8 @@ static bool start(struct state_machine *machine, enum state_call call,
 {
     CHECK(machine->present == STATE_CALL_NONE);
     machine->is_query = call == STATE_CALL_QUERY;
+    machine->first_loan = machine->loans.next_number;
+    kv_store(machine->kv)->loans = &machine->loans;
     if (machine->has_figures) {
         kv_keep_position(machine->kv); /* The applied index must not go back in a pause. */
     } else {
@@ -172,10 +186,11 @@ bool state_machine_apply(struct state_machine *machine, uint64_t index, uint64_t
 }
 
 bool state_machine_query(struct state_machine *machine, const struct command *command,
-                         size_t reply_size_max, struct reply *ret_reply)
+                         size_t reply_size_max, bool may_lend, struct reply *ret_reply)
 {
     machine->command = *command;
     machine->reply_size_max = reply_size_max;
+    machine->may_lend = may_lend;
     return start(machine, STATE_CALL_QUERY, query, ret_reply);
 }
 
@@ -205,6 +220,13 @@ void state_machine_end(struct state_machine *machine)
     machine->pauser.allocations = INT64_MAX;
     machine->pauser.budget = LAST_BUDGET;
     (void)state_machine_go_on(machine, &unused);
+}
+
+void state_machine_end_loans(struct state_machine *machine)
+{
+    if (machine->loans.next_number != machine->first_loan) {
+        loans_end(&machine->loans, machine->first_loan, UINT64_MAX);
+    }
 }
 
 bool state_machine_lacks_memory(const struct state_machine *machine)

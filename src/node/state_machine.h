@@ -14,6 +14,7 @@
 #include "base/memory.h"
 #include "base/pause.h"
 #include "commands/command.h"
+#include "commands/string/loans.h"
 
 struct fiber;
 struct shared;
@@ -31,6 +32,7 @@ struct state_machine {
     int64_t turn_budget; /* the work of one turn, in units of pause_point */
     struct fiber *fiber;
     struct memory_reserve reserve;
+    struct loans loans;
     bool has_figures;        /* kv_keep_figures was called in this turn. */
     enum state_call present; /* the call that has paused */
     bool is_query;           /* The newest call is a query. */
@@ -46,6 +48,8 @@ struct state_machine {
     struct slice entry_command;
     struct command command;
     size_t reply_size_max;
+    bool may_lend;
+    uint64_t first_loan; /* the number of the first loan that the call may have made */
     struct reply reply;
 };
 
@@ -72,8 +76,11 @@ static inline bool state_machine_has_worked_enough(const struct state_machine *m
 bool state_machine_apply(struct state_machine *machine, uint64_t index, uint64_t time_ms,
                          struct slice command, struct reply *ret_reply);
 bool state_machine_query(struct state_machine *machine, const struct command *command,
-                         size_t reply_size_max, struct reply *ret_reply);
+                         size_t reply_size_max, bool may_lend, struct reply *ret_reply);
 bool state_machine_go_on(struct state_machine *machine, struct reply *ret_reply);
+
+/* No client gets the reply to the last call: ends its loans. */
+void state_machine_end_loans(struct state_machine *machine);
 
 /* The time for deadlines of requests. It stands still while a command takes longer than a turn,
  * since the requests behind it wait for that command, and not for another server. */

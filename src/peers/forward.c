@@ -170,6 +170,27 @@ bool forward_send_checked(const struct request *client, struct slice command, co
     return true;
 }
 
+bool forward_ask(const struct request *request, uint64_t to, struct slice question)
+{
+    struct kvapp_node *node = request->caller->node;
+    struct forwards *forwards = &node->peers->forwards;
+    struct send_buffer *out = peers_send_buffer(node->peers, to);
+    uint32_t slot = 0;
+    if (out == NULL || !take_slot(forwards, &slot)) {
+        return false;
+    }
+    forwards->slots[slot] = (struct forwarded){
+        .tag = forwards->next_count++ << SLOT_BITS | slot,
+        .client = *request,
+        .to = to,
+        .deadline_ms = state_machine_request_ms(&node->machine) + TIMEOUT_MS,
+    };
+    const struct forward_request sent = {.tag = forwards->slots[slot].tag, .command = question};
+    forward_request_encode(&sent, send_buffer_begin(out));
+    send_buffer_end(out);
+    return true;
+}
+
 static void end(struct kvapp_node *node, struct forwarded *forwarded, const struct result *result)
 {
     const struct request client = forwarded->client;

@@ -74,6 +74,10 @@ bool forward_send(const struct request *client, struct slice command);
 bool forward_send_checked(const struct request *client, struct slice command,
                           const uint64_t *users);
 
+/* Sends a question that changes nothing to any server. The request ends as a forwarded read does.
+ * Returns false if it was not sent. */
+bool forward_ask(const struct request *request, uint64_t to, struct slice question);
+
 /* Takes a forwarded request, or a response. */
 int forward_frame(struct kvapp_node *node, uint64_t from, const struct frame *frame);
 

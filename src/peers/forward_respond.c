@@ -51,6 +51,26 @@ void forward_respond(struct caller *caller, const struct request *request,
     timeline_free(request->timeline);
 }
 
+/* Answers a question for a piece of a loan, also if this server does not lead any more. */
+static int send_piece(struct kvapp_node *node, uint64_t from, const struct forward_request *request)
+{
+    struct loan_question question;
+    const int err = loan_question_decode(request->command, &question);
+    if (err != 0) {
+        return err;
+    }
+    struct loans *loans = &node->machine.loans;
+    struct buf piece = {0};
+    loans_renew(loans, question.number, question.last);
+    const bool exists = loans_read(loans, question.number, question.offset, question.size, &piece);
+    const struct request asked = {.id = request->tag, .context = from};
+    const struct result result = {
+        .reply = {.status = exists ? 0 : KV_ERR_NOT_FOUND, .data = buf_slice(&piece)}};
+    forward_respond(&node->peers->forwards.caller, &asked, &result);
+    buf_done(&piece);
+    return 0;
+}
+
 int forward_take_request(struct kvapp_node *node, uint64_t from, struct slice payload)
 {
     struct forward_request request;
@@ -61,6 +81,9 @@ int forward_take_request(struct kvapp_node *node, uint64_t from, struct slice pa
     if (err == 0 && request.command.size == 1 && request.command.data[0] == FORWARD_REPLICAS) {
         forward_tell_replicas(node, from, request.tag);
         return 0;
+    }
+    if (err == 0 && request.command.size > 0 && request.command.data[0] == FORWARD_LOAN) {
+        return send_piece(node, from, &request);
     }
     const bool is_script = err == 0 && script_is_request(request.command);
     if (is_script) {
@@ -88,6 +111,7 @@ int forward_take_request(struct kvapp_node *node, uint64_t from, struct slice pa
         .size = (uint32_t)request.command.size,
         .is_script = is_script,
         .waits_for_outcome = true,
+        .takes_loans = true, /* Only servers that know loans can be members beside large strings. */
         .has_large_reply =
             (is_script || is_etcd) && level_is_spoken_by(&node->shared, from, LEVEL_LARGE_ANSWERS),
     };

@@ -97,11 +97,49 @@ static void put_value(const struct resp_writer *writer, const struct reply_value
 struct resp_sink {
     struct value_sink sink;
     const struct resp_writer *writer;
+    const struct rendering_context *context;
+    size_t begin; /* of the reply in the writer's buffer */
 };
 
 static void put_into_sink(const struct value_sink *sink, const struct reply_value *value)
 {
     put_value(CONTAINER_OF(sink, struct resp_sink, sink)->writer, value);
+}
+
+/* Copies the string of a loan into the reply, for a script. */
+static bool copy_loan(const struct resp_sink *resp, const struct loan *loan)
+{
+    enum { PIECE_SIZE = 256 * 1024 };
+    struct buf *out = resp->writer->out;
+    if (out->size - resp->begin > LOCAL_REPLY_SIZE_MAX) {
+        return false;
+    }
+    struct loan_writer writer = loan_put_head(loan, out);
+    while (writer.done < loan->size) {
+        const size_t left = loan->size - writer.done;
+        const size_t size = left < PIECE_SIZE ? left : PIECE_SIZE;
+        if (!loans_read(resp->context->loans, loan->number, writer.done, size, out)) {
+            return false;
+        }
+        loan_note_piece(&writer, slice_of(out->data + out->size - size, size));
+    }
+    loan_put_tail(&writer, out);
+    return true;
+}
+
+static bool put_loan(const struct value_sink *sink, const struct loan *loan)
+{
+    const struct resp_sink *resp = CONTAINER_OF(sink, struct resp_sink, sink);
+    struct buf *out = resp->writer->out;
+    buf_print(out, "$%zu\r\n", loan_formed_size(loan));
+    if (resp->context->gaps != NULL) {
+        const struct reply_gap gap = {.at = out->size, .loan = *loan};
+        buf_append(resp->context->gaps, &gap, sizeof gap);
+    } else if (!copy_loan(resp, loan)) {
+        return false;
+    }
+    buf_append(out, "\r\n", 2);
+    return true;
 }
 
 /* Writes the value that a call (commands/call.h) returns.
@@ -111,6 +149,10 @@ static void put_into_sink(const struct value_sink *sink, const struct reply_valu
 static void put_result(struct rendering *rendering, const struct resp_writer *writer)
 {
     const struct reply reply = rendering_next(rendering, 0);
+    if (reply.is_loan) {
+        rendering_string(rendering, &reply);
+        return;
+    }
     struct reader reader = reader_of(reply.data);
     uint64_t left = 1;
     uint64_t left_of_pairs = 0;
@@ -223,10 +265,13 @@ void redis_error_of_command(int status, const struct resp_writer *writer)
 void redis_render(const struct reply_form *form, struct store_replies *replies,
                   const struct rendering_context *context, const struct resp_writer *writer)
 {
-    const struct resp_sink resp = {.sink.put = put_into_sink, .writer = writer};
+    const struct resp_sink resp = {.sink = {.put = put_into_sink, .put_loan = put_loan},
+                                   .writer = writer,
+                                   .context = context,
+                                   .begin = writer->out->size};
     struct rendering rendering = {
         .form = form, .replies = replies, .context = context, .sink = &resp.sink};
-    const size_t mark = writer->out->size;
+    const size_t gaps_size = context->gaps == NULL ? 0 : context->gaps->size;
     if (form->row->render != NULL) {
         form->row->render(&rendering);
     } else {
@@ -234,7 +279,10 @@ void redis_render(const struct reply_form *form, struct store_replies *replies,
     }
     CHECK(rendering.taken == form->count);
     if (rendering.status != 0) {
-        writer->out->size = mark;
+        writer->out->size = resp.begin;
+        if (context->gaps != NULL) {
+            context->gaps->size = gaps_size;
+        }
         if (rendering.error != NULL) {
             resp_error(writer, "%s", rendering.error);
         } else {

@@ -6,6 +6,7 @@
 #define REDIS_TRANSLATE_H
 
 #include "commands/rendering.h"
+#include "commands/string/loans.h"
 #include "redis/command_table.h"
 
 /* As command_translate. The request has passed redis_check. Appends the commands and the notes, and
@@ -13,6 +14,12 @@
 bool redis_translate(const struct command_row *row, const struct resp_request *request,
                      const struct translation_context *context, const struct resp_writer *writer,
                      struct buf *commands, struct buf *notes, struct reply_form *ret_form);
+
+/* Where a reply lacks the string of a loan. */
+struct reply_gap {
+    size_t at; /* offset in the writer's buffer */
+    struct loan loan;
+};
 
 /* Takes the store's replies to one request and appends one value. */
 void redis_render(const struct reply_form *form, struct store_replies *replies,

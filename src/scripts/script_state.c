@@ -1,6 +1,7 @@
 #include "scripts/script_state.h"
 
 #include "base/limits.h"
+#include "commands/store.h"
 #include "kv/kv.h"
 #include "redis/command_table.h"
 
@@ -172,9 +173,16 @@ static void execute(struct script_state *state, const struct command_row *row,
         struct reply reply;
         script_state_execute(state, buf_slice(&commands), true, &reply);
         struct store_replies replies = {.reader = reader_of(reply.data)};
-        const struct rendering_context rendering = {
-            .now_ms = state->now_ms, .map = kv_map(state->kv), .notes = buf_slice(&notes)};
+        const struct rendering_context rendering = {.now_ms = state->now_ms,
+                                                    .map = kv_map(state->kv),
+                                                    .notes = buf_slice(&notes),
+                                                    .loans = kv_store(state->kv)->loans};
+        const size_t begin = writer->out->size;
         redis_render(&form, &replies, &rendering, writer);
+        const size_t size = writer->out->size - begin;
+        if (size > reply.data.size + VALUE_SIZE_MAX) { /* It has the strings of loans. */
+            state->work += (size - reply.data.size) / REPLY_BYTES_PER_WORK;
+        }
     }
     buf_done(&commands);
     buf_done(&notes);

@@ -71,6 +71,30 @@ int forward_response_decode(struct slice payload, struct forward_response *ret_r
     return err;
 }
 
+void loan_question_encode(const struct loan_question *question, struct buf *out)
+{
+    buf_put_u8(out, FORWARD_LOAN);
+    buf_put_u64(out, question->number);
+    buf_put_u64(out, question->last);
+    buf_put_u32(out, question->offset);
+    buf_put_u32(out, question->size);
+}
+
+int loan_question_decode(struct slice command, struct loan_question *ret_question)
+{
+    struct reader reader = reader_of(command);
+    const bool is_question = reader_u8(&reader) == FORWARD_LOAN;
+    struct loan_question question = {.number = reader_u64(&reader)};
+    question.last = reader_u64(&reader);
+    question.offset = reader_u32(&reader);
+    question.size = reader_u32(&reader);
+    if (!is_question || !reader_finished(&reader) || question.size > LOAN_PIECE_MAX) {
+        return KV_ERR_MALFORMED;
+    }
+    *ret_question = question;
+    return 0;
+}
+
 bool forward_response_split(struct forward_response *response, struct forward_response *ret_part)
 {
     const struct slice data = response->reply.data;

@@ -11,6 +11,11 @@
  *
  * With the single byte FORWARD_REPLICAS in place of a command, the follower asks which entries the
  * leader's followers have. The reply has the last index of each as its data, in any order.
+ *
+ * With FORWARD_LOAN a server asks for a piece of a large string that the other one has lent in a
+ * reply (commands/string/loans.h). The reply has the bytes as its data, or the status NOT_FOUND.
+ *
+ *     FORWARD_LOAN u8 │ number u64 │ last u64 │ offset u32 │ size u32
  */
 #ifndef WIRE_FORWARD_H
 #define WIRE_FORWARD_H
@@ -18,7 +23,17 @@
 #include "commands/command.h"
 #include "wire/frame.h"
 
-enum { FORWARD_REPLICAS = 252 }; /* no operation of the store has this number, and no script */
+/* No operation of the store has these numbers, and no script. */
+enum { FORWARD_LOAN = 249, FORWARD_REPLICAS = 252 };
+
+enum { LOAN_PIECE_MAX = 256 * 1024 };
+
+struct loan_question {
+    uint64_t number;
+    uint64_t last; /* The question also renews the loans from `number` to this one. */
+    uint32_t offset;
+    uint32_t size; /* at most LOAN_PIECE_MAX; may be 0 */
+};
 
 struct forward_request {
     uint64_t tag; /* chosen by the follower, which never uses a tag twice, even after a restart */
@@ -42,6 +57,9 @@ void forward_request_encode(const struct forward_request *request, struct buf *o
 int forward_request_decode(struct slice payload, struct forward_request *ret_request);
 void forward_response_encode(const struct forward_response *response, struct buf *out);
 int forward_response_decode(struct slice payload, struct forward_response *ret_response);
+
+void loan_question_encode(const struct loan_question *question, struct buf *out);
+int loan_question_decode(struct slice command, struct loan_question *ret_question);
 
 /* Takes the first part off a response that does not fit a frame. Returns false if it fits. */
 bool forward_response_split(struct forward_response *response, struct forward_response *ret_part);

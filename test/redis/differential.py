@@ -47,8 +47,7 @@ def redis_version():
 
 class RedisServer:
     """
-    A redis-server on loopback, without persistence and with the limits of kvapp. It can stand for a
-    cluster in a Comparison.
+    A redis-server on loopback, without persistence. It can stand for a cluster in a Comparison.
     """
 
     servers = ()
@@ -61,7 +60,7 @@ class RedisServer:
         log = os.path.join(folder, "redis-server.log")
         self.process = subprocess.Popen(
             ["redis-server", "--port", str(port), "--bind", library.HOST, "--save", "",
-             "--appendonly", "no", "--proto-max-bulk-len", "1mb",
+             "--appendonly", "no",
              "--protected-mode", "no", "--hz", "100", "--dir", folder, "--logfile", log,
              *arguments],
             executable=REDIS_SERVER, stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL,

@@ -14,6 +14,7 @@ redis_suites = {
     'waits': {
         'timeout': 180, 'priority': 12, 'backends': ['uring', 'portable'], 'quick': 'portable',
     },
+    'large_strings': {'timeout': 300, 'priority': 10, 'backends': ['uring'], 'folder': 'clients'},
     'restarts': {'timeout': 300, 'priority': 12, 'backends': ['uring']},
     'users': {'timeout': 120, 'priority': 6, 'backends': ['uring'], 'quick': 'uring'},
     'admin': {'timeout': 60, 'priority': 5, 'backends': ['uring']},

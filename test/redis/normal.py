@@ -292,7 +292,7 @@ TABLE = [
     ("acl|log", same_kind, "each server has its own log; test_differential.py compares entries"),
     ("acl|load", anything, "users are part of the data", ERRORS_DIFFER),
     ("acl|save", anything, "as ACL LOAD", ERRORS_DIFFER),
-    ("lcs", beyond_redis, "Redis's limit follows from proto-max-bulk-len; kvapp's is higher",
+    ("lcs", beyond_redis, "each has its own words for a search that is too large",
      ERRORS_DIFFER),
     ("dump", same_kind, "collections have no order; commands_dump.py restores each value"),
     ("object|encoding", same_kind, "in Redis it also depends on earlier values"),

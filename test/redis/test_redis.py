@@ -805,7 +805,7 @@ def empty_and_too_large_arguments_get_errors(env):
         expect_equal(connection.ask("DBSIZE"), 0, "nothing was stored")
         expect_equal(connection.ask("SET", "k" * 4096, b"v" * 1024 * 1024), b"OK", "the largest")
         expect_equal(connection.ask("STRLEN", "k" * 4096), 1024 * 1024, "it is there")
-        error_of(connection.ask("APPEND", "k" * 4096, "v"), "ERR")
+        error_of(connection.ask("SETRANGE", "k" * 4096, 512 * 1024 * 1024, "v"), "ERR")
 
 
 @case()

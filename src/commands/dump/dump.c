@@ -6,6 +6,7 @@
 #include "rdb/write.h"
 #include "values/hash_fields.h"
 #include "values/sorted_set.h"
+#include "values/string_value.h"
 
 #include <stdlib.h>
 
@@ -284,6 +285,12 @@ static void dump_list(const struct collection *list, struct buf *out)
 
 void dump_value(const struct item *item, uint64_t time_ms, enum rdb_type type, struct buf *out)
 {
+    if (item->type == TYPE_LARGE_STRING) {
+        const struct string_value string = string_value_of(item);
+        rdb_put_length(out, string.size);
+        string_value_read(&string, 0, string.size, buf_extend(out, string.size));
+        return;
+    }
     if (type == RDB_STRING) {
         rdb_put_string(out, item->value);
         return;

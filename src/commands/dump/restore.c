@@ -4,6 +4,7 @@
  */
 #include "commands/dump/dump.h"
 #include "commands/dump/load.h"
+#include "commands/operations.h"
 #include "commands/rendering.h"
 #include "commands/translation.h"
 
@@ -29,8 +30,13 @@ static void execute_dump(struct store *store, struct reader *arguments, struct r
         reply_put_null(page);
         return;
     }
+    const bool is_large = item->type == TYPE_LARGE_STRING;
+    if (is_large && store->call_may_lend) {
+        (void)put_string_result(store, item, LOAN_DUMP, reply);
+        return;
+    }
     /* Compressed strings may be much smaller, but nobody can send such a value back. */
-    if (item_value_memory(item) / 4 > store->room) {
+    if ((is_large ? string_value_of(item).size : item_value_memory(item) / 4) > store->room) {
         reply->status = KV_ERR_REPLY_TOO_LARGE;
         return;
     }
@@ -236,7 +242,8 @@ static const char *encoding_of(const struct item *item, uint64_t time_ms)
     int64_t number;
     switch (dump_type(item, time_ms)) {
     case RDB_STRING:
-        return rdb_is_integer(item->value, &number)      ? "int"
+        return item_has_trees(item)                      ? "raw"
+               : rdb_is_integer(item->value, &number)    ? "int"
                : item->value.size <= EMBEDDED_STRING_MAX ? "embstr"
                                                          : "raw";
     case RDB_LIST_LISTPACKS:

@@ -5,7 +5,7 @@
 #include "base/limits.h"
 #include "base/number.h"
 #include "commands/arguments.h"
-#include "commands/command_row.h"
+#include "commands/string/bitmap.h"
 
 /* ---- requests ---- */
 
@@ -55,7 +55,7 @@ static bool parse_offset(struct store *store, struct slice word, struct field_re
     const int64_t unit = is_index ? request->width : 1;
     int64_t offset = 0;
     if (!number_parse(digits, &offset) || offset < 0 ||
-        offset > (int64_t)VALUE_SIZE_MAX * 8 / unit || offset * unit / 8 >= VALUE_SIZE_MAX) {
+        offset > bitmap_size_max(store) * 8 / unit || offset * unit / 8 >= bitmap_size_max(store)) {
         return fail(store, "ERR bit offset is not an integer or out of range");
     }
     request->offset = (uint64_t)(offset * unit);
@@ -135,26 +135,44 @@ static bool check_requests(struct store *store, struct reader arguments, size_t 
 
 /* ---- integers in a value ---- */
 
-/* Numbers have 128 bits here, which is enough for each sum, so that no overflow is missed. */
-static __int128 read_field(struct slice value, const struct field_request *request)
+enum { FIELD_BYTES_MAX = 9 };
+
+/* Returns how many bytes have bits of the integer. */
+static size_t field_bytes(const struct field_request *request)
 {
+    return (request->offset % 8 + request->width + 7) / 8;
+}
+
+/* Numbers have 128 bits here, which is enough for each sum, so that no overflow is missed. */
+static __int128 read_field(const struct string_value *value, const struct field_request *request)
+{
+    uint8_t bytes[FIELD_BYTES_MAX];
+    string_value_read(value, request->offset / 8, field_bytes(request), bytes);
     uint64_t bits = 0;
-    for (uint64_t at = request->offset; at < request->offset + request->width; at++) {
-        const size_t byte = (size_t)(at / 8);
-        const unsigned bit = byte < value.size ? value.data[byte] >> (7 - at % 8) & 1U : 0;
-        bits = bits << 1 | bit;
+    for (uint64_t at = request->offset % 8; at < request->offset % 8 + request->width; at++) {
+        bits = bits << 1 | (bytes[at / 8] >> (7 - at % 8) & 1U);
     }
     const bool is_negative = request->is_signed && (bits >> (request->width - 1) & 1) != 0;
     return is_negative ? (__int128)bits - ((__int128)1 << request->width) : (__int128)bits;
 }
 
-static void write_field(uint8_t *value, const struct field_request *request, __int128 number)
+/* The value is an owned string in blocks, or has the bytes of store->value. */
+static void write_field(struct store *store, struct string_value *value,
+                        const struct field_request *request, __int128 number)
 {
+    uint8_t bytes[FIELD_BYTES_MAX] = {0};
+    const size_t size = field_bytes(request);
+    string_value_read(value, request->offset / 8, size, bytes);
     for (unsigned i = 0; i < request->width; i++) {
-        const uint64_t at = request->offset + request->width - 1 - i;
+        const uint64_t at = request->offset % 8 + request->width - 1 - i;
         const uint8_t mask = (uint8_t)(0x80 >> at % 8);
         const bool bit = ((uint64_t)number >> i & 1) != 0;
-        value[at / 8] = (uint8_t)(bit ? value[at / 8] | mask : value[at / 8] & ~mask);
+        bytes[at / 8] = (uint8_t)(bit ? bytes[at / 8] | mask : bytes[at / 8] & ~mask);
+    }
+    if (string_value_has_blocks(value)) {
+        string_value_write(value, request->offset / 8, slice_of(bytes, size));
+    } else {
+        memcpy(store->value.data + request->offset / 8, bytes, size);
     }
 }
 
@@ -176,11 +194,12 @@ static bool fit_field(const struct field_request *request, __int128 *number)
     return request->overflow != OVERFLOW_FAIL;
 }
 
-/* Executes a part that writes on store->value, and puts its result. Returns whether it has changed
+/* Executes a part that writes, and puts its result. Returns whether it has changed
  * something. */
-static bool change_field(struct store *store, const struct field_request *request)
+static bool change_field(struct store *store, struct string_value *value,
+                         const struct field_request *request)
 {
-    const __int128 before = read_field(buf_slice(&store->value), request);
+    const __int128 before = read_field(value, request);
     /* An unsigned type takes the bits of a negative number, which is then too large for it. */
     const __int128 given =
         request->is_signed ? request->number : (__int128)(uint64_t)request->number;
@@ -189,12 +208,52 @@ static bool change_field(struct store *store, const struct field_request *reques
         reply_put_null(&store->page);
         return false;
     }
-    write_field(store->value.data, request, after);
+    write_field(store, value, request, after);
     reply_put_integer(&store->page, (int64_t)(request->verb == FIELD_SET ? before : after));
     return before != after;
 }
 
 /* ---- commands ---- */
+
+/* Replaces a value by a copy of at least this size, for write_field. Returns false, with the status
+ * set, if that is too much work for so many parts. */
+static bool copy_value(struct store *store, struct string_value *value, size_t size, size_t count,
+                       struct reply *reply)
+{
+    size = size > value->size ? size : value->size;
+    const bool is_large = size > VALUE_SIZE_MAX;
+    if (!spend_work(store,
+                    is_large ? blocks_write_work(value, 1 + count, 0)
+                             : value_rewrite_work(value->size, size),
+                    reply)) {
+        return false;
+    }
+    if (is_large) {
+        *value = string_value_copy(value);
+        string_value_write(value, size, slice_of(NULL, 0));
+    } else {
+        copy_extended(store, slice_of(value->bytes, value->size), size);
+        *value = string_value_of_bytes(buf_slice(&store->value));
+    }
+    return true;
+}
+
+/* Stores such a copy if it has changed. `item` has the old value, or is NULL. */
+static void end_copy(struct store *store, struct slice key, struct item_place *place,
+                     const struct item *item, struct string_value *value, bool has_changed,
+                     struct reply *reply)
+{
+    enum { PATH_NODES = 8 }; /* what a write to one block has copied, at most */
+    if (!has_changed) {
+        string_value_drop(value, &store->map.garbage);
+    } else if (string_value_has_blocks(value)) {
+        string_value_store(&store->map, place, key, value,
+                           item == NULL ? 0 : item->facts.expires_ms);
+    } else {
+        put_new_value(store, key, place, item, reply);
+    }
+    (void)map_lazy_free_step(&store->map, PATH_NODES);
+}
 
 static void execute_fields(struct store *store, struct reader *arguments, bool may_write,
                            struct reply *reply)
@@ -211,36 +270,30 @@ static void execute_fields(struct store *store, struct reader *arguments, bool m
     }
     struct item_place place;
     const struct item *item = map_locate(&store->map, key, &place);
-    if (!fits_type(store, item == NULL || item->type == TYPE_STRING) ||
+    if (!fits_type(store, item == NULL || item_is_string(item)) ||
         !integers_fit(store, count, reply)) {
         return;
     }
-    if (size > VALUE_SIZE_MAX) {
+    if ((int64_t)size > bitmap_size_max(store)) {
         reply->status = KV_ERR_VALUE_TOO_LARGE;
         return;
     }
-    const struct slice before = item == NULL ? slice_of(NULL, 0) : item->value;
-    const bool grows = size > before.size;
-    if (size > 0) {
-        if (!spend_work(store, value_rewrite_work(before.size, grows ? size : before.size),
-                        reply)) {
-            return;
-        }
-        copy_extended(store, before, grows ? size : before.size);
+    struct string_value value = string_value_of(item);
+    bool changes = size > value.size;
+    if (size > 0 && !copy_value(store, &value, size, count, reply)) {
+        return;
     }
-    bool changes = grows;
     struct field_request request = {0};
     (void)reply_put_many(&store->page, VALUE_ARRAY, count);
     while (next_request(store, arguments, &request)) {
         if (request.verb != FIELD_GET) {
-            changes = change_field(store, &request) || changes;
+            changes = change_field(store, &value, &request) || changes;
         } else {
-            const struct slice value = size > 0 ? buf_slice(&store->value) : before;
-            reply_put_integer(&store->page, (int64_t)read_field(value, &request));
+            reply_put_integer(&store->page, (int64_t)read_field(&value, &request));
         }
     }
-    if (changes) {
-        put_new_value(store, key, &place, item, reply);
+    if (size > 0) {
+        end_copy(store, key, &place, item, &value, changes, reply);
     }
 }
 
@@ -260,6 +313,7 @@ static const struct command_row rows[] = {
     {.name = "bitfield",
      .number = 2101,
      .level = 6,
+     .newer = {.number = 2103, .level = 7},
      .arity = -2,
      .flags = ROW_WRITES | ROW_DENYOOM,
      .group = "bitmap",

@@ -2,8 +2,10 @@
  * Bitmaps: strings as arrays of bits. The first bit is the highest of the first byte. Bits behind
  * the end of a value are 0.
  */
+#include "commands/string/bitmap.h"
 #include "base/limits.h"
 #include "base/memory.h"
+#include "base/number.h"
 #include "commands/arguments.h"
 #include "commands/command_row.h"
 
@@ -29,7 +31,7 @@ static bool parse_bit(struct store *store, struct slice argument, struct bit *re
     if (!parse_count(store, argument, 0, text, &offset)) {
         return false;
     }
-    if (offset / 8 >= VALUE_SIZE_MAX) {
+    if (offset / 8 >= bitmap_size_max(store)) {
         return fail(store, text);
     }
     *ret_bit = bit_at((uint64_t)offset);
@@ -38,7 +40,14 @@ static bool parse_bit(struct store *store, struct slice argument, struct bit *re
 
 static bool has_bit(struct slice value, struct bit bit)
 {
-    return bit.byte < value.size && (value.data[bit.byte] & bit.mask) != 0;
+    return (value.data[bit.byte] & bit.mask) != 0;
+}
+
+static uint8_t byte_of(const struct string_value *string, struct bit bit)
+{
+    uint8_t byte;
+    string_value_read(string, bit.byte, 1, &byte);
+    return byte;
 }
 
 static void execute_getbit(struct store *store, struct reader *arguments, struct reply *reply)
@@ -51,9 +60,18 @@ static void execute_getbit(struct store *store, struct reader *arguments, struct
     }
     struct item room;
     const struct item *item = map_read(&store->map, key, &room);
-    if (fits_type(store, item == NULL || item->type == TYPE_STRING)) {
-        reply_put_integer(&store->page, item != NULL && has_bit(item->value, bit));
+    if (fits_type(store, item == NULL || item_is_string(item))) {
+        const struct string_value string = string_value_of(item);
+        reply_put_integer(&store->page, (byte_of(&string, bit) & bit.mask) != 0);
     }
+}
+
+static bool setbit_is_far(struct reader arguments)
+{
+    (void)reader_sized(&arguments);
+    int64_t offset = 0;
+    return number_parse(reader_sized(&arguments), &offset) && offset / 8 >= VALUE_SIZE_MAX &&
+           offset / 8 < STRING_SIZE_MAX;
 }
 
 /* As in Redis, nothing is written if the value already has this bit. */
@@ -73,23 +91,31 @@ static void execute_setbit(struct store *store, struct reader *arguments, struct
     }
     struct item_place place;
     const struct item *item = map_locate(&store->map, key, &place);
-    if (!fits_type(store, item == NULL || item->type == TYPE_STRING)) {
+    if (!fits_type(store, item == NULL || item_is_string(item))) {
         return;
     }
-    const struct slice before = item == NULL ? slice_of(NULL, 0) : item->value;
-    const bool had_bit = has_bit(before, bit);
+    const struct string_value before = string_value_of(item);
+    const uint8_t old_byte = byte_of(&before, bit);
+    const uint8_t byte = (uint8_t)(wanted == 1 ? old_byte | bit.mask : old_byte & ~bit.mask);
+    const bool had_bit = (old_byte & bit.mask) != 0;
     const bool grows = bit.byte >= before.size;
     const size_t size = grows ? bit.byte + 1 : before.size;
-    const bool changes = grows || had_bit != (wanted == 1);
-    if (changes && !spend_work(store, value_rewrite_work(before.size, size), reply)) {
+    const bool is_large = size > VALUE_SIZE_MAX;
+    const bool changes = grows || byte != old_byte;
+    if (changes && !spend_work(store,
+                               is_large ? blocks_write_work(&before, 1, 1)
+                                        : value_rewrite_work(before.size, size),
+                               reply)) {
         return;
     }
-    if (grows) {
-        copy_extended(store, before, size);
-        store->value.data[bit.byte] = wanted == 1 ? bit.mask : 0;
+    if (changes && is_large) {
+        (void)string_value_write_key(&store->map, key, bit.byte, slice_of(&byte, 1));
+    } else if (grows) {
+        copy_extended(store, slice_of(before.bytes, before.size), size);
+        store->value.data[bit.byte] = byte;
         put_new_value(store, key, &place, item, reply);
     } else if (changes) {
-        map_change_byte(&store->map, &place, bit.byte, before.data[bit.byte] ^ bit.mask);
+        map_change_byte(&store->map, &place, bit.byte, byte);
     }
     reply_put_integer(&store->page, had_bit);
 }
@@ -171,7 +197,7 @@ static uint8_t byte_within(struct slice value, size_t byte, const struct bit_ran
     return (uint8_t)bits;
 }
 
-static uint64_t count_bits(struct slice value, const struct bit_range *range)
+static uint64_t count_piece(struct slice value, const struct bit_range *range)
 {
     uint64_t count = 0;
     size_t byte = (size_t)(range->first / 8);
@@ -189,7 +215,7 @@ static uint64_t count_bits(struct slice value, const struct bit_range *range)
 }
 
 /* Returns the position of the first bit with this value, or range->end if there is none. */
-static uint64_t find_bit(struct slice value, const struct bit_range *range, bool wanted)
+static uint64_t find_in_piece(struct slice value, const struct bit_range *range, bool wanted)
 {
     const uint8_t without = wanted ? 0 : 0xff;
     uint64_t at = range->first;
@@ -205,12 +231,51 @@ static uint64_t find_bit(struct slice value, const struct bit_range *range, bool
     return range->end;
 }
 
+/* Takes the next piece of a string off a range that is not empty. `ret_bits` are those bits of the
+ * piece that were in the range. */
+static struct slice take_piece(const struct string_value *string, struct bit_range *range,
+                               struct bit_range *ret_bits)
+{
+    const uint64_t begin = range->first / 8 * 8;
+    const struct slice piece = string_value_piece(string, begin / 8, (range->end + 7) / 8);
+    const uint64_t end = begin + piece.size * 8 < range->end ? begin + piece.size * 8 : range->end;
+    *ret_bits = (struct bit_range){.first = range->first - begin, .end = end - begin};
+    range->first = end;
+    return piece;
+}
+
+static uint64_t count_bits(const struct string_value *string, struct bit_range range)
+{
+    uint64_t count = 0;
+    while (range.first < range.end) {
+        struct bit_range bits;
+        const struct slice piece = take_piece(string, &range, &bits);
+        count += string_value_is_gap(piece) ? 0 : count_piece(piece, &bits);
+    }
+    return count;
+}
+
+/* As find_in_piece, for a whole string. */
+static uint64_t find_bit(const struct string_value *string, struct bit_range range, bool wanted)
+{
+    while (range.first < range.end) {
+        struct bit_range bits;
+        const struct slice piece = take_piece(string, &range, &bits);
+        const uint64_t found =
+            wanted && string_value_is_gap(piece) ? bits.end : find_in_piece(piece, &bits, wanted);
+        if (found < bits.end) {
+            return range.first - (bits.end - found);
+        }
+    }
+    return range.end;
+}
+
 static void execute_bitcount(struct store *store, struct reader *arguments, struct reply *reply)
 {
     const struct slice key = reader_sized(arguments);
     struct item room;
     const struct item *item = map_read(&store->map, key, &room);
-    if (!fits_type(store, item == NULL || item->type == TYPE_STRING)) {
+    if (!fits_type(store, item == NULL || item_is_string(item))) {
         return;
     }
     if (item == NULL) {
@@ -221,11 +286,12 @@ static void execute_bitcount(struct store *store, struct reader *arguments, stru
     if (!parse_range(store, arguments, true, &request)) {
         return;
     }
-    const struct bit_range range = range_of(&request, item->value.size);
+    const struct string_value string = string_value_of(item);
+    const struct bit_range range = range_of(&request, string.size);
     const bool is_empty =
         range.end == 0 || (request.start < 0 && request.end < 0 && request.start > request.end);
-    if (spend_work(store, item->value.size / 2, reply)) {
-        reply_put_integer(&store->page, is_empty ? 0 : (int64_t)count_bits(item->value, &range));
+    if (spend_work(store, string_read_size(&string, (range.end - range.first) / 8) / 2, reply)) {
+        reply_put_integer(&store->page, is_empty ? 0 : (int64_t)count_bits(&string, range));
     }
 }
 
@@ -247,13 +313,16 @@ static void execute_bitpos(struct store *store, struct reader *arguments, struct
         return;
     }
     struct range_request request;
-    if (!fits_type(store, item->type == TYPE_STRING) ||
-        !parse_range(store, arguments, false, &request) ||
-        !spend_work(store, item->value.size, reply)) {
+    if (!fits_type(store, item_is_string(item)) ||
+        !parse_range(store, arguments, false, &request)) {
         return;
     }
-    const struct bit_range range = range_of(&request, item->value.size);
-    const uint64_t found = range.end == 0 ? 0 : find_bit(item->value, &range, bit == 1);
+    const struct string_value string = string_value_of(item);
+    const struct bit_range range = range_of(&request, string.size);
+    if (!spend_work(store, string_read_size(&string, (range.end - range.first) / 8), reply)) {
+        return;
+    }
+    const uint64_t found = find_bit(&string, range, bit == 1);
     /* Without an end, the zeros behind the value count, too. */
     const bool is_found = range.end != 0 && (found < range.end || (bit == 0 && !request.has_end));
     reply_put_integer(&store->page, is_found ? (int64_t)found : -1);
@@ -281,77 +350,123 @@ static bool parse_operation(struct store *store, struct slice word,
     return fail_syntax(store);
 }
 
-/* Combines the bytes of a source with those of all before it. Zeros follow the source. */
-static void combine(uint8_t *result, size_t size, struct slice source, enum bit_operation operation)
-{
-    const size_t shared = source.size < size ? source.size : size;
-    for (size_t i = 0; i < shared; i++) {
-        const unsigned before = result[i];
-        const unsigned other = source.data[i];
-        result[i] = (uint8_t)(operation == BITS_AND  ? before & other
-                              : operation == BITS_OR ? before | other
-                                                     : before ^ other);
-    }
-    if (operation == BITS_AND) {
-        memset(result + shared, 0, size - shared);
-    }
-}
+/* What a BITOP combines. Zeros follow each source, up to the size of the largest one. */
+struct sources {
+    enum bit_operation operation;
+    struct string_value *strings;
+    size_t count;
+    size_t size;
+};
 
-/* Returns the largest size. Puts an error and returns -1 if a key has another type. */
-static int64_t read_sources(struct store *store, struct reader keys, struct slice *values,
-                            size_t count)
+/* Puts an error and returns false if a key has another type. */
+static bool read_sources(struct store *store, struct reader keys, struct sources *sources)
 {
-    size_t size = 0;
-    for (size_t i = 0; i < count; i++) {
+    for (size_t i = 0; i < sources->count; i++) {
         struct item room;
         const struct item *item = map_find(&store->map, reader_sized(&keys), &room);
-        if (!fits_type(store, item == NULL || item->type == TYPE_STRING)) {
-            return -1;
+        if (!fits_type(store, item == NULL || item_is_string(item))) {
+            return false;
         }
-        values[i] = item == NULL ? slice_of(NULL, 0) : item->value;
-        size = values[i].size > size ? values[i].size : size;
+        sources->strings[i] = string_value_of(item);
+        const size_t size = sources->strings[i].size;
+        sources->size = size > sources->size ? size : sources->size;
     }
-    return (int64_t)size;
+    return true;
 }
 
-static void store_bits(struct store *store, struct slice destination)
+/* Whether no source has a bit that is 1 in the block that begins at `from`. */
+static bool is_gap(const struct sources *sources, size_t from)
 {
+    for (size_t i = 0; i < sources->count; i++) {
+        const struct string_value *string = &sources->strings[i];
+        if (from < string->size &&
+            !string_value_is_gap(string_value_piece(string, from, from + 1))) {
+            return false;
+        }
+    }
+    return true;
+}
+
+enum { BLOCK_WORDS = STRING_BLOCK_SIZE / sizeof(uint64_t) };
+
+/* Computes the block of the result that begins at `from`, and returns its bytes. */
+static struct slice combine(const struct sources *sources, size_t from,
+                            uint64_t result[BLOCK_WORDS])
+{
+    const enum bit_operation operation = sources->operation;
+    const size_t size =
+        sources->size - from < STRING_BLOCK_SIZE ? sources->size - from : STRING_BLOCK_SIZE;
+    const size_t words = (size + 7) / 8;
+    uint64_t other[BLOCK_WORDS];
+    string_value_read(&sources->strings[0], from, words * 8, (uint8_t *)result);
+    for (size_t source = 1; source < sources->count; source++) {
+        string_value_read(&sources->strings[source], from, words * 8, (uint8_t *)other);
+        for (size_t i = 0; i < words; i++) {
+            result[i] = operation == BITS_AND  ? result[i] & other[i]
+                        : operation == BITS_OR ? result[i] | other[i]
+                                               : result[i] ^ other[i];
+        }
+    }
+    for (size_t i = 0; i < words && operation == BITS_NOT; i++) {
+        result[i] = ~result[i];
+    }
+    return slice_of(result, size);
+}
+
+static void store_small(struct store *store, const struct sources *sources,
+                        struct slice destination)
+{
+    uint64_t block[BLOCK_WORDS];
+    buf_clear(&store->value);
+    for (size_t from = 0; from < sources->size; from += STRING_BLOCK_SIZE) {
+        buf_append_slice(&store->value, combine(sources, from, block));
+    }
     struct item_place place;
     const struct item *item = map_locate(&store->map, destination, &place);
-    if (store->value.size > 0) {
+    if (sources->size > 0) {
         map_put(&store->map, &place, destination, buf_slice(&store->value), 0);
     } else if (item != NULL) {
         map_delete(&store->map, item);
     }
-    reply_put_integer(&store->page, (int64_t)store->value.size);
+}
+
+static void store_large(struct store *store, const struct sources *sources,
+                        struct slice destination)
+{
+    uint64_t block[BLOCK_WORDS];
+    struct string_value result = {0};
+    string_value_write(&result, sources->size, slice_of(NULL, 0));
+    for (size_t from = 0; from < sources->size; from += STRING_BLOCK_SIZE) {
+        if (sources->operation == BITS_NOT || !is_gap(sources, from)) {
+            string_value_write(&result, from, combine(sources, from, block));
+        }
+    }
+    struct item_place place;
+    (void)map_locate(&store->map, destination, &place);
+    string_value_store(&store->map, &place, destination, &result, 0);
 }
 
 static void execute_bitop(struct store *store, struct reader *arguments, struct reply *reply)
 {
-    enum bit_operation operation;
-    if (!parse_operation(store, reader_sized(arguments), &operation)) {
+    struct sources sources = {0};
+    if (!parse_operation(store, reader_sized(arguments), &sources.operation)) {
         return;
     }
     const struct slice destination = reader_sized(arguments);
-    const size_t count = reader_count_sized(*arguments);
-    if (operation == BITS_NOT && count != 1) {
+    sources.count = reader_count_sized(*arguments);
+    if (sources.operation == BITS_NOT && sources.count != 1) {
         (void)fail(store, "ERR BITOP NOT must be called with a single source key.");
         return;
     }
-    struct slice *values = memory_new(count, sizeof *values);
-    const int64_t size = read_sources(store, *arguments, values, count);
-    if (size >= 0 &&
-        spend_work(store, value_rewrite_work(0, (size_t)size) + (uint64_t)size * count, reply)) {
-        copy_extended(store, values[0], (size_t)size);
-        for (size_t i = 1; i < count; i++) {
-            combine(store->value.data, (size_t)size, values[i], operation);
-        }
-        for (size_t i = 0; i < (size_t)size && operation == BITS_NOT; i++) {
-            store->value.data[i] = (uint8_t)~store->value.data[i];
-        }
-        store_bits(store, destination);
+    sources.strings = memory_new(sources.count, sizeof *sources.strings);
+    if (read_sources(store, *arguments, &sources) &&
+        spend_work(store,
+                   value_rewrite_work(0, sources.size) + (uint64_t)sources.size * sources.count,
+                   reply)) {
+        (sources.size > VALUE_SIZE_MAX ? store_large : store_small)(store, &sources, destination);
+        reply_put_integer(&store->page, (int64_t)sources.size);
     }
-    free(values);
+    free(sources.strings);
 }
 
 /* ---- rows ---- */
@@ -407,11 +522,12 @@ static const struct command_row rows[] = {
     {.name = "setbit",
      .number = 2005,
      .level = 6,
+     .newer = {.number = 2006, .level = 7, .is_needed = setbit_is_far},
      .arity = 4,
      .flags = ROW_WRITES | ROW_DENYOOM,
      .group = "bitmap",
      .since = "2.2.0",
-     .complexity = "O(N), N bytes of the value",
+     .complexity = "O(N), N bytes of the value, or O(1) above 1 MiB",
      .summary = "Sets or clears a bit of a value, and returns what it was",
      .syntax = "key offset value:integer",
      .execute = execute_setbit},

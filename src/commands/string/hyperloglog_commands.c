@@ -17,8 +17,8 @@ static bool fail_damaged(struct store *store)
 /* Whether the item is a counter, or NULL. Otherwise puts an error. */
 static bool is_counter(struct store *store, const struct item *item)
 {
-    return fits_type(store, item == NULL || item->type == TYPE_STRING) &&
-           (item == NULL || hyperloglog_is_valid(item->value) ||
+    return fits_type(store, item == NULL || item_is_string(item)) &&
+           (item == NULL || (!item_has_trees(item) && hyperloglog_is_valid(item->value)) ||
             fail(store, "WRONGTYPE Key is not a valid HyperLogLog string value."));
 }
 

@@ -25,7 +25,6 @@
 #include "commands/string/lcs.h"
 
 #include "base/assert.h"
-#include "base/limits.h"
 #include "base/memory.h"
 #include "base/pause.h"
 #include "commands/command.h"
@@ -183,8 +182,8 @@ static void trace_back(const struct table *table, uint32_t size, uint32_t match_
 uint32_t lcs_find(struct slice a, struct slice b, uint32_t match_size_min, struct buf *ret_bytes,
                   struct buf *ret_matches)
 {
-    CHECK(a.size <= VALUE_SIZE_MAX);
-    CHECK(b.size <= VALUE_SIZE_MAX);
+    CHECK(a.size <= LCS_SIZE_MAX);
+    CHECK(b.size <= LCS_SIZE_MAX);
     CHECK((a.size + 1) * (b.size + 1) <= LCS_CELLS_MAX);
     if (a.size == 0 || b.size == 0) {
         return 0;

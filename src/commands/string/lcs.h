@@ -14,12 +14,16 @@
  */
 enum { LCS_CELLS_MAX = 128 * 1024 * 1024 };
 
+/* The limit of either size. Each byte needs a word of the table, however short the other string is.
+ */
+enum { LCS_SIZE_MAX = 4 * 1024 * 1024 };
+
 /*
  * Returns the size of the subsequence. Appends its bytes to ret_bytes, unless that is NULL. Appends
  * the ranges where both strings match to ret_matches (lcs_match_encode in commands/command.h),
  * unless that is NULL: the last range first, and only ranges of at least match_size_min bytes. A
  * range ends where one of the strings has a byte that is not in the subsequence. The sizes must be
- * within LCS_CELLS_MAX.
+ * within LCS_CELLS_MAX and LCS_SIZE_MAX.
  */
 uint32_t lcs_find(struct slice a, struct slice b, uint32_t match_size_min, struct buf *ret_bytes,
                   struct buf *ret_matches);

@@ -10,22 +10,6 @@
 
 /* ---- operations ---- */
 
-void string_get(struct store *store, const struct command *command, struct reply *reply)
-{
-    struct item room;
-    const struct item *item = map_read(&store->map, command->key, &room);
-    if (item == NULL) {
-        reply->status = KV_ERR_NOT_FOUND;
-        reply->revision = store->map.applied;
-        return;
-    }
-    if (!is_string(item, reply)) {
-        return;
-    }
-    reply->revision = item->facts.modify;
-    reply->data = item->value;
-}
-
 void string_put(struct store *store, const struct command *command, struct reply *reply)
 {
     struct item_place place;
@@ -188,7 +172,7 @@ static bool translate_set(struct translation *translation)
     put.options |= (options & SET_NX) != 0 ? OPTION_ABSENT : 0;
     put.options |= (options & SET_XX) != 0 ? OPTION_PRESENT : 0;
     if ((options & SET_GET) != 0) {
-        put.options |= OPTION_RETURN;
+        put.options |= OPTION_RETURN | translation_large_option(translation);
         translation->form.flags |= FORM_OLD_VALUE;
     }
     return translation_add(translation, &put);
@@ -203,7 +187,7 @@ static bool translate_getex(struct translation *translation)
         return false;
     }
     command.operation = options == 0 ? OPERATION_GET : OPERATION_EXPIRE;
-    command.options = options == 0 ? 0 : OPTION_RETURN;
+    command.options = options == 0 ? 0 : OPTION_RETURN | translation_large_option(translation);
     return translation_add(translation, &command);
 }
 
@@ -226,7 +210,7 @@ static bool translate_setex(struct translation *translation)
 static bool translate_getset(struct translation *translation)
 {
     struct command put = put_of(translation->arguments[1], translation->arguments[2]);
-    put.options = OPTION_RETURN;
+    put.options = OPTION_RETURN | translation_large_option(translation);
     return translation_add(translation, &put);
 }
 
@@ -235,7 +219,7 @@ static bool translate_getdel(struct translation *translation)
     struct command command = {
         .operation = OPERATION_DELETE,
         .key = translation->arguments[1],
-        .options = OPTION_RETURN,
+        .options = OPTION_RETURN | translation_large_option(translation),
     };
     return translation_add(translation, &command);
 }
@@ -314,7 +298,7 @@ static void render_old_value(struct rendering *rendering)
 {
     struct reply reply = rendering_next(rendering, ACCEPT_NOT_FOUND | ACCEPT_CONDITION);
     if (reply.count != 0) {
-        rendering_bytes(rendering, reply.data);
+        rendering_string(rendering, &reply);
     } else {
         rendering_null(rendering);
     }
@@ -400,14 +384,16 @@ static void execute_set(struct store *store, struct reader *arguments, struct re
     bool holds = false;
     const struct item *before = map_find(&store->map, key, &room);
     if (!is_string(before, reply) ||
-        !compare_string(store, before, options.condition, options.operand, &holds)) {
+        !compare_string(store, before, options.condition, options.operand, reply, &holds)) {
         return;
     }
     if ((options.given & SET_GET) != 0) {
         map_count_read(&store->map, before);
     }
     if ((options.given & SET_GET) != 0 && before != NULL) {
-        reply_put_bytes(&store->page, before->value);
+        if (!put_string_result(store, before, LOAN_PLAIN, reply)) {
+            return;
+        }
     } else if ((options.given & SET_GET) != 0 || !holds) {
         reply_put_null(&store->page);
     } else {
@@ -430,8 +416,8 @@ static void execute_kv_swap(struct store *store, struct reader *arguments, struc
     }
     if (before == NULL) {
         reply_put_null(&store->page);
-    } else {
-        reply_put_bytes(&store->page, before->value);
+    } else if (!put_string_result(store, before, LOAN_PLAIN, reply)) {
+        return;
     }
     if (result_fits(store, reply)) {
         map_put(&store->map, &place, key, value, 0);
@@ -487,6 +473,7 @@ static const struct command_row rows[] = {
     {.name = "kv.swap",
      .number = 101,
      .level = 3,
+     .newer = {.number = 103, .level = 7},
      .arity = 3,
      .flags = ROW_WRITES | ROW_DENYOOM | ROW_FAST,
      .group = "string",
@@ -558,6 +545,7 @@ static const struct command_row rows[] = {
     {.name = "set",
      .number = 102,
      .level = 6,
+     .newer = {.number = 104, .level = 7},
      .arity = -3,
      .flags = ROW_WRITES | ROW_DENYOOM | ROW_MAY_RETURN,
      .key_uses = {"OW update"},

@@ -12,13 +12,40 @@
 
 enum { DIGEST_DIGITS = 16 };
 
-static void format_digest(struct slice value, char ret_text[DIGEST_DIGITS + 1])
+/* What is left to hash of a string. */
+struct unhashed {
+    struct string_value string;
+    size_t from;
+};
+
+static struct slice next_piece(void *context)
 {
-    (void)snprintf(ret_text, DIGEST_DIGITS + 1, "%016" PRIx64, hash_bytes(value.data, value.size));
+    struct unhashed *rest = context;
+    if (rest->from == rest->string.size) {
+        return slice_of(NULL, 0);
+    }
+    const struct slice piece = string_value_piece(&rest->string, rest->from, rest->string.size);
+    rest->from += piece.size;
+    return piece;
+}
+
+/* Returns false, with the status set, if the digest is too much work. */
+static bool format_digest(struct store *store, const struct item *item, struct reply *reply,
+                          char ret_text[DIGEST_DIGITS + 1])
+{
+    struct unhashed all = {.string = string_value_of(item)};
+    const bool is_large = string_value_has_blocks(&all.string);
+    if (is_large && !spend_work(store, all.string.size / 2, reply)) {
+        return false;
+    }
+    const uint64_t hash =
+        is_large ? hash_pieces(next_piece, &all) : hash_bytes(item->value.data, item->value.size);
+    (void)snprintf(ret_text, DIGEST_DIGITS + 1, "%016" PRIx64, hash);
+    return true;
 }
 
 bool compare_string(struct store *store, const struct item *item, struct slice condition,
-                    struct slice operand, bool *ret_holds)
+                    struct slice operand, struct reply *reply, bool *ret_holds)
 {
     const bool wants_equal = slice_is_word(condition, "ifeq") || slice_is_word(condition, "ifdeq");
     const bool has_digest = slice_is_word(condition, "ifdeq") || slice_is_word(condition, "ifdne");
@@ -27,24 +54,26 @@ bool compare_string(struct store *store, const struct item *item, struct slice c
         return true;
     }
     if (!has_digest) {
-        *ret_holds = slice_equal(item->value, operand) == wants_equal;
+        *ret_holds = (!item_has_trees(item) && slice_equal(item->value, operand)) == wants_equal;
         return true;
     }
     if (operand.size != DIGEST_DIGITS) {
         return fail(store, "ERR must be exactly 16 hexadecimal characters");
     }
     char digest[DIGEST_DIGITS + 1];
-    format_digest(item->value, digest);
+    if (!format_digest(store, item, reply, digest)) {
+        return false;
+    }
     *ret_holds = slice_is_word(operand, digest) == wants_equal;
     return true;
 }
 
 /* Deletes the key if the condition holds, and puts whether it did. */
 static void delete_if(struct store *store, const struct item *item, struct slice condition,
-                      struct slice operand)
+                      struct slice operand, struct reply *reply)
 {
     bool holds = false;
-    if (compare_string(store, item, condition, operand, &holds)) {
+    if (compare_string(store, item, condition, operand, reply, &holds)) {
         holds = holds && item != NULL;
         if (holds) {
             map_delete(&store->map, item);
@@ -58,7 +87,6 @@ static void execute_delex(struct store *store, struct reader *arguments, struct 
     static const char *const conditions[] = {"ifeq", "ifne", "ifdeq", "ifdne"};
     struct item room;
     const struct item *item = map_find(&store->map, reader_sized(arguments), &room);
-    (void)reply;
     if (arguments->left == 0) {
         if (item != NULL) {
             map_delete(&store->map, item);
@@ -75,10 +103,10 @@ static void execute_delex(struct store *store, struct reader *arguments, struct 
         (void)fail(store, "ERR wrong number of arguments for 'delex' command");
     } else if (!is_known) {
         (void)fail(store, "ERR Invalid condition. Use IFEQ, IFNE, IFDEQ, or IFDNE");
-    } else if (item != NULL && item->type != TYPE_STRING) {
+    } else if (item != NULL && !item_is_string(item)) {
         (void)fail(store, "ERR Key should be of string type if conditions are specified");
     } else {
-        delete_if(store, item, condition, reader_sized(arguments));
+        delete_if(store, item, condition, reader_sized(arguments), reply);
     }
 }
 
@@ -87,7 +115,7 @@ static void execute_delifeq(struct store *store, struct reader *arguments, struc
     struct item room;
     const struct item *item = map_find(&store->map, reader_sized(arguments), &room);
     if (is_string(item, reply)) {
-        delete_if(store, item, slice_of_string("ifeq"), reader_sized(arguments));
+        delete_if(store, item, slice_of_string("ifeq"), reader_sized(arguments), reply);
     }
 }
 
@@ -95,11 +123,10 @@ static void execute_digest(struct store *store, struct reader *arguments, struct
 {
     struct item room;
     const struct item *item = map_read(&store->map, reader_sized(arguments), &room);
+    char digest[DIGEST_DIGITS + 1];
     if (item == NULL) {
         reply_put_null(&store->page);
-    } else if (is_string(item, reply)) {
-        char digest[DIGEST_DIGITS + 1];
-        format_digest(item->value, digest);
+    } else if (is_string(item, reply) && format_digest(store, item, reply, digest)) {
         reply_put_bytes(&store->page, slice_of_string(digest));
     }
 }

@@ -19,10 +19,20 @@ enum lcs_flag {
 
 STATIC_CHECK((int)LCS_CELLS_MAX <= (int)WORK_SHARED_MAX, "a batch has room for any LCS");
 
+/* Returns the bytes of a string in one piece, for which a large one is copied to `room`. */
+static struct slice flatten(const struct string_value *string, struct buf *room)
+{
+    if (!string_value_has_blocks(string)) {
+        return slice_of(string->bytes, string->size);
+    }
+    string_value_read(string, 0, string->size, buf_extend(room, string->size));
+    return buf_slice(room);
+}
+
 /* A key that does not exist counts as an empty value. */
 void string_lcs(struct store *store, const struct command *command, struct reply *reply)
 {
-    struct slice values[2] = {{0}};
+    struct string_value values[2];
     const struct slice keys[2] = {command->key, command->target};
     for (size_t i = 0; i < 2; i++) {
         struct item room;
@@ -30,10 +40,10 @@ void string_lcs(struct store *store, const struct command *command, struct reply
         if (!is_string(item, reply)) {
             return;
         }
-        values[i] = item == NULL ? slice_of(NULL, 0) : item->value;
+        values[i] = string_value_of(item);
     }
     uint64_t cells = (uint64_t)(values[0].size + 1) * (values[1].size + 1);
-    if (cells > LCS_CELLS_MAX) {
+    if (cells > LCS_CELLS_MAX || values[0].size > LCS_SIZE_MAX || values[1].size > LCS_SIZE_MAX) {
         reply->status = KV_ERR_REPLY_TOO_LARGE;
         return;
     }
@@ -43,8 +53,11 @@ void string_lcs(struct store *store, const struct command *command, struct reply
     }
     bool with_matches = (command->options & OPTION_MATCHES) != 0;
     uint32_t size_min = command->number > UINT32_MAX ? UINT32_MAX : (uint32_t)command->number;
-    reply->count = lcs_find(values[0], values[1], size_min, with_matches ? NULL : &store->page,
-                            with_matches ? &store->page : NULL);
+    struct buf large = {0}; /* Two large strings have too many cells. */
+    const struct slice a = flatten(&values[0], &large);
+    reply->count = lcs_find(a, flatten(&values[1], &large), size_min,
+                            with_matches ? NULL : &store->page, with_matches ? &store->page : NULL);
+    buf_done(&large);
     reply->revision = store->map.applied;
     reply->data = buf_slice(&store->page);
 }

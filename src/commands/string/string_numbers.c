@@ -16,7 +16,7 @@ void string_add(struct store *store, const struct command *command, struct reply
     if (!is_string(item, reply)) {
         return;
     }
-    if (item != NULL && !number_parse(item->value, &value)) {
+    if (item != NULL && (item_has_trees(item) || !number_parse(item->value, &value))) {
         reply->status = KV_ERR_NOT_INTEGER;
         return;
     }
@@ -55,7 +55,7 @@ void string_add_float(struct store *store, const struct command *command, struct
     }
     struct extended value = {0};
     struct extended increment;
-    if ((item != NULL && !extended_parse(before, &value)) ||
+    if ((item != NULL && (item_has_trees(item) || !extended_parse(before, &value))) ||
         !extended_parse(command->value, &increment)) {
         reply->status = KV_ERR_NOT_FLOAT;
         return;

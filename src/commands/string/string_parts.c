@@ -1,6 +1,6 @@
 /*
  * Parts of strings: the commands that read, append or overwrite some bytes of a value, or tell how
- * many it has.
+ * many it has. The operation GET is here, too, since it reads the largest part.
  */
 #include "base/limits.h"
 #include "commands/arguments.h"
@@ -8,23 +8,40 @@
 
 /* ---- operations ---- */
 
-/* Returns the bytes from offset `first` to `last`, which count from the end if they are negative.
- * As in Redis's GETRANGE, offsets before the first byte mean the first byte. */
-static struct slice value_range(struct slice value, int64_t first, int64_t last)
+void string_get(struct store *store, const struct command *command, struct reply *reply)
 {
-    int64_t size = (int64_t)value.size;
-    if (first < 0 && last < 0 && first > last) {
-        return slice_of(NULL, 0);
+    struct item room;
+    const struct item *item = map_read(&store->map, command->key, &room);
+    if (item == NULL) {
+        reply->status = KV_ERR_NOT_FOUND;
+        reply->revision = store->map.applied;
+        return;
     }
+    if (!is_string(item, reply)) {
+        return;
+    }
+    reply->revision = item->facts.modify;
+    if (item->type == TYPE_STRING) {
+        reply->data = item->value;
+        return;
+    }
+    const struct string_value string = string_value_of(item);
+    (void)return_string(store, &string, 0, string.size, store->reads_may_lend, reply);
+}
+
+/* Returns how many bytes there are from offset `first` to `last`, which count from the end if they
+ * are negative, and where they begin. As in Redis's GETRANGE, offsets before the first byte mean
+ * the first byte. */
+static size_t find_range(int64_t size, int64_t first, int64_t last, size_t *ret_from)
+{
+    const bool is_reversed = first < 0 && last < 0 && first > last;
     first = first < 0 ? first + size : first;
     last = last < 0 ? last + size : last;
     first = first < 0 ? 0 : first;
     last = last < 0 ? 0 : last;
     last = last >= size ? size - 1 : last;
-    if (first > last) {
-        return slice_of(NULL, 0);
-    }
-    return slice_of(value.data + first, (size_t)(last - first + 1));
+    *ret_from = (size_t)first;
+    return is_reversed || first > last ? 0 : (size_t)(last - first + 1);
 }
 
 void string_get_range(struct store *store, const struct command *command, struct reply *reply)
@@ -34,61 +51,76 @@ void string_get_range(struct store *store, const struct command *command, struct
     if (!is_string(item, reply)) {
         return;
     }
-    reply->revision = store->map.applied;
-    if (item != NULL) {
-        reply->revision = item->facts.modify;
-        reply->data = value_range(item->value, command->number, command->last);
+    const struct string_value string = string_value_of(item);
+    size_t from;
+    const size_t size = find_range((int64_t)string.size, command->number, command->last, &from);
+    reply->revision = item == NULL ? store->map.applied : item->facts.modify;
+    if (string_value_has_blocks(&string)) {
+        (void)return_string(store, &string, from, size, store->reads_may_lend, reply);
+    } else if (size > 0) {
+        reply->data = slice_of(string.bytes + from, size);
     }
 }
 
-/* Overwrites the key's value with the command's bytes, from `offset` on. The value grows if
- * necessary; zeros fill a gap. */
-static void overlay(struct store *store, const struct command *command, uint64_t offset,
-                    struct reply *reply)
+/* Overwrites the key's value with the command's bytes, from the offset in its number on, or at the
+ * end. The value grows if necessary; zeros fill a gap. */
+static void overlay(struct store *store, const struct command *command, struct reply *reply)
 {
     struct item_place place;
     const struct item *item = map_locate(&store->map, command->key, &place);
     if (!is_string(item, reply)) {
         return;
     }
-    struct slice before = item == NULL ? slice_of(NULL, 0) : item->value;
-    if (offset > VALUE_SIZE_MAX - command->value.size) {
+    const struct string_value before = string_value_of(item);
+    const struct slice bytes = command->value;
+    const uint64_t offset =
+        command->operation == OPERATION_APPEND ? before.size : (uint64_t)command->number;
+    /* Old entries have failed at VALUE_SIZE_MAX. None of them has met a large string. */
+    const bool may_be_large =
+        (command->options & OPTION_LARGE) != 0 || string_value_has_blocks(&before);
+    if (offset + bytes.size > (may_be_large ? STRING_SIZE_MAX : VALUE_SIZE_MAX)) {
         reply->status = KV_ERR_VALUE_TOO_LARGE;
         return;
     }
-    size_t end = (size_t)offset + command->value.size;
-    if (!spend_work(store, value_rewrite_work(before.size, end > before.size ? end : before.size),
+    const size_t size = offset + bytes.size > before.size ? offset + bytes.size : before.size;
+    const bool is_large = size > VALUE_SIZE_MAX;
+    if (!spend_work(store,
+                    is_large ? blocks_write_work(&before, 1, bytes.size)
+                             : value_rewrite_work(before.size, size),
                     reply)) {
         return;
     }
-    copy_extended(store, before, end);
-    if (command->value.size > 0) {
-        memcpy(store->value.data + offset, command->value.data, command->value.size);
+    if (is_large) {
+        (void)string_value_write_key(&store->map, command->key, offset, bytes);
+        reply->revision = store->map.applied;
+    } else {
+        copy_extended(store, slice_of(before.bytes, before.size), size);
+        if (bytes.size > 0) {
+            memcpy(store->value.data + offset, bytes.data, bytes.size);
+        }
+        put_new_value(store, command->key, &place, item, reply);
     }
-    put_new_value(store, command->key, &place, item, reply);
-    reply->count = store->value.size;
+    reply->count = size;
 }
 
 void string_append(struct store *store, const struct command *command, struct reply *reply)
 {
-    struct item room;
-    const struct item *item = map_find(&store->map, command->key, &room);
     event_rename(&store->map, "append");
-    overlay(store, command, item == NULL ? 0 : item->value.size, reply);
+    overlay(store, command, reply);
 }
 
 void string_set_range(struct store *store, const struct command *command, struct reply *reply)
 {
     if (command->value.size > 0) {
         event_rename(&store->map, "setrange");
-        overlay(store, command, (uint64_t)command->number, reply);
+        overlay(store, command, reply);
         return;
     }
     struct item room;
     const struct item *item = map_find(&store->map, command->key, &room);
     if (is_string(item, reply)) {
         reply->revision = store->map.applied;
-        reply->count = item == NULL ? 0 : item->value.size;
+        reply->count = string_value_of(item).size;
     }
 }
 
@@ -100,6 +132,7 @@ static bool translate_append(struct translation *translation)
         .operation = OPERATION_APPEND,
         .key = translation->arguments[1],
         .value = translation->arguments[2],
+        .options = translation_large_option(translation),
     };
     return translation_add(translation, &command);
 }
@@ -125,6 +158,10 @@ static bool translate_setrange(struct translation *translation)
     }
     if (command.number < 0) {
         return translation_fail(translation, "ERR offset is out of range");
+    }
+    const uint64_t end = (uint64_t)command.number + command.value.size;
+    if (command.value.size > 0 && end > VALUE_SIZE_MAX && end <= STRING_SIZE_MAX) {
+        command.options = OPTION_LARGE;
     }
     return translation_add(translation, &command);
 }

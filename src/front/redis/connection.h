@@ -129,6 +129,7 @@ struct redis_connection {
     /* What features keep of the connection. */
     struct redis_transaction transaction;
     struct replicas_wait replicas;
+    struct large_reply *large_reply;  /* NULL: no reply waits for a large string */
     struct list monitor;              /* in redis_server.monitors, after MONITOR */
     struct pubsub_client *pubsub;     /* NULL: it has never subscribed, nor got other messages */
     struct tracking_client *tracking; /* NULL: CLIENT TRACKING is off */
@@ -195,6 +196,7 @@ struct redis_server {
     struct lua_interpreter compiler; /* checks new scripts, also while one has paused */
     struct client_pause pause;
     struct monitors *monitors;
+    struct large_replies *large_replies;
     struct tracking tracking;
     struct kept_parameters kept;
     struct config_write config_write;
@@ -327,5 +329,11 @@ void redis_reply(struct client_connection *connection, const struct request *req
 /* Sends the replies to a pipeline batch that needs nothing from the store. With a status other than
  * 0, requests that need the store get it as an error. */
 void redis_reply_without_store(struct client_connection *connection, int status);
+
+/* ---- clients/large_replies.c ---- */
+
+/* The replies that are being written to the connection have these gaps (struct reply_gap). Holds
+ * back all bytes from the first one on, and fills the gaps in later turns. */
+void large_replies_add(struct client_connection *connection, struct slice gaps);
 
 #endif

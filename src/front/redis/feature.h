@@ -77,7 +77,7 @@ struct redis_feature {
     void (*script_ended)(struct kvapp_node *node, bool counts);
 };
 
-enum { FEATURES_MAX = 16 };
+enum { FEATURES_MAX = 24 };
 
 /* All features, and behind them NULL. */
 extern const struct redis_feature *const redis_features[];

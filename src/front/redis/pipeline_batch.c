@@ -146,7 +146,8 @@ static struct slice nest(struct pipeline_batch *batch, const uint8_t *commands)
     return buf_slice(&batch->nested);
 }
 
-struct batch_command pipeline_batch_command(struct pipeline_batch *batch, bool is_first_alone)
+struct batch_command pipeline_batch_command(struct pipeline_batch *batch, bool is_first_alone,
+                                            bool may_lend)
 {
     uint8_t *at = batch->commands.data + BATCH_HEADER_MAX + batch->answered_size;
     size_t size = pipeline_batch_commands_size(batch) - batch->answered_size;
@@ -176,9 +177,11 @@ struct batch_command pipeline_batch_command(struct pipeline_batch *batch, bool i
         at[-1] = SCRIPT_TRANSACTION;
         command.bytes = slice_of(at - 1, size + 1);
     } else {
-        command.bytes = command_encode_around(
-            (command.traits & TRAIT_WRITES) != 0 ? OPERATION_BATCH : OPERATION_READ_BATCH,
-            command.is_shared ? OPTION_PARTLY : 0, at, size);
+        const bool writes = (command.traits & TRAIT_WRITES) != 0;
+        const uint32_t options =
+            (command.is_shared ? OPTION_PARTLY : 0) | (writes && may_lend ? OPTION_LARGE : 0);
+        command.bytes = command_encode_around(writes ? OPERATION_BATCH : OPERATION_READ_BATCH,
+                                              options, at, size);
     }
     return command;
 }

@@ -139,8 +139,10 @@ void pipeline_batch_move(struct pipeline_batch *to, struct pipeline_batch *queue
 /* Gives a request that has no reply yet this one, and removes its commands. */
 void pipeline_batch_answer(struct pipeline_batch *batch, size_t index, struct slice reply);
 
-/* Makes the command. There must be a request that has commands. */
-struct batch_command pipeline_batch_command(struct pipeline_batch *batch, bool is_first_alone);
+/* Makes the command. There must be a request that has commands. `may_lend`: the feature level
+ * allows OPTION_LARGE. */
+struct batch_command pipeline_batch_command(struct pipeline_batch *batch, bool is_first_alone,
+                                            bool may_lend);
 
 /* Notes that the requests before this one have their replies. Clears the batch after the last. */
 void pipeline_batch_advance(struct pipeline_batch *batch, size_t end);

@@ -24,6 +24,7 @@ struct writing {
     const char *sentence;
     uint64_t now_ms;       /* cluster time */
     struct counted newest; /* These are not in the statistics yet. */
+    struct buf gaps;       /* struct reply_gap */
 };
 
 /* ---- statistics ---- */
@@ -104,6 +105,7 @@ static void put_reply(struct writing *writing, const struct redis_request *reque
             .now_ms = writing->now_ms,
             .map = kv_map(connection->node->machine.kv),
             .notes = pipeline_batch_reply(writing->batch, request),
+            .gaps = &writing->gaps,
         };
         redis_render(&request->form, &writing->replies, &context, writer);
     } else if (request->kind == REPLY_READY) {
@@ -189,6 +191,7 @@ static void put_batch(struct client_connection *connection, struct writing *writ
         struct redis_request *request = &answered->requests[i];
         const struct resp_writer writer = {.out = out, .version = request->version};
         const size_t begin = out->size;
+        const size_t gaps_size = writing->gaps.size;
         if (request->kind == REPLY_EXEC) {
             put_exec(writing, request, &writer);
         } else {
@@ -197,9 +200,14 @@ static void put_batch(struct client_connection *connection, struct writing *writ
         count_request(writing, request, out, begin);
         if (request->is_silent) {
             out->size = begin;
+            writing->gaps.size = gaps_size;
         }
     }
     add_counted(writing);
+    if (writing->gaps.size > 0) {
+        large_replies_add(connection, buf_slice(&writing->gaps));
+    }
+    buf_done(&writing->gaps);
     send_buffer_end(&connection->out);
     FEATURES_CALL(after_replies, answered)
     /* If the batch's reply had no room even for the first request, that one is sent alone. */

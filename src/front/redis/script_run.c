@@ -25,6 +25,7 @@
 #include "base/memory.h"
 #include "base/mutation.h"
 #include "base/pause.h"
+#include "commands/store.h"
 #include "io/fiber.h"
 #include "scripts/script.h"
 
@@ -260,6 +261,7 @@ static void begin(struct script_runner *runner, uint64_t time_ms)
     script_state_begin(state, redis_index_of(node), node->machine.kv, time_ms);
     login_update(node); /* The state has every change of a user. */
     state->level = node->level.used;
+    kv_store(state->kv)->loans = &node->machine.loans;
     state->info = info;
     state->is_waited = node->waits.queue.notes_written ? is_waited : NULL;
     kv_note_written(state->kv, WAITS_FOR_ELEMENTS, node->waits.queue.notes_written);

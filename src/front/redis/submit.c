@@ -13,6 +13,7 @@
  */
 #include "front/redis/connection.h"
 
+#include "commands/call.h"
 #include "front/activity.h"
 #include "front/front.h"
 #include "node/node.h"
@@ -195,6 +196,7 @@ static void send_command(struct client_connection *connection)
         .waits_until_applied = (redis->batch.traits & TRAIT_APPLIED_HERE) != 0,
         .fails_without_leader = true,
         .has_large_reply = true,
+        .takes_loans = true,
     };
     const struct redis_request *first = pipeline_batch_requests(&redis->batch);
     if (first->kind == REPLY_STORE && (first->form.row->flags & ROW_BLOCKING) != 0 &&
@@ -227,7 +229,9 @@ static void send_batch(struct client_connection *connection)
 {
     struct redis_connection *redis = redis_of(connection);
     if (features_may_use_batch(connection)) {
-        redis->sent.command = pipeline_batch_command(&redis->batch, redis->sent.is_first_alone);
+        const bool may_lend = connection->node->level.used >= LEVEL_LARGE_STRINGS;
+        redis->sent.command =
+            pipeline_batch_command(&redis->batch, redis->sent.is_first_alone, may_lend);
         send_command(connection);
     }
 }

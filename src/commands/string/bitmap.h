@@ -1,0 +1,16 @@
+/* What bitmap.c and bitfield.c share. */
+#ifndef COMMANDS_BITMAP_H
+#define COMMANDS_BITMAP_H
+
+#include "commands/command_row.h"
+#include "commands/store.h"
+
+/* Returns the number of bytes whose bits the present call may name. Writes with the numbers of
+ * released versions keep their limit, so that old entries have their old effect. */
+static inline int64_t bitmap_size_max(const struct store *store)
+{
+    const bool is_old = (store->row->flags & ROW_WRITES) != 0 && !store->is_newer;
+    return is_old ? VALUE_SIZE_MAX : STRING_SIZE_MAX;
+}
+
+#endif

@@ -1,0 +1,191 @@
+#include "commands/string/loans.h"
+
+#include "base/memory.h"
+#include "rdb/crc64.h"
+#include "rdb/write.h"
+
+#include <stdlib.h>
+
+enum {
+    FREED_NODES = 256,   /* in each turn: 4 MiB of blocks */
+    DUMP_HEAD_SIZE = 6,  /* type u8, and a length that needs five bytes */
+    DUMP_TAIL_SIZE = 10, /* version u16, checksum u64 */
+};
+
+struct lent {
+    struct list link;
+    uint64_t number;
+    unsigned unused_seconds;
+    struct string_value string;
+    size_t from;
+    size_t size;
+};
+
+void loan_encode(const struct loan *loan, struct buf *out)
+{
+    buf_put_u64(out, loan->server);
+    buf_put_u64(out, loan->number);
+    buf_put_u32(out, loan->size);
+    buf_put_u8(out, (uint8_t)loan->form);
+}
+
+bool loan_decode(struct slice bytes, struct loan *ret_loan)
+{
+    struct reader reader = reader_of(bytes);
+    struct loan loan = {.server = reader_u64(&reader)};
+    loan.number = reader_u64(&reader);
+    loan.size = reader_u32(&reader);
+    const unsigned form = reader_u8(&reader);
+    if (!reader_finished(&reader) || loan.size <= VALUE_SIZE_MAX || loan.size > STRING_SIZE_MAX ||
+        form > LOAN_DUMP) {
+        return false;
+    }
+    loan.form = (enum loan_form)form;
+    *ret_loan = loan;
+    return true;
+}
+
+/* ---- the loans of a server ---- */
+
+static struct lent *lent_of(struct list *link)
+{
+    return CONTAINER_OF(link, struct lent, link);
+}
+
+static void end(struct loans *loans, struct lent *lent)
+{
+    list_remove(&lent->link);
+    string_value_drop(&lent->string, &loans->garbage);
+    free(lent);
+}
+
+void loans_init(struct loans *loans)
+{
+    *loans = (struct loans){0};
+    list_init(&loans->lent);
+}
+
+void loans_done(struct loans *loans)
+{
+    size_t nodes = SIZE_MAX;
+    loans_end(loans, 0, UINT64_MAX);
+    (void)elements_free_step(&loans->garbage, &nodes);
+}
+
+struct loan loans_add(struct loans *loans, const struct string_value *string, size_t from,
+                      size_t size)
+{
+    if (loans == NULL) {
+        return (struct loan){.size = (uint32_t)size};
+    }
+    struct lent *lent = memory_new(1, sizeof *lent);
+    *lent = (struct lent){.string = string_value_copy(string), .from = from, .size = size};
+    lent->number = loans->next_number++;
+    list_init(&lent->link);
+    list_push(&loans->lent, &lent->link);
+    return (struct loan){.server = loans->server, .number = lent->number, .size = (uint32_t)size};
+}
+
+static struct lent *find(struct loans *loans, uint64_t number)
+{
+    for (struct list *at = loans->lent.next; at != &loans->lent; at = at->next) {
+        if (lent_of(at)->number == number) {
+            return lent_of(at);
+        }
+    }
+    return NULL;
+}
+
+bool loans_read(struct loans *loans, uint64_t number, size_t offset, size_t size, struct buf *out)
+{
+    struct lent *lent = loans == NULL ? NULL : find(loans, number);
+    if (lent == NULL || offset > lent->size || size > lent->size - offset) {
+        return false;
+    }
+    /* A script pauses while it reads, and the loan may end meanwhile. */
+    struct string_value string = string_value_copy(&lent->string);
+    const size_t from = lent->from + offset;
+    lent->unused_seconds = 0;
+    if (offset + size == lent->size) {
+        end(loans, lent);
+    }
+    if (size > 0) {
+        string_value_read(&string, from, size, buf_extend(out, size));
+    }
+    string_value_drop(&string, &loans->garbage);
+    return true;
+}
+
+void loans_renew(struct loans *loans, uint64_t first, uint64_t last)
+{
+    for (struct list *at = loans->lent.next; at != &loans->lent; at = at->next) {
+        if (lent_of(at)->number >= first && lent_of(at)->number <= last) {
+            lent_of(at)->unused_seconds = 0;
+        }
+    }
+}
+
+void loans_end(struct loans *loans, uint64_t first, uint64_t last)
+{
+    for (struct list *at = loans->lent.next; at != &loans->lent;) {
+        struct lent *lent = lent_of(at);
+        at = at->next;
+        if (lent->number >= first && lent->number <= last) {
+            end(loans, lent);
+        }
+    }
+}
+
+/* However long the server has stood still, loans become only a second older: their readers had no
+ * chance to renew them. */
+bool loans_step(struct loans *loans, uint64_t now_ms)
+{
+    if (now_ms - loans->aged_ms >= 1000) {
+        loans->aged_ms = now_ms;
+        for (struct list *at = loans->lent.next; at != &loans->lent;) {
+            struct lent *lent = lent_of(at);
+            at = at->next;
+            if (++lent->unused_seconds > LOAN_SECONDS) {
+                end(loans, lent);
+            }
+        }
+    }
+    size_t nodes = FREED_NODES;
+    return loans->garbage.count == 0 || elements_free_step(&loans->garbage, &nodes);
+}
+
+/* ---- forms ---- */
+
+size_t loan_formed_size(const struct loan *loan)
+{
+    return (size_t)loan->size + (loan->form == LOAN_DUMP ? DUMP_HEAD_SIZE + DUMP_TAIL_SIZE : 0);
+}
+
+struct loan_writer loan_put_head(const struct loan *loan, struct buf *out)
+{
+    struct loan_writer writer = {.loan = *loan};
+    if (loan->form == LOAN_DUMP) {
+        const size_t begin = out->size;
+        buf_put_u8(out, RDB_STRING);
+        rdb_put_length(out, loan->size);
+        CHECK(out->size - begin == DUMP_HEAD_SIZE);
+        writer.checksum = crc64(0, slice_of(out->data + begin, DUMP_HEAD_SIZE));
+    }
+    return writer;
+}
+
+void loan_note_piece(struct loan_writer *writer, struct slice piece)
+{
+    writer->done += piece.size;
+    if (writer->loan.form == LOAN_DUMP) {
+        writer->checksum = crc64(writer->checksum, piece);
+    }
+}
+
+void loan_put_tail(struct loan_writer *writer, struct buf *out)
+{
+    if (writer->loan.form == LOAN_DUMP) {
+        buf_put_u16(out, RDB_VERSION_USUAL);
+        buf_put_u64(out, crc64(writer->checksum, slice_of(out->data + out->size - 2, 2)));
+    }
+}

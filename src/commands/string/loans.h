@@ -1,0 +1,81 @@
+/*
+ * A reply does not contain a large string. It has a *loan* in its place: the number of a frozen
+ * copy, which shares its blocks with the key's value and stays on the server that has executed the
+ * command. The client's connection then reads the copy piece by piece, as fast as its client takes
+ * them. So replies stay small wherever they are kept or sent.
+ *
+ *     loan    server u64 │ number u64 │ size u32 │ form u8
+ *
+ * Loans are no part of the state, and outlive a state that a snapshot replaces. One ends when its
+ * last byte is read, or when nobody has read or renewed it for LOAN_SECONDS.
+ */
+#ifndef COMMANDS_LOANS_H
+#define COMMANDS_LOANS_H
+
+#include "base/list.h"
+#include "values/string_value.h"
+
+enum { LOAN_SIZE = 21, LOAN_SECONDS = 15 };
+
+/* What the client gets. */
+enum loan_form {
+    LOAN_PLAIN,
+    LOAN_DUMP, /* the string as DUMP returns it */
+};
+
+struct loan {
+    uint64_t server;
+    uint64_t number;
+    uint32_t size; /* of the string */
+    enum loan_form form;
+};
+
+void loan_encode(const struct loan *loan, struct buf *out);
+/* Returns false if the bytes are malformed. */
+bool loan_decode(struct slice bytes, struct loan *ret_loan);
+
+/* The loans of a server. */
+struct loans {
+    uint64_t server;
+    uint64_t next_number;
+    struct list lent; /* in the order of their numbers */
+    uint64_t aged_ms; /* when they last became a second older */
+    struct elements_garbage garbage;
+};
+
+void loans_init(struct loans *loans);
+void loans_done(struct loans *loans);
+
+/* Lends `size` bytes of a string, from `from` on. With NULL for `loans` nobody can read them. */
+struct loan loans_add(struct loans *loans, const struct string_value *string, size_t from,
+                      size_t size);
+
+/* Appends `size` bytes of a loan, from `offset` on. Returns false if the loan has ended, or does
+ * not have these bytes. Takes NULL for `loans`. */
+bool loans_read(struct loans *loans, uint64_t number, size_t offset, size_t size, struct buf *out);
+
+/* These renew and end the loans with the numbers from `first` to `last`. */
+void loans_renew(struct loans *loans, uint64_t first, uint64_t last);
+void loans_end(struct loans *loans, uint64_t first, uint64_t last);
+
+/* Call it once a turn: ends unused loans, and frees some blocks. Returns false if more are left. */
+bool loans_step(struct loans *loans, uint64_t now_ms);
+
+/*
+ * Gives the string of a loan its form, piece by piece:
+ *
+ *     loan_put_head ──► for each piece that the caller appends: loan_note_piece ──► loan_put_tail
+ */
+struct loan_writer {
+    struct loan loan;
+    size_t done; /* bytes of the string */
+    uint64_t checksum;
+};
+
+/* Returns the size of the string in its form. */
+size_t loan_formed_size(const struct loan *loan);
+struct loan_writer loan_put_head(const struct loan *loan, struct buf *out);
+void loan_note_piece(struct loan_writer *writer, struct slice piece);
+void loan_put_tail(struct loan_writer *writer, struct buf *out);
+
+#endif

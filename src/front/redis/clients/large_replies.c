@@ -1,0 +1,312 @@
+/*
+ * Sends the large strings of replies. A reply has a gap for each one, and a loan that stands for it
+ * (commands/string/loans.h). The connection holds back what follows the gap, and takes no requests
+ * until all gaps are filled:
+ *
+ *     the client has read enough ─┬─ this server has the loan ──────────────────► next piece
+ *                                 └─ the leader has it ─► question ─► response ─► next piece
+ *
+ * So a client needs three pieces of memory at most, however slowly it reads. The reply has begun
+ * when a piece turns out to be lost, with the server that had the loan. Then the connection is
+ * closed.
+ */
+#include "base/memory.h"
+#include "front/front.h"
+#include "front/redis/connection.h"
+#include "node/node.h"
+#include "redis/translate.h"
+#include "wire/forward.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+enum {
+    TURN_PIECES_MAX = 16, /* of all clients in one turn, which takes a millisecond or two */
+    QUESTIONS_MAX = 16,   /* without a response, so that pieces do not crowd out Raft's messages */
+    RENEW_MS = 1000,
+    RETRY_MS = 100,
+};
+
+/* The gaps in the replies of one connection. */
+struct large_reply {
+    struct list link; /* in large_replies.waiting */
+    struct client_connection *connection;
+    struct buf gaps; /* struct reply_gap, with positions for send_buffer_pass */
+    size_t filled;   /* how many of them are filled */
+    struct loan_writer writer;
+    bool is_asking;
+    uint64_t renewed_ms; /* when the loans were certainly there */
+    uint64_t retry_ms;
+};
+
+struct large_replies {
+    struct list waiting; /* struct large_reply; the first one has the next turn */
+    struct caller caller;
+    size_t question_count;
+};
+
+static size_t gap_count(const struct large_reply *reply)
+{
+    return reply->gaps.size / sizeof(struct reply_gap);
+}
+
+static struct reply_gap gap_at(const struct large_reply *reply, size_t index)
+{
+    struct reply_gap gap;
+    memcpy(&gap, reply->gaps.data + index * sizeof gap, sizeof gap);
+    return gap;
+}
+
+/* Sends what is before the next gap, and the head of its string. */
+static void begin_gap(struct large_reply *reply)
+{
+    struct send_buffer *out = &reply->connection->out;
+    const struct reply_gap gap = gap_at(reply, reply->filled);
+    send_buffer_pass(out, gap.at);
+    reply->writer = loan_put_head(&gap.loan, send_buffer_begin_ahead(out));
+    send_buffer_end_ahead(out);
+}
+
+void large_replies_add(struct client_connection *connection, struct slice gaps)
+{
+    struct kvapp_node *node = connection->node;
+    struct redis_connection *redis = redis_of(connection);
+    const bool is_new = redis->large_reply == NULL;
+    if (is_new) {
+        redis->large_reply = memory_new(1, sizeof *redis->large_reply);
+    }
+    struct large_reply *reply = redis->large_reply;
+    size_t moved = 0;
+    for (size_t at = 0; at < gaps.size; at += sizeof(struct reply_gap)) {
+        struct reply_gap gap;
+        memcpy(&gap, gaps.data + at, sizeof gap);
+        moved = at == 0 ? gap.at - send_buffer_hold(&connection->out, gap.at) : moved;
+        gap.at -= moved;
+        buf_append(&reply->gaps, &gap, sizeof gap);
+    }
+    if (is_new) {
+        reply->connection = connection;
+        reply->renewed_ms = shared_now_ms(&node->shared);
+        list_init(&reply->link);
+        list_push(&node->front->redis->large_replies->waiting, &reply->link);
+        begin_gap(reply);
+    }
+    node->shared.more_work = true;
+}
+
+/* Forgets the gaps of a connection. Loans of another server end by themselves. */
+static void forget(struct client_connection *connection)
+{
+    struct large_reply *reply = redis_of(connection)->large_reply;
+    struct loans *loans = &connection->node->machine.loans;
+    if (reply == NULL) {
+        return;
+    }
+    for (size_t i = reply->filled; i < gap_count(reply); i++) {
+        const struct loan loan = gap_at(reply, i).loan;
+        if (loan.server == loans->server) {
+            loans_end(loans, loan.number, loan.number);
+        }
+    }
+    list_remove(&reply->link);
+    buf_done(&reply->gaps);
+    free(reply);
+    redis_of(connection)->large_reply = NULL;
+}
+
+static void give_up(struct large_reply *reply)
+{
+    struct client_connection *connection = reply->connection;
+    char address[ADDRESS_SIZE_MAX];
+    io_stream_peer(connection->stream, address);
+    TRACE(&connection->node->trace, TRACE_WARN,
+          "closing the connection of %s: node %" PRIu64 " does not send the rest of a large reply",
+          address, reply->writer.loan.server);
+    forget(connection);
+    connection_abort(connection);
+}
+
+/* The last `size` bytes ahead of those that are held are the next piece. */
+static void end_piece(struct large_reply *reply, size_t size)
+{
+    struct client_connection *connection = reply->connection;
+    struct buf *out = send_buffer_begin_ahead(&connection->out);
+    loan_note_piece(&reply->writer, slice_of(out->data + out->size - size, size));
+    const bool is_last = reply->writer.done == reply->writer.loan.size;
+    if (is_last) {
+        loan_put_tail(&reply->writer, out);
+    }
+    send_buffer_end_ahead(&connection->out);
+    connection_mark_dirty(connection);
+    redis_of(connection)->active_us = io_now_us(connection->node->io);
+    if (is_last && ++reply->filled < gap_count(reply)) {
+        begin_gap(reply);
+    } else if (is_last) {
+        send_buffer_pass(&connection->out, SIZE_MAX);
+        forget(connection);
+    }
+}
+
+/* Returns what to read next: no bytes while the client has enough to read. */
+static struct loan_question next_question(const struct large_reply *reply)
+{
+    const size_t left = reply->writer.loan.size - reply->writer.done;
+    const bool has_room = send_buffer_size_ahead(&reply->connection->out) < 2 * LOAN_PIECE_MAX;
+    return (struct loan_question){
+        .number = reply->writer.loan.number,
+        .last = gap_at(reply, gap_count(reply) - 1).loan.number,
+        .offset = (uint32_t)reply->writer.done,
+        .size = !has_room               ? 0
+                : left < LOAN_PIECE_MAX ? (uint32_t)left
+                                        : LOAN_PIECE_MAX,
+    };
+}
+
+/* ---- loans of this server ---- */
+
+static void read_here(struct large_reply *reply, const struct loan_question *question,
+                      uint64_t now_ms)
+{
+    struct loans *loans = &reply->connection->node->machine.loans;
+    if (now_ms >= reply->renewed_ms + RENEW_MS) {
+        loans_renew(loans, question->number, question->last);
+        reply->renewed_ms = now_ms;
+    }
+    if (question->size == 0) {
+        return;
+    }
+    if (loans_read(loans, question->number, question->offset, question->size,
+                   send_buffer_begin_ahead(&reply->connection->out))) {
+        end_piece(reply, question->size);
+    } else {
+        give_up(reply);
+    }
+}
+
+/* ---- loans of another server ---- */
+
+/* The other server was not reached. It keeps the loan for a while. */
+static void ask_later(struct large_reply *reply)
+{
+    const uint64_t now_ms = shared_now_ms(&reply->connection->node->shared);
+    reply->retry_ms = now_ms + RETRY_MS;
+    if (now_ms >= reply->renewed_ms + LOAN_SECONDS * 1000) {
+        give_up(reply);
+    }
+}
+
+/* The request's id is that of the connection, and its context the size of the piece. */
+static void on_piece(struct caller *caller, const struct request *request,
+                     const struct result *result)
+{
+    CONTAINER_OF(caller, struct large_replies, caller)->question_count--;
+    struct redis_connection *redis = redis_find_client(caller->node, request->id);
+    struct large_reply *reply = redis == NULL ? NULL : redis->large_reply;
+    if (reply == NULL) {
+        return;
+    }
+    const struct slice piece = result->reply.data;
+    reply->is_asking = false;
+    caller->node->shared.more_work = true;
+    if (result->reply.status != 0 && result->reply.status != KV_ERR_NOT_FOUND) {
+        ask_later(reply);
+    } else if (result->reply.status != 0 || piece.size != request->context) {
+        give_up(reply);
+    } else {
+        reply->renewed_ms = shared_now_ms(&caller->node->shared);
+        if (piece.size > 0) {
+            buf_append_slice(send_buffer_begin_ahead(&reply->connection->out), piece);
+            end_piece(reply, piece.size);
+        }
+    }
+}
+
+static void ask(struct large_replies *all, struct large_reply *reply,
+                const struct loan_question *question)
+{
+    struct buf bytes = {0};
+    loan_question_encode(question, &bytes);
+    const struct request request = {
+        .caller = &all->caller,
+        .id = redis_of(reply->connection)->id,
+        .context = question->size,
+        .size = (uint32_t)bytes.size,
+        .is_read = true,
+    };
+    if (forward_ask(&request, reply->writer.loan.server, buf_slice(&bytes))) {
+        request_accept(&request);
+        reply->is_asking = true;
+        all->question_count++;
+    } else {
+        ask_later(reply);
+    }
+    buf_done(&bytes);
+}
+
+/* ---- the feature ---- */
+
+/* Does what is due for one connection. Returns false if that is nothing. */
+static bool serve(struct large_replies *all, struct large_reply *reply, uint64_t now_ms)
+{
+    const struct loan_question question = next_question(reply);
+    if (reply->connection->stream == NULL || reply->connection->closing) {
+        forget(reply->connection);
+        return false;
+    }
+    if (question.size == 0 && now_ms < reply->renewed_ms + RENEW_MS) {
+        return false;
+    }
+    if (reply->writer.loan.server == all->caller.node->machine.loans.server) {
+        read_here(reply, &question, now_ms);
+        return true;
+    }
+    if (reply->is_asking || now_ms < reply->retry_ms || all->question_count == QUESTIONS_MAX) {
+        return false;
+    }
+    ask(all, reply, &question);
+    return true;
+}
+
+/* Connections that are served go to the end of the list, so that all have their turn. */
+static void step(struct kvapp_node *node)
+{
+    struct large_replies *all = node->front->redis->large_replies;
+    if (list_empty(&all->waiting)) {
+        return;
+    }
+    struct list unseen;
+    struct list served;
+    list_init(&unseen);
+    list_init(&served);
+    list_move(&unseen, &all->waiting);
+    size_t count = 0;
+    for (struct list *at = list_pop(&unseen); at != NULL; at = list_pop(&unseen)) {
+        struct large_reply *reply = CONTAINER_OF(at, struct large_reply, link);
+        const struct redis_connection *redis = redis_of(reply->connection);
+        const bool is_served =
+            count < TURN_PIECES_MAX && serve(all, reply, shared_now_ms(&node->shared));
+        count += is_served;
+        if (redis->large_reply != NULL) {
+            list_push(is_served ? &served : &all->waiting, at);
+        }
+    }
+    list_move(&all->waiting, &served);
+    node->shared.more_work = node->shared.more_work || count > 0;
+}
+
+static void init(struct kvapp_node *node)
+{
+    struct large_replies *all = memory_new(1, sizeof *all);
+    list_init(&all->waiting);
+    caller_init(&all->caller, node, on_piece);
+    node->front->redis->large_replies = all;
+}
+
+static void done(struct kvapp_node *node)
+{
+    caller_done(&node->front->redis->large_replies->caller);
+    free(node->front->redis->large_replies);
+}
+
+const struct redis_feature large_replies_feature = {
+    .init = init, .step = step, .done = done, .closed = forget};
