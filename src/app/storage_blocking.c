@@ -35,6 +35,7 @@ void blocking_snapshot_init(struct blocking_snapshot *reading, struct io *io, co
     *reading = (struct blocking_snapshot){.io = io};
     snapshot_walk_init(&reading->walk, io, memory_copy_string(path), cluster_id, on_walk_ready);
     reading->walk.decompresses = true;
+    reading->walk.is_backup = true;
 }
 
 void blocking_snapshot_init_in(struct blocking_snapshot *reading, struct io *io,
@@ -46,6 +47,7 @@ void blocking_snapshot_init_in(struct blocking_snapshot *reading, struct io *io,
     (void)snprintf(path, size, "%s/%s", directory, name.text);
     blocking_snapshot_init(reading, io, path, cluster_id);
     reading->walk.index = index;
+    reading->walk.is_backup = false;
     free(path);
 }
 
@@ -71,6 +73,10 @@ static const char *describe_stranger(const uint8_t *bytes, size_t size)
         if (size >= kinds[i].size && memcmp(bytes, kinds[i].magic, kinds[i].size) == 0) {
             return kinds[i].what;
         }
+    }
+    if (size >= 20 && get_u32(bytes + 16) == 0xed0cdaed) {
+        return "is a snapshot of etcd itself; copy the keys of a running etcd with `etcdctl "
+               "make-mirror`";
     }
     return size == 0 ? "is empty" : "is no backup of kvapp";
 }

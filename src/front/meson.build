@@ -41,7 +41,9 @@ front_redis = declare_dependency(link_with: front_redis_lib, include_directories
 front_etcd_lib = static_library(
     'front_etcd',
     'etcd/call.c', 'etcd/call_stats.c', 'etcd/etcd_front.c',
-    'etcd/cluster/health.c',
+    'etcd/cluster/ask_leader.c', 'etcd/cluster/client_urls.c', 'etcd/cluster/cluster_service.c',
+    'etcd/cluster/health.c', 'etcd/cluster/maintenance_service.c', 'etcd/cluster/metrics.c',
+    'etcd/cluster/snapshot_service.c',
     'etcd/gateway/connection.c', 'etcd/gateway/from_json.c', 'etcd/gateway/pages.c',
     'etcd/gateway/response.c', 'etcd/gateway/schema.c', 'etcd/gateway/to_json.c',
     'etcd/grpc/connection.c', 'etcd/grpc/framing.c', 'etcd/grpc/stream.c',

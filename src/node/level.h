@@ -34,6 +34,7 @@ enum feature_level {
     LEVEL_MESSAGES = 7,      /* The log has the messages of scripts: ENTRY_PUBLISHING. */
     LEVEL_RIGHTS = 7,        /* Servers tell the leader which users they know: user_changes.h. */
     LEVEL_STEPS = 7,         /* The leader tells its steps for a forwarded write that is traced. */
+    LEVEL_ADMIN = 7,         /* The leader takes requests of operators from other servers. */
     LEVEL_NEWEST = PEER_PROTOCOL_MAX,
 };
 

@@ -141,6 +141,7 @@ bool forward_send_checked(const struct request *client, struct slice command, co
         .to = node->core.leader,
         .term = node->level.used >= LEVEL_FORWARDED ? raft_term(node->core.raft) : 0,
         .skips = node->apply.skips,
+        .is_admin = command.data[0] == FORWARD_ADMIN,
         .deadline_ms = state_machine_request_ms(&node->machine) + TIMEOUT_MS,
         .level = missing_level(node, command, client->is_script),
     };
@@ -249,6 +250,16 @@ static bool hold(struct kvapp_node *node, struct forwarded *forwarded, const str
     return true;
 }
 
+static int end_admin(struct kvapp_node *node, struct forwarded *forwarded, struct slice data)
+{
+    struct admin_response response;
+    const int err = admin_response_decode(data, &response);
+    if (err == 0) {
+        end(node, forwarded, &(struct result){.admin = &response});
+    }
+    return err;
+}
+
 static int take_response(struct kvapp_node *node, uint64_t from, struct slice payload)
 {
     struct forward_response response;
@@ -279,6 +290,9 @@ static int take_response(struct kvapp_node *node, uint64_t from, struct slice pa
         timeline_add_remote(forwarded->client.timeline, response.steps, io_now_us(node->io));
     }
     request_note(&forwarded->client, STEP_LEADER_ANSWERED, from);
+    if (forwarded->is_admin && response.reply.status == 0) {
+        return end_admin(node, forwarded, response.reply.data);
+    }
     if (!hold(node, forwarded, &response.reply)) {
         end(node, forwarded, &result);
     }
@@ -585,6 +599,7 @@ void forwards_start(struct kvapp_node *node, uint64_t random)
     caller_init(&forwards->caller, node, forward_respond);
     forwards->caller.has_many_clients = true;
     caller_init(&forwards->markers_caller, node, on_marker_result);
+    forward_admin_start(node);
     forwards->next_count = (random >> SLOT_BITS) / 2 + 1;
 }
 

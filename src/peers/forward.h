@@ -7,6 +7,8 @@
 #include "node/request.h"
 #include "wire/frame.h"
 
+struct admin_request;
+
 enum { FORWARDED_MAX = 1 << 14 }; /* requests without a reply, at a time */
 
 /* A request that was sent to the leader and has no response yet. */
@@ -16,6 +18,7 @@ struct forwarded {
     uint64_t to;         /* the leader at that time */
     uint64_t term;       /* in which alone the leader may log it; 0: in any one */
     uint64_t skips;      /* node->apply.skips at that time */
+    bool is_admin;       /* The data of the response are an admin_response. */
     bool is_applied;     /* The leader still has to answer. */
     uint64_t held_index; /* not 0: the leader has answered, and this entry is not applied here */
     struct buf
@@ -42,7 +45,8 @@ struct forward_marker {
 enum { KEPT_SCRIPTS_MAX = 256 };
 
 struct forwards {
-    struct caller caller; /* of requests that other servers forward to this one */
+    struct caller caller;       /* of requests that other servers forward to this one */
+    struct caller admin_caller; /* the same for requests of operators */
     struct forwarded *slots;
     size_t capacity;
     uint32_t *free_slots;
@@ -111,6 +115,20 @@ void forward_respond(struct caller *caller, const struct request *request,
  */
 enum { OUT_OF_MEMORY_SIZE = 256 };
 const char *out_of_memory_sentence(const struct result *result, char ret_text[OUT_OF_MEMORY_SIZE]);
+
+/* ---- forward_admin.c ---- */
+
+void forward_admin_start(struct kvapp_node *node);
+
+/*
+ * Passes an operator's request to the leader, and returns false if there is no connection to one
+ * that takes it. The result is that of admin_submit. `request` must say is_read, because the log
+ * cannot tell its outcome: after KV_ERR_NOT_LEADER it may have had its effect.
+ */
+bool forward_admin(const struct request *request, const struct admin_request *admin);
+
+/* Takes such a request of another server. Returns an error if it is malformed. */
+int forward_take_admin(struct kvapp_node *node, uint64_t from, uint64_t tag, struct slice command);
 
 /* ---- forward_replicas.c ---- */
 

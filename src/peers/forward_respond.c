@@ -85,6 +85,9 @@ int forward_take_request(struct kvapp_node *node, uint64_t from, struct slice pa
     if (err == 0 && request.command.size > 0 && request.command.data[0] == FORWARD_LOAN) {
         return send_piece(node, from, &request);
     }
+    if (err == 0 && request.command.size > 0 && request.command.data[0] == FORWARD_ADMIN) {
+        return forward_take_admin(node, from, request.tag, request.command);
+    }
     const bool is_script = err == 0 && script_is_request(request.command);
     if (is_script) {
         err = script_request_check(request.command);

@@ -22,6 +22,9 @@
  * A checksum covers everything behind it. The checksums of chunks and of the end record are seeded
  * with the file's random salt plus their offset, so that a chunk from another file or another
  * offset is not accepted.
+ *
+ * A backup that etcdctl has saved has a trailer behind the end: zeros to a multiple of 512 bytes,
+ * then the SHA-256 of all that. Readers skip the sum, since the checksums cover the same bytes.
  */
 #ifndef STORAGE_SNAPSHOT_FORMAT_H
 #define STORAGE_SNAPSHOT_FORMAT_H
@@ -35,7 +38,14 @@ enum {
     SNAPSHOT_STORED_SIZE_MAX =
         2 * 1024 * 1024 + 16 * 1024, /* if compression makes a chunk longer */
     SNAPSHOT_SIZE_MIN = SNAPSHOT_HEADER_SIZE + 2 * SNAPSHOT_CHUNK_HEADER_SIZE,
+    SNAPSHOT_TRAILER_SUM_SIZE = 32,
 };
+
+/* Returns where the sum of a trailer begins, for a snapshot of this size. */
+static inline uint64_t snapshot_padded_size(uint64_t size)
+{
+    return (size + SECTOR_SIZE - 1) / SECTOR_SIZE * SECTOR_SIZE;
+}
 
 #define SNAPSHOT_WRITE_NAME "snapshot.tmp"
 #define SNAPSHOT_RECEIVE_NAME "snapshot.part"

@@ -183,7 +183,10 @@ static enum snapshot_step take_end(struct snapshot_walk *walk)
     if (end->sequence != walk->sequence || end->raw_size != walk->raw_size) {
         return bad(walk, KV_ERR_DAMAGED, "chunks are missing before the end");
     }
-    if (walk->offset + SNAPSHOT_CHUNK_HEADER_SIZE != walk->size) {
+    const uint64_t size = walk->offset + SNAPSHOT_CHUNK_HEADER_SIZE;
+    const bool has_trailer =
+        walk->is_backup && walk->size == snapshot_padded_size(size) + SNAPSHOT_TRAILER_SUM_SIZE;
+    if (size != walk->size && !has_trailer) {
         return bad(walk, KV_ERR_DAMAGED, "bytes stand behind the end");
     }
     walk->offset = walk->size;

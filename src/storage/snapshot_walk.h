@@ -27,6 +27,7 @@ struct snapshot_walk {
     uint64_t cluster_id; /* the cluster whose snapshot it must be; 0: accept any */
     uint64_t index; /* the index in the file's name, which the header must repeat; 0: accept any */
     void (*on_ready)(struct snapshot_walk *walk);
+    bool is_backup; /* set by the caller: the file may have a trailer */
     bool busy;
     struct io_file_op op;
     struct read_retry read;

@@ -16,6 +16,9 @@
  * reply (commands/string/loans.h). The reply has the bytes as its data, or the status NOT_FOUND.
  *
  *     FORWARD_LOAN u8 │ number u64 │ last u64 │ offset u32 │ size u32
+ *
+ * Behind the byte FORWARD_ADMIN stands the payload of an operator's request (admin.h). The reply
+ * has the payload of the response as its data.
  */
 #ifndef WIRE_FORWARD_H
 #define WIRE_FORWARD_H
@@ -24,7 +27,7 @@
 #include "wire/frame.h"
 
 /* No operation of the store has these numbers, and no script. */
-enum { FORWARD_LOAN = 249, FORWARD_REPLICAS = 252 };
+enum { FORWARD_ADMIN = 240, FORWARD_LOAN = 249, FORWARD_REPLICAS = 252 };
 
 enum { LOAN_PIECE_MAX = 256 * 1024 };
 

@@ -3,6 +3,7 @@
 #define FRONT_ETCD_ETCD_FRONT_H
 
 #include "front/etcd/call_stats.h"
+#include "front/etcd/cluster/client_urls.h"
 #include "front/etcd/transport.h"
 
 struct etcd_services;
@@ -13,8 +14,10 @@ struct etcd_front {
     struct etcd_services *services;
     struct calls calls;
     struct call_stats stats;
-    size_t unsent;   /* bytes that wait in all streams of gRPC */
-    bool is_leaving; /* The clients were told that the server stops. */
+    struct etcd_ports ports;
+    size_t snapshots; /* calls of Snapshot that are not freed */
+    size_t unsent;    /* bytes that wait in all streams of gRPC */
+    bool is_leaving;  /* The clients were told that the server stops. */
 };
 
 void etcd_front_init(struct kvapp_node *node);

@@ -90,6 +90,9 @@ void http_cluster_write_own(struct kvapp_node *node, struct buf *out)
     buf_put_u8(out, '{');
     http_status_put(node, out);
     put_http(node, out);
+    if (node->options.etcd_port != 0) {
+        json_put_number(out, "etcd_port", node->options.etcd_port); /* etcd/cluster/client_urls.c */
+    }
     if (node->core.raft != NULL) {
         put_role(node, out);
     }

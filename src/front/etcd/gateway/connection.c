@@ -9,6 +9,7 @@
  */
 #include "base/memory.h"
 #include "etcd/errors.h"
+#include "front/etcd/cluster/ask_leader.h"
 #include "front/etcd/gateway/gateway.h"
 #include "front/etcd/gateway/pages.h"
 #include "front/etcd/gateway/response.h"
@@ -375,6 +376,7 @@ const struct protocol gateway_protocol = {
     .close = close_state,
     .take = take,
     .refuse = refuse,
+    .reply = etcd_take_answer,
     .flush = flush,
     .lost = lost,
     .takes_more = takes_more,

@@ -7,6 +7,8 @@
  */
 #include "base/memory.h"
 #include "front/etcd/call_stats.h"
+#include "front/etcd/cluster/ask_leader.h"
+#include "front/etcd/cluster/cluster.h"
 #include "front/etcd/grpc/framing.h"
 #include "front/etcd/grpc/grpc.h"
 #include "front/etcd/grpc/stream.h"
@@ -228,6 +230,8 @@ static nghttp2_session *session_new(struct grpc_connection *grpc)
     nghttp2_session_callbacks_set_on_data_chunk_recv_callback(callbacks, on_data);
     nghttp2_session_callbacks_set_on_frame_send_callback(callbacks, on_frame_sent);
     nghttp2_session_callbacks_set_on_stream_close_callback(callbacks, on_stream_closed);
+    /* The rules of HTTP would refuse old Go clients, whose :authority may be a whole URL. */
+    nghttp2_option_set_no_http_messaging(options, 1);
     nghttp2_option_set_no_auto_window_update(options, 1);
     nghttp2_option_set_no_closed_streams(options, 1);
     nghttp2_option_set_max_outbound_ack(options, SIZE_MAX);
@@ -332,11 +336,12 @@ const struct protocol grpc_protocol = {
     .close = close_state,
     .take = take,
     .refuse = refuse,
+    .reply = etcd_take_answer,
     .flush = flush,
     .lost = lost,
     .takes_more = takes_more,
     .partial_size = partial_size,
-    .write_metrics = call_stats_write,
+    .write_metrics = etcd_write_metrics,
     .put_commands = call_stats_put,
     .count_commands = call_stats_count,
 };

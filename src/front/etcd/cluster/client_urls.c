@@ -1,0 +1,76 @@
+#include "front/etcd/cluster/client_urls.h"
+
+#include "base/number.h"
+#include "base/protobuf.h"
+#include "front/etcd/etcd_front.h"
+#include "front/front.h"
+#include "node/node.h"
+#include "peers/peers.h"
+
+#include <inttypes.h>
+
+static uint32_t known_port(const struct kvapp_node *node, uint64_t id)
+{
+    const struct etcd_ports *ports = &node->front->etcd->ports;
+    for (size_t i = 0; i < MEMBERS_MAX && id != node->config.id; i++) {
+        if (ports->of[i].id == id) {
+            return ports->of[i].port;
+        }
+    }
+    return id == node->config.id ? node->options.etcd_port : 0;
+}
+
+/* A report is JSON (http_cluster_write_own). The name cannot be within a string there, where its
+ * quotes would be escaped. */
+static uint32_t reported_port(struct slice report)
+{
+    static const char name[] = ",\"etcd_port\":";
+    const uint8_t *at = memmem(report.data, report.size, name, strlen(name));
+    uint64_t port = 0;
+    if (at != NULL) {
+        at += strlen(name);
+        const uint8_t *end = memchr(at, ',', (size_t)(report.data + report.size - at));
+        (void)number_parse_digits(slice_of(at, end == NULL ? 0 : (size_t)(end - at)), &port);
+    }
+    return (uint32_t)port;
+}
+
+bool client_urls_learn(const struct etcd_call *call)
+{
+    struct kvapp_node *node = call->node;
+    if (!call->connection->is_at_etcd_port) {
+        return true;
+    }
+    const bool has_all = reports_collect(&node->peers->reports);
+    const struct raft_membership *membership = &raft_membership(node->core.raft)->membership;
+    struct etcd_ports ports = {0};
+    for (size_t i = 0; i < membership->count; i++) {
+        const uint64_t id = membership->members[i].id;
+        const struct slice report = reports_of(&node->peers->reports, id);
+        ports.of[i].id = id;
+        ports.of[i].port = report.size > 0 ? reported_port(report) : known_port(node, id);
+    }
+    node->front->etcd->ports = ports;
+    return has_all;
+}
+
+void client_urls_put(const struct etcd_call *call, const struct raft_member *member, uint32_t field,
+                     struct buf *out)
+{
+    const struct client_connection *connection = call->connection;
+    const uint32_t port = connection->is_at_etcd_port ? known_port(call->node, member->id) : 0;
+    char address[ADDRESS_SIZE_MAX];
+    /* gRPC can do without an etcd port, but the gateway cannot. */
+    if ((port == 0 && connection->protocol == connection->front->gateway) ||
+        address_add_port(member->address, call->node->config.client_port_offset, address) != 0) {
+        return;
+    }
+    const size_t begin = protobuf_begin(out, field);
+    buf_print(out, "http%s://", io_tls_is_on(connection->stream) ? "s" : "");
+    if (port == 0) {
+        buf_print(out, "%s", address);
+    } else {
+        buf_print(out, "%.*s:%" PRIu32, (int)(strrchr(address, ':') - address), address, port);
+    }
+    protobuf_end(out, begin);
+}

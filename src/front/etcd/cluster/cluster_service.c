@@ -1,0 +1,232 @@
+/*
+ * The service Cluster. A member's id is its node id, and its peer URL is its raft address.
+ *
+ *     rights ─► catch up ─► learn the client URLs ─► list │ check the change ─► leader ─► list
+ *
+ * The leader decides on a change as it does for `kvapp client member`. The check before it only
+ * finds the errors that etcd has texts for.
+ */
+#include "base/protobuf.h"
+#include "front/etcd/cluster/ask_leader.h"
+#include "front/etcd/cluster/client_urls.h"
+#include "front/etcd/cluster/cluster.h"
+#include "front/etcd/rights.h"
+#include "front/etcd/submit.h"
+#include "node/node.h"
+#include "wire/membership.h"
+
+#include <inttypes.h>
+
+enum { MEMBER_ID = 1, MEMBER_NAME, MEMBER_PEER_URLS, MEMBER_CLIENT_URLS, MEMBER_IS_LEARNER };
+enum { LIST_LINEARIZABLE = 1 };
+enum { ADD_PEER_URLS = 1, ADD_IS_LEARNER };
+enum { CHANGE_ID = 1, UPDATE_PEER_URLS };
+enum { RESPONSE_FIRST = 2 }; /* the field behind the header */
+
+enum {
+    URLS_PAUSE_MS = 5,
+    URLS_TRIES = 50, /* A member that has stalled keeps a list waiting no longer. */
+};
+
+struct member_call {
+    bool is_change;
+    struct membership_edit edit;
+    unsigned tries;
+};
+
+static bool is_addition(const struct member_call *state)
+{
+    return state->is_change &&
+           (state->edit.operation == EDIT_ADD_LEARNER || state->edit.operation == EDIT_ADD_KEPT);
+}
+
+/* ---- responses ---- */
+
+/* As in etcd, a member that was added and has not started has no name and no client URL. */
+static void put_member(const struct etcd_call *call, const struct raft_member *member,
+                       uint32_t field, struct buf *out)
+{
+    const struct kvapp_node *node = call->node;
+    const bool has_started = member->incarnation != 0 || member->id == node->config.id ||
+                             peer_is_reachable(&node->core, member->id);
+    const size_t begin = protobuf_begin(out, field);
+    protobuf_put_number(out, MEMBER_ID, member->id);
+    if (has_started) {
+        const size_t name = protobuf_begin(out, MEMBER_NAME);
+        buf_print(out, "node-%" PRIu64, member->id);
+        protobuf_end(out, name);
+    }
+    const size_t url = protobuf_begin(out, MEMBER_PEER_URLS);
+    buf_print(out, "http%s://%s", node->tls.mode == KVAPP_TLS_REQUIRE ? "s" : "", member->address);
+    protobuf_end(out, url);
+    if (has_started) {
+        client_urls_put(call, member, MEMBER_CLIENT_URLS, out);
+    }
+    protobuf_put_number(out, MEMBER_IS_LEARNER, member->keep_learner);
+    protobuf_end(out, begin);
+}
+
+static void respond(struct etcd_call *call, const struct raft_membership *membership)
+{
+    const struct member_call *state = call->state;
+    struct buf fields = {0};
+    for (size_t i = 0; i < membership->count && is_addition(state); i++) {
+        if (membership->members[i].id == state->edit.id) {
+            put_member(call, &membership->members[i], RESPONSE_FIRST, &fields);
+        }
+    }
+    for (size_t i = 0; i < membership->count; i++) {
+        put_member(call, &membership->members[i], RESPONSE_FIRST + is_addition(state), &fields);
+    }
+    etcd_respond(call, 0, buf_slice(&fields));
+    buf_done(&fields);
+}
+
+static void on_changed(struct etcd_call *call, const struct admin_response *response)
+{
+    const struct member_call *state = call->state;
+    if (response->status == KV_ERR_REFUSED && state->edit.operation == EDIT_PROMOTE) {
+        (void)etcd_fail(call, ETCD_ERR_LEARNER_NOT_READY);
+    } else if (!etcd_fail_by_answer(call, response)) {
+        respond(call, &response->membership);
+    }
+}
+
+/* ---- the steps ---- */
+
+/* Also chooses the id of a new member: one above the highest. */
+static enum etcd_error check_change(const struct kvapp_node *node, struct member_call *state)
+{
+    const struct raft_membership *membership = &raft_membership(node->core.raft)->membership;
+    struct membership_edit *edit = &state->edit;
+    for (size_t i = 0; i < membership->count; i++) {
+        const struct raft_member *member = &membership->members[i];
+        if (strcmp(member->address, edit->address) == 0) {
+            return ETCD_ERR_PEER_URL_EXISTS;
+        }
+        if (is_addition(state) && member->id >= edit->id) {
+            edit->id = member->id + 1;
+        }
+    }
+    if (is_addition(state)) {
+        return edit->id != 0 ? ETCD_OK : ETCD_ERR_MEMBER_EXISTS;
+    }
+    const struct raft_member *member = edit->id == 0 ? NULL : node_member(&node->core, edit->id);
+    if (member == NULL) {
+        return ETCD_ERR_MEMBER_NOT_FOUND;
+    }
+    return edit->operation == EDIT_PROMOTE && member->voter ? ETCD_ERR_MEMBER_NOT_LEARNER : ETCD_OK;
+}
+
+/* Whether the call only lists, or gives a member the address that it has. */
+static bool changes_nothing(const struct etcd_call *call)
+{
+    const struct member_call *state = call->state;
+    const struct raft_member *member =
+        state->edit.id == 0 ? NULL : node_member(&call->node->core, state->edit.id);
+    return !state->is_change ||
+           (member != NULL && strcmp(member->address, state->edit.address) == 0);
+}
+
+static void proceed(struct etcd_call *call, const struct reply *reply)
+{
+    struct member_call *state = call->state;
+    (void)reply;
+    if (!client_urls_learn(call) && state->tries++ < URLS_TRIES) {
+        etcd_await_turn(call, URLS_PAUSE_MS, proceed);
+    } else if (changes_nothing(call)) {
+        respond(call, &raft_membership(call->node->core.raft)->membership);
+    } else if (!etcd_fail(call, check_change(call->node, state))) {
+        const struct admin_request request = {
+            .verb = ADMIN_CHANGE, .edit_count = 1, .edits = {state->edit}};
+        etcd_ask_leader(call, &request, on_changed);
+    }
+}
+
+/* ---- requests ---- */
+
+static void on_list(struct etcd_call *call, struct slice request)
+{
+    if (etcd_fail(call, etcd_rights_of_user(call))) {
+        return;
+    }
+    if (protobuf_number(request, LIST_LINEARIZABLE) != 0) {
+        etcd_await_present(call, proceed);
+    } else {
+        proceed(call, NULL);
+    }
+}
+
+/* A member has one address, so the field must have one URL. */
+static bool take_address(struct slice request, uint32_t number, char ret_address[ADDRESS_SIZE_MAX])
+{
+    static const char *const schemes[] = {"http://", "https://"};
+    struct reader reader = reader_of(request);
+    size_t count = 0;
+    for (struct protobuf_field field; protobuf_next(&reader, &field);) {
+        count += field.number == number;
+    }
+    struct slice url = protobuf_bytes(request, number);
+    url.size -= url.size > 0 && url.data[url.size - 1] == '/';
+    for (size_t i = 0; i < sizeof schemes / sizeof schemes[0] && count == 1; i++) {
+        const struct slice scheme = slice_of_string(schemes[i]);
+        if (slice_has_prefix(url, scheme)) {
+            const struct slice address = slice_of(url.data + scheme.size, url.size - scheme.size);
+            return membership_address_decode(address, ret_address) == 0;
+        }
+    }
+    return false;
+}
+
+/* `urls` is the field with the member's new address; 0: the operation has none. */
+static void begin_change(struct etcd_call *call, struct slice request,
+                         enum edit_operation operation, uint32_t urls)
+{
+    struct member_call *state = call->state;
+    state->is_change = true;
+    state->edit.operation = operation;
+    state->edit.id = is_addition(state) ? 0 : protobuf_number(request, CHANGE_ID);
+    if (etcd_fail(call, etcd_rights_of_root(call))) {
+        return;
+    }
+    if (urls != 0 && !take_address(request, urls, state->edit.address)) {
+        (void)etcd_fail(call, ETCD_ERR_MEMBER_BAD_URLS);
+    } else {
+        etcd_await_present(call, proceed);
+    }
+}
+
+static void on_add(struct etcd_call *call, struct slice request)
+{
+    const bool is_kept = protobuf_number(request, ADD_IS_LEARNER) != 0;
+    begin_change(call, request, is_kept ? EDIT_ADD_KEPT : EDIT_ADD_LEARNER, ADD_PEER_URLS);
+}
+
+static void on_remove(struct etcd_call *call, struct slice request)
+{
+    begin_change(call, request, EDIT_REMOVE, 0);
+}
+
+static void on_update(struct etcd_call *call, struct slice request)
+{
+    begin_change(call, request, EDIT_MOVE, UPDATE_PEER_URLS);
+}
+
+static void on_promote(struct etcd_call *call, struct slice request)
+{
+    begin_change(call, request, EDIT_PROMOTE, 0);
+}
+
+#define METHOD(name, function)                                                                     \
+    {                                                                                              \
+        .path = "/etcdserverpb.Cluster/" name, .state_size = sizeof(struct member_call),           \
+        .on_message = (function)                                                                   \
+    }
+
+static const struct etcd_method methods[] = {
+    METHOD("MemberList", on_list),       METHOD("MemberAdd", on_add),
+    METHOD("MemberRemove", on_remove),   METHOD("MemberUpdate", on_update),
+    METHOD("MemberPromote", on_promote),
+};
+
+const struct etcd_service etcd_cluster_service = {methods, sizeof methods / sizeof methods[0]};

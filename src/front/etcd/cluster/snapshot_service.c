@@ -1,0 +1,178 @@
+/*
+ * Snapshot, of the service Maintenance: a backup of the whole state, as native/backup.c gives it,
+ * but from any member.
+ *
+ *     catch up ─► take a snapshot ─► open its file ─► read, send, read ... ─► the trailer
+ *
+ * etcdctl only saves a file that ends as its own do: with a SHA-256 behind whole sectors. Readers
+ * of backups accept that trailer (storage/snapshot_format.h).
+ */
+#include "base/memory.h"
+#include "base/protobuf.h"
+#include "front/etcd/cluster/cluster.h"
+#include "front/etcd/etcd_front.h"
+#include "front/etcd/rights.h"
+#include "front/etcd/submit.h"
+#include "front/front.h"
+#include "node/node.h"
+#include "storage/snapshot_format.h"
+
+#include <openssl/evp.h>
+
+enum { RESPONSE_REMAINING = 2, RESPONSE_BLOB, RESPONSE_VERSION };
+
+enum {
+    SNAPSHOTS_MAX = 4, /* at a time; each keeps a file open */
+    PAUSE_MS = 10,     /* between two looks at whether the snapshot is written */
+    IDLE_US = 60 * 1000 * 1000,
+};
+
+struct snapshot_call {
+    struct etcd_call *call; /* NULL: it was refused */
+    uint64_t index;         /* The snapshot should contain this entry. */
+    uint64_t index_min;     /* If no snapshot can be written, one with this entry will do. */
+    struct storage_snapshot_file file;
+    uint64_t sent; /* bytes of the file and of its padding */
+    EVP_MD_CTX *hash;
+    struct io_timer idle; /* set while the call has no room */
+};
+
+static void send_blob(const struct snapshot_call *state, struct slice blob)
+{
+    struct buf head = {0};
+    protobuf_put_number(&head, RESPONSE_REMAINING,
+                        snapshot_padded_size(state->file.offer.size) - state->sent);
+    protobuf_put_bytes(&head, RESPONSE_VERSION, slice_of_string(ETCD_CLUSTER_VERSION));
+    protobuf_put_head(&head, RESPONSE_BLOB, blob.size);
+    etcd_call_send_begin(state->call, head.size + blob.size);
+    etcd_call_send_more(state->call, buf_slice(&head));
+    etcd_call_send_more(state->call, blob);
+    buf_done(&head);
+}
+
+static void send_hashed(struct snapshot_call *state, struct slice bytes)
+{
+    if (bytes.size > 0) {
+        CHECK(EVP_DigestUpdate(state->hash, bytes.data, bytes.size) == 1);
+        state->sent += bytes.size;
+        send_blob(state, bytes);
+    }
+}
+
+static void send_trailer(struct snapshot_call *state)
+{
+    static const uint8_t zeros[SECTOR_SIZE] = {0};
+    uint8_t sum[SNAPSHOT_TRAILER_SUM_SIZE] = {0};
+    send_hashed(state, slice_of(zeros, snapshot_padded_size(state->sent) - state->sent));
+    CHECK(EVP_DigestFinal_ex(state->hash, sum, NULL) == 1);
+    send_blob(state, slice_of(sum, sizeof sum));
+    etcd_call_finish(state->call, CALL_OK, NULL);
+}
+
+static void read_on(struct etcd_call *call)
+{
+    struct snapshot_call *state = call->state;
+    struct kvapp_node *node = call->node;
+    const uint64_t left = state->file.offer.size - state->sent;
+    io_timer_cancel(node->io, &state->idle);
+    if (left == 0) {
+        send_trailer(state);
+    } else if (etcd_call_has_room(call)) {
+        storage_snapshot_file_read(node->core.storage, &state->file, state->sent,
+                                   left < SNAPSHOT_PIECE_SIZE ? (size_t)left : SNAPSHOT_PIECE_SIZE);
+    } else {
+        io_timer_set(node->io, &state->idle, io_now_us(node->io) + IDLE_US);
+    }
+}
+
+static void on_idle(struct io_timer *timer)
+{
+    etcd_call_finish(CONTAINER_OF(timer, struct snapshot_call, idle)->call, CALL_ABORTED,
+                     "the client has read nothing of the snapshot for a minute");
+}
+
+static void on_file_done(struct storage_snapshot_file *file, int err, struct slice bytes,
+                         const char *sentence)
+{
+    struct snapshot_call *state = CONTAINER_OF(file, struct snapshot_call, file);
+    if (err == KV_ERR_DAMAGED || err == KV_ERR_IO) {
+        snapshot_renew(&state->call->node->snapshot);
+    }
+    if (err != 0) {
+        etcd_call_finish(state->call, CALL_UNAVAILABLE, sentence);
+    } else if (!state->call->is_over) {
+        send_hashed(state, bytes);
+        read_on(state->call);
+    }
+}
+
+static void wait_for_file(struct etcd_call *call, const struct reply *reply)
+{
+    struct snapshot_call *state = call->state;
+    struct kvapp_node *node = call->node;
+    const uint64_t newest = storage_snapshot_newest(node->core.storage);
+    const bool has_failed = node->snapshot.retry_us > io_now_us(node->io);
+    (void)reply;
+    if (newest >= state->index || (has_failed && newest > 0 && newest >= state->index_min)) {
+        storage_snapshot_file_open(node->core.storage, &state->file);
+    } else if (has_failed) {
+        etcd_call_finish(call, CALL_RESOURCE_EXHAUSTED,
+                         "the server could not write a snapshot; its log says why");
+    } else {
+        etcd_await_turn(call, PAUSE_MS, wait_for_file);
+    }
+}
+
+static void take_snapshot(struct etcd_call *call, const struct reply *reply)
+{
+    struct snapshot_call *state = call->state;
+    (void)reply;
+    state->index = snapshot_ask(&call->node->snapshot);
+    state->index_min = kv_index_before_notes(call->node->machine.kv);
+    etcd_await_turn(call, PAUSE_MS, wait_for_file);
+}
+
+static void on_request(struct etcd_call *call, struct slice request)
+{
+    struct snapshot_call *state = call->state;
+    struct etcd_front *etcd = call->node->front->etcd;
+    (void)request;
+    if (etcd_fail(call, etcd_rights_of_root(call)) ||
+        etcd_fail(call, etcd->snapshots < SNAPSHOTS_MAX ? ETCD_OK : ETCD_ERR_TOO_MANY_REQUESTS)) {
+        return;
+    }
+    etcd->snapshots++;
+    *state = (struct snapshot_call){
+        .call = call, .file.on_done = on_file_done, .hash = EVP_MD_CTX_new()};
+    if (state->hash == NULL || EVP_DigestInit_ex(state->hash, EVP_sha256(), NULL) != 1) {
+        memory_exhausted("the state of SHA-256");
+    }
+    io_timer_init(&state->idle, on_idle);
+    etcd_await_present(call, take_snapshot);
+}
+
+static void on_free(struct etcd_call *call)
+{
+    struct snapshot_call *state = call->state;
+    struct kvapp_node *node = call->node;
+    if (state->call == NULL) {
+        return;
+    }
+    if (node->core.storage != NULL) { /* Closing the storage has closed the file. */
+        storage_snapshot_file_close(node->core.storage, &state->file);
+    }
+    io_timer_cancel(node->io, &state->idle);
+    EVP_MD_CTX_free(state->hash);
+    node->front->etcd->snapshots--;
+}
+
+static const struct etcd_method method = {
+    .path = "/etcdserverpb.Maintenance/Snapshot",
+    .returns_stream = true,
+    .state_size = sizeof(struct snapshot_call),
+    .on_message = on_request,
+    .on_room = read_on,
+    .on_free = on_free,
+};
+
+const struct etcd_service etcd_snapshot_service = {&method, 1};
