@@ -7,10 +7,11 @@
 #include "cli/commands_config.h"
 #include "cli/commands_health.h"
 #include "cli/commands_member.h"
-#include "cli/commands_range.h"
 #include "cli/commands_types.h"
 #include "cli/commands_users.h"
 #include "cli/commands_write.h"
+#include "cli/range/commands_range.h"
+#include "cli/range/commands_watch.h"
 #include "cli/status.h"
 #include "cli/steps.h"
 #include "cli/top/top.h"
@@ -323,6 +324,18 @@ static const struct cli_command own_commands[] = {
         .arguments_min = 1,
         .arguments_max = 1,
         .run = commands_write_ttl,
+    },
+    {
+        .name = "watch",
+        .arguments = "[prefix] [--from REVISION] [--limit N]",
+        .help = "Print each change of the keys that begin with prefix, until Ctrl-C",
+        .details = "A line has the revision, the database, the event and the key. The cluster must "
+                   "keep a stream of changes, and the user needs the right to read it:\n"
+                   "    redis-cli -p 9080 config set changes-stream changes",
+        .arguments_max = 1,
+        .needs_no_session = true,
+        .options = OWNER_WATCH,
+        .run = commands_watch_run,
     },
     {
         .name = "outcome",

@@ -1,7 +1,8 @@
 cli_sources = files(
     'advice.c', 'client.c', 'command_help.c', 'commands.c',
     'commands_config.c', 'commands_health.c', 'commands_member.c',
-    'commands_range.c', 'commands_types.c', 'commands_users.c', 'commands_write.c', 'completion.c',
+    'range/commands_range.c', 'commands_types.c', 'commands_users.c', 'commands_write.c', 'completion.c',
+    'range/commands_watch.c',
     'destination.c', 'editor.c', 'editor_static.c', 'escape.c', 'interrupt.c', 'line_input.c',
     'member_output.c', 'other_tools.c', 'output.c', 'output_result.c', 'password.c', 'shell.c',
     'shell_words.c', 'spool.c', 'status.c', 'steps.c', 'text_encoding.c', 'text_table.c', 'wrap.c',

@@ -97,14 +97,17 @@ void key_rename(struct store *store, const struct command *command, struct reply
     bool may_replace = (command->options & OPTION_ABSENT) == 0;
     const bool is_move = command_target_database(command) != command->database;
     const bool is_same = slice_equal(command->key, command->target) && !is_move;
-    event_begin(&store->map, NULL, NULL, EVENT_GENERIC); /* The events are noted below. */
+    const char *const to = is_move ? "move_to" : "rename_to";
+    const char *const from = is_move ? "move_from" : "rename_from";
+    event_begin(&store->map, to, from, EVENT_GENERIC);
+    event_silence(&store->map); /* Subscribers get the events in the other order. */
     if (copy_value(store, command, may_replace, reply) && !is_same) {
         map_select(&store->map, command->database);
         struct item room;
         map_delete(&store->map, map_find(&store->map, command->key, &room));
-        event_note(&store->map, EVENT_GENERIC, is_move ? "move_from" : "rename_from", command->key);
+        event_note(&store->map, EVENT_GENERIC, from, command->key);
         map_select(&store->map, command_target_database(command));
-        event_note(&store->map, EVENT_GENERIC, is_move ? "move_to" : "rename_to", command->target);
+        event_note(&store->map, EVENT_GENERIC, to, command->target);
     }
 }
 

@@ -52,8 +52,9 @@ void keyspace_clear(struct store *store, const struct command *command, struct r
     const unsigned end = is_all ? count : first + 1;
     for (unsigned i = first; i < end; i++) {
         map_select(&store->map, i);
-        reply->count += map_clear(&store->map);
+        reply->count += map_flush(&store->map);
     }
+    changes_note_flush(&store->map, is_all ? -1 : (int)first);
     reply->revision = store->map.applied;
 }
 
@@ -110,12 +111,8 @@ static void execute_swapdb(struct store *store, struct reader *arguments, struct
             reply_put_error(&store->page, "ERR DB index is out of range");
             return;
         }
-        map_select(&store->map, (unsigned)numbers[i]);
     }
-    const struct database first = store->map.databases[numbers[0]];
-    store->map.databases[numbers[0]] = store->map.databases[numbers[1]];
-    store->map.databases[numbers[1]] = first;
-    map_note_all(&store->map);
+    map_swap(&store->map, (unsigned)numbers[0], (unsigned)numbers[1]);
     reply_put_ok(&store->page);
 }
 
@@ -168,6 +165,17 @@ static bool parse_setting(struct store *store, struct slice name, struct slice v
            fail_setting(store, name, problem);
 }
 
+/* Returns false after an error; then nothing has changed. */
+static bool name_change_stream(struct store *store, const char *name)
+{
+    const char *problem = changes_refuse_name(&store->map, slice_of_string(name));
+    if (problem != NULL) {
+        return fail_setting(store, slice_of_string(setting_name(SETTING_CHANGES_STREAM)), problem);
+    }
+    changes_will_rename(&store->map, slice_of_string(name));
+    return true;
+}
+
 static void execute_kv_config(struct store *store, struct reader *arguments, struct reply *reply)
 {
     struct new_settings settings = {.notify = store->map.notify};
@@ -182,6 +190,10 @@ static void execute_kv_config(struct store *store, struct reader *arguments, str
             return;
         }
     }
+    if (settings.is_named[SETTING_CHANGES_STREAM] &&
+        !name_change_stream(store, settings.values[SETTING_CHANGES_STREAM].text)) {
+        return;
+    }
     store->map.notify = settings.notify;
     for (enum setting_id id = 0; id < SETTINGS; id++) {
         if (settings.is_named[id]) {
@@ -189,6 +201,17 @@ static void execute_kv_config(struct store *store, struct reader *arguments, str
         }
     }
     reply_put_ok(&store->page);
+}
+
+static void execute_kv_changes(struct store *store, struct reader *arguments, struct reply *reply)
+{
+    (void)arguments;
+    (void)reply;
+    if (map_has_change_stream(&store->map)) {
+        reply_put_bytes(&store->page, changes_name(&store->map));
+    } else {
+        reply_put_null(&store->page);
+    }
 }
 
 /* ---- rows ---- */
@@ -227,6 +250,16 @@ static const struct command_row rows[] = {
      .categories = "keyspace dangerous",
      .translate = translate_flushdb,
      .render = render_ok},
+    {.name = "kv.changes",
+     .number = 210,
+     .level = LEVEL_SETTINGS,
+     .arity = 1,
+     .flags = ROW_READS | ROW_FAST,
+     .group = "stream",
+     .since = "0.4",
+     .complexity = "O(1)",
+     .summary = "Returns the key of the stream of changes",
+     .execute = execute_kv_changes},
     {.name = "kv.config",
      .number = 206,
      .level = LEVEL_SETTINGS,

@@ -23,6 +23,8 @@ struct kv *kv_fork(const struct kv *kv)
     forked->time_ms = map->time_ms;
     memcpy(forked->settings, map->settings, sizeof map->settings);
     forked->usage = map->usage;
+    forked->changes.is_fork = true;
+    fork->forked_index = map->applied;
     list_init(&fork->sessions.recent);
     list_init(&fork->sessions.holders);
     fork->sessions.clock_ms = kv->sessions.clock_ms;
@@ -35,6 +37,7 @@ void kv_fork_begin(struct kv *fork, uint64_t time_ms)
 {
     struct map *map = &fork->store.map;
     map->applied++;
+    map->changes.is_written = false;
     map->time_ms = time_ms > map->time_ms ? time_ms : map->time_ms;
     buf_clear(&fork->store.notes->batches);
     fork->store.notes->count = 0;
@@ -66,6 +69,11 @@ void kv_fork_execute(struct kv *fork, struct slice commands, bool is_for_script,
     batch_execute(&fork->store, &batch, &reply);
     fork->applied_work = fork->store.work.spent;
     *ret_reply = reply;
+}
+
+bool kv_fork_lacks_changes(const struct kv *fork)
+{
+    return fork->store.map.changes.is_written && fork->store.map.applied > fork->forked_index + 1;
 }
 
 uint64_t kv_fork_effects_count(const struct kv *fork)

@@ -74,6 +74,7 @@ bool kv_free_step(struct kv *kv, size_t nodes)
         buf_done(&kv->store.map.written[i].keys);
     }
     buf_done(&kv->store.map.events);
+    changes_done(&kv->store.map.changes);
     buf_done(&kv->store.value);
     buf_done(&kv->store.replies);
     buf_done(&kv->series);
@@ -210,6 +211,8 @@ void kv_apply(struct kv *kv, uint64_t index, uint64_t time_ms, struct slice comm
         (void)map_purge(&kv->store.map, EXPIRED_PER_ENTRY);
     }
     series_end(kv);
+    /* The commands of a series must find the stream as the script has found it. */
+    kv->has_new_changes = !kv_is_in_series(kv) && changes_append(&kv->store.map);
     kv->applied_work = kv->store.work.spent;
     *ret_reply = reply;
 }
@@ -346,6 +349,8 @@ void kv_skip_entries(struct kv *kv, uint64_t count)
 {
     CHECK(count <= UINT64_MAX - kv->store.map.applied);
     kv->store.map.applied += count;
+    changes_note_gap(&kv->store.map);
+    (void)changes_append(&kv->store.map);
 }
 
 uint64_t kv_applied_work(const struct kv *kv)
@@ -361,6 +366,11 @@ const struct map_counts *kv_last_counts(const struct kv *kv)
 struct slice kv_last_events(const struct kv *kv)
 {
     return buf_slice(&kv->store.map.events);
+}
+
+bool kv_has_new_changes(const struct kv *kv)
+{
+    return kv->has_new_changes;
 }
 
 uint64_t kv_served_wait(const struct kv *kv)

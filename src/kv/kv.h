@@ -119,7 +119,7 @@ void kv_limit_reply(struct kv *kv, size_t size);
 uint64_t kv_applied_index(const struct kv *kv);
 
 /* Moves the applied index as if `count` entries without a command had been applied, all of the
- * present cluster time. */
+ * present cluster time. The stream of changes gets a `reset`: consumers may know of lost writes. */
 void kv_skip_entries(struct kv *kv, uint64_t count);
 
 /* Whether the next entry may continue the last one (series.c). No snapshot can be taken now. */
@@ -157,6 +157,9 @@ struct store *kv_store(struct kv *kv);
 /* Returns what happened to keys in the last entry: records of database u8, event and key, both
  * sized. Valid until the next entry. There are only those that clients want: kv_notify. */
 struct slice kv_last_events(const struct kv *kv);
+
+/* Whether the last entry has added to the stream of changes (values/changes.h). */
+bool kv_has_new_changes(const struct kv *kv);
 
 /* Returns which events are noted: bits of enum event_class (values/events.h). */
 uint32_t kv_notify(const struct kv *kv);
@@ -250,7 +253,11 @@ void kv_fork_execute(struct kv *fork, struct slice commands, bool is_for_script,
  */
 struct slice kv_fork_effects(const struct kv *fork);
 
-/* Returns their number. */
+/* A fork adds nothing to the stream of changes. Returns whether its present entry has written that
+ * stream, as XREADGROUP does, behind other entries. Then the store could get another result. */
+bool kv_fork_lacks_changes(const struct kv *fork);
+
+/* Returns the number of these writes. */
 uint64_t kv_fork_effects_count(const struct kv *fork);
 
 /*

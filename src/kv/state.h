@@ -30,6 +30,8 @@ struct kv {
     struct buf series;     /* batches that wait for the end of their series, each with its size */
     uint64_t series_index; /* the entry of the last of them */
     uint64_t applied_work; /* what the last entry has spent of its work budget */
+    bool has_new_changes;  /* The last entry has added to the stream of changes. */
+    uint64_t forked_index; /* of a fork: the last entry that the store had applied */
     bool is_suspended;     /* A call has paused in the middle: kv_suspend. */
     struct kv_figures figures;
     struct backup_summary backups; /* a figure, too; it is kept only when it has changed */

@@ -113,9 +113,10 @@ static void end_entry(struct kvapp_node *node, struct reply reply)
     apply_count_keys(&node->apply, is_client);
     if (kv_last_events(node->machine.kv).size > 0) {
         node->shared.callbacks->notify(node, kv_last_events(node->machine.kv));
-        reads_announce_commit(&node->reads, entry.index);
-    } else if (is_of_etcd(&entry)) {
-        reads_announce_commit(&node->reads, entry.index); /* Followers may have watches. */
+    }
+    if (kv_last_events(node->machine.kv).size > 0 || kv_has_new_changes(node->machine.kv) ||
+        is_of_etcd(&entry)) {
+        reads_announce_commit(&node->reads, entry.index); /* Clients of followers may wait. */
     }
     if (entry.kind == ENTRY_PUBLISHING) {
         node->shared.callbacks->publish(node, &entry);

@@ -7,6 +7,7 @@ sim_lib = static_library(
     'redis_link.c', 'redis_pipeline.c', 'redis_pipeline_check.c', 'redis_replies.c',
     'redis_scripts.c', 'reference_log.c', 'rights_clients.c', 'script_clients.c',
     'server_checks.c', 'sim.c', 'subscription_clients.c',
+    'change_clients.c',
     'unmounted.c', 'workload.c', 'workload_values.c',
     include_directories: inc,
     dependencies: [base, server, client, kv, storage, raft, wire, redis, io_sim],

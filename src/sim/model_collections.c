@@ -338,8 +338,8 @@ static void fload(struct model_call *call)
     reply_put_bytes(call->reply, reader_sized(&library));
 }
 
-/* ACL SETUSER with rules that are right. No key shows a user, either. */
-static void setuser(struct model_call *call)
+/* ACL SETUSER and KV.CONFIG with arguments that are right. No key shows their effect, either. */
+static void succeed(struct model_call *call)
 {
     reply_put_ok(call->reply);
 }
@@ -357,7 +357,7 @@ static const struct {
     {"lrange", range},        {"rpush", rpush},       {"sadd", sadd},
     {"smembers", smembers},   {"srem", remove_names}, {"zadd", zadd},
     {"zrange", range},        {"zrem", remove_names}, {"function|load", fload},
-    {"acl|setuser", setuser},
+    {"acl|setuser", succeed}, {"kv.config", succeed},
 };
 
 bool model_collections_call(struct model_collections *collections, const struct command *command,

@@ -3,6 +3,7 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "kv/kv.h"
+#include "sim/change_clients.h"
 #include "sim/cluster.h"
 #include "sim/server_checks.h"
 #include "sim/workload.h"
@@ -179,6 +180,7 @@ static void apply(struct reference_log *log, struct committed *committed)
     if (is_purge(command)) {
         simulation_reached(log->simulation, REACHED_PURGED);
     }
+    change_clients_applied(log->simulation->workload->change_clients, entry.index);
     workload_applied(log->simulation->workload, entry.index, command, expected);
 }
 

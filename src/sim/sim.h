@@ -121,6 +121,7 @@ const char *simulation_fault_word(enum simulation_fault fault);
     X(SCRIPT_MESSAGE, "a message of a script received at a follower")                              \
     X(COPY, "a copy that a follower called outdated")                                              \
     X(RIGHTS, "a write that a follower refused after its right was taken")                         \
+    X(CHANGE_STREAM, "the stream of changes, checked, and followed at a follower")                 \
     X(WAITED, "a client that waited for an element and got it")                                    \
     X(WAITED_AGAIN, "the same, under another leader than before")                                  \
     X(WAITED_IN_VAIN, "a client that waited until its time was up")                                \

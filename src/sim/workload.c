@@ -3,6 +3,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "sim/change_clients.h"
 #include "sim/cluster.h"
 #include "sim/collection_clients.h"
 #include "sim/quorums.h"
@@ -241,6 +242,7 @@ void workload_applied(struct workload *workload, uint64_t index, struct slice by
     struct command command;
     if (bytes.size == 0 || command_decode(bytes, &command) != 0 ||
         script_clients_applied(workload, index, &command) || rights_clients_wrote(&command) ||
+        change_clients_wrote(&command) ||
         collection_requests_applied(collection_clients_requests(workload->collection_clients),
                                     index, &command, reply) ||
         redis_pipeline_applied(workload, index, &command, reply) ||
@@ -530,6 +532,7 @@ struct workload *workload_new(struct simulation *simulation)
     workload->subscription_clients = subscription_clients_new(workload);
     workload->script_clients = script_clients_new(workload);
     workload->rights_clients = rights_clients_new(workload);
+    workload->change_clients = change_clients_new(workload);
     return workload;
 }
 
@@ -554,6 +557,7 @@ void workload_begin(struct workload *workload)
     collection_clients_begin(workload->collection_clients);
     subscription_clients_begin(workload->subscription_clients);
     script_clients_begin(workload->script_clients);
+    change_clients_begin(workload->change_clients);
     rights_clients_begin(workload->rights_clients);
     for (size_t i = 0; i < workload->actor_count; i++) {
         start(workload->actors[i]);
@@ -571,6 +575,7 @@ void workload_free(struct workload *workload)
     collection_clients_free(workload->collection_clients);
     subscription_clients_free(workload->subscription_clients);
     script_clients_free(workload->script_clients);
+    change_clients_free(workload->change_clients);
     rights_clients_free(workload->rights_clients);
     buf_done(&workload->redis_scripts.answered);
     for (size_t i = 0; i < workload->actor_count; i++) {

@@ -18,7 +18,7 @@
 
 enum {
     ACTORS_MAX = 6,
-    LINKS_MAX = 12,
+    LINKS_MAX = 16,
     WINDOW_MAX = 8,
     KEYS_MAX = 12,
     KEY_COUNTERS = KEYS_MAX + 1, /* keys of Redis clients with numbers */
@@ -74,6 +74,7 @@ struct operation_note {
 };
 
 struct actor;
+struct change_clients;
 struct collection_clients;
 struct redis_clients;
 struct redis_link;
@@ -90,6 +91,7 @@ struct workload {
     struct subscription_clients *subscription_clients;
     struct script_clients *script_clients;
     struct rights_clients *rights_clients;
+    struct change_clients *change_clients;
     struct redis_link *links[LINKS_MAX]; /* the processes of all clients with Redis's protocol */
     size_t link_count;
     size_t mortal_count; /* the actors and the links after them that workload_crash may kill */

@@ -348,12 +348,11 @@ uint64_t collection_replace(struct map *map, struct collection *collection)
     struct item room;
     const struct item *item = map_find(map, collection->key, &room);
     const uint64_t count = elements_count(&collection->elements);
-    const char *const deleted = map->event.deleted;
-    map->event.deleted = count > 0 ? NULL : deleted; /* To clients, it is only written. */
+    map->event.is_replacing = item != NULL && count > 0;
     if (item != NULL) {
         map_delete(map, item);
     }
-    map->event.deleted = deleted;
     collection_close(map, collection);
+    map->event.is_replacing = false;
     return count;
 }

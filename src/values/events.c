@@ -51,18 +51,24 @@ void event_classes_format(uint32_t classes, struct buf *out)
 
 void event_begin(struct map *map, const char *written, const char *deleted, enum event_class class)
 {
-    map->event = (struct event_names){written, deleted, class};
+    map->event = (struct event_names){.written = written, .deleted = deleted, .class = class};
 }
 
 void event_rename(struct map *map, const char *written)
 {
-    map->event.written = written;
+    map->event.written = written != NULL ? written : map->event.written;
+    map->event.is_silent = written == NULL;
+}
+
+void event_silence(struct map *map)
+{
+    map->event.is_silent = true;
 }
 
 void event_note(struct map *map, enum event_class class, const char *name, struct slice key)
 {
     if ((map->notify & class) != 0 && name != NULL && map_is_for_clients(map)) {
-        buf_put_u8(&map->events, (uint8_t)(map->database - map->databases));
+        buf_put_u8(&map->events, map_selected(map));
         buf_put_sized(&map->events, slice_of_string(name));
         buf_put_sized(&map->events, key);
     }
@@ -71,15 +77,19 @@ void event_note(struct map *map, enum event_class class, const char *name, struc
 void event_written(struct map *map, unsigned type, struct slice key, bool is_new)
 {
     const enum event_class class = class_of_type[type & ITEM_TYPE];
-    if (is_new) {
+    if (is_new && !map->event.is_replacing) {
         event_note(map, EVENT_NEW, "new", key);
     }
-    event_note(map, map->event.class != 0 ? map->event.class : class, map->event.written, key);
+    if (!map->event.is_silent) {
+        event_note(map, map->event.class != 0 ? map->event.class : class, map->event.written, key);
+    }
 }
 
 void event_deleted(struct map *map, struct slice key)
 {
     const enum event_class class =
         map->event.class == EVENT_EXPIRED ? EVENT_EXPIRED : EVENT_GENERIC;
-    event_note(map, class, map->event.deleted, key);
+    if (!map->event.is_silent && !map->event.is_replacing) {
+        event_note(map, class, map->event.deleted, key);
+    }
 }

@@ -35,6 +35,8 @@ struct event_names {
     const char *written;
     const char *deleted;
     enum event_class class; /* 0: that of the value's type */
+    bool is_silent;         /* Only the stream of changes has these events. */
+    bool is_replacing;      /* The key is deleted and then written, which counts as one write. */
 };
 
 /* Reads the letters of notify-keyspace-events. Returns false if there is another one. */
@@ -46,8 +48,11 @@ void event_classes_format(uint32_t classes, struct buf *out);
 /* Says what the next writes and deletions are called. */
 void event_begin(struct map *map, const char *written, const char *deleted, enum event_class class);
 
-/* Changes what the next writes are called. */
+/* Changes what the next writes are called. NULL: as event_silence. */
 void event_rename(struct map *map, const char *written);
+
+/* Keeps the next writes and deletions from subscribers, until they get another name. */
+void event_silence(struct map *map);
 
 /* Notes an event, if its class is wanted. */
 void event_note(struct map *map, enum event_class class, const char *name, struct slice key);

@@ -116,9 +116,7 @@ uint64_t map_next_expiry(const struct map *map)
 
 bool map_may_evict(const struct map *map, unsigned database, struct slice key)
 {
-    (void)map;
-    (void)key;
-    return database < DATABASES;
+    return database < DATABASES && !changes_is_stream(map, database, key);
 }
 
 uint64_t map_count(const struct map *map)
@@ -168,7 +166,7 @@ static void note_for(struct map *map, enum map_waits waits, struct slice key)
 {
     struct written_keys *written = &map->written[waits];
     if (written->is_noted && map_is_for_clients(map)) {
-        buf_put_u8(&written->keys, (uint8_t)(map->database - map->databases));
+        buf_put_u8(&written->keys, map_selected(map));
         buf_put_sized(&written->keys, key);
     }
 }
@@ -185,7 +183,17 @@ static void note_written(struct map *map, unsigned type, struct slice key)
     }
 }
 
-void map_note_all(struct map *map)
+/* Every write and deletion of a key comes here. */
+static void note_change(struct map *map, enum map_change kind, struct slice key)
+{
+    note_for(map, WRITES_FOR_COPIES, key);
+    if (map_has_change_stream(map)) {
+        changes_note(map, kind, key);
+    }
+}
+
+/* Notes that any key may have been written. */
+static void note_all(struct map *map)
 {
     const struct slice any = {0};
     note_for(map, WAITS_FOR_ELEMENTS, any);
@@ -209,7 +217,6 @@ static void store(struct map *map, struct item_place *place, struct item *item)
     map->database->items_digest += item->digest;
     count_item(map->database, item->type, 1);
     items_put(&map->database->items, place, item, &map->garbage);
-    note_for(map, WRITES_FOR_COPIES, item->key);
     if (item->type != TYPE_STRING) {
         note_written(map, item->type, item->key);
     }
@@ -234,6 +241,7 @@ static void put(struct map *map, struct item_place *place, struct item *item, ui
         }
     }
     store(map, place, item);
+    note_change(map, MAP_PUT, item->key);
     if (map->notify != 0) {
         event_written(map, item->type, item->key, item->facts.version == 1);
     }
@@ -276,7 +284,7 @@ void map_update_trees(struct map *map, struct item_place *place, const struct it
     struct item item = place->item;
     map->database->items_digest -= digest_of(&item);
     note_written(map, item.type, item.key);
-    note_for(map, WRITES_FOR_COPIES, item.key);
+    note_change(map, MAP_UPDATED, item.key);
     if (map->notify != 0) {
         event_written(map, item.type, item.key, false);
     }
@@ -297,8 +305,9 @@ void map_change_byte(struct map *map, struct item_place *place, size_t at, uint8
     ((uint8_t *)(uintptr_t)item.value.data)[at] = byte;
     item.facts.modify = map->applied;
     item.facts.version++;
+    note_change(map, MAP_UPDATED, item.key); /* Storing the item moves its key. */
     if (map->notify != 0) {
-        event_written(map, item.type, item.key, false); /* Storing the item moves its key. */
+        event_written(map, item.type, item.key, false);
     }
     store(map, place, &item);
 }
@@ -316,7 +325,7 @@ void map_delete_at(struct map *map, struct item_place *place)
     if (map->notify != 0) {
         event_deleted(map, item->key);
     }
-    note_for(map, WRITES_FOR_COPIES, item->key);
+    note_change(map, MAP_DELETED, item->key);
     if ((item->type & ITEM_TYPE) == TYPE_STREAM) {
         note_written(map, item->type, item->key); /* Clients of XREADGROUP get an error. */
     }
@@ -377,15 +386,84 @@ void map_drop(struct map *map)
     }
 }
 
+static void drop_cleared(struct map *map, const struct items *items)
+{
+    size_t nodes = CLEAR_NODES_MAX;
+    elements_drop(items->elements.root, &map->garbage);
+    (void)elements_free_step(&map->garbage, &nodes);
+}
+
 uint64_t map_clear(struct map *map)
 {
-    map_note_all(map);
+    note_all(map);
     const uint64_t count = items_count(&map->database->items);
-    size_t nodes = CLEAR_NODES_MAX;
-    elements_drop(map->database->items.elements.root, &map->garbage);
-    (void)elements_free_step(&map->garbage, &nodes);
+    drop_cleared(map, &map->database->items);
     *map->database = (struct database){.items = items_new()};
     return count;
+}
+
+/* Returns the items of a database, which stay as they are until elements_drop. */
+static struct items freeze(const struct database *database)
+{
+    elements_share(database->items.elements.root);
+    return database->items;
+}
+
+/* Lets the key of the selected database be what it is among other items. That is no change. */
+static void put_back(struct map *map, const struct items *from, struct slice key)
+{
+    struct item_place place;
+    struct item item;
+    const struct item *present = items_find(&map->database->items, key, &place);
+    const struct item *wanted = items_get(from, key, &item);
+    if (present != NULL) {
+        map->database->items_digest -= digest_of(present);
+        count_item(map->database, present->type, -1);
+    }
+    if (wanted != NULL) {
+        item = *wanted;
+        item.key = key;
+        store(map, &place, &item);
+    } else if (present != NULL) {
+        items_remove(&map->database->items, &place, &map->garbage);
+    }
+}
+
+uint64_t map_flush(struct map *map)
+{
+    const struct slice name = changes_name(map);
+    struct item room;
+    const struct item *item =
+        changes_is_stream(map, map_selected(map), name) ? map_find(map, name, &room) : NULL;
+    if (item == NULL || (item->type & ITEM_TYPE) != TYPE_STREAM) {
+        return map_clear(map);
+    }
+    const struct items before = freeze(map->database);
+    const uint64_t count = map_clear(map);
+    put_back(map, &before, name);
+    drop_cleared(map, &before);
+    return count - 1;
+}
+
+void map_swap(struct map *map, unsigned first, unsigned second)
+{
+    map_create_databases(map, (first > second ? first : second) + 1);
+    const struct database before = map->databases[first];
+    map->databases[first] = map->databases[second];
+    map->databases[second] = before;
+    map_select(map, first);
+    note_all(map);
+    changes_note_swap(map, first, second);
+    if (map_has_change_stream(map) && (first == 0) != (second == 0)) {
+        const unsigned numbers[] = {first, second};
+        const struct items swapped[] = {freeze(&map->databases[second]),
+                                        freeze(&map->databases[first])};
+        for (size_t i = 0; i < 2; i++) {
+            map_select(map, numbers[i]);
+            put_back(map, &swapped[i], changes_name(map));
+            elements_drop(swapped[i].elements.root, &map->garbage);
+        }
+    }
 }
 
 bool map_lazy_free_step(struct map *map, size_t nodes)

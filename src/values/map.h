@@ -12,6 +12,7 @@
 
 #include "base/limits.h"
 #include "tree/items.h"
+#include "values/changes.h"
 #include "values/events.h"
 #include "values/settings.h"
 
@@ -78,6 +79,7 @@ struct map {
     uint32_t notify;          /* the events that are noted: bits of enum event_class */
     struct event_names event; /* what the present command calls them */
     struct buf events;        /* database u8, name and key, both sized */
+    struct change_notes changes;
     struct map_counts counts;
     struct written_keys written[MAP_WAITS]; /* in all entries since they were taken */
 };
@@ -92,6 +94,17 @@ static inline void map_select(struct map *map, unsigned number)
         map_create_databases(map, number + 1);
     }
     map->database = &map->databases[number];
+}
+
+/* Returns the number of the selected database. */
+static inline uint8_t map_selected(const struct map *map)
+{
+    return (uint8_t)(map->database - map->databases);
+}
+
+static inline bool map_has_change_stream(const struct map *map)
+{
+    return map->settings[SETTING_CHANGES_STREAM].number != 0;
 }
 
 /* Whether clients can select the present database. */
@@ -170,15 +183,18 @@ void map_change_byte(struct map *map, struct item_place *place, size_t at, uint8
 /* Deletes the key of a stored item. */
 void map_delete(struct map *map, const struct item *item);
 
-/* Notes that any key may have been written (kv_note_written). */
-void map_note_all(struct map *map);
-
 /* Returns the number of items in all databases, users included. */
 uint64_t map_count(const struct map *map);
 
 /* Deletes all keys of the database and returns how many there were. map_lazy_free_step frees their
  * memory. */
 uint64_t map_clear(struct map *map);
+
+/* As map_clear, but keeps the stream of changes. */
+uint64_t map_flush(struct map *map);
+
+/* Exchanges the keys of two databases, except those that have the name of the stream of changes. */
+void map_swap(struct map *map, unsigned first, unsigned second);
 
 /* Removes up to `count_max` expired keys of all databases, or fields that are as much work, and
  * returns how many. */

@@ -16,6 +16,9 @@ static const struct setting_row {
     int64_t max;
     const char *choices; /* "a, b, c" */
 } rows[SETTINGS] = {
+    [SETTING_CHANGES_STREAM] = {"changes-stream", "", .kind = KIND_TEXT},
+    [SETTING_CHANGES_STREAM_LENGTH] = {"changes-stream-length", "100000", KIND_NUMBER, .min = 1,
+                                       .max = INT64_MAX},
     [SETTING_LFU_DECAY_TIME] = {"lfu-decay-time", "1", KIND_NUMBER, .max = INT32_MAX},
     [SETTING_LFU_LOG_FACTOR] = {"lfu-log-factor", "10", KIND_NUMBER, .max = INT32_MAX},
     [SETTING_MAXMEMORY] = {"maxmemory", "0", KIND_MEMORY, .max = INT64_MAX},

@@ -14,6 +14,8 @@
 struct map;
 
 enum setting_id {
+    SETTING_CHANGES_STREAM, /* changes.h; empty: there is none */
+    SETTING_CHANGES_STREAM_LENGTH,
     SETTING_LFU_DECAY_TIME,
     SETTING_LFU_LOG_FACTOR,
     SETTING_MAXMEMORY, /* 0: each server has its own limit */

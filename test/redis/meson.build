@@ -22,6 +22,7 @@ redis_suites = {
     'tracking': {'timeout': 120, 'priority': 8, 'backends': ['uring'], 'quick': 'uring'},
     'sentinel': {'timeout': 60, 'priority': 5, 'backends': ['uring'], 'folder': 'clients'},
     'events': {'timeout': 60, 'priority': 5, 'backends': ['uring'], 'quick': 'uring'},
+    'change_stream': {'timeout': 120, 'priority': 5, 'backends': ['uring'], 'folder': 'clients'},
     'newer': {
         'timeout': 60, 'priority': 5, 'backends': ['uring'], 'quick': 'uring',
         'folder': 'clients',

@@ -19,7 +19,8 @@ LMOVE l m LEFT RIGHT|LMPOP 1 m LEFT COUNT 5|BLPOP l 1|SADD x a b c|SREM x a|SMOV
 SADD x d|SINTERSTORE i x x|SUNIONSTORE i x|SDIFFSTORE i x x|ZADD z 1 a 2 b 3 c 4 d|ZADD z INCR 2 a
 ZINCRBY z 1 a|ZREM z a|ZPOPMIN z|ZPOPMAX z|ZADD z 5 e 6 f|ZREMRANGEBYSCORE z 5 5
 ZREMRANGEBYRANK z 0 0|ZREMRANGEBYLEX z - +|ZADD z 1 a|ZUNIONSTORE w 1 z|ZRANGESTORE v z 0 -1
-SORT x ALPHA STORE k|XADD e 1-1 f v|XADD e MAXLEN 1 2-1 f v|XTRIM e MAXLEN 0|XDEL e 1-1
+SORT x ALPHA STORE k|SORT x ALPHA STORE k|ZUNIONSTORE w 1 z|ZRANGESTORE v z 0 -1|SINTERSTORE s x
+XADD e 1-1 f v|XADD e MAXLEN 1 2-1 f v|XTRIM e MAXLEN 0|XDEL e 1-1
 SETBIT bits 9 1|SETBIT bits 9 1|SETBIT bits 9 0|SETBIT bits 20 0
 BITFIELD bits SET u8 0 200 INCRBY u8 0 1|BITFIELD bits SET u8 0 201|BITOP NOT c bits
 BITOP AND c none none|PFADD p a b|PFADD p a|PFMERGE q p
@@ -47,10 +48,10 @@ class Listener:
 def events(addresses, commands):
     """What subscribers at each address hear while a client of the first one sends the commands."""
     with resp.Connection(addresses[0]) as connection:
-        connection.ask("CONFIG", "SET", "notify-keyspace-events", "AKE")
+        connection.ask("CONFIG", "SET", "notify-keyspace-events", "AKEn")
         for address in addresses:
-            wait_until(lambda at=address: resp.ask(at, "CONFIG", "GET", "notify-keyspace-events")[1]
-                       == b"AKE", 10, "every server notifies")
+            wait_until(lambda at=address: resp.ask(at, "CONFIG", "GET", "notify-keyspace-*")[1],
+                       10, "every server notifies")
         listeners = [Listener(address) for address in addresses]
         for command in commands + ["SET last v"]:
             connection.ask(*command.split())
@@ -73,7 +74,7 @@ def every_server_tells_what_redis_tells(env):
 def a_key_that_expires_is_told_at_every_server(env):
     cluster = env.cluster()
     for heard in events(cluster.client_addresses, ["SET k v PX 50", "BLPOP none 0.3"]):
-        expect_equal(heard[4:6], [(b"__keyspace@0__:k", b"expired"),
+        expect_equal(heard[6:8], [(b"__keyspace@0__:k", b"expired"),
                                   (b"__keyevent@0__:expired", b"k")], "messages")
 
 

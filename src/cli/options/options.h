@@ -54,9 +54,10 @@ enum option_owner {
     OWNER_TOP = 1 << 18, /* the client's top */
     OWNER_IMPORT = 1 << 19,
     OWNER_EXPORT = 1 << 20,
+    OWNER_WATCH = 1 << 21, /* the client's watch */
     /* All commands of `kvapp client` that have their own options. */
     OWNERS_OF_COMMANDS = OWNER_CLIENT_CONFIG | OWNER_RANGE | OWNER_LIST | OWNER_MEMBER |
-                         OWNER_BACKUP | OWNER_PUT | OWNER_PUT_IF | OWNER_TOP,
+                         OWNER_BACKUP | OWNER_PUT | OWNER_PUT_IF | OWNER_TOP | OWNER_WATCH,
 };
 
 enum option_id {

@@ -658,12 +658,12 @@ const struct option option_table[OPTION_COUNT] = {
     [OPTION_LIMIT] =
         {
             .type = OPTION_U64,
-            .owners = OWNER_LIST | OWNER_INSPECT,
+            .owners = OWNER_LIST | OWNER_INSPECT | OWNER_WATCH,
             .name = "limit",
             .value_name = "N",
             RANGE(1, INT64_MAX),
             .help = "Print at most this many keys.",
-            .other_owners = OWNER_INSPECT,
+            .other_owners = OWNER_INSPECT | OWNER_WATCH,
             .other_help = "Show at most this many entries.",
         },
     [OPTION_START] = TEXT(OWNER_RANGE, "start", "KEY", NULL, "Start at this key."),
@@ -851,8 +851,17 @@ const struct option option_table[OPTION_COUNT] = {
     [OPTION_ENTRIES] = FLAG(OWNER_INSPECT, "entries",
                             "Show all entries of the log. Without it, --from and --to, the last "
                             "five, or as many as --limit says."),
-    [OPTION_FROM] = COUNT(OWNER_INSPECT, "from", "INDEX", RANGE(1, INT64_MAX), NULL,
-                          "Show the entries from this index on."),
+    [OPTION_FROM] =
+        {
+            .type = OPTION_U64,
+            .owners = OWNER_INSPECT | OWNER_WATCH,
+            .name = "from",
+            .value_name = "INDEX",
+            RANGE(1, INT64_MAX),
+            .help = "Show the entries from this index on.",
+            .other_owners = OWNER_WATCH,
+            .other_help = "Begin with the changes of this revision, instead of the next ones.",
+        },
     [OPTION_TO] = COUNT(OWNER_INSPECT, "to", "INDEX", RANGE(1, INT64_MAX), NULL,
                         "Show the entries up to this index."),
     [OPTION_VERBOSE] =

@@ -299,7 +299,8 @@ static bool extend(struct store *store, struct load *load)
     if (map_find(&store->map, load->key, &room) == NULL) {
         return fail(store, "ERR no such key");
     }
-    event_begin(&store->map, NULL, NULL, EVENT_GENERIC);
+    event_begin(&store->map, "restore", "del", EVENT_GENERIC);
+    event_silence(&store->map);
     if (load->type == TYPE_STREAM) {
         struct stream_loading loading = {0};
         if (!fits_type(store, stream_open(&store->map, load->key, &loading.stream))) {

@@ -5,6 +5,14 @@
  */
 #include "commands/stream/stream_commands.h"
 
+/* The ids of the stream of changes are revisions, so clients may not choose any. */
+static bool may_choose_ids(struct store *store, struct slice key)
+{
+    return !changes_is_stream(&store->map, map_selected(&store->map), key) ||
+           fail(store, "ERR this is the stream of changes (changes-stream), to which only the "
+                       "cluster adds entries");
+}
+
 /* ---- adding ---- */
 
 struct new_entry {
@@ -75,7 +83,8 @@ void execute_xadd(struct store *store, struct reader *arguments, struct reply *r
     const struct slice key = reader_sized(arguments);
     struct new_entry entry = {0};
     struct stream stream;
-    if (!parse_new_entry(store, arguments, &entry) || !open_stream(store, key, &stream)) {
+    if (!may_choose_ids(store, key) || !parse_new_entry(store, arguments, &entry) ||
+        !open_stream(store, key, &stream)) {
         return;
     }
     if (!stream.exists && entry.must_exist) {
@@ -159,8 +168,8 @@ void execute_xsetid(struct store *store, struct reader *arguments, struct reply 
     struct set_id set = {0};
     struct stream stream;
     (void)reply;
-    if (!parse_set_id(store, arguments, &set) || !open_stream(store, key, &stream) ||
-        !can_set_id(store, &stream, &set)) {
+    if (!may_choose_ids(store, key) || !parse_set_id(store, arguments, &set) ||
+        !open_stream(store, key, &stream) || !can_set_id(store, &stream, &set)) {
         return;
     }
     stream.last = set.last;

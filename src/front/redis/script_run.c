@@ -137,7 +137,8 @@ static bool run(struct script_runner *runner, struct request request)
     if (!is_usable) {
         buf_clear(&runner->state.messages); /* The script was ended, or its changes discarded. */
     }
-    if (runner->state.is_cancelled || needs_level(node, buf_slice(entries))) {
+    if (runner->state.is_cancelled || kv_fork_lacks_changes(runner->state.kv) ||
+        needs_level(node, buf_slice(entries))) {
         /* It stays in the queue. */
         FEATURES_CALL(script_ended, node, false)
         buf_done(request.prepared);

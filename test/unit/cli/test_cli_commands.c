@@ -803,7 +803,8 @@ static void other_commands_reject_the_options_of_list(void **state)
     fixture->cli.output.complaints = out;
     assert_int_equal(cli_command_run(&fixture->cli, words, 2, &options), EXIT_USAGE);
     (void)fclose(out);
-    assert_string_equal(text, "Error: get has no option --limit; it belongs to list, scan\n");
+    assert_string_equal(text,
+                        "Error: get has no option --limit; it belongs to list, scan, watch\n");
     free(text);
 }
 

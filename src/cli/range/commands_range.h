@@ -1,6 +1,6 @@
 /* The commands for ranges of keys: list, scan and delete-range. */
-#ifndef CLI_COMMANDS_RANGE_H
-#define CLI_COMMANDS_RANGE_H
+#ifndef CLI_RANGE_COMMANDS_RANGE_H
+#define CLI_RANGE_COMMANDS_RANGE_H
 
 #include "cli/commands.h"
 

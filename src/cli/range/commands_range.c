@@ -1,4 +1,4 @@
-#include "cli/commands_range.h"
+#include "cli/range/commands_range.h"
 
 #include <stdio.h>
 
