@@ -1,5 +1,5 @@
 # Made from deploy/chart by ./dev manifests. docs/KUBERNETES.md explains both.
-# Checksum of the chart: 879bfa776e6c7c43cbd45272a91cae337accfecc142f081567810ac6c6e042ef
+# Checksum of the chart: f84f74528c9828432cf94880abfdebb5cc993e42a580edf4db3c7b128d2cf68c
 ---
 # Source: kvapp/templates/servers.yaml
 apiVersion: policy/v1

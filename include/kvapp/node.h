@@ -110,6 +110,9 @@ enum kvapp_tls_clients {
     KVAPP_TLS_CLIENTS_REQUIRED,
 };
 
+/* Half of the cores that the process may use, at most 8, and none with one or two cores. */
+#define KVAPP_NETWORK_THREADS_AUTO UINT32_MAX
+
 /* Log or audit lines that your program could not write. */
 struct kvapp_unwritten {
     uint64_t missing;    /* how many lines were dropped since the start */
@@ -236,6 +239,10 @@ struct kvapp_node_options {
      * never], as soon as all history takes so many percent of the memory for the state [10]. */
     uint64_t etcd_history_ms;
     uint32_t etcd_history_percent;
+    /* Threads that accept, receive, decrypt, encrypt and send for the connections of clients, at
+     * most 64; or KVAPP_NETWORK_THREADS_AUTO [0: the node's own thread does that]. They block all
+     * signals, call none of your functions, and end with the node. */
+    uint32_t network_threads;
 };
 
 /* ---- changing options while the node runs ---- */

@@ -494,12 +494,14 @@ void front_free(struct front *front)
 
 int front_listen(struct kvapp_node *node, const struct io_addresses *addresses)
 {
+    node->front->accept.uses_threads = true;
     return io_listen_all(node->io, addresses, &node->front->accept, &node->front->listeners);
 }
 
 int front_listen_for_etcd(struct kvapp_node *node, const struct io_addresses *addresses)
 {
     struct front *front = node->front;
+    front->etcd_accept.uses_threads = true;
     return io_listen_all(node->io, addresses, &front->etcd_accept, &front->etcd_listeners);
 }
 

@@ -18,7 +18,9 @@
 
 struct io_calls;
 struct io_query;
+struct io_threads;
 struct ossl_lib_ctx_st;
+struct tls_facts;
 struct tls_stream;
 
 struct io {
@@ -28,7 +30,8 @@ struct io {
     struct list ready; /* of io_ready.node */
     struct list names; /* of cached_name.node in name_cache.c, ordered by their last use */
     size_t name_count;
-    bool running; /* inside io_run */
+    bool running;               /* inside io_run */
+    struct io_threads *threads; /* NULL: there are no network threads */
 
     size_t expected; /* io_expect: how many completions to wait for */
     uint64_t expected_us;
@@ -42,11 +45,20 @@ struct io_ready {
 
 struct io_stream {
     struct io_address peer;
-    struct tls_stream *tls; /* NULL: a plain stream */
+    bool is_proxy;          /* It stands for a stream of a network thread (threads/proxy.c). */
+    struct tls_stream *tls; /* NULL: a plain stream, or a proxy */
+    const struct tls_facts *tls_facts; /* NULL: no TLS, neither here nor on a network thread */
 };
 
 struct io_listener {
     uint16_t port;
+    bool is_on_thread; /* threads/thread_listener.c has made it. */
+};
+
+/* Waits for a descriptor that is no stream. */
+struct io_watch {
+    void (*on_readable)(struct io_watch *watch);
+    void *backend;
 };
 
 /* One request to the resolver. */
@@ -85,6 +97,8 @@ struct io_file_request {
 /* The functions of a backend. Each follows the contract of its namesake in io.h. */
 struct io_calls {
     const char *name;
+    bool has_exact_waits; /* `run` does not round its wait up to milliseconds. */
+    int (*make)(char *reason, size_t reason_size, struct io **ret_io); /* as uring_new below */
     void (*free)(struct io *io);
     void (*settle)(struct io *io); /* NULL: any thread may free the io at any time */
     /*
@@ -109,6 +123,10 @@ struct io_calls {
     /* Makes a stream from a connected socket and owns the socket, even after an error. Only
      * resolver.c needs it, so simulated worlds do not have it. */
     int (*adopt)(struct io *io, int fd, struct io_stream **ret_stream);
+    /* Calls `on_readable` from io_run if `fd` is readable, and whenever more arrives. After
+     * watch_stop, `fd` may be closed. Only real network threads need these two, and `make`. */
+    void (*watch_start)(struct io *io, struct io_watch *watch, int fd);
+    void (*watch_stop)(struct io *io, struct io_watch *watch);
     int (*listen)(struct io *io, const struct io_address *address, struct io_accept *accept,
                   struct io_listener **ret_listener);
     void (*listener_close)(struct io *io, struct io_listener *listener);
@@ -138,6 +156,8 @@ void io_base_done(struct io *io);
 /* Queues a completion for this turn, or for the next one if this turn already runs its ready
  * queue. */
 void io_ready_push(struct io *io, struct io_ready *ready, void (*run)(struct io_ready *ready));
+/* Calls the ready completions. Those that are added meanwhile wait for the next call. */
+void io_ready_run(struct io *io);
 
 /*
  * Make an io of a kernel backend. Return 0, or KV_ERR_IO with a line in `reason` that says what

@@ -12,6 +12,7 @@
 #include "io/backend.h"
 #include "io/name_cache.h"
 #include "io/posix.h"
+#include "io/threads/threads.h"
 #include "io/tls_stream.h"
 #include "kvapp/err.h"
 
@@ -38,10 +39,25 @@ int io_new(enum io_backend backend, char *reason, size_t reason_size, struct io 
     return err;
 }
 
+static void stop_threads(struct io *io)
+{
+    if (io->threads != NULL) {
+        CHECK(io->threads->open_count == 0);
+        io->threads->stop(io->threads);
+        io->threads = NULL;
+    }
+}
+
+static bool has_real_threads(const struct io *io)
+{
+    return io->threads != NULL && !io->threads->is_simulated;
+}
+
 void io_free(struct io *io)
 {
     if (io != NULL) {
         CHECK(!io->running);
+        stop_threads(io);
         name_cache_done(io);
         io->calls->free(io);
     }
@@ -50,6 +66,7 @@ void io_free(struct io *io)
 void io_settle(struct io *io)
 {
     CHECK(!io->running);
+    stop_threads(io);
     name_cache_done(io);
     if (io->calls->settle != NULL) {
         io->calls->settle(io);
@@ -77,8 +94,7 @@ void io_ready_push(struct io *io, struct io_ready *ready, void (*run)(struct io_
     list_push(&io->ready, &ready->node);
 }
 
-/* Calls the ready completions. Those that are added meanwhile wait for the next turn. */
-static void ready_run(struct io *io)
+void io_ready_run(struct io *io)
 {
     struct list batch;
     list_init(&batch);
@@ -94,7 +110,7 @@ static void ready_run(struct io *io)
 void io_base_done(struct io *io)
 {
     /* Complete closings without a callback. */
-    ready_run(io);
+    io_ready_run(io);
     CHECK(list_empty(&io->ready));
     heap_done(&io->timers);
 }
@@ -121,6 +137,9 @@ static void timers_fire(struct io *io)
 void io_submit(struct io *io)
 {
     CHECK(!io->running);
+    if (has_real_threads(io)) {
+        threads_submit(io->threads);
+    }
     if (io->calls->submit != NULL) {
         io->calls->submit(io);
     }
@@ -138,10 +157,11 @@ int io_run(struct io *io, uint64_t deadline_us)
     if (!list_empty(&io->ready)) {
         until_us = 0;
     }
-    int err = io->calls->run(io, until_us);
+    int err =
+        has_real_threads(io) ? threads_run(io->threads, until_us) : io->calls->run(io, until_us);
     io->expected = 0;
     if (err == 0) {
-        ready_run(io);
+        io_ready_run(io);
         timers_fire(io);
         io->now_us = io->calls->clock_us(io);
     }
@@ -226,6 +246,9 @@ int io_listen(struct io *io, const struct io_address *address, struct io_accept 
               struct io_listener **ret_listener)
 {
     CHECK(accept->on_done != NULL);
+    if (accept->uses_threads && has_real_threads(io)) {
+        return thread_listen(io->threads, address, accept, ret_listener);
+    }
     return io->calls->listen(io, address, accept, ret_listener);
 }
 
@@ -236,7 +259,11 @@ uint16_t io_listener_port(const struct io_listener *listener)
 
 void io_listener_close(struct io *io, struct io_listener *listener)
 {
-    io->calls->listener_close(io, listener);
+    if (listener->is_on_thread) {
+        thread_listener_close(listener);
+    } else {
+        io->calls->listener_close(io, listener);
+    }
 }
 
 int io_listen_all(struct io *io, const struct io_addresses *addresses, struct io_accept *accept,
@@ -284,7 +311,9 @@ void io_connect_cancel(struct io *io, struct io_connect *connect)
 void io_receive_start(struct io *io, struct io_stream *stream, struct io_receive *receive)
 {
     CHECK(receive->on_done != NULL);
-    if (stream->tls != NULL) {
+    if (stream->is_proxy) {
+        proxy_receive_start(stream, receive);
+    } else if (stream->tls != NULL) {
         tls_receive_start(stream->tls, receive);
     } else {
         io->calls->receive_start(io, stream, receive);
@@ -293,7 +322,9 @@ void io_receive_start(struct io *io, struct io_stream *stream, struct io_receive
 
 void io_receive_pause(struct io *io, struct io_stream *stream)
 {
-    if (stream->tls != NULL) {
+    if (stream->is_proxy) {
+        proxy_receive_pause(stream);
+    } else if (stream->tls != NULL) {
         tls_receive_pause(stream->tls);
     } else {
         io->calls->receive_pause(io, stream);
@@ -304,7 +335,9 @@ void io_send_start(struct io *io, struct io_stream *stream, struct io_send *send
 {
     CHECK(send->on_done != NULL);
     CHECK(send->part_count <= IO_SEND_PARTS_MAX);
-    if (stream->tls != NULL) {
+    if (stream->is_proxy) {
+        proxy_send_start(stream, send);
+    } else if (stream->tls != NULL) {
         tls_send_start(stream->tls, send);
     } else {
         io->calls->send_start(io, stream, send);
@@ -313,7 +346,9 @@ void io_send_start(struct io *io, struct io_stream *stream, struct io_send *send
 
 void io_stream_close(struct io *io, struct io_stream *stream, struct io_close *close)
 {
-    if (stream->tls != NULL) {
+    if (stream->is_proxy) {
+        proxy_close(stream, close);
+    } else if (stream->tls != NULL) {
         tls_stream_close(stream->tls, close);
     } else {
         io->calls->stream_close(io, stream, close);
@@ -322,7 +357,8 @@ void io_stream_close(struct io *io, struct io_stream *stream, struct io_close *c
 
 bool io_stream_is_cut_off(const struct io *io, const struct io_stream *stream, uint64_t us)
 {
-    return io->calls->stream_is_cut_off(stream, us);
+    return stream->is_proxy ? socket_is_cut_off(proxy_socket(stream), us)
+                            : io->calls->stream_is_cut_off(stream, us);
 }
 
 const struct io_address *io_stream_address(const struct io_stream *stream)
@@ -332,13 +368,17 @@ const struct io_address *io_stream_address(const struct io_stream *stream)
 
 void io_stream_resend_soon(struct io *io, struct io_stream *stream)
 {
-    if (io->calls->stream_socket != NULL) {
-        socket_resend_soon(io->calls->stream_socket(stream));
+    const int fd = io_stream_descriptor(io, stream);
+    if (fd >= 0) {
+        socket_resend_soon(fd);
     }
 }
 
 int io_stream_descriptor(struct io *io, struct io_stream *stream)
 {
+    if (stream->is_proxy) {
+        return proxy_socket(stream);
+    }
     return io->calls->stream_socket == NULL ? -1 : io->calls->stream_socket(stream);
 }
 

@@ -45,8 +45,9 @@ int io_new(enum io_backend backend, char *reason, size_t reason_size, struct io 
 /* Frees the io. All its streams, listeners and files must be closed. `io` may be NULL. */
 void io_free(struct io *io);
 
-/* Waits until streams that were closed without a callback are gone. After that, and until something
- * new is started, another thread may free the io. */
+/* Waits until streams that were closed without a callback are gone, and ends the network threads,
+ * whose streams and listeners must be closed. After that, and until something new is started,
+ * another thread may free the io. */
 void io_settle(struct io *io);
 
 /* Returns how many files and connections this process may have open at once. */
@@ -106,7 +107,7 @@ void io_submit(struct io *io);
 /*
  * Says that `count` completions are expected soon. The next io_run, and only that one, waits until
  * it can handle them together, but after the first completion not longer than until `until_us`.
- * This saves time; nothing depends on it.
+ * With network threads it may return then without any. This saves time; nothing depends on it.
  */
 void io_expect(struct io *io, size_t count, uint64_t until_us);
 
@@ -121,6 +122,24 @@ const char *io_error_sentence(int64_t result);
  */
 void io_explain_refusal(int64_t result, const char *directory, const char *path, char *text,
                         size_t size);
+
+/* ---- network threads ---- */
+
+/*
+ * Starts threads that accept, receive, decrypt, encrypt and send for the listeners that ask for it
+ * from now on (`uses_threads` in struct io_accept). Their streams are used like all others, and
+ * io_run still calls every `on_done`. The threads block all signals, and end with io_settle or
+ * io_free. Returns how many were started; if fewer than `count`, `reason` says why.
+ */
+size_t io_threads_start(struct io *io, size_t count, char *reason, size_t reason_size);
+/* Returns half of the cores that this process may use, at most 8, and 0 with one or two cores. The
+ * quota of its control groups counts, and so does `ulimit`. */
+size_t io_threads_default(void);
+size_t io_threads_count(const struct io *io);
+/* Returns the processor time of all network threads together. */
+uint64_t io_threads_busy_us(const struct io *io);
+
+enum { IO_THREAD_DESCRIPTORS_MAX = 8 }; /* what a network thread needs for itself */
 
 /* ---- time ---- */
 
@@ -226,6 +245,7 @@ struct io_accept {
      * errno such as -EMFILE. In both cases the listener continues, after a short pause if there was
      * an error. */
     void (*on_done)(struct io_accept *accept, struct io_stream *stream, int64_t error);
+    bool uses_threads; /* Network threads serve the connections, if the io has any. */
 };
 
 /*

@@ -139,6 +139,48 @@ static int libuv_signal_start(struct io *io, struct io_signal *signal)
     return result;
 }
 
+/* ---- watching a descriptor ---- */
+
+struct libuv_watch {
+    struct libuv *libuv;
+    struct io_watch *watch;
+    uv_poll_t poll;
+};
+
+static void on_readable(uv_poll_t *poll, int status, int events)
+{
+    (void)status;
+    (void)events;
+    struct libuv_watch *own = CONTAINER_OF(poll, struct libuv_watch, poll);
+    libuv_turn(own->libuv);
+    own->watch->on_readable(own->watch);
+}
+
+static void on_watch_closed(uv_handle_t *handle)
+{
+    free(CONTAINER_OF(handle, struct libuv_watch, poll));
+}
+
+static void libuv_watch_start(struct io *io, struct io_watch *watch, int fd)
+{
+    struct libuv_watch *own = memory_new(1, sizeof *own);
+    own->libuv = libuv_of(io);
+    own->watch = watch;
+    watch->backend = own;
+    int err = uv_poll_init(&own->libuv->loop, &own->poll, fd);
+    CHECK(err == 0);
+    err = uv_poll_start(&own->poll, UV_READABLE, on_readable);
+    CHECK(err == 0);
+}
+
+static void libuv_watch_stop(struct io *io, struct io_watch *watch)
+{
+    (void)io;
+    struct libuv_watch *own = watch->backend;
+    watch->backend = NULL;
+    uv_close((uv_handle_t *)&own->poll, on_watch_closed);
+}
+
 /* ---- files ---- */
 
 struct libuv_work {
@@ -212,6 +254,7 @@ static void libuv_free(struct io *io)
 
 static const struct io_calls libuv_calls = {
     .name = "portable",
+    .make = libuv_new,
     .free = libuv_free,
     .run = libuv_run,
     .clock_us = posix_clock_us,
@@ -224,6 +267,8 @@ static const struct io_calls libuv_calls = {
     .query_start = resolver_start,
     .query_cancel = resolver_cancel,
     .adopt = libuv_adopt,
+    .watch_start = libuv_watch_start,
+    .watch_stop = libuv_watch_stop,
     .listen = libuv_listen,
     .listener_close = libuv_listener_close,
     .connect_start = libuv_connect_start,

@@ -119,6 +119,19 @@ void posix_ignore_sigpipe(void)
     }
 }
 
+int posix_start_thread(void *(*run)(void *context), void *context, pthread_t *ret_thread)
+{
+    sigset_t all;
+    sigset_t before;
+    (void)sigfillset(&all);
+    int err = pthread_sigmask(SIG_SETMASK, &all, &before);
+    CHECK(err == 0);
+    const int failed = pthread_create(ret_thread, NULL, run, context);
+    err = pthread_sigmask(SIG_SETMASK, &before, NULL);
+    CHECK(err == 0);
+    return -failed;
+}
+
 /* ---- sockets ---- */
 
 static int turn_on(int fd, int level, int option)
@@ -220,26 +233,34 @@ int socket_listen(struct socket_listener *listener, struct io *io, const struct 
     return 0;
 }
 
+int socket_accept_next(int listening)
+{
+    for (;;) {
+        const int fd = accept4(listening, NULL, NULL, SOCK_CLOEXEC);
+        if (fd >= 0 || (errno != EINTR && errno != ECONNABORTED)) {
+            return fd >= 0 ? fd : -errno;
+        }
+    }
+}
+
+void socket_accept_failed(struct socket_listener *listener, int64_t err)
+{
+    io_timer_set(listener->io, &listener->pause, io_now_us(listener->io) + ACCEPT_PAUSE_US);
+    listener->accept->on_done(listener->accept, NULL, err);
+}
+
 /* Accepts one connection. Returns 0 or a negative errno, which is -EAGAIN if none waits. */
 static int accept_one(struct socket_listener *listener)
 {
     struct io *io = listener->io;
     struct io_stream *stream = NULL;
-    int fd = accept4(listener->fd, NULL, NULL, SOCK_CLOEXEC);
-    int err = fd >= 0 ? 0 : -errno;
-    if (err == -EAGAIN) {
-        return err;
-    }
-    if (err == -EINTR || err == -ECONNABORTED) {
-        return 0;
-    }
+    const int fd = socket_accept_next(listener->fd);
+    const int err = fd < 0 ? fd : io->calls->adopt(io, fd, &stream);
     if (err == 0) {
-        err = io->calls->adopt(io, fd, &stream);
+        listener->accept->on_done(listener->accept, stream, 0);
+    } else if (err != -EAGAIN) {
+        socket_accept_failed(listener, err);
     }
-    if (err != 0) {
-        io_timer_set(io, &listener->pause, io_now_us(io) + ACCEPT_PAUSE_US);
-    }
-    listener->accept->on_done(listener->accept, stream, err);
     return err;
 }
 

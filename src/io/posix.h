@@ -7,6 +7,8 @@
 
 #include "io/backend.h"
 
+#include <pthread.h>
+
 uint64_t posix_now_us(void);
 uint64_t posix_clock_us(const struct io *io); /* the same, as a function of io_calls */
 uint64_t posix_wall_ms(const struct io *io);
@@ -16,6 +18,13 @@ void posix_memory(const struct io *io,
                   struct io_memory *ret_memory); /* as a function of io_calls */
 /* Does the same with the files below `root`, which tests set (posix_memory.c). */
 void posix_memory_below(const char *root, struct io_memory *ret_memory);
+
+/* Returns how many network threads suit a process that may run on so many cores, with the control
+ * groups below `root` (threads/threads_default.c). */
+size_t posix_threads_for(const char *root, uint64_t cores);
+
+/* Starts a thread that blocks all signals, so that the program's own threads handle them. */
+int posix_start_thread(void *(*run)(void *context), void *context, pthread_t *ret_thread);
 
 /* Ignores SIGPIPE, so that a closed connection does not end the process. A handler of the program
  * stays in place. */
@@ -48,6 +57,11 @@ int socket_listen(struct socket_listener *listener, struct io *io, const struct 
  * no descriptors left, the loop would otherwise spin. `accept` may have closed the listener.
  */
 bool socket_accept(struct socket_listener *listener);
+
+/* Accepts one connection of a listening socket. Returns -EAGAIN if none waits. */
+int socket_accept_next(int listening);
+/* Begins the pause, and tells the owner of the listener. */
+void socket_accept_failed(struct socket_listener *listener, int64_t err);
 
 /* Returns the peer's address; size 0 if it is not known. */
 void socket_peer(int fd, struct io_address *ret_peer);

@@ -8,26 +8,21 @@
  *         /sys/fs/cgroup/memory/...   version 1: memory.limit_in_bytes, memory.usage_in_bytes
  *     /proc/self/statm            the process; getrlimit has its limits
  *
- * Missing files are ignored. In a container, the path of the control group may not exist; the root
- * of the mounted directory is then the container's group.
+ * Missing files are ignored.
  */
 #include "io/posix.h"
 
-#include <fcntl.h>
-#include <limits.h>
-#include <stdio.h>
+#include "io/posix_groups.h"
+
 #include <stdlib.h>
 #include <sys/resource.h>
 #include <unistd.h>
-
-enum { FILE_TEXT_MAX = 8192 };
 
 /* Version 1 of control groups shows a number near this one if there is no limit. */
 static const uint64_t UNLIMITED = UINT64_C(1) << 60;
 
 /* The names of the files in one version of control groups. */
 struct group_files {
-    const char *mount;
     const char *limits[2]; /* the smaller one applies */
     const char *usage;
     const char *reclaimable[2]; /* fields of memory.stat: file pages that can be reclaimed */
@@ -35,38 +30,16 @@ struct group_files {
 
 static const struct group_files group_files[] = {
     {
-        .mount = "/sys/fs/cgroup",
         .limits = {"memory.max", "memory.high"},
         .usage = "memory.current",
         .reclaimable = {"inactive_file", "active_file"},
     },
     {
-        .mount = "/sys/fs/cgroup/memory",
         .limits = {"memory.limit_in_bytes", "memory.limit_in_bytes"},
         .usage = "memory.usage_in_bytes",
         .reclaimable = {"total_inactive_file", "total_active_file"},
     },
 };
-
-/* Reads the start of a file as text. Returns false if the file does not exist. */
-static bool read_text(const char *directory, const char *name, char text[FILE_TEXT_MAX])
-{
-    char path[PATH_MAX];
-    const int length = snprintf(path, sizeof path, "%s/%s", directory, name);
-    const int file = length < (int)sizeof path ? open(path, O_RDONLY | O_CLOEXEC) : -1;
-    if (file < 0) {
-        return false;
-    }
-    size_t size = 0;
-    ssize_t got = 0;
-    do {
-        size += (size_t)got;
-        got = read(file, text + size, FILE_TEXT_MAX - 1 - size);
-    } while (got > 0);
-    (void)close(file);
-    text[size] = '\0';
-    return got == 0 && size > 0;
-}
 
 /* Returns the number after a word at the start of a line, or 0 if there is none. */
 static uint64_t number_of(const char *text, const char *word)
@@ -103,7 +76,7 @@ static void add(struct io_memory *memory, enum io_memory_kind kind, uint64_t siz
 static void add_machine(const char *root, struct io_memory *memory)
 {
     char text[FILE_TEXT_MAX];
-    if (read_text(root, "proc/meminfo", text) && number_of(text, "MemTotal") != 0) {
+    if (posix_read_text(root, "proc/meminfo", text) && number_of(text, "MemTotal") != 0) {
         add(memory, IO_MEMORY_MACHINE, 1024 * number_of(text, "MemTotal"),
             1024 * number_of(text, "MemAvailable"));
     }
@@ -111,78 +84,25 @@ static void add_machine(const char *root, struct io_memory *memory)
 
 /* ---- control groups ---- */
 
-/* Returns the number in a file of the control group, or UINT64_MAX for "max" or a missing file. */
-static uint64_t group_number(const char *directory, const char *name)
+static void add_group(void *context, int version, const char *directory)
 {
-    char text[FILE_TEXT_MAX];
-    if (!read_text(directory, name, text) || text[0] < '0' || text[0] > '9') {
-        return UINT64_MAX;
-    }
-    return strtoull(text, NULL, 10);
-}
-
-static void add_group(const struct group_files *files, const char *directory,
-                      struct io_memory *memory)
-{
-    uint64_t limit = group_number(directory, files->limits[0]);
-    const uint64_t other = group_number(directory, files->limits[1]);
+    const struct group_files *files = &group_files[version == 2 ? 0 : 1];
+    struct io_memory *memory = context;
+    uint64_t limit = posix_group_number(directory, files->limits[0]);
+    const uint64_t other = posix_group_number(directory, files->limits[1]);
     limit = other < limit ? other : limit;
-    const uint64_t usage = limit < UNLIMITED ? group_number(directory, files->usage) : UINT64_MAX;
+    const uint64_t usage =
+        limit < UNLIMITED ? posix_group_number(directory, files->usage) : UINT64_MAX;
     if (usage == UINT64_MAX) {
         return;
     }
     char text[FILE_TEXT_MAX];
     uint64_t reclaimable = 0;
-    if (read_text(directory, "memory.stat", text)) {
+    if (posix_read_text(directory, "memory.stat", text)) {
         reclaimable =
             number_of(text, files->reclaimable[0]) + number_of(text, files->reclaimable[1]);
     }
     add(memory, IO_MEMORY_GROUP, limit, less(limit, less(usage, reclaimable)));
-}
-
-/* Adds the limits of the group with this path and of all its parents. */
-static void add_groups(const struct group_files *files, const char *root, const char *path,
-                       struct io_memory *memory)
-{
-    char directory[PATH_MAX];
-    const char *below = strcmp(path, "/") == 0 ? "" : path;
-    const int size = snprintf(directory, sizeof directory, "%s%s%s", root, files->mount, below);
-    const size_t top = strlen(root) + strlen(files->mount);
-    if (size >= (int)sizeof directory) {
-        return;
-    }
-    for (;;) {
-        add_group(files, directory, memory);
-        char *last = strrchr(directory, '/');
-        if (last == NULL || last < directory + top) {
-            return;
-        }
-        *last = '\0';
-    }
-}
-
-/* Adds the limits of all control groups of the process. In /proc/self/cgroup, "0::/path" is a group
- * of version 2, and "4:memory:/path" one of version 1. */
-static void add_all_groups(const char *root, struct io_memory *memory)
-{
-    char text[FILE_TEXT_MAX];
-    if (!read_text(root, "proc/self/cgroup", text)) {
-        return;
-    }
-    char *rest = NULL;
-    for (char *line = strtok_r(text, "\n", &rest); line != NULL;
-         line = strtok_r(NULL, "\n", &rest)) {
-        const char *controllers = strchr(line, ':');
-        const char *group = controllers == NULL ? NULL : strchr(controllers + 1, ':');
-        if (group == NULL) {
-            continue;
-        }
-        if (strncmp(controllers, "::", 2) == 0) {
-            add_groups(&group_files[0], root, group + 1, memory);
-        } else if (strncmp(controllers, ":memory:", 8) == 0) {
-            add_groups(&group_files[1], root, group + 1, memory);
-        }
-    }
 }
 
 /* ---- the process ---- */
@@ -190,7 +110,7 @@ static void add_all_groups(const char *root, struct io_memory *memory)
 static void add_process(const char *root, struct io_memory *memory)
 {
     char text[FILE_TEXT_MAX];
-    if (!read_text(root, "proc/self/statm", text)) {
+    if (!posix_read_text(root, "proc/self/statm", text)) {
         return;
     }
     /* in pages: total, resident, shared, code, 0, data and stack */
@@ -214,7 +134,7 @@ void posix_memory_below(const char *root, struct io_memory *ret_memory)
 {
     *ret_memory = (struct io_memory){0};
     add_machine(root, ret_memory);
-    add_all_groups(root, ret_memory);
+    posix_groups_visit(root, "memory", add_group, ret_memory);
     add_process(root, ret_memory);
 }
 

@@ -10,7 +10,6 @@
 #include <netdb.h>
 #include <poll.h>
 #include <pthread.h>
-#include <signal.h>
 #include <stdatomic.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -141,24 +140,16 @@ static void *run(void *context)
     return NULL;
 }
 
-/* Starts a thread that blocks all signals, so that the program's own threads handle them. */
 static int start_thread(struct request *request)
 {
-    sigset_t all;
-    sigset_t before;
-    (void)sigfillset(&all);
     if (!count_thread()) {
         return -EAGAIN;
     }
-    int err = pthread_sigmask(SIG_SETMASK, &all, &before);
-    CHECK(err == 0);
     pthread_t thread;
-    int failed = pthread_create(&thread, NULL, run, request);
-    err = pthread_sigmask(SIG_SETMASK, &before, NULL);
-    CHECK(err == 0);
-    if (failed != 0) {
+    const int err = posix_start_thread(run, request, &thread);
+    if (err != 0) {
         uncount_thread();
-        return -failed;
+        return err;
     }
     (void)pthread_detach(thread);
     return 0;

@@ -105,6 +105,7 @@ void sim_world_observe(struct sim_world *world, struct sim_observer *observer);
     FAULT(REFUSE, "connects refused")                                                              \
     FAULT(CONNECT_TIMEOUT, "connects timed out")                                                   \
     FAULT(ACCEPT_ERROR, "accept errors")                                                           \
+    FAULT(THREAD_OVERTAKEN, "network threads overtaken")                                           \
     FAULT(SPIKE, "disk latency spikes")                                                            \
     FAULT(STALL, "disk stalls")                                                                    \
     FAULT(READ_ERROR, "read errors")                                                               \
@@ -205,6 +206,10 @@ void sim_host_drive_itself(struct sim_host *host);
 void sim_host_turn_time(struct sim_host *host, uint32_t min_us, uint32_t max_us);
 /* Sets the probability that an accept fails with -EMFILE. It is tried again later. */
 void sim_host_accept_errors(struct sim_host *host, uint32_t ppm);
+
+/* Gives a process two network threads, as io_threads_start does. They delay the calls in each
+ * direction by up to 10 ms. */
+void sim_threads_start(struct io *io);
 
 /* Sets what io_memory returns on this host. By default, memory has no limit. */
 void sim_memory_set(struct sim_host *host, const struct io_memory *memory);

@@ -108,7 +108,8 @@ void io_tls_connect(struct io *io, struct io_stream *stream, const struct io_tls
 
 /* Returns true if io_tls_accept or io_tls_connect was called. */
 bool io_tls_is_on(const struct io_stream *stream);
-/* Returns true when the handshake has succeeded. */
+/* Returns true when the handshake has succeeded. A stream of a network thread learns that, and what
+ * follows here, with its next `on_done`. */
 bool io_tls_is_ready(const struct io_stream *stream);
 /* Returns why TLS failed, as a sentence that names the cause; "" if it did not fail. Valid until
  * the stream is closed. */

@@ -17,7 +17,7 @@
 #include "base/memory.h"
 #include "io/backend.h"
 #include "io/posix.h"
-#include "io/tls_check.h"
+#include "io/threads/threads.h"
 
 #include <errno.h>
 #include <openssl/err.h>
@@ -39,12 +39,10 @@ struct tls_stream {
     SSL *session;
     BIO_METHOD *method;
     struct io_timer later;
-    bool is_ready;   /* the handshake has succeeded */
     bool is_closing; /* the owner has closed the stream */
     bool has_failed;
-    char error[TLS_ERROR_SIZE];
     char name[ADDRESS_SIZE_MAX]; /* that the other side's certificate must have; "": any */
-    char peer[128];              /* the common name in its certificate */
+    struct tls_facts facts;
 
     struct io_receive *receive; /* of the owner; NULL: paused */
     bool has_more;              /* There may be something to deliver without a new receive. */
@@ -110,18 +108,21 @@ static long control(BIO *bio, int command, long number, void *pointer)
 
 static void fail(struct tls_stream *tls)
 {
-    tls_explain_failure(tls->session, io_wall_ms(tls->io), tls->error);
+    tls_explain_failure(tls->session, io_wall_ms(tls->io), tls->facts.error);
     tls->has_failed = true;
     tls->has_ended = true;
     tls->end_result = IO_ERR_TLS;
 }
 
-static void keep_peer_name(struct tls_stream *tls)
+static void keep_peer(struct tls_stream *tls)
 {
-    const X509 *certificate = SSL_get0_peer_certificate(tls->session);
+    X509 *certificate = SSL_get0_peer_certificate(tls->session);
+    tls->facts.certificate = certificate;
+    tls->facts.chain = SSL_get_peer_cert_chain(tls->session);
     if (certificate == NULL || SSL_get_verify_result(tls->session) != X509_V_OK) {
         return;
     }
+    tls->facts.is_verified = true;
     const X509_NAME *subject = X509_get_subject_name(certificate);
     const int at = X509_NAME_get_index_by_NID(subject, NID_commonName, -1);
     unsigned char *text = NULL;
@@ -130,8 +131,9 @@ static void keep_peer_name(struct tls_stream *tls)
                : ASN1_STRING_to_UTF8(&text,
                                      X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, at)));
     /* A shortened name, or one with a zero byte, could be the name of another user. */
-    if (size > 0 && (size_t)size < sizeof tls->peer && memchr(text, 0, (size_t)size) == NULL) {
-        memcpy(tls->peer, text, (size_t)size);
+    if (size > 0 && (size_t)size < sizeof tls->facts.peer &&
+        memchr(text, 0, (size_t)size) == NULL) {
+        memcpy(tls->facts.peer, text, (size_t)size);
     }
     OPENSSL_free(text);
 }
@@ -141,12 +143,12 @@ static void shake_hands(struct tls_stream *tls)
     ERR_clear_error();
     const int result = SSL_do_handshake(tls->session);
     if (result == 1) {
-        tls->is_ready = true;
-        keep_peer_name(tls);
+        tls->facts.is_ready = true;
+        keep_peer(tls);
     } else if (SSL_get_error(tls->session, result) != SSL_ERROR_WANT_READ) {
         fail(tls);
     } else if (tls->below_ended) {
-        (void)snprintf(tls->error, sizeof tls->error,
+        (void)snprintf(tls->facts.error, sizeof tls->facts.error,
                        "the other side closed the connection during the TLS handshake");
         fail(tls);
     }
@@ -172,7 +174,7 @@ static int on_certificate(int is_valid, X509_STORE_CTX *check)
         return 1;
     }
     struct tls_stream *tls = SSL_get_app_data(session);
-    tls_explain_refusal(check, tls->name, tls->error);
+    tls_explain_refusal(check, tls->name, tls->facts.error);
     return 0;
 }
 
@@ -222,7 +224,7 @@ static void send_more(struct tls_stream *tls)
     if (tls->is_sending || tls->send_error != 0) {
         return;
     }
-    if (tls->is_ready && !tls->has_failed && tls->part_count > 0) {
+    if (tls->facts.is_ready && !tls->has_failed && tls->part_count > 0) {
         encrypt_more(tls);
     }
     if (tls->out.size == 0) {
@@ -358,7 +360,7 @@ static void deliver(struct tls_stream *tls)
 /* Lets the backend receive if the handshake or the owner of the stream needs more bytes. */
 static void update_below(struct tls_stream *tls)
 {
-    const bool is_wanted = !tls->is_ready || (tls->receive != NULL && !tls->has_more);
+    const bool is_wanted = !tls->facts.is_ready || (tls->receive != NULL && !tls->has_more);
     if (tls->below_ended || tls->is_closing || is_wanted == tls->below_receives) {
         return;
     }
@@ -373,10 +375,10 @@ static void update_below(struct tls_stream *tls)
 /* Does all that can be done with the bytes that have arrived. */
 static void go_on(struct tls_stream *tls)
 {
-    if (!tls->is_ready && !tls->has_failed) {
+    if (!tls->facts.is_ready && !tls->has_failed) {
         shake_hands(tls);
     }
-    if (tls->is_ready || tls->has_failed) {
+    if (tls->facts.is_ready || tls->has_failed) {
         deliver(tls);
     }
     if (!tls->is_closing) {
@@ -445,18 +447,23 @@ void tls_receive_pause(struct tls_stream *tls)
 
 /* ---- the life of a stream ---- */
 
-static void on_closed(struct io_close *closing)
+void tls_stream_free(struct tls_stream *tls)
 {
-    struct tls_stream *tls = CONTAINER_OF(closing, struct tls_stream, closing);
-    struct io_close *close = tls->close;
-    check_send(tls);
-    CHECK(tls->send == NULL);
     SSL_free(tls->session);
     BIO_meth_free(tls->method);
     buf_done(&tls->kept);
     buf_done(&tls->out);
     buf_done(&tls->in_flight);
     free(tls);
+}
+
+static void on_closed(struct io_close *closing)
+{
+    struct tls_stream *tls = CONTAINER_OF(closing, struct tls_stream, closing);
+    struct io_close *close = tls->close;
+    check_send(tls);
+    CHECK(tls->send == NULL);
+    tls_stream_free(tls);
     if (close != NULL) {
         close->on_done(close);
     }
@@ -466,7 +473,7 @@ void tls_stream_close(struct tls_stream *tls, struct io_close *close)
 {
     CHECK(close == NULL || close->on_done != NULL);
     CHECK(!tls->is_closing);
-    if (tls->is_ready && !tls->has_failed && !tls->below_ended && tls->send == NULL) {
+    if (tls->facts.is_ready && !tls->has_failed && !tls->below_ended && tls->send == NULL) {
         ERR_clear_error();
         (void)SSL_shutdown(tls->session);
         send_more(tls);
@@ -478,12 +485,9 @@ void tls_stream_close(struct tls_stream *tls, struct io_close *close)
     tls->io->calls->stream_close(tls->io, tls->stream, &tls->closing);
 }
 
-static struct tls_stream *start(struct io *io, struct io_stream *stream, const struct io_tls *tls)
+static struct tls_stream *prepare(const struct io_tls *tls)
 {
-    CHECK(stream->tls == NULL);
     struct tls_stream *own = memory_new(1, sizeof *own);
-    own->io = io;
-    own->stream = stream;
     own->session = tls_session_new(tls);
     own->below.on_done = on_received;
     own->sending.on_done = on_sent;
@@ -500,11 +504,30 @@ static struct tls_stream *start(struct io *io, struct io_stream *stream, const s
     BIO_set_data(bio, own);
     BIO_set_init(bio, 1);
     SSL_set_bio(own->session, bio, bio);
-    stream->tls = own;
-    /* Takes the receiving over from the owner. */
-    own->below_receives = true;
-    io->calls->receive_start(io, stream, &own->below);
     return own;
+}
+
+void tls_stream_start(struct tls_stream *tls, struct io *io, struct io_stream *stream,
+                      struct slice received)
+{
+    CHECK(stream->tls_facts == NULL);
+    if (stream->is_proxy) {
+        proxy_start_tls(stream, tls, received);
+        return;
+    }
+    tls->io = io;
+    tls->stream = stream;
+    stream->tls = tls;
+    stream->tls_facts = &tls->facts;
+    /* Takes the receiving over from the owner. */
+    tls->below_receives = true;
+    io->calls->receive_start(io, stream, &tls->below);
+    take_bytes(tls, received);
+}
+
+void tls_stream_end_below(struct tls_stream *tls, int64_t result)
+{
+    on_received(&tls->below, slice_of(NULL, 0), result);
 }
 
 void io_tls_accept(struct io *io, struct io_stream *stream, const struct io_tls *tls,
@@ -516,19 +539,19 @@ void io_tls_accept(struct io *io, struct io_stream *stream, const struct io_tls 
         [IO_TLS_CLIENTS_REQUIRED] = SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT,
         [IO_TLS_CLIENTS_SERVERS] = SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT,
     };
-    struct tls_stream *own = start(io, stream, tls);
+    struct tls_stream *own = prepare(tls);
     SSL_set_accept_state(own->session);
     SSL_set_verify(own->session, modes[clients], on_certificate);
     if (clients == IO_TLS_CLIENTS_SERVERS) {
         (void)SSL_set_purpose(own->session, X509_PURPOSE_SSL_SERVER);
     }
-    take_bytes(own, received);
+    tls_stream_start(own, io, stream, received);
 }
 
 void io_tls_connect(struct io *io, struct io_stream *stream, const struct io_tls *tls,
                     const char *name)
 {
-    struct tls_stream *own = start(io, stream, tls);
+    struct tls_stream *own = prepare(tls);
     SSL_set_connect_state(own->session);
     SSL_set_verify(own->session, SSL_VERIFY_PEER, on_certificate);
     if (name != NULL) {
@@ -541,44 +564,5 @@ void io_tls_connect(struct io *io, struct io_stream *stream, const struct io_tls
             (void)SSL_set_tlsext_host_name(own->session, name);
         }
     }
-    take_bytes(own, slice_of(NULL, 0));
-}
-
-/* ---- questions ---- */
-
-bool io_tls_is_on(const struct io_stream *stream)
-{
-    return stream->tls != NULL;
-}
-
-bool io_tls_is_ready(const struct io_stream *stream)
-{
-    return stream->tls != NULL && stream->tls->is_ready;
-}
-
-const char *io_tls_error(const struct io_stream *stream)
-{
-    return stream->tls == NULL ? "" : stream->tls->error;
-}
-
-const char *io_tls_peer(const struct io_stream *stream)
-{
-    return stream->tls == NULL ? "" : stream->tls->peer;
-}
-
-X509 *tls_stream_certificate(const struct io_stream *stream, STACK_OF(X509) * *ret_chain)
-{
-    const bool is_ready = io_tls_is_ready(stream);
-    *ret_chain = is_ready ? SSL_get_peer_cert_chain(stream->tls->session) : NULL;
-    return is_ready ? SSL_get0_peer_certificate(stream->tls->session) : NULL;
-}
-
-bool io_tls_peer_has_name(const struct io_stream *stream, const char *name)
-{
-    X509 *certificate =
-        io_tls_is_ready(stream) ? SSL_get0_peer_certificate(stream->tls->session) : NULL;
-    if (certificate == NULL || SSL_get_verify_result(stream->tls->session) != X509_V_OK) {
-        return false;
-    }
-    return tls_has_name(certificate, name);
+    tls_stream_start(own, io, stream, slice_of(NULL, 0));
 }

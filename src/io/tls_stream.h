@@ -12,14 +12,32 @@
 
 struct tls_stream;
 
+enum { TLS_ERROR_SIZE = 400 };
+
+/* What the owner of a stream can ask about its TLS (tls_facts.c). */
+struct tls_facts {
+    bool is_ready;     /* the handshake has succeeded */
+    bool is_verified;  /* the other side has shown a valid certificate */
+    X509 *certificate; /* of the other side; NULL: none. It and `chain` belong to the session. */
+    STACK_OF(X509) * chain;
+    char error[TLS_ERROR_SIZE];
+    char peer[128]; /* the common name in `certificate` */
+};
+
+/* Puts TLS, which io_tls_accept or io_tls_connect has prepared, on a stream of the backend. */
+void tls_stream_start(struct tls_stream *tls, struct io *io, struct io_stream *stream,
+                      struct slice received);
+/* Says that the stream had ended with this result before tls_stream_start. */
+void tls_stream_end_below(struct tls_stream *tls, int64_t result);
+/* Frees TLS that was never started. */
+void tls_stream_free(struct tls_stream *tls);
+
 void tls_receive_start(struct tls_stream *tls, struct io_receive *receive);
 void tls_receive_pause(struct tls_stream *tls);
 void tls_send_start(struct tls_stream *tls, struct io_send *send);
 void tls_stream_close(struct tls_stream *tls, struct io_close *close);
 
 /* ---- for the files of TLS ---- */
-
-enum { TLS_ERROR_SIZE = 400 };
 
 /* Writes the cause of a failed handshake to `text`, unless the check of the certificate has already
  * written a better one. Empties OpenSSL's queue of errors. */

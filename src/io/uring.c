@@ -295,6 +295,8 @@ static void uring_free(struct io *io)
 
 static const struct io_calls uring_calls = {
     .name = "io_uring",
+    .has_exact_waits = true,
+    .make = uring_new,
     .free = uring_free,
     .settle = uring_settle,
     .run = uring_run,
@@ -309,6 +311,8 @@ static const struct io_calls uring_calls = {
     .query_start = resolver_start,
     .query_cancel = resolver_cancel,
     .adopt = uring_adopt,
+    .watch_start = uring_watch_start,
+    .watch_stop = uring_watch_stop,
     .listen = uring_listen,
     .listener_close = uring_listener_close,
     .connect_start = uring_connect_start,

@@ -67,6 +67,10 @@ int uring_wait(struct uring *uring, uint64_t until_us);
 int uring_signal_start(struct io *io, struct io_signal *signal);
 void uring_signal_stop(struct io *io, struct io_signal *signal);
 
+/* uring_watch.c */
+void uring_watch_start(struct io *io, struct io_watch *watch, int fd);
+void uring_watch_stop(struct io *io, struct io_watch *watch);
+
 /* uring_file.c */
 void uring_file_release(struct uring *uring);
 void uring_file_start(struct io *io, struct io_file_op *op, const struct io_file_request *request);

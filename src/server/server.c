@@ -22,6 +22,7 @@ STATIC_CHECK((int)RAFT_MEMBERS_MAX == (int)MEMBERS_MAX, "the core takes every cl
 enum {
     /* file descriptors that are reserved for members, the log and snapshots */
     DESCRIPTORS_KEPT = 128,
+    NETWORK_THREADS_MAX = 64,
     SEGMENT_SIZE_MIN = 4 * 1024 * 1024, /* Every entry has to fit into one segment (storage.h). */
 };
 
@@ -116,7 +117,8 @@ static void on_wake(struct io_timer *timer)
 static void limit_clients(struct kvapp_node *node)
 {
     uint64_t all = io_descriptors_max();
-    uint64_t most = all < (uint64_t)2 * DESCRIPTORS_KEPT ? all / 2 : all - DESCRIPTORS_KEPT;
+    uint64_t kept = DESCRIPTORS_KEPT + io_threads_count(node->io) * IO_THREAD_DESCRIPTORS_MAX;
+    uint64_t most = all < 2 * kept ? all / 2 : all - kept;
     if (most < CLIENTS_MAX) {
         node->front->count_limit = most;
         TRACE(&node->trace, TRACE_INFO,
@@ -143,8 +145,22 @@ static int make_io(struct kvapp_node *node, char *error, size_t error_size)
         return err;
     }
     node->server->owns_io = true;
-    TRACE(&node->trace, TRACE_INFO, "kvapp %s, I/O by %s, %s timing", KVAPP_VERSION, reason,
-          node->config.timing.name == NULL ? "own" : node->config.timing.name);
+    const size_t wanted = node->options.network_threads == KVAPP_NETWORK_THREADS_AUTO
+                              ? io_threads_default()
+                              : node->options.network_threads;
+    char failure[160];
+    const size_t count =
+        wanted == 0 ? 0 : io_threads_start(node->io, wanted, failure, sizeof failure);
+    TRACE(&node->trace, TRACE_INFO, "kvapp %s, I/O by %s, %s timing, %zu network thread%s",
+          KVAPP_VERSION, reason,
+          node->config.timing.name == NULL ? "own" : node->config.timing.name, count,
+          count == 1 ? "" : "s");
+    if (count < wanted) {
+        TRACE(&node->trace, TRACE_WARN,
+              "only %zu of %zu network threads could be started (%s): raise the limits of this "
+              "process (ulimit -u, -n and -l), or lower --network-threads",
+              count, wanted, failure);
+    }
     return 0;
 }
 
@@ -337,6 +353,12 @@ int kvapp_node_new(const struct kvapp_node_options *options, char *error, size_t
     }
     if ((size_t)options->io > KVAPP_IO_PORTABLE) {
         (void)snprintf(error, error_size, "there is no way of I/O of number %d", (int)options->io);
+        return KV_ERR_INVALID;
+    }
+    if (options->network_threads > NETWORK_THREADS_MAX &&
+        options->network_threads != KVAPP_NETWORK_THREADS_AUTO) {
+        (void)snprintf(error, error_size, "a server has at most %d network threads, not %" PRIu32,
+                       NETWORK_THREADS_MAX, options->network_threads);
         return KV_ERR_INVALID;
     }
     int err = node_check_run_time_options(options, error, error_size);

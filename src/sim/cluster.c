@@ -19,6 +19,7 @@ enum {
     RESTART_US = 1000 * 1000, /* when the supervisor restarts a server that ended by itself */
     FIRST_START_US = 200 * 1000,
     RECOVERY_RUNS = 8,
+    THREADS_SEEDS = 16,    /* The servers have network threads in one of so many seeds. */
     SNAPSHOT_SECTORS = 64, /* snapshot_bytes in sectors; small, so leaders keep a short log */
 };
 
@@ -140,6 +141,10 @@ void cluster_start(struct server *server)
     }
     sim_world_cancel(simulation->world, &server->supervisor);
     sim_host_boot(server->host, &server->io);
+    if (simulation->options->seed % THREADS_SEEDS == THREADS_SEEDS - 1 &&
+        !simulation->options->calm) {
+        sim_threads_start(server->io);
+    }
     server->starts++;
     struct kvapp_node_options options;
     kvapp_node_options_init(&options);

@@ -159,6 +159,7 @@ void simulation_end(struct simulation *simulation)
     for (size_t i = 0; i < SIM_FAULT_COUNT; i++) {
         result->injected[i] = counters->faults[i];
     }
+    result->reached[REACHED_THREAD_OVERTAKEN] = counters->faults[SIM_FAULT_THREAD_OVERTAKEN];
     if (!result->failed) {
         result->step = simulation->step;
     }

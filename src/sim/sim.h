@@ -73,6 +73,7 @@ const char *simulation_fault_word(enum simulation_fault fault);
     X(FED_FROM_DISK, "a follower fed from the disk")                                               \
     X(WINDOW_FULL, "a window of appends filled")                                                   \
     X(SEGMENT_CHANGED, "a log of more than one segment")                                           \
+    X(THREAD_OVERTAKEN, "a network thread overtaken by another one")                               \
     X(CLIENT_PAUSED, "a client held back by its server")                                           \
     X(DUPLICATE, "a repeated write answered from its session")                                     \
     X(STALE, "a repeated write older than what its session keeps")                                 \

@@ -62,3 +62,22 @@ foreach name, how : e2e
         )
     endforeach
 endforeach
+
+# Machines with one or two cores have no network threads by default.
+foreach name, backend : {'abuse': 'uring', 'tls': 'portable'}
+    test(
+        'e2e-@0@-threads'.format(name),
+        python,
+        args: [
+            files('test_@0@.py'.format(name)),
+            '--kvapp', kvapp,
+            '--release', meson.project_source_root() / 'build' / 'kvapp',
+            '--io', backend,
+            '--network-threads', '2',
+        ],
+        protocol: 'tap',
+        suite: ['e2e', 'full'],
+        timeout: e2e[name]['timeout'],
+        priority: e2e[name]['priority'],
+    )
+endforeach

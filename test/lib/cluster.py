@@ -39,7 +39,8 @@ HOST = "127.0.0.1"
 ELECTIONS = ["--election-timeout-min", "300", "--election-timeout-max", "600"]
 TIMINGS = ("--election-timeout-min", "--timing-mode", "--fast-mode", "--debug-mode", "--demo-mode")
 
-REPORTS = re.compile(r"(ERROR: AddressSanitizer|LeakSanitizer|runtime error:|kvapp: bug:).*")
+REPORTS = re.compile(
+    r"(ERROR: AddressSanitizer|LeakSanitizer|ThreadSanitizer|runtime error:|kvapp: bug:).*")
 LOG_TAIL_LINES = 40
 POLL_S = 1.0  # how long a server may take to answer if it is asked again otherwise
 PR_SET_PDEATHSIG = 1
@@ -363,6 +364,8 @@ class Environment:
         self.binary = os.path.abspath(options.kvapp)
         self.release = os.path.abspath(options.release) if options.release else None
         self.io = options.io
+        threads = getattr(options, "network_threads", None)
+        self.threads = ["--network-threads", threads] if threads else []
         self.keep = options.keep
         self.folder = tempfile.mkdtemp(prefix="kvapp-test-")
         self.ports = Ports()
@@ -376,7 +379,7 @@ class Environment:
         os.mkdir(folder)
         timing = [] if set(arguments) & set(TIMINGS) else ELECTIONS
         made = Cluster(binary or self.binary, folder, self.ports, size, ids,
-                       ["--io", self.io] + timing + list(arguments))
+                       ["--io", self.io] + self.threads + timing + list(arguments))
         self.servers += made.servers
         if start:
             made.start(wait)

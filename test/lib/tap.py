@@ -119,6 +119,7 @@ def run():
     parser.add_argument("--kvapp", required=True, help="the binary to test")
     parser.add_argument("--release", default=None, help="the release binary, for measurements")
     parser.add_argument("--io", default="portable", choices=["uring", "portable"])
+    parser.add_argument("--network-threads", help="for the servers of clusters")
     parser.add_argument("--seed", type=int, default=None)
     parser.add_argument("--keep", action="store_true", help="leave the temporary directories")
     parser.add_argument("cases", nargs="*")

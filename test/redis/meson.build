@@ -56,3 +56,11 @@ foreach name, how : redis_suites
         )
     endforeach
 endforeach
+test(
+    'redis-connections-threads',
+    python,
+    args: [files('test_connections.py'), '--kvapp', kvapp, '--io', 'uring', '--network-threads', '2'],
+    protocol: 'tap',
+    suite: ['redis', 'full'],
+    timeout: 60,
+)

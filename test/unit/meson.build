@@ -56,7 +56,7 @@ unit_tests = {
         'tests': [
             'fiber', 'io_connect', 'io_file', 'io_memory', 'io_resolver', 'io_sim_dial',
             'io_sim_disk', 'io_sim_network', 'io_sim_world', 'io_stream', 'io_stress', 'io_tls',
-            'io_turn', 'uring_direct',
+            'io_threads', 'io_turn', 'uring_direct',
         ],
         'dependencies': [io, io_sim, openssl, threads],
         'helpers': [io_scenes, certificates],
@@ -98,16 +98,20 @@ unit_tests = {
 }
 foreach room, how : unit_tests
     foreach name : how['tests']
-        test(
-            name,
-            executable(
-                'test_' + name,
-                room / 'test_' + name + '.c',
-                link_with: how.get('helpers', []),
-                dependencies: [how['dependencies'], cmocka],
-            ),
-            protocol: 'tap', env: tap, timeout: 120,
+        program = executable(
+            'test_' + name,
+            room / 'test_' + name + '.c',
+            link_with: how.get('helpers', []),
+            dependencies: [how['dependencies'], cmocka],
         )
+        test(name, program, protocol: 'tap', env: tap, timeout: 120)
+        # The same cases again, with one end of each connection on a network thread.
+        foreach end : name in ['io_stream', 'io_tls'] ? ['server', 'client'] : []
+            test(
+                '@0@_threads_@1@'.format(name, end), program, protocol: 'tap', suite: 'full',
+                env: {'CMOCKA_MESSAGE_OUTPUT': 'TAP', 'KVAPP_TEST_THREADS': end}, timeout: 120,
+            )
+        endforeach
     endforeach
 endforeach
 

@@ -81,6 +81,7 @@ enum option_id {
     OPTION_CLIENT_DELAY,
     OPTION_CLIENT_PORT_OFFSET,
     OPTION_IO,
+    OPTION_NETWORK_THREADS,
     OPTION_READS,
     OPTION_REDIS_WRITES,
     OPTION_REDIS_MODE,
@@ -199,7 +200,7 @@ struct option {
     bool at_run_time;     /* the option may change while a server runs */
     bool tells_default;   /* The help texts name the default, since commands differ in it. */
     const char *alone;    /* the value if none follows the option; NULL: it needs one */
-    const char *off;      /* a valid number below `min` that turns the option off; NULL: none */
+    const char *off;      /* valid besides the range: "0", or a text for UINT64_MAX; NULL: none */
     struct {
         uint16_t offset;
         uint16_t size; /* 0: src/app/server_options.c uses the value in another way */

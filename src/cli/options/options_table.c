@@ -226,6 +226,18 @@ const struct option option_table[OPTION_COUNT] = {
             .help = "The system interface: io_uring, or libuv (portable), which also works where "
                     "io_uring is forbidden. auto uses io_uring if it can.",
         },
+    [OPTION_NETWORK_THREADS] =
+        {
+            OF_SERVER(OPTION_U64),
+            NAMES(NETWORK_THREADS, "network-threads", "N"),
+            FIELD(network_threads),
+            RANGE(0, 64),
+            .off = "auto",
+            .initial = "auto",
+            .help = "Threads that receive, send and encrypt for the connections of clients. auto "
+                    "takes half of the cores that the server may use, at most 8, and none with one "
+                    "or two cores.",
+        },
     [OPTION_READS] =
         {
             .type = OPTION_ENUM,

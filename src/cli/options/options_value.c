@@ -48,7 +48,7 @@ static int check_number(const struct option *option, const char *name, struct sl
                                                       : "";
     uint64_t number = 0;
     if (option->off != NULL && slice_equal(text, slice_of_string(option->off))) {
-        *ret_number = option->off[0] == '-' ? UINT64_MAX : 0;
+        *ret_number = option->off[0] == '0' ? 0 : UINT64_MAX;
         return 0;
     }
     bool sound = option->type == OPTION_BYTES ? number_parse_size(text, &number)

@@ -40,6 +40,12 @@ static void write_process(const struct kvapp_node *node, struct buf *out)
     metric_gauge(out, "process_open_fds", "Open file descriptors.", io_process_files());
     metric_gauge(out, "process_max_fds", "How many file descriptors the process may open.",
                  process.files_max);
+    metric_gauge(out, "kvapp_network_threads", "Threads that serve the connections of clients.",
+                 io_threads_count(node->io));
+    metric_head(out, "kvapp_network_threads_cpu_seconds_total", "counter",
+                "Processor time of all network threads.");
+    metric_seconds(out, "kvapp_network_threads_cpu_seconds_total", NULL,
+                   io_threads_busy_us(node->io));
 }
 
 /* ---- health ---- */

@@ -37,6 +37,7 @@ void info_server(struct kvapp_node *node, struct buf *out)
     members_redis_id(node, node->config.id, id);
     const char *colon = strrchr(node->config.client_address, ':');
     const uint64_t uptime_s = (io_now_us(node->io) - node->started_us) / 1000000;
+    const size_t threads = io_threads_count(node->io);
     const uint32_t turns_per_second = 1000 / node->config.timing.event_loop_ms;
     buf_print(
         out, "redis_version:%s\r\nredis_mode:%s\r\nkvapp_version:%s\r\n", REDIS_VERSION_SPOKEN,
@@ -59,7 +60,8 @@ void info_server(struct kvapp_node *node, struct buf *out)
     if (node->options.settings != NULL) {
         node->options.settings->list(node->options.settings->context, put_config_file, out);
     }
-    buf_print(out, "\r\nio_threads_active:0\r\n");
+    buf_print(out, "\r\nio_threads_active:%d\r\nkvapp_network_threads:%zu\r\n", threads > 0,
+              threads);
 }
 
 /* ---- clients ---- */

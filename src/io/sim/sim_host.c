@@ -363,6 +363,7 @@ void sim_host_crash(struct sim_host *host, enum sim_crash crash)
     bool power = crash == SIM_CRASH_POWER;
     SIM_TRACE(world, host, power ? "loses power" : "is killed");
     sim_fault(world, host, power ? SIM_FAULT_POWER_LOSS : SIM_FAULT_KILL);
+    sim_threads_hurry(io);
     sim_files_cut_off(io);
     sim_network_cut_off(io, crash);
     if (power) {

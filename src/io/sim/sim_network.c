@@ -277,7 +277,8 @@ static void accept_one(struct sim_listener *listener)
     listener->waiting_count--;
     list_push(&listener->io->streams, node);
     struct sim_stream *stream = CONTAINER_OF(node, struct sim_stream, node);
-    listener->accept->on_done(listener->accept, &stream->base, 0);
+    listener->accept->on_done(listener->accept,
+                              sim_threads_take(listener->io, listener->accept, &stream->base), 0);
 }
 
 static void on_accept_ready(struct io_ready *ready)

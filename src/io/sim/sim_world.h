@@ -286,6 +286,14 @@ void sim_send_start(struct io *io, struct io_stream *stream, struct io_send *sen
 bool sim_stream_is_cut_off(const struct io_stream *stream, uint64_t us);
 void sim_stream_close(struct io *io, struct io_stream *stream, struct io_close *close);
 
+/* ---- network threads: sim_threads.c ---- */
+
+/* Returns the stream that the owner of a listener gets for a new connection. */
+struct io_stream *sim_threads_take(struct sim_io *io, const struct io_accept *accept,
+                                   struct io_stream *stream);
+/* Lets all calls that are on their way arrive in the next turn. */
+void sim_threads_hurry(struct sim_io *io);
+
 /* ---- TLS: sim_tls.c ---- */
 
 /* Returns the library context of the world, whose random numbers come from the seed. */

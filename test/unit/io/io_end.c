@@ -123,7 +123,7 @@ static void on_accepted(struct io_accept *accept, struct io_stream *stream, int6
 
 int listen_on(struct io *io, struct accepting *accepting, const char *host_port)
 {
-    accepting->accept.on_done = on_accepted;
+    accepting->accept = (struct io_accept){.on_done = on_accepted, .uses_threads = true};
     assert_int_equal(io_address_parse(host_port, &accepting->address), 0);
     int err = io_listen(io, &accepting->address, &accepting->accept, &accepting->listener);
     if (err == 0) {
@@ -173,6 +173,11 @@ void connect_pair(struct world *world, const char *host_port, struct end *client
     accepting->streams[0] = NULL;
     assert_int_equal(accepting->count, 1);
     accepting_free(world->io, accepting);
+    if (world->swaps_ends) {
+        struct io_stream *accepted = server->stream;
+        server->stream = client->stream;
+        client->stream = accepted;
+    }
 }
 
 void local_pair(struct world *world, struct end *client, struct end *server)

@@ -18,6 +18,18 @@ struct kernel_backend {
     unsigned hidden; /* features of io_uring that the io must not use */
 };
 
+static void start_threads(struct world *world)
+{
+    const char *end = getenv("KVAPP_TEST_THREADS");
+    char reason[200];
+    world->swaps_ends = end != NULL && strcmp(end, "client") == 0;
+    if (end != NULL && world->sim != NULL) {
+        sim_threads_start(world->io);
+    } else if (end != NULL) {
+        assert_int_equal(io_threads_start(world->io, 2, reason, sizeof reason), 2);
+    }
+}
+
 static int setup(void **state)
 {
     const struct kernel_backend *kernel = *state;
@@ -31,6 +43,7 @@ static int setup(void **state)
     }
     (void)snprintf(world->directory, sizeof world->directory, "/tmp/kvapp-io-XXXXXX");
     assert_non_null(mkdtemp(world->directory));
+    start_threads(world);
     *state = world;
     return 0;
 }
@@ -62,6 +75,7 @@ static int setup_sim(void **state)
     (void)snprintf(world->directory, sizeof world->directory, "/tmp/kvapp-io");
     assert_int_equal(sim_disk_make_path(world->host, world->directory), 0);
     sim_host_boot(world->host, &world->io);
+    start_threads(world);
     *state = world;
     return 0;
 }

@@ -21,6 +21,7 @@ struct world {
     struct io *io;
     struct sim_world *sim; /* NULL: a backend of the kernel */
     struct sim_host *host; /* in a simulated world: the host of `io` */
+    bool swaps_ends;       /* The client of a pair gets the accepted stream. */
     char directory[64];
     size_t descriptors; /* descriptors that were open before the io was made */
 };
@@ -31,7 +32,11 @@ struct world {
  */
 #define kernel_unit_test(case) cmocka_unit_test_prestate(case, (void *)"kernel")
 
-/* Runs every case with all backends and appends the name of the backend to the name of the case. */
+/*
+ * Runs every case with all backends and appends the name of the backend to the name of the case.
+ * KVAPP_TEST_THREADS=server or =client gives each io network threads, which serve that end of a
+ * pair.
+ */
 int run_on_backends(const char *suite, const struct CMUnitTest *cases, size_t count);
 
 /* Sends the signal to this process. */

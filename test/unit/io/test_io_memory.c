@@ -1,4 +1,4 @@
-/* Memory limits, read from files that the test writes in place of the kernel's. */
+/* Limits on memory and cores, read from files that the test writes in place of the kernel's. */
 #include "io/posix.h"
 
 #include <ftw.h>
@@ -130,9 +130,38 @@ static void this_process_uses_some(void **context)
     assert_true(memory.limit_count > 0);
 }
 
+static void half_of_the_cores_get_network_threads(void **context)
+{
+    static const size_t expected[][2] = {{1, 0}, {2, 0}, {3, 1}, {4, 2}, {15, 7}, {96, 8}};
+    for (size_t i = 0; i < sizeof expected / sizeof expected[0]; i++) {
+        assert_int_equal(posix_threads_for(*context, expected[i][0]), expected[i][1]);
+    }
+}
+
+static void the_lowest_quota_of_a_control_group_limits_the_network_threads(void **context)
+{
+    const char *root = *context;
+    put(root, "proc/self/cgroup", "0::/pods/kvapp\n");
+    put(root, "sys/fs/cgroup/pods/kvapp/cpu.max", "max 100000\n");
+    assert_int_equal(posix_threads_for(root, 64), 8);
+    put(root, "sys/fs/cgroup/pods/cpu.max", "325000 50000\n");
+    assert_int_equal(posix_threads_for(root, 64), 3);
+    assert_int_equal(posix_threads_for(root, 4), 2);
+
+    put(root, "proc/self/cgroup", "6:cpuset:/\n5:cpu,cpuacct:/docker/1234\n");
+    put(root, "sys/fs/cgroup/cpu/cpu.cfs_period_us", "100000\n");
+    put(root, "sys/fs/cgroup/cpu/cpu.cfs_quota_us", "-1\n");
+    assert_int_equal(posix_threads_for(root, 64), 8);
+    put(root, "sys/fs/cgroup/cpu/cpu.cfs_quota_us", "250000\n");
+    assert_int_equal(posix_threads_for(root, 64), 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(half_of_the_cores_get_network_threads, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(
+            the_lowest_quota_of_a_control_group_limits_the_network_threads, set_up, tear_down),
         cmocka_unit_test_setup_teardown(the_machine_and_each_control_group_above_count, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(in_a_container_its_group_is_the_root, set_up, tear_down),

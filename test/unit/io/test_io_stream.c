@@ -3,7 +3,6 @@
 
 #include "base/memory.h"
 #include "base/prng.h"
-#include "io/backend.h"
 #include "io/send_buffer.h"
 
 #include <errno.h>
@@ -76,7 +75,7 @@ static uint32_t resend_us(struct io *io, struct io_stream *stream)
 {
     struct tcp_info info;
     socklen_t size = sizeof info;
-    int fd = io->calls->stream_socket(stream);
+    int fd = io_stream_descriptor(io, stream);
     assert_int_equal(getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &size), 0);
     return size < offsetof(struct tcp_info, tcpi_ato) ? 0 : info.tcpi_rto;
 }
@@ -91,7 +90,7 @@ static void lost_packets_are_sent_again_soon_if_requested(void **state)
     end_receive(&server);
     int us = 0;
     socklen_t size = sizeof us;
-    int fd = world->io->calls->stream_socket(client.stream);
+    int fd = io_stream_descriptor(world->io, client.stream);
     bool known = getsockopt(fd, IPPROTO_TCP, TCP_RTO_MIN, &us, &size) == 0;
     if (resend_us(world->io, client.stream) == 0) {
         end_close(&client);
@@ -123,7 +122,7 @@ static void a_peer_that_acknowledges_a_moment_later_is_not_cut_off(void **state)
     struct end server;
     local_pair(world, &client, &server);
     end_receive(&server);
-    int fd = world->io->calls->stream_socket(server.stream);
+    int fd = io_stream_descriptor(world->io, server.stream);
     for (size_t i = 1; i <= 3; i++) {
         int at_once = 0;
         int err = setsockopt(fd, IPPROTO_TCP, TCP_QUICKACK, &at_once, sizeof at_once);
@@ -197,7 +196,8 @@ static void io_expect_waits_for_several_completions_within_a_limit(void **state)
     assert_true(turn_expecting_two_us(world, fds, 0, LONG_US) < LONG_US / 2);
 
     pid_t child = write_later(fds[0]);
-    assert_in_range(turn_expecting_two_us(world, fds, 0, 1000), LATE_US / 2, LONG_US / 2);
+    const uint64_t least_us = io_threads_count(world->io) > 0 ? 0 : LATE_US / 2;
+    assert_in_range(turn_expecting_two_us(world, fds, 0, 1000), least_us, LONG_US / 2);
     receive_bytes(&ends[0], 3);
     assert_int_equal(waitpid(child, NULL, 0), child);
 

@@ -629,6 +629,7 @@ static void a_busy_client_learns_why_it_was_refused(void **state)
     } while (client.sent_result >= 0);
     assert_int_equal(client.sent_result, IO_ERR_TLS);
     assert_non_null(strstr(io_tls_error(client.stream), "requires a certificate"));
+    turn_until(world, &server.closed);
     io_tls_free(shown);
     io_tls_free(none);
     free(bytes);

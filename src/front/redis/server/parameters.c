@@ -48,6 +48,12 @@ static const char *parse_log_level(struct slice value, char ret_value[PARAMETER_
 
 /* ---- numbers ---- */
 
+/* Redis counts its main thread, too. */
+static void format_io_threads(const struct kvapp_node *node, char ret_value[PARAMETER_SIZE_MAX])
+{
+    (void)snprintf(ret_value, PARAMETER_SIZE_MAX, "%zu", io_threads_count(node->io) + 1);
+}
+
 static void format_memory(const struct kvapp_node *node, char ret_value[PARAMETER_SIZE_MAX])
 {
     (void)snprintf(ret_value, PARAMETER_SIZE_MAX, "%" PRIu64, memory_limit_max(&node->memory));
@@ -190,7 +196,8 @@ static const struct parameter parameters[] = {
     {"daemonize", .value = "no"},
     {"databases", .value = "16"},
     {"dir", .option = "data-dir"},
-    {"io-threads", .value = "1"},
+    {"io-threads", .format = format_io_threads,
+     .refusal = "start the server with --network-threads"},
     {"latency-monitor-threshold", .format = format_latency_monitor,
      .option = "latency-monitor-threshold", .parse = parse_number},
     {"loglevel", .format = format_log_level, .option = "log-level", .parse = parse_log_level},

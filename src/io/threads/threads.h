@@ -1,0 +1,89 @@
+/*
+ * Network threads, as the rest of src/io sees them. README.md in this folder explains how they
+ * work. "The main thread" is the one that runs the io for which they were started.
+ */
+#ifndef IO_THREADS_THREADS_H
+#define IO_THREADS_THREADS_H
+
+#include "io/backend.h"
+#include "io/threads/call_queue.h"
+
+#include <pthread.h>
+
+/* Wakes a thread that waits in its io for calls. */
+struct bell {
+    int fd; /* an eventfd */
+    struct io_watch watch;
+    _Atomic int64_t missing; /* the weight of the calls that it waits for; 0 or less: it is awake */
+    uint8_t gap[CACHE_GAP_SIZE];
+};
+
+struct network_thread {
+    struct io_threads *all;
+    struct io *io; /* Only this thread uses it. */
+    pthread_t id;
+    struct bell bell;
+    struct call_queue orders;  /* from the main thread */
+    struct call_queue reports; /* to the main thread */
+
+    /* of the network thread */
+    size_t received_count; /* reports with received bytes that are not published yet */
+    size_t unmarked_size;  /* received bytes in `reports` behind its last mark */
+    size_t mark_count;     /* marks that the main thread has not returned yet */
+    struct list starved;   /* of thread_stream.starved: paused until it returns one */
+    bool has_ended;
+    uint8_t gap[CACHE_GAP_SIZE];
+
+    size_t stream_count; /* of the main thread */
+};
+
+struct io_threads {
+    struct io *io;
+    struct network_thread *threads;
+    size_t count;
+    /* In a simulated world, the threads are parts of `io`, and the world runs their queues. */
+    bool is_simulated;
+    /* Waits until closing_count is 0, ends the threads and frees the struct. */
+    void (*stop)(struct io_threads *all);
+    struct bell bell;
+    size_t open_count;    /* streams and listeners */
+    size_t closing_count; /* those that their owners have closed, but their threads have not */
+    uint64_t period;      /* the number of the present period, in which busy streams are counted */
+    size_t busy_count;    /* streams that have received in it, and in the period before */
+    size_t busy_before;   /* busy_count at the end of the period before */
+};
+
+/* ---- threads.c: on the main thread ---- */
+
+void network_thread_init(struct network_thread *thread, struct io_threads *all, struct io *io);
+void network_thread_done(struct network_thread *thread);
+
+/* Lets the threads see their orders, and wakes them. */
+void threads_submit(struct io_threads *all);
+/* Like `run` of a backend, which it calls. It also ends the wait for reports, and runs them. */
+int threads_run(struct io_threads *all, uint64_t until_us);
+
+/* ---- thread_listener.c: on the main thread; each follows the contract of its namesake in io.h
+ * --*/
+
+int thread_listen(struct io_threads *all, const struct io_address *address,
+                  struct io_accept *accept, struct io_listener **ret_listener);
+void thread_listener_close(struct io_listener *listener);
+
+/* ---- proxy.c: on the main thread; the same ---- */
+
+/*
+ * Gives a connection to the thread that has the fewest, and returns the stream that stands for it.
+ * The connection is the socket `fd`; in a simulated world it is `below`, and `fd` is -1.
+ */
+struct io_stream *proxy_new(struct io_threads *all, int fd, struct io_stream *below,
+                            const struct io_address *peer);
+void proxy_receive_start(struct io_stream *stream, struct io_receive *receive);
+void proxy_receive_pause(struct io_stream *stream);
+void proxy_send_start(struct io_stream *stream, struct io_send *send);
+void proxy_close(struct io_stream *stream, struct io_close *close);
+int proxy_socket(const struct io_stream *stream);
+/* Lets the thread call tls_stream_start, with `received` and all that has arrived since. */
+void proxy_start_tls(struct io_stream *stream, struct tls_stream *tls, struct slice received);
+
+#endif

@@ -1,0 +1,64 @@
+/* Decides how many network threads suit the machine and the limits of this process. */
+#include "io/posix.h"
+#include "io/posix_groups.h"
+
+#include <sched.h>
+#include <stdlib.h>
+#include <sys/resource.h>
+#include <unistd.h>
+
+enum {
+    CORES_MIN = 3,
+    THREADS_MAX = 8,
+    DESCRIPTORS_PER_THREAD = 128, /* so that the threads take a small share of a low `ulimit -n` */
+};
+
+static uint64_t smaller(uint64_t one, uint64_t other)
+{
+    return one < other ? one : other;
+}
+
+/* A group may use `quota` microseconds in each `period`. Version 2 has both in one file. */
+static void limit_by_group(void *context, int version, const char *directory)
+{
+    uint64_t *cores = context;
+    char text[FILE_TEXT_MAX];
+    const uint64_t quota =
+        posix_group_number(directory, version == 2 ? "cpu.max" : "cpu.cfs_quota_us");
+    uint64_t period = UINT64_MAX;
+    if (version == 1) {
+        period = posix_group_number(directory, "cpu.cfs_period_us");
+    } else if (posix_read_text(directory, "cpu.max", text)) {
+        period = strtoull(text + strcspn(text, " "), NULL, 10);
+    }
+    if (quota != UINT64_MAX && period != UINT64_MAX && period > 0) {
+        *cores = smaller(*cores, quota / period);
+    }
+}
+
+size_t posix_threads_for(const char *root, uint64_t cores)
+{
+    posix_groups_visit(root, "cpu", limit_by_group, &cores);
+    return cores < CORES_MIN ? 0 : smaller(cores / 2, THREADS_MAX);
+}
+
+static bool is_limited(int resource)
+{
+    struct rlimit limit;
+    return getrlimit(resource, &limit) == 0 && limit.rlim_cur != RLIM_INFINITY;
+}
+
+size_t io_threads_default(void)
+{
+    /* Under `ulimit -v` or -d an allocation can fail, and only the main thread has a reserve. The C
+     * library also takes 72 MiB of addresses for each thread. */
+    if (is_limited(RLIMIT_AS) || is_limited(RLIMIT_DATA)) {
+        return 0;
+    }
+    cpu_set_t allowed; /* It is too small for a machine with more than 1024 cores. */
+    const long cores = sched_getaffinity(0, sizeof allowed, &allowed) == 0
+                           ? CPU_COUNT(&allowed)
+                           : sysconf(_SC_NPROCESSORS_ONLN);
+    return smaller(posix_threads_for("", cores < 1 ? 1 : (uint64_t)cores),
+                   io_descriptors_max() / DESCRIPTORS_PER_THREAD);
+}
