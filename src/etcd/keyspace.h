@@ -2,8 +2,8 @@
  * What a server reads of etcd's keyspace, besides ranges (range.h): revisions, changes and leases.
  * These functions take the map of the state machine (kv_map), and change nothing.
  *
- * Iterators and the slices that they return point into the map, and are valid until the next entry
- * is applied. To go on later, begin a new iterator behind the last result.
+ * Iterators and the slices that they return point into the map, so they must not be kept across an
+ * entry or a turn. To go on later, begin a new iterator behind the last result.
  */
 #ifndef ETCD_KEYSPACE_H
 #define ETCD_KEYSPACE_H

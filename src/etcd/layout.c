@@ -182,17 +182,17 @@ void pair_put(const struct pair *pair, uint32_t field, struct buf *out)
 
 struct slice history_key(struct slice key, int64_t until, struct key_room *room)
 {
-    uint8_t *at = room->bytes;
+    size_t size = 0;
     key = shortened(key);
     for (size_t i = 0; i < key.size; i++) {
-        *at++ = key.data[i];
+        room->bytes[size++] = key.data[i];
         if (key.data[i] == 0) {
-            *at++ = ESCAPE;
+            room->bytes[size++] = ESCAPE;
         }
     }
-    *at++ = 0;
-    at = write_sorted_number(at, (uint64_t)until);
-    return slice_of(room->bytes, (size_t)(at - room->bytes));
+    room->bytes[size++] = 0;
+    const uint8_t *end = write_sorted_number(room->bytes + size, (uint64_t)until);
+    return slice_of(room->bytes, (size_t)(end - room->bytes));
 }
 
 struct slice history_key_read(struct slice stored, struct key_room *room)

@@ -35,7 +35,7 @@ struct etcd_progress {
     enum etcd_error error;
     bool is_done;
     int64_t revision; /* for the header: the newest one at the first step */
-    uint64_t size;    /* of a finished etcd_range_measure */
+    uint64_t size;    /* bytes that were appended or measured so far */
 };
 
 /*

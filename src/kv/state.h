@@ -63,7 +63,7 @@ uint64_t kv_state_digest(const struct kv *kv, uint64_t databases, uint64_t sessi
  * The pieces are one STATE, then the items in the order of their databases and keys, then the
  * sessions. No piece is empty.
  *
- * Format 6 has strings in blocks, and backups and settings of the cluster, in databases behind
+ * Format 6 has strings in blocks, and backups, settings and etcd's keyspace, in databases behind
  * those of clients. Format 5 has libraries of functions, in such a database, and fields of hashes
  * that expire. Format 4 has users, in such a database. Format 3 has none of these. Format 2 has
  * only the first database, only strings, and no data of stored replies. A state is written in the

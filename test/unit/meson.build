@@ -42,6 +42,7 @@ unit_tests = {
     'rdb': {'tests': ['rdb_values'], 'dependencies': rdb},
     'values': {'tests': ['sorted_set', 'string_value'], 'dependencies': values},
     'commands': {'tests': ['geo', 'kv_command', 'kv_pure', 'kv_reply'], 'dependencies': commands},
+    'etcd': {'tests': ['etcd_keyspace', 'etcd_model', 'etcd_sizes'], 'dependencies': kv},
     'kv': {
         'tests': [
             'kv', 'kv_batch', 'kv_call', 'kv_collections', 'kv_compare', 'kv_databases', 'kv_expiry',
@@ -72,7 +73,7 @@ unit_tests = {
     'server': {
         'tests': [
             'client_idle', 'embed', 'node_log', 'node_parts', 'node_stall', 'node_tls', 'replace_lost',
-            'replace_plan', 'reports', 'write_phases',
+            'replace_plan', 'reports', 'write_phases', 'etcd_duties',
         ],
         'dependencies': [client, server, raft, io_sim, openssl],
         'helpers': [certificates, server_cluster],
