@@ -2,6 +2,7 @@
 foreach name, how : {
     'gateway': {'timeout': 120},
     'cluster': {'timeout': 240},
+    'services': {'timeout': 300},
 }
     test(
         'etcd-' + name,
