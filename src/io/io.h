@@ -328,6 +328,9 @@ struct io_send {
     void (*on_done)(struct io_send *send, int64_t result);
     struct iovec parts[IO_SEND_PARTS_MAX]; /* set by the caller; the io may change them */
     size_t part_count;
+    /* Nothing waits for this send, so its success need not end a wait: on_done may come only with
+     * the next event. The caller may clear this later, and must then call io_run without a wait. */
+    bool is_quiet;
 };
 
 /* Sends all parts in order. A stream can have one send in flight. The bytes must stay in place. */

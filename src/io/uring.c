@@ -110,12 +110,33 @@ static int enable(struct uring *uring)
     return 0;
 }
 
+static void take_completion(struct uring *uring, struct io_uring_cqe *cqe)
+{
+    struct uring_request *request = io_uring_cqe_get_data(cqe);
+    int result = cqe->res;
+    unsigned flags = cqe->flags;
+    /* Free the entry first, because the callback may start requests that need the space. */
+    io_uring_cqe_seen(&uring->ring, cqe);
+    complete(uring, request, result, flags);
+}
+
+/* Sends mostly complete while io_submit hands them over. They would end the next wait at once. */
+static void take_quiet_sends(struct uring *uring)
+{
+    struct io_uring_cqe *cqe = NULL;
+    while (io_uring_cq_ready(&uring->ring) > 0 && io_uring_peek_cqe(&uring->ring, &cqe) == 0 &&
+           uring_ends_quiet_send(io_uring_cqe_get_data(cqe), cqe->res)) {
+        take_completion(uring, cqe);
+    }
+}
+
 static int uring_run(struct io *io, uint64_t until_us)
 {
     struct uring *uring = uring_of(io);
     if (!uring->enabled && enable(uring) != 0) {
         return KV_ERR_IO;
     }
+    take_quiet_sends(uring);
     submit_waiting(uring);
     /* Do not wait if requests still need space in the submission queue. */
     if (uring_wait(uring, list_empty(&uring->waiting) ? until_us : 0) != 0) {
@@ -126,12 +147,7 @@ static int uring_run(struct io *io, uint64_t until_us)
         struct io_uring_cqe *cqe = NULL;
         int err = io_uring_peek_cqe(&uring->ring, &cqe);
         CHECK(err == 0);
-        struct uring_request *request = io_uring_cqe_get_data(cqe);
-        int result = cqe->res;
-        unsigned flags = cqe->flags;
-        /* Free the entry first, because the callback may start requests that need the space. */
-        io_uring_cqe_seen(&uring->ring, cqe);
-        complete(uring, request, result, flags);
+        take_completion(uring, cqe);
     }
     return 0;
 }

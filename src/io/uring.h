@@ -90,6 +90,8 @@ int uring_adopt(struct io *io, int fd, struct io_stream **ret_stream);
 void uring_receive_start(struct io *io, struct io_stream *stream, struct io_receive *receive);
 void uring_receive_pause(struct io *io, struct io_stream *stream);
 void uring_send_start(struct io *io, struct io_stream *stream, struct io_send *send);
+/* Whether this is the completion of a whole send that is quiet (struct io_send). */
+bool uring_ends_quiet_send(struct uring_request *request, int result);
 bool uring_stream_is_cut_off(const struct io_stream *stream, uint64_t us);
 int uring_stream_socket(struct io_stream *base);
 void uring_stream_close(struct io *io, struct io_stream *stream, struct io_close *close);

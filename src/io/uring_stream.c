@@ -226,6 +226,16 @@ static void on_sending(struct uring_request *request, int result, unsigned flags
     stream_update(stream);
 }
 
+bool uring_ends_quiet_send(struct uring_request *request, int result)
+{
+    if (request->complete != on_sending) {
+        return false;
+    }
+    const struct uring_stream *stream = CONTAINER_OF(request, struct uring_stream, sending);
+    return stream->send->is_quiet && !stream->closing && stream->message.msg_iovlen == 1 &&
+           result > 0 && (size_t)result == stream->message.msg_iov->iov_len;
+}
+
 void uring_send_start(struct io *io, struct io_stream *base, struct io_send *send)
 {
     struct uring_stream *stream = stream_of(base);

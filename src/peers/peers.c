@@ -293,6 +293,22 @@ void peers_send(struct kvapp_node *node, const struct raft_message *message)
     }
 }
 
+/* The end of a small send needs no turn, unless something waits for it. */
+static void flush_quietly(struct outbound *outbound)
+{
+    enum { QUIET_SIZE_MAX = 16 * 1024 /* far below the limits at which senders hold back */ };
+    struct send_buffer *out = &outbound->out;
+    const size_t size = send_buffer_size(out);
+    if (!out->is_sending) {
+        out->send.is_quiet = outbound->state == OUTBOUND_UP && size <= QUIET_SIZE_MAX &&
+                             out->delay_us == 0 && !outbound->node->config.timing.paced;
+    } else if (out->send.is_quiet && (size > out->in_flight.size || outbound->wants_tls)) {
+        out->send.is_quiet = false;
+        outbound->node->shared.more_work = true;
+    }
+    send_buffer_flush(out);
+}
+
 void peers_flush(struct peers *peers)
 {
     if (peers->join.state == OUTBOUND_HANDSHAKE) {
@@ -305,7 +321,7 @@ void peers_flush(struct peers *peers)
             outbound_switch_to_tls(outbound);
         }
         if (outbound->id != 0 && outbound->state != OUTBOUND_CLOSING) {
-            send_buffer_flush(&outbound->out);
+            flush_quietly(outbound);
         }
         if (outbound->id != 0 && snapshot_outbound->state != OUTBOUND_CLOSING) {
             send_buffer_flush(&snapshot_outbound->out);

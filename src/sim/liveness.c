@@ -110,8 +110,10 @@ static bool is_idle(const struct cluster *cluster, const struct kvapp_node *node
         if (!is_needed(cluster, outbound)) {
             continue;
         }
+        /* The server learns only in its next turn that a quiet send has ended. */
+        const size_t quiet_size = outbound->out.send.is_quiet ? outbound->out.in_flight.size : 0;
         if (outbound->state != OUTBOUND_UP || outbound->pending_count != 0 ||
-            send_buffer_size(&outbound->out) != 0 ||
+            send_buffer_size(&outbound->out) != quiet_size ||
             node->peers->snapshot_sends[i].state != SNAPSHOT_SEND_IDLE) {
             return false;
         }

@@ -7,7 +7,7 @@
  *
  * A process has its next turn at its first timer or when something is ready, whichever comes first.
  * But the last turn must be over, and the process must not be paused. If the ready queue of a
- * host's io is not empty, ready_us says since when.
+ * host's io has more than quiet sends, ready_us says since when.
  */
 #include "io/sim/sim_world.h"
 

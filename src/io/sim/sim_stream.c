@@ -129,7 +129,11 @@ static void send_finish(struct sim_stream *stream, int64_t result)
     CHECK(!stream->send_pending);
     stream->send_pending = true;
     stream->send_result = result;
-    sim_ready(stream->io, &stream->send_ready, on_send_ready);
+    if (result >= 0 && stream->send->is_quiet) {
+        io_ready_push(&stream->io->io, &stream->send_ready, on_send_ready);
+    } else {
+        sim_ready(stream->io, &stream->send_ready, on_send_ready);
+    }
 }
 
 /* Sends as much as the buffer can take. */

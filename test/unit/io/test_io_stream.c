@@ -336,6 +336,33 @@ static void a_send_buffer_sends_all_messages_of_a_turn_together(void **state)
     end_close(&server);
 }
 
+static void a_quiet_send_completes_without_ending_the_wait(void **state)
+{
+    struct world *world = *state;
+    struct end client;
+    struct end server;
+    local_pair(world, &client, &server);
+    turn_for(world, 1);
+    struct counted out = {.sends = 0};
+    send_buffer_init(&out.buffer, world->io, 0, count_send);
+    out.buffer.stream = client.stream;
+    out.buffer.send.is_quiet = true;
+    put_message(&out, "quiet");
+    send_buffer_flush(&out.buffer);
+    io_submit(world->io);
+    const uint64_t until_us = io_now_us(world->io) + 20 * 1000;
+    assert_int_equal(io_run(world->io, until_us), 0);
+    if (strcmp(io_backend_name(world->io), "io_uring") == 0) {
+        assert_true(io_now_us(world->io) >= until_us);
+    }
+    wait_for_sends(world, &out, 1);
+    end_receive(&server);
+    receive_bytes(&server, 5);
+    send_buffer_done(&out.buffer);
+    end_close(&client);
+    end_close(&server);
+}
+
 static void a_send_buffer_sends_shared_bytes_between_its_own(void **state)
 {
     struct world *world = *state;
@@ -660,6 +687,7 @@ int main(void)
         cmocka_unit_test(an_echo_returns_a_randomly_split_stream),
         cmocka_unit_test(parts_are_sent_in_order),
         cmocka_unit_test(a_send_buffer_sends_all_messages_of_a_turn_together),
+        cmocka_unit_test(a_quiet_send_completes_without_ending_the_wait),
         cmocka_unit_test(a_send_buffer_sends_shared_bytes_between_its_own),
         cmocka_unit_test(a_send_buffer_delays_each_message),
         kernel_unit_test(lost_packets_are_sent_again_soon_if_requested),
