@@ -2,6 +2,7 @@
 
 #include "base/memory.h"
 #include "base/mutation.h"
+#include "commands/string/bitmap.h"
 #include "node/node.h"
 
 #include <inttypes.h>
@@ -388,4 +389,28 @@ void memory_limit_refuse(struct memory_limit *limit, const struct request *reque
         .is_out_of_memory = true,
     };
     request_finish(request, &result);
+}
+
+bool memory_limit_rejects_growth(struct memory_limit *limit, const struct request *request,
+                                 struct slice write)
+{
+    const struct kv *kv = limit->machine->kv;
+    const uint64_t growth = bitop_growth(kv_map(kv), write);
+    if (growth == 0 || growth <= minus(limit->nearest.memory.state_max, kv_memory(kv))) {
+        return false;
+    }
+    if (growth == UINT64_MAX) {
+        request_fail(request, KV_ERR_BUSY, NULL);
+        return true;
+    }
+    char cause[120];
+    char size[SIZE_TEXT];
+    char sentence[200];
+    put_cause(&limit->nearest, kv_memory(kv), cause, sizeof cause);
+    (void)snprintf(sentence, sizeof sentence, "the result needs %s, and %s",
+                   size_text(growth, size), cause);
+    const struct result result = {
+        .reply.status = KV_ERR_FULL, .sentence = sentence, .is_out_of_memory = true};
+    request_finish(request, &result);
+    return true;
 }

@@ -133,6 +133,11 @@ enum memory_left memory_limit_look(const struct memory_limit *limit, uint64_t *r
  * server could otherwise be killed. --memory-max is no such limit. */
 bool memory_limit_is_exhausted(const struct memory_limit *limit);
 
+/* Leader: rejects a write whose result is too large for the memory that is left, and returns true.
+ */
+bool memory_limit_rejects_growth(struct memory_limit *limit, const struct request *request,
+                                 struct slice write);
+
 /* Rejects a put because memory_limit_is_reached. */
 void memory_limit_refuse(struct memory_limit *limit, const struct request *request);
 

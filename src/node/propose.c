@@ -178,6 +178,7 @@ static bool needs_no_entry(struct kvapp_node *node, const struct request *reques
         return true;
     }
     return disk_full_rejects(&node->disk_full, request, command) ||
+           memory_limit_rejects_growth(&node->memory, request, command) ||
            wait_queue_answers(&node->waits.queue, request, command);
 }
 

@@ -224,9 +224,7 @@ void state_machine_end(struct state_machine *machine)
 
 void state_machine_end_loans(struct state_machine *machine)
 {
-    if (machine->loans.next_number != machine->first_loan) {
-        loans_end(&machine->loans, machine->first_loan, UINT64_MAX);
-    }
+    loans_end_from(&machine->loans, machine->first_loan);
 }
 
 bool state_machine_lacks_memory(const struct state_machine *machine)

@@ -35,6 +35,7 @@ void reply_text(const struct reply *reply, struct buf *out)
 {
     text_put_signed(out, "status", reply->status);
     NUMBER(reply, more);
+    text_put_number(out, "loan", reply->is_loan);
     NUMBER(reply, revision);
     NUMBER(reply, count);
     BYTES(reply, data);

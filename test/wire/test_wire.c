@@ -735,6 +735,26 @@ static void memberships_that_cannot_be_are_malformed(void **state)
     }
 }
 
+static void a_question_for_a_loan_that_is_cut_or_asks_too_much_is_malformed(void **state)
+{
+    (void)state;
+    struct loan_question question = {.number = 7, .last = 9, .offset = 3, .size = LOAN_PIECE_MAX};
+    struct loan_question decoded = {0};
+    struct buf bytes = {0};
+    loan_question_encode(&question, &bytes);
+    assert_int_equal(loan_question_decode(buf_slice(&bytes), &decoded), 0);
+    assert_memory_equal(&decoded, &question, sizeof question);
+    for (size_t size = 0; size < bytes.size; size++) {
+        assert_int_equal(loan_question_decode(slice_of(bytes.data, size), &decoded),
+                         KV_ERR_MALFORMED);
+    }
+    buf_clear(&bytes);
+    question.size++;
+    loan_question_encode(&question, &bytes);
+    assert_int_equal(loan_question_decode(buf_slice(&bytes), &decoded), KV_ERR_MALFORMED);
+    buf_done(&bytes);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -761,6 +781,7 @@ int main(void)
         cmocka_unit_test(raft_messages_that_contradict_themselves_are_malformed),
         cmocka_unit_test(reads_that_contradict_themselves_are_malformed),
         cmocka_unit_test(runs_that_do_not_add_up_are_malformed),
+        cmocka_unit_test(a_question_for_a_loan_that_is_cut_or_asks_too_much_is_malformed),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

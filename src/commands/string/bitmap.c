@@ -330,6 +330,8 @@ static void execute_bitpos(struct store *store, struct reader *arguments, struct
 
 /* ---- BITOP ---- */
 
+enum { BITOP_NUMBER = 2002 };
+
 enum bit_operation {
     BITS_AND,
     BITS_OR,
@@ -469,6 +471,62 @@ static void execute_bitop(struct store *store, struct reader *arguments, struct 
     free(sources.strings);
 }
 
+static uint64_t growth_of_command(const struct map *map, struct slice bytes)
+{
+    struct command call;
+    if (bytes.data[0] != OPERATION_CALL || command_decode(bytes, &call) != 0 ||
+        call.number != BITOP_NUMBER) {
+        return 0;
+    }
+    if (map == NULL || call.database >= map->database_count) {
+        return map == NULL ? UINT64_MAX : 0;
+    }
+    struct reader arguments = reader_of(call.arguments);
+    const bool fills_gaps = slice_is_word(reader_sized(&arguments), "not");
+    uint64_t size = 0;
+    uint64_t stored = 0;
+    for ((void)reader_sized(&arguments); arguments.left > 0;) {
+        struct item room;
+        const struct item *item =
+            items_get(&map->databases[call.database].items, reader_sized(&arguments), &room);
+        if (item != NULL && item->type == TYPE_LARGE_STRING) {
+            const struct string_value string = string_value_of(item);
+            size = string.size > size ? string.size : size;
+            stored += string.blocks.memory;
+        }
+    }
+    return fills_gaps || size < stored ? size : stored;
+}
+
+static bool has_large_strings(const struct map *map)
+{
+    uint64_t count = 0;
+    for (unsigned i = 0; i < map->database_count; i++) {
+        count += map->databases[i].large_strings;
+    }
+    return count > 0;
+}
+
+uint64_t bitop_growth(const struct map *map, struct slice write)
+{
+    const unsigned operation = write.data[0];
+    if ((operation != OPERATION_CALL && operation != OPERATION_BATCH) ||
+        (map != NULL && !has_large_strings(map))) {
+        return 0;
+    }
+    struct command batch;
+    if (operation == OPERATION_CALL || command_decode(write, &batch) != 0) {
+        return growth_of_command(map, write);
+    }
+    /* The work budget lets a batch make no more than its largest result, and a few megabytes. */
+    uint64_t most = 0;
+    for (struct reader commands = reader_of(batch.commands); commands.left > 0;) {
+        const uint64_t growth = growth_of_command(map, reader_sized(&commands));
+        most = growth > most ? growth : most;
+    }
+    return most;
+}
+
 /* ---- rows ---- */
 
 static const struct command_row rows[] = {
@@ -484,7 +542,7 @@ static const struct command_row rows[] = {
      .syntax = "key [start:integer end:integer [BYTE | BIT]]",
      .execute = execute_bitcount},
     {.name = "bitop",
-     .number = 2002,
+     .number = BITOP_NUMBER,
      .level = 6,
      .arity = -4,
      .flags = ROW_WRITES | ROW_DENYOOM,

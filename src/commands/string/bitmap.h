@@ -1,4 +1,4 @@
-/* What bitmap.c and bitfield.c share. */
+/* What others need to know of the commands for bits. */
 #ifndef COMMANDS_BITMAP_H
 #define COMMANDS_BITMAP_H
 
@@ -12,5 +12,12 @@ static inline int64_t bitmap_size_max(const struct store *store)
     const bool is_old = (store->row->flags & ROW_WRITES) != 0 && !store->is_newer;
     return is_old ? VALUE_SIZE_MAX : STRING_SIZE_MAX;
 }
+
+/*
+ * BITOP is the one write that a few bytes let allocate hundreds of megabytes. Returns how much
+ * memory the large results of an encoded write or batch will take. `map` is NULL while the keys
+ * cannot be read; then the result is UINT64_MAX if there is any BITOP.
+ */
+uint64_t bitop_growth(const struct map *map, struct slice write);
 
 #endif

@@ -14,7 +14,7 @@ enum {
 
 struct lent {
     struct list link;
-    uint64_t number;
+    struct hash_node by_number; /* The hash is the number. */
     unsigned unused_seconds;
     struct string_value string;
     size_t from;
@@ -55,6 +55,7 @@ static struct lent *lent_of(struct list *link)
 static void end(struct loans *loans, struct lent *lent)
 {
     list_remove(&lent->link);
+    hash_table_remove(&loans->numbers, &lent->by_number);
     string_value_drop(&lent->string, &loans->garbage);
     free(lent);
 }
@@ -68,7 +69,8 @@ void loans_init(struct loans *loans)
 void loans_done(struct loans *loans)
 {
     size_t nodes = SIZE_MAX;
-    loans_end(loans, 0, UINT64_MAX);
+    loans_end_from(loans, 0);
+    hash_table_done(&loans->numbers);
     (void)elements_free_step(&loans->garbage, &nodes);
 }
 
@@ -80,20 +82,17 @@ struct loan loans_add(struct loans *loans, const struct string_value *string, si
     }
     struct lent *lent = memory_new(1, sizeof *lent);
     *lent = (struct lent){.string = string_value_copy(string), .from = from, .size = size};
-    lent->number = loans->next_number++;
+    const uint64_t number = loans->next_number++;
+    hash_table_insert(&loans->numbers, &lent->by_number, number);
     list_init(&lent->link);
     list_push(&loans->lent, &lent->link);
-    return (struct loan){.server = loans->server, .number = lent->number, .size = (uint32_t)size};
+    return (struct loan){.server = loans->server, .number = number, .size = (uint32_t)size};
 }
 
-static struct lent *find(struct loans *loans, uint64_t number)
+static struct lent *find(const struct loans *loans, uint64_t number)
 {
-    for (struct list *at = loans->lent.next; at != &loans->lent; at = at->next) {
-        if (lent_of(at)->number == number) {
-            return lent_of(at);
-        }
-    }
-    return NULL;
+    struct hash_node *found = hash_table_find(&loans->numbers, number);
+    return found == NULL ? NULL : CONTAINER_OF(found, struct lent, by_number);
 }
 
 bool loans_read(struct loans *loans, uint64_t number, size_t offset, size_t size, struct buf *out)
@@ -118,21 +117,28 @@ bool loans_read(struct loans *loans, uint64_t number, size_t offset, size_t size
 
 void loans_renew(struct loans *loans, uint64_t first, uint64_t last)
 {
-    for (struct list *at = loans->lent.next; at != &loans->lent; at = at->next) {
-        if (lent_of(at)->number >= first && lent_of(at)->number <= last) {
-            lent_of(at)->unused_seconds = 0;
-        }
+    struct lent *lent = find(loans, first);
+    for (struct list *at = lent == NULL ? &loans->lent : &lent->link;
+         at != &loans->lent && lent_of(at)->by_number.hash <= last; at = at->next) {
+        lent_of(at)->unused_seconds = 0;
     }
 }
 
-void loans_end(struct loans *loans, uint64_t first, uint64_t last)
+void loans_end(struct loans *loans, const struct loan *loan)
 {
-    for (struct list *at = loans->lent.next; at != &loans->lent;) {
+    struct lent *lent = loan->server == loans->server ? find(loans, loan->number) : NULL;
+    if (lent != NULL) {
+        end(loans, lent);
+    }
+}
+
+void loans_end_from(struct loans *loans, uint64_t first)
+{
+    for (struct list *at = loans->lent.prev;
+         at != &loans->lent && lent_of(at)->by_number.hash >= first;) {
         struct lent *lent = lent_of(at);
-        at = at->next;
-        if (lent->number >= first && lent->number <= last) {
-            end(loans, lent);
-        }
+        at = at->prev;
+        end(loans, lent);
     }
 }
 

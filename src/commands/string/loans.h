@@ -12,6 +12,7 @@
 #ifndef COMMANDS_LOANS_H
 #define COMMANDS_LOANS_H
 
+#include "base/hash_table.h"
 #include "base/list.h"
 #include "values/string_value.h"
 
@@ -39,6 +40,7 @@ struct loans {
     uint64_t server;
     uint64_t next_number;
     struct list lent; /* in the order of their numbers */
+    struct hash_table numbers;
     uint64_t aged_ms; /* when they last became a second older */
     struct elements_garbage garbage;
 };
@@ -54,9 +56,13 @@ struct loan loans_add(struct loans *loans, const struct string_value *string, si
  * not have these bytes. Takes NULL for `loans`. */
 bool loans_read(struct loans *loans, uint64_t number, size_t offset, size_t size, struct buf *out);
 
-/* These renew and end the loans with the numbers from `first` to `last`. */
+/* Renews the loans with the numbers from `first` to `last`, unless the first one has ended. */
 void loans_renew(struct loans *loans, uint64_t first, uint64_t last);
-void loans_end(struct loans *loans, uint64_t first, uint64_t last);
+
+/* Ends a loan that nobody will read. That of another server has to end by itself. */
+void loans_end(struct loans *loans, const struct loan *loan);
+/* Ends all loans from this number on. */
+void loans_end_from(struct loans *loans, uint64_t first);
 
 /* Call it once a turn: ends unused loans, and frees some blocks. Returns false if more are left. */
 bool loans_step(struct loans *loans, uint64_t now_ms);

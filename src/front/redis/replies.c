@@ -200,7 +200,7 @@ static void put_batch(struct client_connection *connection, struct writing *writ
         count_request(writing, request, out, begin);
         if (request->is_silent) {
             out->size = begin;
-            writing->gaps.size = gaps_size;
+            large_replies_drop(node, &writing->gaps, gaps_size);
         }
     }
     add_counted(writing);

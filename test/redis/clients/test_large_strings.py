@@ -214,6 +214,17 @@ def a_client_is_disconnected_if_the_rest_of_its_reply_dies_with_the_leader(env):
             pass
 
 
+@case()
+def gaps_need_no_memory_and_a_result_that_does_not_fit_is_refused(env):
+    cluster = env.cluster(arguments=["--memory-max", "400M"])
+    with connect(cluster.followers()[0]) as connection:
+        answers = connection.pipeline([("SETBIT", "k", 2 ** 32 - 1, 1), ("BITOP", "NOT", "n", "k"),
+                                       ("BITOP", "OR", "o", "k", "k"), ("BITPOS", "o", 1)])
+        expect(answers[1].startswith(b"OOM") and b"the result needs 512" in answers[1], "NOT",
+               answers)
+        expect_equal(answers[2:], [512 * MIB, 2 ** 32 - 1], "OR")
+
+
 @case(timeout=120)
 def dump_export_backup_restore_and_the_native_client_carry_large_strings(env):
     cluster = env.cluster(size=1)

@@ -94,20 +94,22 @@ void large_replies_add(struct client_connection *connection, struct slice gaps)
     node->shared.more_work = true;
 }
 
-/* Forgets the gaps of a connection. Loans of another server end by themselves. */
+void large_replies_drop(struct kvapp_node *node, struct buf *gaps, size_t kept_size)
+{
+    for (; gaps->size > kept_size; gaps->size -= sizeof(struct reply_gap)) {
+        struct reply_gap gap;
+        memcpy(&gap, gaps->data + gaps->size - sizeof gap, sizeof gap);
+        loans_end(&node->machine.loans, &gap.loan);
+    }
+}
+
 static void forget(struct client_connection *connection)
 {
     struct large_reply *reply = redis_of(connection)->large_reply;
-    struct loans *loans = &connection->node->machine.loans;
     if (reply == NULL) {
         return;
     }
-    for (size_t i = reply->filled; i < gap_count(reply); i++) {
-        const struct loan loan = gap_at(reply, i).loan;
-        if (loan.server == loans->server) {
-            loans_end(loans, loan.number, loan.number);
-        }
-    }
+    large_replies_drop(connection->node, &reply->gaps, reply->filled * sizeof(struct reply_gap));
     list_remove(&reply->link);
     buf_done(&reply->gaps);
     free(reply);
