@@ -430,7 +430,17 @@ static bool match(struct matching *matching, struct slice bytes, const struct re
     if (inside && !matching->guarded) {
         return false;
     }
-    if (matching->place >= pipeline->command_count || !fits(pipeline, wanted, bytes)) {
+    /* Whether a server adds this option depends on the cluster's feature level. */
+    struct buf plain = {0};
+    if ((command.options & OPTION_LARGE) != 0) {
+        command.options &= ~(uint32_t)OPTION_LARGE;
+        command_encode(&command, &plain);
+        bytes = buf_slice(&plain);
+    }
+    const bool is_wanted =
+        matching->place < pipeline->command_count && fits(pipeline, wanted, bytes);
+    buf_done(&plain);
+    if (!is_wanted) {
         return false;
     }
     matching->place++;
