@@ -7,6 +7,7 @@
  */
 #include "cli/options/options_internal.h"
 
+#include "base/edit_distance.h"
 #include "cli/options/config_file.h"
 #include "cli/options/config_text.h"
 
@@ -137,9 +138,14 @@ const struct option *options_mistyped_variable(struct slice name, unsigned owner
         return NULL;
     }
     option = option_nearest(slice_of(typed, size), owners, has_variable);
-    /* Only a name of about the same length is a mistyped one: KVAPP_DATA may be anything. */
-    const size_t known = option == NULL ? 0 : strlen(option->name);
-    return option != NULL && known <= size + 1 && size <= known + 1 ? option : NULL;
+    if (option == NULL) {
+        return NULL;
+    }
+    /* Only a very similar name is a mistyped one: KVAPP_DATA or KVAPP_TEST_PORT may be anything. */
+    const struct slice known = slice_of_string(option->name);
+    const size_t distance = edit_distance(slice_of(typed, size), known);
+    const bool is_similar = distance <= 2 || distance <= size / 4;
+    return is_similar && known.size <= size + 1 && size <= known.size + 1 ? option : NULL;
 }
 
 void options_done(struct options *options)
