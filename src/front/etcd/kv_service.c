@@ -52,14 +52,20 @@ static struct etcd_progress read_piece(struct etcd_call *call, struct slice *ret
 
 static void continue_or_finish(struct etcd_call *call, bool is_done, etcd_on_reply *step)
 {
-    struct range_call *state = call->state;
     if (is_done) {
         etcd_call_finish(call, CALL_OK, NULL);
-    } else if (etcd_call_has_room(call)) {
-        etcd_await_turn(call, 0, step);
     } else {
-        state->on_room = step;
+        etcd_await_turn(call, 0, step);
     }
+}
+
+/* A step asks right before it reads, since other calls of the connection may have taken the room.
+ */
+static bool waits_for_room(struct etcd_call *call, etcd_on_reply *step)
+{
+    struct range_call *state = call->state;
+    state->on_room = etcd_call_has_room(call) ? NULL : step;
+    return state->on_room != NULL;
 }
 
 static void on_range_room(struct etcd_call *call)
@@ -74,6 +80,9 @@ static void on_range_room(struct etcd_call *call)
 static void send_rest(struct etcd_call *call, const struct reply *reply)
 {
     (void)reply;
+    if (waits_for_room(call, send_rest)) {
+        return;
+    }
     struct slice piece;
     const struct etcd_progress progress = read_piece(call, &piece);
     if (!has_failed(call, progress)) {
@@ -104,6 +113,9 @@ static void measure(struct etcd_call *call, const struct reply *reply)
 static void send_first(struct etcd_call *call, const struct reply *reply)
 {
     (void)reply;
+    if (waits_for_room(call, send_first)) {
+        return;
+    }
     struct range_call *state = call->state;
     struct slice piece;
     const struct etcd_progress progress = read_piece(call, &piece);
@@ -114,13 +126,16 @@ static void send_first(struct etcd_call *call, const struct reply *reply)
         etcd_respond(call, progress.revision, piece);
     } else {
         buf_append_slice(&state->first, piece);
-        etcd_await_turn(call, 0, measure);
+        measure(call, NULL);
     }
 }
 
 static void stream_piece(struct etcd_call *call, const struct reply *reply)
 {
     (void)reply;
+    if (waits_for_room(call, stream_piece)) {
+        return;
+    }
     struct slice piece;
     const struct etcd_progress progress = read_piece(call, &piece);
     if (etcd_fail(call, progress.error)) {

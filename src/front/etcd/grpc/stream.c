@@ -29,6 +29,9 @@ enum {
     CONNECTION_UNSENT = 4 * MIB,
     CONNECTION_UNSENT_MAX = 64 * MIB,
     ALL_UNSENT = 256 * MIB,
+    /* The response to a transaction comes whole, whether there is room or not. Beyond this on a
+     * connection, one of more than STREAM_UNSENT bytes is dropped. */
+    CONNECTION_OVERFLOW = 256 * MIB,
     /* Bytes of a connection's messages that were not handed to their calls yet. Above KEPT, the
      * client may go on with one message at a time. Above KEPT_MAX, calls are refused. */
     KEPT = 8 * MIB,
@@ -245,6 +248,12 @@ static void send_begin(void *context, size_t size)
 {
     struct grpc_stream *stream = context;
     CHECK(stream->message_left == 0);
+    if (size > STREAM_UNSENT && stream->streams->unsent > CONNECTION_OVERFLOW) {
+        etcd_call_finish(stream->call, CALL_UNAVAILABLE,
+                         "the response was dropped, since the client has not read 256 MiB of "
+                         "others; the call may have had its effect");
+        return;
+    }
     stream->message_size = GRPC_PREFIX_SIZE + size;
     stream->message_left = size;
     (void)buf_reserve(&stream->out, size < STREAM_UNSENT ? stream->message_size : STREAM_UNSENT);
