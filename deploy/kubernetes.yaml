@@ -1,5 +1,5 @@
 # Made from deploy/chart by ./dev manifests. docs/KUBERNETES.md explains both.
-# Checksum of the chart: f84f74528c9828432cf94880abfdebb5cc993e42a580edf4db3c7b128d2cf68c
+# Checksum of the chart: 7aca4d9e8b0f0eb1b8682ff1a7e9ecf55f4191427f7352e9a66c75b00261ce9a
 ---
 # Source: kvapp/templates/servers.yaml
 apiVersion: policy/v1

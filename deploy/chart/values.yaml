@@ -27,7 +27,8 @@ resources:
 # their limits are one processor and 256Mi.
 clientResources: {}
 
-# More options of `kvapp server`, such as {log-format: json, snapshot-rate: 128M}
+# More options of `kvapp server`, such as {log-format: json, snapshot-rate: 128M}. With
+# {etcd-port: 2379}, the service for clients also has that port.
 options: {}
 
 tls:

@@ -20,7 +20,8 @@ spec:
         - podSelector:
             matchLabels:
               {{- include "kvapp.selector" (list . "") | nindent 14 }}
-    - ports: [{port: 9080}]
+    {{- $etcd := get (include "kvapp.options" . | fromYaml) "etcd-port" | int }}
+    - ports: [{port: 9080}{{ if $etcd }}, {port: {{ $etcd }}}{{ end }}]
       from: {{ $policy.clients | default (list (dict "podSelector" dict)) | toJson }}
     - ports: [{port: 10080}]
       from: {{ $policy.http | default (list (dict "namespaceSelector" dict)) | toJson }}

@@ -34,4 +34,8 @@ spec:
   {{- $_ := set $spec "ports" (list
         (dict "name" "redis" "port" 6379 "targetPort" "client" "appProtocol" "tcp")
         (dict "name" "client" "port" 9080 "targetPort" "client" "appProtocol" "tcp")) }}
+  {{- with get (include "kvapp.options" . | fromYaml) "etcd-port" | int }}
+  {{- $_ := set $spec "ports" (append $spec.ports
+        (dict "name" "etcd" "port" . "targetPort" . "appProtocol" "tcp")) }}
+  {{- end }}
   {{- mergeOverwrite $spec ($service.spec | default dict) | toYaml | nindent 2 }}
