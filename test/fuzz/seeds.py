@@ -71,11 +71,29 @@ def rdb():
     yield b"\x16\x02\x01a\x01b" + b"\xff" * 8 + b"\x01c\x01d\x00\x00\x01" + bytes(5)
 
 
+def grpc():
+    """Bodies with several messages, and timeouts."""
+    yield b"\0\0\0\0\6\x0a\1a\x12\1b" + bytes(5) + b"\0\0\0\0\2\x1a\0\1\0\0\0\1x"
+    yield b"99999999H"
+    yield b"250m"
+
+
+def gateway():
+    """The place of a path in src/front/etcd/gateway/schema.c, then a request or a response."""
+    yield b'\0{"key":"YQ==","rangeEnd":"-_8","limit":"-5","sort_order":"DESCEND","x":[{},null]}'
+    yield (b'\3{"compare":[{"target":2,"mod_revision":1e3}],"failure":[{"request_txn":'
+           b'{"success":[{"request_put":{"key":"YQ","prev_kv":true}}]}}]}')
+    yield b'\5 {"create_request":{"filters":["NOPUT",1]}}\n'
+    yield b'\x0e{"peerURLs":["a\\u00e9\\ud83d\\ude00\\"}",""]}'
+    yield b"\3\x0a\2\x18\7\x10\1\x1a\x0b\x22\x09\x1a\7\x0a\5\x12\3\x0a\1a"
+    yield b"\1" + b"2;x\r\n{}\r\n0\r\nName: value\r\n\r\n"
+
+
 def write(target, folder):
     """Writes one file for each input."""
     os.makedirs(folder, exist_ok=True)
     seeds = {"fuzz_config": config, "fuzz_http": http, "fuzz_native": native, "fuzz_resp": resp,
-             "fuzz_rdb": rdb}
+             "fuzz_rdb": rdb, "fuzz_grpc": grpc, "fuzz_gateway": gateway}
     for seed in seeds[target]():
         with open(os.path.join(folder, hashlib.sha1(seed).hexdigest()), "wb") as file:
             file.write(seed)

@@ -69,7 +69,7 @@ unit_tests = {
         'dependencies': node,
     },
     'pages': {'tests': ['pages'], 'dependencies': pages},
-    'front': {'tests': ['metrics_text'], 'dependencies': front},
+    'front': {'tests': ['framing', 'gateway_json', 'metrics_text'], 'dependencies': [front, front_etcd]},
     'server': {
         'tests': [
             'client_idle', 'embed', 'node_log', 'node_parts', 'node_stall', 'node_tls', 'replace_lost',

@@ -253,7 +253,7 @@ static bool parse_scalar(const struct schema_field *field, struct slice text, ui
             return true;
         }
     }
-    return parse_number(text, field->type == FIELD_INT64, ret_value);
+    return parse_number(text, field->type == FIELD_INT64 || field->type == FIELD_ENUM, ret_value);
 }
 
 static bool is_numeric(const struct schema_field *field)
