@@ -166,6 +166,8 @@ KVAPP_PUBLIC bool kvapp_reply_next(const struct kvapp_reply *reply, bool is_scan
  * changes during each of three attempts, the status is KV_ERR_REPLY_TOO_LARGE. */
 KVAPP_PUBLIC int kvapp_get(struct kvapp_client *client, const void *key, size_t key_size,
                            struct kvapp_reply *ret_reply);
+/* The waiting calls that put or append take values of up to 512 MiB, and send those above 1 MiB in
+ * parts. Batches and submitted commands take up to 1 MiB. */
 KVAPP_PUBLIC int kvapp_put(struct kvapp_client *client, const void *key, size_t key_size,
                            const void *value, size_t value_size, struct kvapp_reply *ret_reply);
 /* Puts the value if the key's modify revision is `expected`. 0: if the key does not exist. */

@@ -60,7 +60,9 @@ extern "C" {
     X(RESULT_GONE, -41, "key-value",                                                               \
       "the write was applied, but its result is not stored any more")                              \
     X(LOGIN, -42, "access", "the user's name or password is wrong, or missing")                    \
-    X(FORBIDDEN, -43, "access", "the user has no permission for this")
+    X(FORBIDDEN, -43, "access", "the user has no permission for this")                             \
+    X(UPLOAD_GONE, -44, "key-value",                                                               \
+      "nothing was written, since the parts of a large request expired: send it again")
 
 enum kv_err {
 #define KV_ERR_ENUM(code, number, kind, sentence) KV_ERR_##code = (number),

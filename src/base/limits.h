@@ -24,6 +24,7 @@ enum {
     DELETE_LIMIT_MAX = 10000,            /* keys that one delete-range command removes */
     DATABASES = 16,                      /* databases that Redis's clients can select */
     BATCH_COUNT_MAX = 16384,             /* commands in one command batch */
+    LARGE_BATCH_COUNT_MAX = 1024 * 1024, /* the same if it is logged in parts */
     SERIES_SIZE_MAX = 16 * 1024 * 1024,  /* bytes of the command batches that are applied as one */
     SERIES_COUNT_MAX = 64,               /* their number */
     PATTERN_SIZE_MAX = 4096,             /* bytes of a pattern for keys */
@@ -38,6 +39,7 @@ enum {
 STATIC_CHECK(COMMAND_SIZE_MAX > VALUE_SIZE_MAX + 2 * KEY_SIZE_MAX + 256, "a put fits an entry");
 STATIC_CHECK(REPLY_SIZE_MAX > VALUE_SIZE_MAX, "every value fits a reply");
 STATIC_CHECK(REPLY_SIZE_MAX > BATCH_COUNT_MAX * 64, "every batch has room for its empty replies");
+STATIC_CHECK(LOCAL_REPLY_SIZE_MAX >= LARGE_BATCH_COUNT_MAX * 64, "and so has a large one");
 STATIC_CHECK(APPEND_SIZE_MAX > COMMAND_SIZE_MAX + ANSWER_SIZE_MAX + LOGGED_MESSAGES_SIZE_MAX + 64,
              "an entry fits an append");
 STATIC_CHECK(FRAME_SIZE_MAX >= APPEND_SIZE_MAX + 4096, "an append fits a frame");

@@ -224,7 +224,7 @@ static enum exit_status run_with_input(struct cli *cli, const struct options *op
     size_t size = 1;
     /* Stop reading when the input is too large for a value. The command then fails anyway. */
     interrupt_release();
-    while (size > 0 && input.size <= VALUE_SIZE_MAX) {
+    while (size > 0 && input.size <= (has_lines ? VALUE_SIZE_MAX : STRING_SIZE_MAX)) {
         size = fread(buf_reserve(&input, READ_SIZE), 1, READ_SIZE, stdin);
         input.size += size;
     }

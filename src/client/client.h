@@ -106,6 +106,10 @@ void client_explain_loop(struct kvapp_client *client);
 int client_call(struct kvapp_client *client, const struct command *command,
                 const struct admin_request *admin, struct kvapp_reply *ret_reply);
 
+/* Does that for a command whose value is larger than VALUE_SIZE_MAX: upload.c. */
+int client_upload(struct kvapp_client *client, const struct command *command,
+                  struct kvapp_reply *ret_reply);
+
 /* Takes the data of the last reply out of the client. The arguments of the next call may point to
  * them, for example to put a value under another key, so the caller frees them after that call. */
 struct buf client_take_last_reply(struct kvapp_client *client);

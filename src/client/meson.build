@@ -3,7 +3,7 @@ client_lib = static_library(
     'access.c', 'activity.c', 'admin.c', 'backup.c', 'calls.c', 'client.c', 'config.c',
     'connection.c', 'endpoints.c', 'login.c', 'loop.c', 'replies.c',
     'requests.c', 'route.c', 'send.c', 'session.c', 'status.c', 'timeouts.c',
-    'trace.c', 'values.c', 'words.c',
+    'trace.c', 'upload.c', 'values.c', 'words.c',
     include_directories: inc,
     dependencies: [base, commands, wire, io],
 )

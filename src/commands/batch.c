@@ -20,6 +20,7 @@
 #include "base/limits.h"
 #include "commands/fork_notes.h"
 #include "commands/operations.h"
+#include "commands/string/uploads.h"
 
 /* bytes of an encoded reply without data, and of the u32 size before it */
 enum { EMPTY_REPLY_SIZE = 4 + 28 };
@@ -118,6 +119,11 @@ void batch_execute(struct store *store, const struct command *batch, struct repl
         reply->status = KV_ERR_REPLY_TOO_LARGE;
         return;
     }
+    if ((batch->options & OPTION_UPLOADED) != 0 &&
+        !uploads_are_complete(&store->map, batch->commands)) {
+        reply->status = KV_ERR_UPLOAD_GONE;
+        return;
+    }
     buf_clear(&store->replies);
     buf_shrink(&store->replies, FRAME_SIZE_MAX);
     struct reader commands = reader_of(batch->commands);
@@ -125,7 +131,8 @@ void batch_execute(struct store *store, const struct command *batch, struct repl
     struct tally tally = {0};
     struct buf *replies = batch->session == 0 ? &store->replies : NULL;
     const bool is_alone = left == 1;
-    store->work.shared = is_alone && store->notes == NULL ? UINT64_MAX : WORK_SHARED_MAX;
+    const bool has_no_budget = (is_alone && store->notes == NULL) || store->is_joined;
+    store->work.shared = has_no_budget ? UINT64_MAX : WORK_SHARED_MAX;
     for (const uint8_t *from = commands.at; command_next(&commands, &command); from = commands.at) {
         struct reply one = {0};
         store->room = room - store->replies.size - left * EMPTY_REPLY_SIZE;

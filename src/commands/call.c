@@ -3,6 +3,7 @@
 #include "access/user.h"
 #include "base/limits.h"
 #include "base/number.h"
+#include "commands/dump/load.h"
 #include "commands/operations.h"
 #include "commands/reply_value.h"
 #include "etcd/calls.h"
@@ -316,7 +317,37 @@ void command_with_key(const struct command *call, size_t place, struct buf *out)
 
 /* ---- checking ---- */
 
-int call_check(const struct command *call)
+enum { PIECE_SIZE_MAX = COMMAND_SIZE_MAX - 1024 }; /* leaves room for the other parts of a call */
+
+/* Whether the arguments of a call are a key, words, and values of strings. */
+static bool has_only_strings(const struct command_row *row, struct reader arguments)
+{
+    return row->value_at != 0 || (row->number == LOAD_NUMBER && load_is_string(arguments));
+}
+
+/*
+ * Whether a call that is larger than a log entry stores nothing in one piece that is so large, too.
+ * No snapshot could hold that. Such pieces are a field with its value, an entry of a stream, a user
+ * and a library. A call that waits must fit a message to the leader.
+ */
+static bool stores_small_pieces(const struct command_row *row, struct reader arguments)
+{
+    if ((row->flags & (ROW_BLOCKING | ROW_HAS_RULES | ROW_HAS_LIBRARY)) != 0 ||
+        row->number == LOAD_NUMBER || strcmp(row->group, "stream") == 0) {
+        return false;
+    }
+    size_t before = 0;
+    for (const bool has_pairs = strcmp(row->group, "hash") == 0; has_pairs && arguments.left > 0;) {
+        const size_t size = reader_sized(&arguments).size;
+        if (before + size > PIECE_SIZE_MAX) {
+            return false;
+        }
+        before = size;
+    }
+    return true;
+}
+
+int call_check(const struct command *call, bool is_large)
 {
     const struct command_row *row = call_row(call->number);
     if (row == NULL) {
@@ -330,12 +361,19 @@ int call_check(const struct command *call)
     if (count == 0) {
         return KV_ERR_MALFORMED;
     }
-    if (!command_row_fits_arity(row, count)) {
+    if (!command_row_fits_arity(row, count) ||
+        ((call->options & OPTION_UPLOADED) != 0 && row->value_at == 0)) {
         return KV_ERR_INVALID;
     }
     if (etcd_is_call(call)) {
         const bool fits = call->arguments.size <= sizeof(uint32_t) + ETCD_REQUEST_SIZE_MAX;
         return fits && call->session == 0 ? 0 : KV_ERR_INVALID;
+    }
+    const bool has_large_strings = is_large && call->arguments.size > VALUE_SIZE_MAX &&
+                                   has_only_strings(row, reader_of(call->arguments));
+    if (is_large && call->arguments.size > PIECE_SIZE_MAX && !has_large_strings &&
+        !stores_small_pieces(row, reader_of(call->arguments))) {
+        return KV_ERR_VALUE_TOO_LARGE;
     }
     if (fit_keys && (row->flags & ROW_HAS_RULES) == 0) {
         return 0; /* So it does not matter which of them are keys. */
@@ -351,7 +389,7 @@ int call_check(const struct command *call)
     struct reader arguments = reader_of(call->arguments);
     for (size_t place = 1; arguments.left > 0; place++) {
         const struct slice argument = reader_sized(&arguments);
-        if (argument.size > VALUE_SIZE_MAX) {
+        if (argument.size > (has_large_strings ? STRING_SIZE_MAX : VALUE_SIZE_MAX)) {
             return KV_ERR_VALUE_TOO_LARGE;
         }
         if ((row->flags & ROW_HAS_RULES) != 0 && place > 2 && user_rule_has_password(argument)) {
@@ -371,6 +409,12 @@ static bool needs_databases(const struct command *command)
 
 uint32_t command_level(const struct command *command)
 {
+    if (command->operation == OPERATION_JOIN && command->number > LEVEL_UPLOADS) {
+        return (uint32_t)command->number;
+    }
+    if ((command->options & OPTION_UPLOADED) != 0 || command->operation >= OPERATION_PART) {
+        return LEVEL_UPLOADS;
+    }
     if ((command->options & OPTION_LARGE) != 0) {
         return LEVEL_LARGE_STRINGS;
     }
@@ -397,7 +441,7 @@ uint32_t commands_level(struct slice commands)
         const struct slice bytes = reader_sized(&reader);
         struct command command;
         const uint8_t operation = bytes.data[0];
-        const bool is_plain = !command_is_call(operation) && operation != OPERATION_MATCH &&
+        const bool is_plain = operation < OPERATION_CALL && operation != OPERATION_MATCH &&
                               operation != OPERATION_RENAME && operation != OPERATION_COPY &&
                               (get_u16(bytes.data + 1) & COMMAND_OPTIONS) == 0 &&
                               bytes.data[DATABASE_OFFSET] == 0;

@@ -24,9 +24,9 @@ const struct command_row *call_at(size_t index);
 /*
  * Checks the number and the arguments of a CALL. Returns 0, KV_ERR_COMMAND_UNKNOWN,
  * KV_ERR_MALFORMED, KV_ERR_INVALID for a wrong number of arguments, KV_ERR_KEY_EMPTY,
- * KV_ERR_KEY_TOO_LARGE or KV_ERR_VALUE_TOO_LARGE.
+ * KV_ERR_KEY_TOO_LARGE or KV_ERR_VALUE_TOO_LARGE. `is_large`: as for command_check_large.
  */
-int call_check(const struct command *call);
+int call_check(const struct command *call, bool is_large);
 
 /*
  * Returns the lowest feature level at which all servers understand the command, which has passed
@@ -47,6 +47,7 @@ enum {
     LEVEL_LARGE_STRINGS = 7, /* Servers know strings in blocks: values/string_value.h. */
     LEVEL_BACKUPS = 7,       /* Servers remember backups: backups.c. */
     LEVEL_SETTINGS = 7,      /* Servers know settings of the cluster, and evictions. */
+    LEVEL_UPLOADS = 7,       /* Large writes are logged in parts: uploads.h. */
 };
 
 /*

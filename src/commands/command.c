@@ -9,8 +9,10 @@
 
 #include "base/assert.h"
 #include "base/limits.h"
+#include "base/pause.h"
 #include "commands/call.h"
 #include "commands/operations.h"
+#include "commands/string/uploads.h"
 #include "etcd/calls.h"
 
 enum { REPLY_MORE = 1 << 0, REPLY_LOAN = 1 << 1 };
@@ -213,7 +215,8 @@ static int command_check_session(const struct command *command)
     return command->acknowledged < command->sequence ? 0 : KV_ERR_INVALID;
 }
 
-static int check_sizes(const struct operation_row *row, const struct command *command)
+static int check_sizes(const struct operation_row *row, const struct command *command,
+                       bool is_large)
 {
     const bool is_match = command->operation == OPERATION_MATCH;
     size_t bound_size_max =
@@ -225,7 +228,10 @@ static int check_sizes(const struct operation_row *row, const struct command *co
         command->prefix.size > KEY_SIZE_MAX || command->target.size > KEY_SIZE_MAX) {
         return KV_ERR_KEY_TOO_LARGE;
     }
-    if (command->value.size > VALUE_SIZE_MAX) {
+    /* The operations that can take an upload are those that store the value of a string. */
+    if (command->value.size > VALUE_SIZE_MAX &&
+        (!is_large || (row->options & OPTION_UPLOADED) == 0 ||
+         command->value.size > STRING_SIZE_MAX)) {
         return KV_ERR_VALUE_TOO_LARGE;
     }
     return command->pattern.size > PATTERN_SIZE_MAX ? KV_ERR_INVALID : 0;
@@ -259,12 +265,16 @@ static int check_options(const struct operation_row *row, const struct command *
                                            is_contradictory(options, command->session != 0))) {
         return KV_ERR_INVALID;
     }
+    if ((options & OPTION_UPLOADED) != 0 && command->operation != OPERATION_BATCH &&
+        command->value.size != UPLOAD_REFERENCE_SIZE) {
+        return KV_ERR_INVALID;
+    }
     return (parts & COMMAND_EXPIRY) == 0 || is_expiry_valid(command) ? 0 : KV_ERR_INVALID;
 }
 
 /* Checks rules that only some operations have. */
 static int check_meaning(const struct operation_row *row, const struct command *command,
-                         unsigned parts)
+                         unsigned parts, bool is_large)
 {
     bool is_write = (row->traits & IS_WRITE) != 0;
     bool is_range = (row->traits & IS_RANGE) != 0;
@@ -286,14 +296,22 @@ static int check_meaning(const struct operation_row *row, const struct command *
         return command->number < 0 || command->number > DATABASES ? KV_ERR_INVALID : 0;
     case OPERATION_CALL:
     case OPERATION_READ_CALL:
-        return call_check(command);
+        return call_check(command, is_large);
+    case OPERATION_PART:
+        return command->number < 0 ||
+                       command->number > STRING_SIZE_MAX - (int64_t)command->value.size
+                   ? KV_ERR_INVALID
+                   : 0;
+    case OPERATION_JOIN:
+        return command->value.size == UPLOAD_REFERENCE_SIZE ? 0 : KV_ERR_INVALID;
     default:
         return 0;
     }
 }
 
 /* Checks everything except the commands of a batch. */
-static int check_alone(const struct operation_row *row, const struct command *command)
+static int check_alone(const struct operation_row *row, const struct command *command,
+                       bool is_large)
 {
     unsigned parts = command_parts(command);
     if ((parts & ~((unsigned)row->required | row->optional)) != 0) {
@@ -305,9 +323,9 @@ static int check_alone(const struct operation_row *row, const struct command *co
     if ((row->required & ~parts & (COMMAND_KEY | COMMAND_TARGET)) != 0) {
         return KV_ERR_KEY_EMPTY;
     }
-    int err = check_meaning(row, command, parts);
+    int err = check_meaning(row, command, parts, is_large);
     if (err == 0) {
-        err = check_sizes(row, command);
+        err = check_sizes(row, command, is_large);
     }
     if (err == 0) {
         err = check_options(row, command, parts);
@@ -315,7 +333,7 @@ static int check_alone(const struct operation_row *row, const struct command *co
     return err == 0 ? command_check_session(command) : err;
 }
 
-static int check_commands(const struct command *batch)
+static int check_commands(const struct command *batch, bool is_large)
 {
     bool may_write = batch->operation == OPERATION_BATCH;
     struct reader reader = reader_of(batch->commands);
@@ -330,26 +348,19 @@ static int check_commands(const struct command *batch)
         const struct operation_row *row = operation_row(command.operation);
         bool allowed = is_batched(row) && command.session == 0 && !etcd_is_call(&command) &&
                        (may_write || (row->traits & IS_WRITE) == 0);
-        err = allowed ? check_alone(row, &command) : KV_ERR_INVALID;
+        err = allowed ? check_alone(row, &command, is_large) : KV_ERR_INVALID;
         if (err != 0) {
             return err;
         }
-        count++;
+        if (++count > BATCH_COUNT_MAX) {
+            pause_point(PAUSE_COMPARE);
+        }
     }
-    return count >= 1 && count <= BATCH_COUNT_MAX ? 0 : KV_ERR_INVALID;
+    const size_t count_max = is_large ? LARGE_BATCH_COUNT_MAX : BATCH_COUNT_MAX;
+    return count >= 1 && count <= count_max ? 0 : KV_ERR_INVALID;
 }
 
-int command_check(const struct command *command)
-{
-    if (etcd_is_call(command)) {
-        return KV_ERR_COMMAND_UNKNOWN; /* Only servers make these calls. */
-    }
-    const bool is_batch = command->operation == OPERATION_BATCH;
-    return is_batch && (command->options & OPTIONS_OF_SERIES) != 0 ? KV_ERR_INVALID
-                                                                   : command_check_logged(command);
-}
-
-int command_check_logged(const struct command *command)
+static int check(const struct command *command, bool is_large)
 {
     const struct operation_row *row = operation_row(command->operation);
     if (row == NULL) {
@@ -358,9 +369,43 @@ int command_check_logged(const struct command *command)
     if (command->operation == OPERATION_GUARD) {
         return KV_ERR_INVALID; /* A guard has a meaning only in a batch. */
     }
-    int err = check_alone(row, command);
+    int err = check_alone(row, command, is_large);
     bool is_batch = (row->required & COMMAND_COMMANDS) != 0;
-    return err == 0 && is_batch ? check_commands(command) : err;
+    return err == 0 && is_batch ? check_commands(command, is_large) : err;
+}
+
+/* Whether only servers may make the command. Nobody has checked a user's rights for what it does.
+ */
+static bool is_only_for_log(const struct command *command)
+{
+    return command->operation == OPERATION_JOIN ||
+           (command->operation == OPERATION_BATCH && (command->options & OPTIONS_OF_SERIES) != 0);
+}
+
+int command_check(const struct command *command)
+{
+    if (etcd_is_call(command)) {
+        return KV_ERR_COMMAND_UNKNOWN; /* Only servers make these calls. */
+    }
+    return is_only_for_log(command) ? KV_ERR_INVALID : check(command, false);
+}
+
+int command_check_logged(const struct command *command)
+{
+    return check(command, false);
+}
+
+int command_check_large(const struct command *command)
+{
+    return is_only_for_log(command) ? KV_ERR_INVALID : check(command, true);
+}
+
+bool command_needs_parts(struct slice bytes, size_t count)
+{
+    struct command command;
+    return bytes.size > COMMAND_SIZE_MAX || count > BATCH_COUNT_MAX ||
+           (bytes.size > VALUE_SIZE_MAX && command_decode(bytes, &command) == 0 &&
+            command_check(&command) != 0);
 }
 
 /* ---- batches ---- */

@@ -55,6 +55,9 @@ enum operation {
     OPERATION_READ_BATCH = 26,
     OPERATION_CALL = 27,      /* a write that has the number of its row instead of an operation */
     OPERATION_READ_CALL = 28, /* the same for a read */
+    OPERATION_PART = 29,      /* adds bytes to an upload: commands/string/uploads.h */
+    OPERATION_DROP_PARTS = 30,
+    OPERATION_JOIN = 31, /* only in log entries: executes the commands in an upload */
 };
 
 /* The flags say which parts follow. The parts have the same order. */
@@ -108,6 +111,9 @@ enum command_option {
      * of a BATCH: The reply may have a loan in place of a large string. Needs LEVEL_LARGE_STRINGS.
      */
     OPTION_LARGE = 1 << 12,
+    /* PUT, APPEND, SET_RANGE, CALL: the value refers to an upload, whose bytes stand for it. BATCH:
+     * nothing is executed unless the uploads of all its commands are complete. */
+    OPTION_UPLOADED = 1 << 13,
 };
 
 /* When a key expires, in cluster time. */
@@ -164,11 +170,15 @@ struct expiry {
  *                number, for commands that choose elements]. See commands/call.h
  * GUARD          key, number: how many of the next commands are skipped if the key's modify
  *                revision is not the expected one, or if the key is not PRESENT as required
+ * PART           value: bytes; last: the upload's id; limit: its number; number: the offset
+ * DROP_PARTS     last: the id of the uploads
+ * JOIN           value: refers to an upload; limit: the commands in it before the last one;
+ *                number: the feature level that they need
  *
  * Patterns consist of * ? [a-z] [^a-z], and \ before a character that stands for itself.
  *
- * PUT, DELETE, DELETE_RANGE, ADD, APPEND, EXPIRE, BATCH and CALL may have a session, then without
- * RETURN. With a session, a batch has a different reply.
+ * PUT, DELETE, DELETE_RANGE, ADD, APPEND, EXPIRE, BATCH, CALL, PART and DROP_PARTS may have a
+ * session, then without RETURN. With a session, a batch has a different reply.
  */
 struct command {
     enum operation operation;
@@ -254,8 +264,17 @@ struct slice command_key(struct slice bytes, struct slice *ret_element);
  */
 int command_check(const struct command *command);
 
-/* As command_check, for the payload of a log entry, where a BATCH may be part of a series. */
+/* As command_check, for the payload of a log entry, where a BATCH may be part of a series, and
+ * which may be a JOIN. */
 int command_check_logged(const struct command *command);
+
+/* As command_check, for a command that need not fit a log entry. The value of a string may have
+ * STRING_SIZE_MAX bytes, and a batch LARGE_BATCH_COUNT_MAX commands. */
+int command_check_large(const struct command *command);
+
+/* Whether a command that passes command_check_large is too large for one entry or message. `count`
+ * is the number of commands in it. */
+bool command_needs_parts(struct slice bytes, size_t count);
 
 /*
  * A reply.
@@ -295,6 +314,8 @@ int command_check_logged(const struct command *command);
  * LCS: count = the length, data = the bytes, or struct lcs_match for each range.
  * CALL, READ_CALL: data = the value that the command returns (commands/reply_value.h), revision =
  * this write's.
+ * PART: count = the size of the upload so far. DROP_PARTS: count = removed uploads. JOIN: the reply
+ * to its last command.
  *
  * BATCH, READ_BATCH: count = commands, data = a reply for each: u32 size + bytes. A command that a
  * guard skipped has the status CONDITION. If a reply does not fit any more, its status is

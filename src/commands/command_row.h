@@ -35,8 +35,8 @@ enum command_row_flag {
     ROW_BLOCKING = 1 << 16, /* the command may wait for an element: node/waits/waits.h */
 
     /* Clients do not see the following flags. */
-    /* the command may become more calls than one log entry has room for; then the leader executes
-     * it as a script (front/redis/cmd_scripting.c) */
+    /* the command may become more calls than one log entry has room for. Below LEVEL_UPLOADS the
+     * leader then executes it as a script (front/redis/cmd_scripting.c) */
     ROW_MAY_BE_LARGE = 1 << 17,
     /* the reply depends on the requests before it, so these get their replies first */
     ROW_BEGINS_BATCH = 1 << 18,
@@ -88,6 +88,8 @@ struct command_row {
     uint8_t key_count_at; /* place of the argument that says how many keys follow it; 0: none does.
                              The command then has ROW_MOVABLE_KEYS. */
     bool counts_pairs;    /* Each of these keys has a value behind it. */
+    uint8_t value_at;     /* place of a string's value, which may be large; 0: there is none. If the
+                             keys have the step 2, each has such a value. */
     uint8_t waits_for; /* ROW_BLOCKING: the type (enum value_type) of the keys that it waits for */
     struct {
         const char *word; /* keys are the first half of the arguments behind this word; or NULL */

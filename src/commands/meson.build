@@ -15,7 +15,7 @@ commands_lib = static_library(
     'stream/stream_rows.c', 'string/lcs.c', 'string/string.c', 'string/bitfield.c',
     'string/bitmap.c', 'string/hyperloglog.c', 'string/hyperloglog_commands.c',
     'string/string_compare.c', 'string/string_lcs.c', 'string/string_numbers.c',
-    'string/string_parts.c', 'string/loans.c',
+    'string/string_parts.c', 'string/uploads.c', 'string/loans.c',
     include_directories: inc,
     c_args: mutation,
     dependencies: [base, access, values, rdb, etcd, math],

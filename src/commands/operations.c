@@ -11,6 +11,7 @@
 #include "base/limits.h"
 #include "commands/fork_notes.h"
 #include "commands/reply_value.h"
+#include "commands/string/uploads.h"
 
 /* Name, function, traits, the parts of a command (those that it needs, those that it may have, and
  * its options), and the command of Redis that does the same. */
@@ -18,7 +19,9 @@ static const struct operation_row operations[] = {
     [OPERATION_GET] = {"get", string_get, 0, COMMAND_KEY, 0, 0, "get"},
     [OPERATION_PUT] = {"put", string_put, IS_WRITE | NEEDS_SPACE, COMMAND_KEY | COMMAND_VALUE,
                        COMMAND_SESSION | COMMAND_EXPECT | COMMAND_OPTIONS | COMMAND_EXPIRY,
-                       OPTION_ABSENT | OPTION_PRESENT | OPTION_RETURN | OPTION_LARGE, "set"},
+                       OPTION_ABSENT | OPTION_PRESENT | OPTION_RETURN | OPTION_LARGE |
+                           OPTION_UPLOADED,
+                       "set"},
     [OPERATION_DELETE] = {"delete", key_delete, IS_WRITE, COMMAND_KEY,
                           COMMAND_SESSION | COMMAND_EXPECT | COMMAND_OPTIONS,
                           OPTION_RETURN | OPTION_LARGE, "del"},
@@ -38,10 +41,10 @@ static const struct operation_row operations[] = {
                              COMMAND_KEY | COMMAND_VALUE, 0, 0, "incrbyfloat"},
     [OPERATION_APPEND] = {"append", string_append, IS_WRITE | NEEDS_SPACE,
                           COMMAND_KEY | COMMAND_VALUE, COMMAND_SESSION | COMMAND_OPTIONS,
-                          OPTION_LARGE, "append"},
+                          OPTION_LARGE | OPTION_UPLOADED, "append"},
     [OPERATION_SET_RANGE] = {"set-range", string_set_range, IS_WRITE | NEEDS_SPACE,
                              COMMAND_KEY | COMMAND_VALUE | COMMAND_NUMBER, COMMAND_OPTIONS,
-                             OPTION_LARGE, "setrange"},
+                             OPTION_LARGE | OPTION_UPLOADED, "setrange"},
     [OPERATION_EXPIRE] = {"expire", key_expire, IS_WRITE, COMMAND_KEY | COMMAND_EXPIRY,
                           COMMAND_SESSION | COMMAND_OPTIONS,
                           OPTION_UNLIMITED | OPTION_LIMITED | OPTION_LATER | OPTION_EARLIER |
@@ -56,7 +59,7 @@ static const struct operation_row operations[] = {
     [OPERATION_PURGE] = {"purge", NULL, IS_WRITE, 0, 0, 0, NULL},
     [OPERATION_BATCH] = {"batch", NULL, IS_WRITE, COMMAND_COMMANDS,
                          COMMAND_SESSION | COMMAND_OPTIONS,
-                         OPTION_PARTLY | OPTIONS_OF_SERIES | OPTION_LARGE, NULL},
+                         OPTION_PARTLY | OPTIONS_OF_SERIES | OPTION_LARGE | OPTION_UPLOADED, NULL},
     [OPERATION_GUARD] = {"guard", NULL, 0, COMMAND_KEY | COMMAND_NUMBER,
                          COMMAND_EXPECT | COMMAND_OPTIONS, OPTION_PRESENT, "watch"},
     [OPERATION_STAT] = {"stat", key_stat_read, 0, COMMAND_KEY, 0, 0, "exists"},
@@ -71,10 +74,18 @@ static const struct operation_row operations[] = {
     [OPERATION_READ_BATCH] = {"read-batch", NULL, 0, COMMAND_COMMANDS, COMMAND_OPTIONS,
                               OPTION_PARTLY, NULL},
     [OPERATION_CALL] = {"call", call_execute, IS_WRITE | MAY_WAKE,
-                        COMMAND_NUMBER | COMMAND_ARGUMENTS, COMMAND_SESSION | COMMAND_LAST, 0,
-                        NULL},
+                        COMMAND_NUMBER | COMMAND_ARGUMENTS,
+                        COMMAND_SESSION | COMMAND_LAST | COMMAND_OPTIONS | COMMAND_VALUE,
+                        OPTION_UPLOADED, NULL},
     [OPERATION_READ_CALL] = {"read-call", call_execute, 0, COMMAND_NUMBER | COMMAND_ARGUMENTS,
                              COMMAND_LAST, 0, NULL},
+    [OPERATION_PART] = {"part", upload_add_part, IS_WRITE | NEEDS_SPACE,
+                        COMMAND_VALUE | COMMAND_LAST,
+                        COMMAND_SESSION | COMMAND_LIMIT | COMMAND_NUMBER, 0, "set"},
+    [OPERATION_DROP_PARTS] = {"drop-parts", upload_drop_parts, IS_WRITE, COMMAND_LAST,
+                              COMMAND_SESSION, 0, "set"},
+    [OPERATION_JOIN] = {"join", NULL, IS_WRITE | NEEDS_SPACE | MAY_WAKE, COMMAND_VALUE,
+                        COMMAND_LIMIT | COMMAND_NUMBER, 0, NULL},
 };
 
 const struct operation_row *operation_row(unsigned operation)
@@ -103,7 +114,11 @@ void operation_write(struct store *store, const struct command *command, struct 
 {
     select_database(store, command);
     event_begin(&store->map, NULL, "del", 0);
-    operations[command->operation].execute(store, command, reply);
+    if ((command->options & OPTION_UPLOADED) != 0) {
+        upload_execute(store, command, reply);
+    } else {
+        operations[command->operation].execute(store, command, reply);
+    }
 }
 
 void operation_read(struct store *store, const struct command *command, struct reply *reply)
@@ -300,15 +315,25 @@ void put_new_value(struct store *store, struct slice key, struct item_place *pla
     reply->revision = store->map.applied;
 }
 
+void store_string(struct store *store, struct item_place *place, struct slice key,
+                  struct slice value, uint64_t expires_ms)
+{
+    if (string_value_has_blocks(&store->uploaded)) {
+        string_value_store(&store->map, place, key, &store->uploaded, expires_ms);
+    } else if (value.size > VALUE_SIZE_MAX) {
+        struct string_value string = {0};
+        string_value_write(&string, 0, value);
+        string_value_store(&store->map, place, key, &string, expires_ms);
+    } else {
+        map_put(&store->map, place, key, value, expires_ms);
+    }
+}
+
 void put_until(struct store *store, struct item_place *place, struct slice key, struct slice value,
                uint64_t expiry_ms)
 {
-    if (expiry_ms == EXPIRES_NEVER) {
-        map_put(&store->map, place, key, value, 0);
-        return;
-    }
-    if (expiry_ms > store->map.time_ms) {
-        map_put(&store->map, place, key, value, expiry_ms);
+    if (expiry_ms == EXPIRES_NEVER || expiry_ms > store->map.time_ms) {
+        store_string(store, place, key, value, expiry_ms == EXPIRES_NEVER ? 0 : expiry_ms);
         return;
     }
     struct item room;

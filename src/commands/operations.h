@@ -214,6 +214,10 @@ void copy_extended(struct store *store, struct slice value, size_t size);
 void put_new_value(struct store *store, struct slice key, struct item_place *place,
                    const struct item *item, struct reply *reply);
 
+/* As map_put, for a value of any size. If the command has an upload, that is the value. */
+void store_string(struct store *store, struct item_place *place, struct slice key,
+                  struct slice value, uint64_t expires_ms);
+
 /* Puts the value at the place that map_locate found, with this expiry. Deletes the key instead if
  * that time has already been reached. */
 void put_until(struct store *store, struct item_place *place, struct slice key, struct slice value,

@@ -8,6 +8,7 @@
 #include "commands/work_budget.h"
 #include "values/collection.h"
 #include "values/map.h"
+#include "values/string_value.h"
 
 struct command_row;
 struct loans;
@@ -26,6 +27,8 @@ struct store {
     struct loans *loans;           /* of this server; NULL: nobody reads large strings of replies */
     bool reads_may_lend;           /* The reply to a read may have a loan (string/loans.h), */
     bool call_may_lend;            /* and so may that to the call that is being executed. */
+    struct string_value uploaded;  /* with blocks: it stands for the command's value (uploads.h) */
+    bool is_joined;                /* A JOIN is being executed. */
     struct fork_notes *notes;      /* of a fork; else NULL */
 };
 

@@ -3,9 +3,9 @@
  * therefore an error even where redis-server looks at the key first and returns null if it does not
  * exist; among today's commands only GETEX does that.
  *
- * The store has limits that Redis does not have: keys are 1 to KEY_SIZE_MAX bytes, values at most
- * VALUE_SIZE_MAX, patterns at most PATTERN_SIZE_MAX, and a request becomes at most BATCH_COUNT_MAX
- * commands.
+ * The store has limits that Redis does not have: keys are 1 to KEY_SIZE_MAX bytes, elements of
+ * collections at most VALUE_SIZE_MAX, patterns at most PATTERN_SIZE_MAX, and a request becomes at
+ * most LARGE_BATCH_COUNT_MAX commands.
  */
 #include "commands/translation.h"
 
@@ -22,7 +22,7 @@ enum {
     LONG_AGO_MS = 1, /* an expiry in the past; 0 would mean "never" in key_stat */
 };
 
-/* Writes the error for a command that has not passed command_check. */
+/* Writes the error for a command that has not passed its check. */
 static bool refuse(struct translation *translation, int err)
 {
     switch (err) {
@@ -33,9 +33,11 @@ static bool refuse(struct translation *translation, int err)
                                 "ERR the key is larger than %d bytes, which kvapp does not allow",
                                 KEY_SIZE_MAX);
     case KV_ERR_VALUE_TOO_LARGE:
-        return translation_fail(translation,
-                                "ERR the value is larger than %d bytes, which kvapp does not allow",
-                                VALUE_SIZE_MAX);
+        return translation_fail(
+            translation,
+            "ERR the value is larger than %d bytes, which kvapp allows only for "
+            "the value of a string, not for an element of a collection or an entry of a stream",
+            VALUE_SIZE_MAX);
     case KV_ERR_INVALID: /* The translation has checked everything else. */
         return translation_fail(
             translation, "ERR the pattern is larger than %d bytes, which kvapp does not allow",
@@ -45,18 +47,30 @@ static bool refuse(struct translation *translation, int err)
     }
 }
 
+static bool is_reference(const struct translation *translation, struct slice value)
+{
+    const struct slice references = translation->context->references;
+    return (uintptr_t)value.data - (uintptr_t)references.data < references.size;
+}
+
 bool translation_add(struct translation *translation, const struct command *command)
 {
+    struct command uploaded;
+    if (is_reference(translation, command->value)) {
+        uploaded = *command;
+        uploaded.options |= OPTION_UPLOADED;
+        command = &uploaded;
+    }
     /* A guard has a meaning only among other commands. They check its key. */
-    const int err = command->operation == OPERATION_GUARD ? 0 : command_check(command);
+    const int err = command->operation == OPERATION_GUARD ? 0 : command_check_large(command);
     if (err != 0) {
         return refuse(translation, err);
     }
-    if (translation->form.count == BATCH_COUNT_MAX) {
+    if (translation->form.count == LARGE_BATCH_COUNT_MAX) {
         return translation_fail(translation,
                                 "ERR the command takes more than %d steps, which kvapp does not "
                                 "allow",
-                                BATCH_COUNT_MAX);
+                                LARGE_BATCH_COUNT_MAX);
     }
     struct buf *commands = translation->commands;
     const size_t database_at = commands->size + sizeof(uint32_t) + DATABASE_OFFSET;
@@ -197,6 +211,7 @@ bool translate_call(struct translation *translation)
         buf_put_sized(notes, translation->arguments[i]);
     }
     const struct slice arguments = slice_of(notes->data + notes_size, notes->size - notes_size);
+    const struct slice value = translation->arguments[translation->row->value_at];
     const struct command call = {
         .operation =
             (translation->row->flags & ROW_WRITES) != 0 ? OPERATION_CALL : OPERATION_READ_CALL,
@@ -205,6 +220,7 @@ bool translate_call(struct translation *translation)
                     ? (int64_t)translation->context->random
                     : 0,
         .arguments = arguments,
+        .value = is_reference(translation, value) ? value : slice_of(NULL, 0),
     };
     const bool added = translation_add(translation, &call);
     notes->size = notes_size;

@@ -21,6 +21,9 @@ struct translation_context {
     uint32_t level;        /* the feature level that the cluster uses; 0: not known */
     uint8_t database;      /* the one that the client has selected */
     const struct map *map; /* this server's keys, for commands with ROW_HAS_CURSOR */
+    size_t size_max;       /* bytes that a compressed value may become, if that is above 16 MiB */
+    /* A value within these bytes is the reference to an upload that stands for it: uploads.h. */
+    struct slice references;
 };
 
 /* What rendering the reply needs to know of the request. The connection keeps this until the store
@@ -44,8 +47,9 @@ struct translation {
     struct buf error;       /* if the request is wrong: why, in the words of redis-server */
 };
 
-/* Translates a request into commands that command_check accepts. Returns false if the request is
- * wrong. Then `commands` and `notes` are as before, and `error` says why; the caller frees it. */
+/* Translates a request into commands that command_check_large accepts. Returns false if the request
+ * is wrong. Then `commands` and `notes` are as before, and `error` says why; the caller frees it.
+ */
 bool command_translate(struct translation *translation);
 
 /* For a command with ROW_BLOCKING, reply_form.number is how long it may wait, in milliseconds. 0

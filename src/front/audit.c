@@ -337,21 +337,28 @@ static void put_outcome(struct buf *record, const struct reply *reply, bool is_c
     }
 }
 
+/* The replies to a batch, which are read in order. */
+struct batch_replies {
+    struct reader reader;
+    uint32_t count;    /* that were read, */
+    struct slice last; /* and the last of them */
+};
+
 /*
  * Returns the reply to one command. A batch has a reply for each of its commands, but fewer if it
  * ended early; a batch of a session has only one for all. Returns false for a command that changed
  * nothing: its condition did not hold, or it was not executed.
  */
 static bool reply_at(const struct reply *all, bool is_batch, uint32_t place,
-                     struct reply *ret_reply)
+                     struct batch_replies *replies, struct reply *ret_reply)
 {
-    struct reader replies = reader_of(all->data);
     *ret_reply = *all;
     if (is_batch && all->status == 0 && all->data.size > 0) {
-        for (uint32_t i = 0; i <= place; i++) {
-            if (reply_decode(reader_sized(&replies), ret_reply) != 0) {
-                return false;
-            }
+        for (; replies->count <= place; replies->count++) {
+            replies->last = reader_sized(&replies->reader);
+        }
+        if (reply_decode(replies->last, ret_reply) != 0) {
+            return false;
         }
     }
     return ret_reply->status != KV_ERR_CONDITION && ret_reply->status != KV_ERR_NOT_FOUND;
@@ -366,6 +373,7 @@ void audit_ended(struct client_connection *connection, const struct request *req
         return;
     }
     struct reader events = reader_of(buf_slice(&end->events));
+    struct batch_replies replies = {.reader = reader_of(result->reply.data)};
     while (events.left > 0) {
         const uint32_t place = reader_u32(&events);
         const bool is_call = reader_u8(&events) != 0;
@@ -375,7 +383,7 @@ void audit_ended(struct client_connection *connection, const struct request *req
         if (result->admin != NULL) {
             reply =
                 (struct reply){.status = result->admin->status, .revision = result->admin->index};
-        } else if (!reply_at(&result->reply, end->is_batch, place, &reply)) {
+        } else if (!reply_at(&result->reply, end->is_batch, place, &replies, &reply)) {
             buf_done(record);
             free(record);
             continue;

@@ -128,6 +128,8 @@ static void apply_to_map(struct kv *kv, const struct command *command, struct re
         series_execute(kv, command, reply);
     } else if (command->operation == OPERATION_BATCH) {
         batch_execute(&kv->store, command, reply);
+    } else if (command->operation == OPERATION_JOIN) {
+        join_execute(&kv->store, command, reply);
     } else {
         operation_write(&kv->store, command, reply);
     }
@@ -313,7 +315,7 @@ void kv_query_lending(struct kv *kv, const struct command *command, size_t reply
 {
     CHECK(reply_size_max <= LOCAL_REPLY_SIZE_MAX);
     CHECK(!kv->is_suspended);
-    struct reply reply = {.status = command_check_logged(command)};
+    struct reply reply = {.status = command_check_large(command)};
     kv->store.map.counts = (struct map_counts){0};
     if (reply.status == 0 && operation_is_write(command->operation)) {
         reply.status = KV_ERR_INVALID;

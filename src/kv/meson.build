@@ -1,6 +1,6 @@
 kv_lib = static_library(
     'kv',
-    'figures.c', 'fork.c', 'kv.c', 'series.c', 'session.c', 'session_snapshot.c', 'snapshot.c',
+    'figures.c', 'fork.c', 'join.c', 'kv.c', 'series.c', 'session.c', 'session_snapshot.c', 'snapshot.c',
     'snapshot_load.c',
     include_directories: inc,
     c_args: mutation,

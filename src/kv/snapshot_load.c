@@ -77,7 +77,7 @@ static bool facts_are_sound(const struct item_facts *facts, uint64_t applied)
 {
     return facts->create >= 1 && facts->create <= facts->modify && facts->modify <= applied &&
            facts->version >= 1 &&
-           (facts->version - 1) / (BATCH_COUNT_MAX + 1) <= facts->modify - facts->create &&
+           (facts->version - 1) / (LARGE_BATCH_COUNT_MAX + 1) <= facts->modify - facts->create &&
            facts->expires_ms <= INT64_MAX;
 }
 

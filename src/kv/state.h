@@ -98,6 +98,10 @@ STATIC_CHECK((int)KV_CHUNK_SIZE_MAX >= (int)PIECE_HEADER_SIZE + ITEM_HEADER_SIZE
                                            ETCD_REQUEST_SIZE_MAX + 16,
              "the largest value of etcd's keyspace fits a chunk, with its lease");
 
+/* ---- join.c ---- */
+
+void join_execute(struct store *store, const struct command *join, struct reply *reply);
+
 /* ---- series.c ---- */
 
 /* Executes or keeps a BATCH that is part of a series. */

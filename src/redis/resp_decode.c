@@ -26,9 +26,6 @@ enum {
     TEXT_KEPT_MAX = 4096,
 };
 
-/* An inline argument and the blank after it take at least two bytes. */
-STATIC_CHECK(RESP_INLINE_MAX / 2 + 1 <= RESP_ARGUMENTS_MAX, "a line's arguments fit a request");
-
 void resp_decoder_done(struct resp_decoder *decoder)
 {
     if (decoder == NULL) {
@@ -51,7 +48,6 @@ static int malformed(struct resp_decoder *decoder, const char *why)
 
 static void add_argument(struct resp_decoder *decoder, size_t offset, size_t size)
 {
-    CHECK(decoder->count < RESP_ARGUMENTS_MAX);
     if (decoder->count == decoder->capacity) {
         size_t capacity = decoder->capacity == 0 ? 8 : 2 * decoder->capacity;
         decoder->offsets = memory_grow(decoder->offsets, 2 * capacity * sizeof(size_t));
@@ -185,12 +181,19 @@ static int read_argument_size(struct resp_decoder *decoder, struct slice bytes)
     if (decoder->is_stranger && size > RESP_STRANGER_ARGUMENT_SIZE_MAX) {
         return malformed(decoder, "unauthenticated bulk length");
     }
-    if (!decoder->discards && taken + (size_t)size > RESP_REQUEST_SIZE_MAX) {
+    decoder->argument_size = (size_t)size;
+    if (decoder->usual_max != 0 && (size_t)size > decoder->usual_max && !decoder->discards) {
+        if (!decoder->keeps_large) {
+            return RESP_LARGE_ARGUMENT;
+        }
+        decoder->keeps_large = false;
+    }
+    const size_t size_max = decoder->size_max != 0 ? decoder->size_max : RESP_REQUEST_SIZE_MAX;
+    if (!decoder->discards && taken + (size_t)size > size_max) {
         begin_discarding(decoder, bytes);
     }
     advance(decoder, 2);
     decoder->in_argument = true;
-    decoder->argument_size = (size_t)size;
     return 0;
 }
 
@@ -394,9 +397,11 @@ static void begin(struct resp_decoder *decoder)
     buf_clear(&decoder->text);
     buf_shrink(&decoder->text, TEXT_KEPT_MAX);
     if (decoder->capacity > ARGUMENTS_KEPT_MAX) {
-        const bool is_stranger = decoder->is_stranger;
-        resp_decoder_done(decoder);
-        decoder->is_stranger = is_stranger;
+        free(decoder->offsets);
+        free(decoder->arguments);
+        decoder->offsets = NULL;
+        decoder->arguments = NULL;
+        decoder->capacity = 0;
     }
 }
 
@@ -449,7 +454,7 @@ int resp_decode(struct resp_decoder *decoder, struct slice bytes, struct resp_re
     if (decoder->discards) {
         return discard(decoder, err, ret_request, ret_size);
     }
-    if (err != 0) {
+    if (err < 0) {
         return err;
     }
     /* A line with quotes but without text has only empty arguments. Their address does not matter.
@@ -460,7 +465,16 @@ int resp_decode(struct resp_decoder *decoder, struct slice bytes, struct resp_re
             slice_of(base + decoder->offsets[2 * i], decoder->offsets[2 * i + 1]);
     }
     *ret_request = (struct resp_request){.arguments = decoder->arguments, .count = decoder->count};
-    *ret_size = decoder->at;
+    if (err == 0) {
+        *ret_size = decoder->at;
+        end(decoder);
+    }
+    return err;
+}
+
+size_t resp_decoder_leave(struct resp_decoder *decoder)
+{
+    const size_t size = decoder->at + 2;
     end(decoder);
-    return 0;
+    return size;
 }

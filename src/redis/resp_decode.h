@@ -19,14 +19,16 @@
 
 enum {
     RESP_INLINE_MAX = 64 * 1024,             /* bytes of an inline request, or of a length's line */
-    RESP_REQUEST_SIZE_MAX = 2 * 1024 * 1024, /* bytes of one request, with its lengths */
-    RESP_ARGUMENTS_MAX = RESP_REQUEST_SIZE_MAX / 8,
-    /* as in Redis, although a request with such an argument is discarded */
+    RESP_REQUEST_SIZE_MAX = 2 * 1024 * 1024, /* bytes of a usual request, with its lengths */
+    RESP_ARGUMENTS_MAX = INT32_MAX,          /* as in Redis */
+    /* as in Redis */
     RESP_ARGUMENT_SIZE_MAX = 512 * 1024 * 1024,
     /* the same for clients that have to log in first, so that a stranger cannot fill the memory */
     RESP_STRANGER_ARGUMENTS_MAX = 10,
     RESP_STRANGER_ARGUMENT_SIZE_MAX = 16 * 1024,
 };
+
+enum { RESP_LARGE_ARGUMENT = 1 }; /* a result of resp_decode */
 
 /* The arguments of a request, the command's name first. They are borrowed from the received bytes
  * and from the decoder, and stay valid until one of these changes. */
@@ -39,6 +41,11 @@ struct resp_request {
 struct resp_decoder {
     /* The caller sets it: the client has to log in first, so its requests must be short. */
     bool is_stranger;
+    /* The caller may set these, too: */
+    size_t size_max;  /* of a request; 0: RESP_REQUEST_SIZE_MAX */
+    size_t usual_max; /* of an argument; a larger one is reported. 0: none is */
+    bool keeps_large; /* The reported argument is decoded like others. */
+
     size_t at;        /* bytes of the request that have been examined */
     size_t from;      /* start of the unfinished line or argument */
     size_t expected;  /* arguments of the array that has begun; 0: none has begun */
@@ -63,15 +70,22 @@ void resp_decoder_done(struct resp_decoder *decoder);
  * - KV_ERR_INCOMPLETE: call again with the same bytes and more after them. They may have moved in
  *   memory. Nothing is examined twice.
  * - KV_ERR_MALFORMED: `error` gives the reason, without CR and LF. The decoder cannot continue.
- * - KV_ERR_VALUE_TOO_LARGE: an array was larger than RESP_REQUEST_SIZE_MAX, and ends after
- *   *ret_size bytes. The request has only the command's name, or nothing if the name is long or
- *   empty. Before that, KV_ERR_INCOMPLETE comes with the number of bytes in *ret_size that need not
- *   be passed again, so hardly anything of such a request is kept. Otherwise that number is 0.
+ * - KV_ERR_VALUE_TOO_LARGE: an array was larger than `size_max`, and ends after *ret_size bytes.
+ *   The request has only the command's name, or nothing if the name is long or empty. Before that,
+ *   KV_ERR_INCOMPLETE comes with the number of bytes in *ret_size that need not be passed again, so
+ *   hardly anything of such a request is kept. Otherwise that number is 0.
+ * - RESP_LARGE_ARGUMENT: the next argument has `argument_size` bytes, which is above `usual_max`.
+ *   The request has those before it, which take `from` bytes. This result comes again until the
+ *   caller sets `keeps_large` or calls resp_decoder_leave.
  *
  * Redis ignores the two bytes after a length or an argument. Here they must be CR and LF. A zero
  * byte in a line has no special meaning.
  */
 int resp_decode(struct resp_decoder *decoder, struct slice bytes, struct resp_request *ret_request,
                 size_t *ret_size);
+
+/* Gives up the request whose large argument was reported, and is ready for a new one. Returns where
+ * the bytes of that argument begin. */
+size_t resp_decoder_leave(struct resp_decoder *decoder);
 
 #endif

@@ -25,9 +25,10 @@ struct run {
     struct prng random; /* for math.random */
     unsigned version;   /* of RESP, for the replies that the script gets: redis.setresp() */
     struct lua_memory memory;
-    uint64_t allocated;  /* bytes, also those that were freed */
-    size_t reply_memory; /* the most bytes that the values of one reply have taken */
-    bool takes_reply;    /* A reply is becoming Lua values, of which none is garbage. */
+    uint64_t allocated;     /* bytes, also those that were freed */
+    size_t reply_memory;    /* the most bytes that the values of one reply have taken */
+    size_t argument_memory; /* bytes of the script's arguments, which it may hold besides */
+    bool takes_reply;       /* A reply is becoming Lua values, of which none is garbage. */
     uint64_t steps;
     uint64_t looked_steps; /* steps at the last look at the clock */
     uint64_t steps_max;    /* 0: the usual limit of a script */

@@ -289,6 +289,9 @@ bool lua_interpreter_run(struct lua_interpreter *interpreter, const struct lua_s
         .writer = writer,
         .answer_end = before + answer_size_max,
     };
+    for (size_t i = 0; i < script->argument_count; i++) {
+        run.argument_memory += script->arguments[i].size;
+    }
     const bool done = run_alone(&run, run_protected) && writer->out->size <= run.answer_end;
     state->steps += run.steps + (writer->out->size - before) / ANSWER_BYTES_PER_STEP;
     if (done) {

@@ -99,7 +99,8 @@ void run_end(lua_State *lua)
 
 static size_t held_max(const struct run *run)
 {
-    return HELD_MAX + (run->takes_reply ? REPLY_MEMORY_MAX : run->reply_memory);
+    return HELD_MAX + run->argument_memory +
+           (run->takes_reply ? REPLY_MEMORY_MAX : run->reply_memory);
 }
 
 /* Whether the run has more than it may hold, even if it has as much garbage as it can. */

@@ -13,7 +13,6 @@
 #include <stdlib.h>
 
 enum {
-    CONTENT_SIZE_MAX = COMMAND_SIZE_MAX - 1024, /* leaves room for the command's other parts */
     EFFECTS_MAX = 100 * 1000, /* writes of one script: servers apply them in 30 to 80 ms */
     STEPS_PER_SCRIPT = 500,   /* the cost of a script that does nothing */
 };
@@ -28,6 +27,7 @@ struct script_request {
     struct slice strings; /* keys, then arguments, each with its size */
 };
 
+/* The caller appends the keys and arguments. */
 static void encode(const struct script_request *request, struct buf *out)
 {
     buf_put_u8(out, SCRIPT_REQUEST);
@@ -42,7 +42,6 @@ static void encode(const struct script_request *request, struct buf *out)
         buf_put_sized(out, request->caller.user);
     }
     buf_put_sized(out, request->text);
-    buf_append_slice(out, request->strings);
 }
 
 static int decode(struct slice bytes, struct script_request *ret_request)
@@ -74,6 +73,9 @@ static int decode(struct slice bytes, struct script_request *ret_request)
 int script_request_check(struct slice request)
 {
     struct script_request script;
+    if (request.data[0] == SCRIPT_UPLOADED) {
+        return request.size == 1 + UPLOAD_REFERENCE_SIZE ? 0 : KV_ERR_MALFORMED;
+    }
     if (request.data[0] == SCRIPT_KILL) {
         return request.size == 2 && request.data[1] <= 1 ? 0 : KV_ERR_MALFORMED;
     }
@@ -98,6 +100,9 @@ struct slice script_request_keys(struct slice request, uint8_t *ret_database)
 uint32_t script_request_level(struct slice request)
 {
     struct script_request script;
+    if (request.data[0] == SCRIPT_UPLOADED) {
+        return LEVEL_UPLOADS;
+    }
     if (request.data[0] == SCRIPT_KILL) {
         return LEVEL_FUNCTIONS;
     }
@@ -130,28 +135,17 @@ bool script_translate(struct slice text, const struct slice *arguments, size_t c
                    keys < 0 ? "negative" : "greater than number of args");
         return false;
     }
-    struct buf bytes = {0};
-    for (size_t i = 1; i < count; i++) {
-        buf_put_sized(&bytes, arguments[i]);
-    }
     const struct script_request request = {
         .version = (uint8_t)writer->version,
         .caller = *caller,
         .key_count = (uint32_t)keys,
         .text = text,
-        .strings = buf_slice(&bytes),
     };
-    const bool fits = text.size + bytes.size <= CONTENT_SIZE_MAX;
-    if (fits) {
-        encode(&request, out);
-    } else {
-        resp_error(writer,
-                   "ERR the script is too large: with its keys and arguments it can have at most "
-                   "%d bytes",
-                   CONTENT_SIZE_MAX);
+    encode(&request, out);
+    for (size_t i = 1; i < count; i++) {
+        buf_put_sized(out, arguments[i]);
     }
-    buf_done(&bytes);
-    return fits;
+    return true;
 }
 
 void script_encode_empty(struct buf *out)
@@ -178,23 +172,68 @@ bool script_check(struct lua_interpreter *interpreter, struct slice text,
 
 /* ---- running a script ---- */
 
-/* Appends the entries with all effects. Returns false if there are too many. Every server applies
- * them in one step, and does nothing else meanwhile. */
-static bool put_effects(const struct script_state *state, struct buf *entries)
+/* Appends the effects as one entry or a series, which older servers know too. Returns false if they
+ * are too large for that. */
+static bool put_series(struct slice effects, struct buf *entries)
 {
-    const struct slice effects = kv_fork_effects(state->kv);
     struct reader batches = reader_of(effects);
-    if (effects.size > SERIES_SIZE_MAX || kv_fork_effects_count(state->kv) > EFFECTS_MAX) {
+    if (effects.size > SERIES_SIZE_MAX) {
         return false;
     }
     for (size_t count = 0; batches.left > 0; count++) {
         struct command batch = {.operation = OPERATION_BATCH, .commands = reader_sized(&batches)};
         batch.options =
             (batches.left > 0 ? OPTION_CONTINUED : 0) | (count > 0 ? OPTION_CONTINUES : 0);
-        if (count == SERIES_COUNT_MAX) {
+        if (count == SERIES_COUNT_MAX ||
+            batch.commands.size > COMMAND_SIZE_MAX - BATCH_HEADER_MAX ||
+            (batch.commands.size > VALUE_SIZE_MAX && command_check_logged(&batch) != 0)) {
+            buf_clear(entries);
             return false;
         }
         command_encode_into_batch(&batch, entries);
+    }
+    return true;
+}
+
+/* Puts the effects into state->upload_bytes, and appends the JOIN that executes them. */
+static void put_upload(struct script_state *state, struct slice effects, struct buf *entries)
+{
+    uint32_t count = 0;
+    uint32_t level = 0;
+    for (struct reader batches = reader_of(effects); batches.left > 0; count++) {
+        const struct command batch = {.operation = OPERATION_BATCH,
+                                      .commands = reader_sized(&batches)};
+        const uint32_t needed = command_level(&batch);
+        level = needed > level ? needed : level;
+        (batches.left > 0 ? command_encode_into_batch : command_encode)(&batch,
+                                                                        &state->upload_bytes);
+    }
+    struct buf join = {0};
+    state->upload.size = (uint32_t)state->upload_bytes.size;
+    upload_encode_join(&state->upload, count, level, &join);
+    buf_put_sized(entries, buf_slice(&join));
+    buf_done(&join);
+    state->is_spent = true; /* The store will be many entries ahead of it. */
+}
+
+/* Returns the bytes that the effects of a script may have. An upload also has the headers of their
+ * batches. */
+static size_t effects_size_max(const struct script_state *state)
+{
+    const size_t size = state->upload_size_max - state->upload_size_max / 128;
+    return size > SERIES_SIZE_MAX ? size : SERIES_SIZE_MAX;
+}
+
+/* Appends the entries with all effects. Returns false if there are too many. Every server applies
+ * them in one step, and does nothing else meanwhile. */
+static bool put_effects(struct script_state *state, struct buf *entries)
+{
+    const struct slice effects = kv_fork_effects(state->kv);
+    if (effects.size > effects_size_max(state) || kv_fork_effects_count(state->kv) > EFFECTS_MAX) {
+        return false;
+    }
+    if (!put_series(effects, entries)) {
+        put_upload(state, effects, entries);
     }
     return true;
 }
@@ -335,8 +374,8 @@ bool script_run(struct lua_interpreter *interpreter, struct script_state *state,
         resp_error(
             &writer,
             "ERR the script's changes were discarded: it has made more than %d, or they have "
-            "more than %d MiB",
-            EFFECTS_MAX, SERIES_SIZE_MAX / 1024 / 1024);
+            "more than %zu MiB",
+            EFFECTS_MAX, effects_size_max(state) / 1024 / 1024);
     }
     return false;
 }

@@ -28,8 +28,11 @@
  *
  * SCRIPT_KILL u8 │ u8, 1 for a function, else 0: ends what runs at the moment. The answer comes at
  * once, and nothing is logged.
+ *
+ * SCRIPT_UPLOADED u8 │ reference: a large request is in this upload (commands/string/uploads.h).
  */
 enum {
+    SCRIPT_UPLOADED = 251,
     SCRIPT_KILL = 252,
     SCRIPT_PIPELINE = 253,
     SCRIPT_TRANSACTION = 254, /* first byte of a request; no operation of the store has one of
@@ -57,7 +60,7 @@ struct script_caller {
 
 static inline bool script_is_request(struct slice bytes)
 {
-    return bytes.size > 0 && bytes.data[0] >= SCRIPT_KILL;
+    return bytes.size > 0 && bytes.data[0] >= SCRIPT_UPLOADED;
 }
 
 /* The single commands and scripts of a request, which may also be one of these itself. */
@@ -107,8 +110,9 @@ bool script_check(struct lua_interpreter *interpreter, struct slice text,
  * Executes a request, which has passed script_request_check, on the state. Appends the reply in
  * Redis's protocol, or for a transaction the reply to a batch. Appends the commands that are to be
  * logged to `entries`, each with its size (u32) in front: none if the script has changed nothing,
- * else mostly one. Several are applied as one (kv/series.c). Returns false if the state must not be
- * used any more.
+ * else mostly one. Several are applied as one (kv/series.c). If the changes are too large for that,
+ * the one entry is a JOIN, and state->upload_bytes must be logged before it. Returns false if the
+ * state must not be used any more.
  * `seed` is for the script's random numbers.
  */
 bool script_run(struct lua_interpreter *interpreter, struct script_state *state,

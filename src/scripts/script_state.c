@@ -10,8 +10,7 @@ enum {
     WORK_PER_REQUEST = 512,   /* work of a request that does nothing */
     REPLY_BYTES_PER_WORK = 2, /* bytes of a reply that count as one unit of work, because replies
                                  are copied several times */
-    STEPS_PER_PAUSE = 100 * 1000,               /* steps between two pauses: 2 to 10 ms */
-    REQUEST_SIZE_MAX = COMMAND_SIZE_MAX - 1024, /* of all commands that a request becomes */
+    STEPS_PER_PAUSE = 100 * 1000, /* steps between two pauses: 2 to 10 ms */
 };
 
 void script_state_begin(struct script_state *state, const struct redis_index *index,
@@ -31,6 +30,7 @@ void script_state_done(struct script_state *state)
     kv_free(state->kv);
     account_unref(state->account);
     buf_done(&state->messages);
+    buf_done(&state->upload_bytes);
     buf_done(&state->calls.records);
     *state = (struct script_state){0};
 }
@@ -161,15 +161,13 @@ static void execute(struct script_state *state, const struct command_row *row,
         .level = state->level,
         .database = state->database,
         .map = kv_map(state->kv),
+        .size_max = state->upload_size_max,
     };
     struct buf commands = {0};
     struct buf notes = {0};
     struct reply_form form;
     const bool is_valid = redis_translate(row, request, &context, writer, &commands, &notes, &form);
-    if (is_valid && commands.size > REQUEST_SIZE_MAX && (row->flags & ROW_MAY_BE_LARGE) == 0) {
-        resp_error(writer, "ERR the request is too large: it may have %d bytes of keys and values",
-                   REQUEST_SIZE_MAX);
-    } else if (is_valid) {
+    if (is_valid) {
         struct reply reply;
         script_state_execute(state, buf_slice(&commands), true, &reply);
         struct store_replies replies = {.reader = reader_of(reply.data)};

@@ -12,6 +12,7 @@
 #define SCRIPTS_SCRIPT_STATE_H
 
 #include "base/prng.h"
+#include "commands/string/uploads.h"
 #include "kv/kv.h"
 #include "redis/accounts.h"
 #include "redis/command_table.h"
@@ -61,6 +62,11 @@ struct script_state {
     void (*on_call)(struct script_state *state, const struct resp_request *request);
     struct map_counts reads;   /* what reads outside of scripts have found, for INFO */
     struct script_calls calls; /* of scripts whose changes are not logged yet */
+    /* For changes that are too large for a series: how many bytes they may have, and the upload
+     * that takes them. The owner of the state sets the limit and the id. */
+    size_t upload_size_max;
+    struct upload upload;
+    struct buf upload_bytes;
     /* What scripts have published: records with the kind as u32, channel and message, both sized.
      * The owner of the state publishes it when the changes are committed. */
     struct buf messages;

@@ -72,7 +72,7 @@ int script_transaction_check(struct slice request)
             return KV_ERR_MALFORMED;
         }
         const struct command command = {.operation = OPERATION_BATCH, .commands = as_batch(part)};
-        err = script_is_request(part) ? script_request_check(part) : command_check(&command);
+        err = script_is_request(part) ? script_request_check(part) : command_check_large(&command);
     } while (err == 0 && parts.outer.left + parts.inner.left > 0);
     return err;
 }
@@ -87,6 +87,9 @@ uint32_t script_transaction_level(struct slice request)
         const uint32_t own =
             script_is_request(part) ? script_request_level(part) : commands_level(as_batch(part));
         level = own > level ? own : level;
+        level = !script_is_request(part) && command_needs_parts(part, 1) && level < LEVEL_UPLOADS
+                    ? LEVEL_UPLOADS
+                    : level;
         level = is_mixed && level < LEVEL_MIXED ? LEVEL_MIXED : level;
     }
     return level;
@@ -129,6 +132,7 @@ struct execution {
     /* Of the present request of a pipeline: */
     bool has_script;
     bool is_cramped; /* A command has failed for a limit that it would not meet in the log. */
+    bool lacks_upload;
 };
 
 /* Executes the next command or script, and appends its reply. Returns false if a script was
@@ -159,6 +163,7 @@ static bool execute(struct execution *execution, struct reader *parts)
     CHECK(reply_decode(reader_sized(&reader), &reply) == 0);
     execution->is_cramped |=
         reply.status == KV_ERR_REPLY_TOO_LARGE || reply.status == KV_ERR_TOO_MUCH_WORK;
+    execution->lacks_upload = reply.status == KV_ERR_UPLOAD_GONE;
     if (part.data[0] == OPERATION_GUARD && reply.status != 0) {
         struct command guard;
         CHECK(command_decode(part, &guard) == 0);
@@ -184,6 +189,8 @@ static bool run_transaction(struct execution *execution, struct slice request)
             buf_append(&stopped, replies->data + at, replies->size - at);
             number = reader_count_sized(parts_of(request)) - reader_count_sized(parts) - 1;
             status = KV_ERR_REFUSED;
+        } else if (execution->lacks_upload) {
+            status = KV_ERR_UPLOAD_GONE;
         } else if (!script_state_pause(state, 0) || state->steps > steps_max) {
             status = KV_ERR_TOO_MUCH_WORK;
         } else if (replies->size - before > REPLY_SIZE_MAX) {

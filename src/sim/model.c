@@ -5,6 +5,7 @@
 #include "base/memory.h"
 #include "sim/model_collections.h"
 #include "sim/model_sessions.h"
+#include "sim/uploads/model_uploads.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -23,6 +24,7 @@ struct model {
     size_t key_capacity;
     struct model_sessions sessions;
     struct model_collections collections;
+    struct model_uploads uploads;
     uint64_t time_ms;              /* cluster time: the highest time of any entry so far */
     struct model_expired *expired; /* the keys that expired with the newest entry */
     size_t expired_count;
@@ -52,6 +54,7 @@ void model_free(struct model *model)
     }
     model_sessions_done(&model->sessions);
     model_collections_done(&model->collections);
+    model_uploads_done(&model->uploads);
     free(model->keys);
     for (size_t i = 0; i < model->made_count; i++) {
         free(model->made[i]);
@@ -140,6 +143,7 @@ static void advance(struct model *model, uint64_t index, uint64_t time_ms)
 {
     model->time_ms = time_ms > model->time_ms ? time_ms : model->time_ms;
     model->expired_count = 0;
+    model_uploads_advance(&model->uploads, model->time_ms);
     for (size_t i = 0; i < model->key_count; i++) {
         struct key_history *history = &model->keys[i];
         const struct version *version = newest(history);
@@ -418,13 +422,19 @@ static struct model_reply apply_write(struct model *model, uint64_t index,
     case OPERATION_SET_RANGE:
         return set_range(model, index, command);
     case OPERATION_PURGE:
-        return (struct model_reply){.revision = index, .count = model->expired_count};
+        return (struct model_reply){.revision = index,
+                                    .count = model->expired_count + model->uploads.expired_count};
     case OPERATION_CALL:
     case OPERATION_READ_CALL:
         return call(model, index, command);
     default:
         return (struct model_reply){.status = KV_ERR_COMMAND_UNKNOWN};
     }
+}
+
+const struct model_uploads *model_uploads_of(const struct model *model)
+{
+    return &model->uploads;
 }
 
 uint64_t model_expired_fields(const struct model *model)
@@ -468,7 +478,7 @@ static struct model_reply batch(struct model *model, uint64_t index, const struc
         } else if (command.operation == OPERATION_GUARD) {
             one = guard(model, &command);
             skipped = one.status == 0 ? 0 : command.number;
-        } else {
+        } else if (!model_uploads_answer(&model->uploads, index, &command, &one)) {
             one = command.operation == OPERATION_GET ? get(model, index, &command)
                                                      : apply_write(model, index, &command);
         }
@@ -549,6 +559,9 @@ static void apply_command(struct model *model, uint64_t index, struct slice byte
     int err = command_decode(bytes, &command);
     if (err != 0) {
         ret_reply->status = err;
+        return;
+    }
+    if (model_uploads_answer(&model->uploads, index, &command, ret_reply)) {
         return;
     }
     switch (command.operation) {

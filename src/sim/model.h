@@ -10,6 +10,7 @@
 #include "commands/command.h"
 
 struct model;
+struct model_uploads;
 
 struct model_reply {
     int status;
@@ -48,6 +49,8 @@ void model_apply(struct model *model, uint64_t index, uint64_t time_ms, struct s
 
 /* Returns the keys that expired with the last entry. They are valid until the next entry. */
 size_t model_expired(const struct model *model, const struct model_expired **ret_expired);
+
+const struct model_uploads *model_uploads_of(const struct model *model);
 
 /* Returns how many fields of hashes commands have found to be expired so far. */
 uint64_t model_expired_fields(const struct model *model);

@@ -6,6 +6,7 @@
 #include "sim/change_clients.h"
 #include "sim/cluster.h"
 #include "sim/server_checks.h"
+#include "sim/uploads/model_uploads.h"
 #include "sim/workload.h"
 #include "storage/entry.h"
 #include "wire/membership.h"
@@ -161,6 +162,7 @@ static void apply(struct reference_log *log, struct committed *committed)
     struct model_reply *expected = &committed->reply;
     const uint64_t expired_fields = model_expired_fields(log->model);
     model_apply(log->model, entry.index, entry.time_ms, command, expected);
+    committed->has_uploads = model_uploads_of(log->model)->count > 0;
     check_expired(log, record);
     if (model_expired_fields(log->model) > expired_fields) {
         simulation_reached(log->simulation, REACHED_FIELD_EXPIRED);

@@ -33,6 +33,7 @@ struct committed {
                       have the entry */
     uint64_t time_us;         /* the simulated time when it was committed */
     uint64_t digest;          /* the state digest after the entry */
+    bool has_uploads;         /* The state after it has parts of a write. */
     struct model_reply reply; /* the correct reply */
     bool claimed;             /* a client got this entry's reply */
 };

@@ -72,6 +72,9 @@ static bool check_base(struct simulation *simulation, struct server *server)
                                            ? REACHED_JOINED_BY_SNAPSHOT
                                            : REACHED_INSTALLED);
     }
+    if (base > view->log_count && log->committed[base].has_uploads) {
+        simulation_reached(simulation, REACHED_PARTS_IN_SNAPSHOT);
+    }
     view->told_members = base > 0;
     if (raft_membership_at(raft, base)->joint) {
         simulation_reached(simulation, REACHED_SNAPSHOT_IN_CHANGE);

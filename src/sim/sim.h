@@ -115,6 +115,11 @@ const char *simulation_fault_word(enum simulation_fault fault);
     X(WATCH_CONFLICT, "a transaction of Redis that was not, for a key that it watches")            \
     X(TOO_OLD, "a second database refused, since a member is too old for it")                      \
     X(SERIES, "entries that were applied as one")                                                  \
+    X(UPLOADED, "a value that was written in parts")                                               \
+    X(JOINED_PARTS, "a transaction that was logged in parts")                                      \
+    X(PARTS_DROPPED, "parts that were removed, since their client had left")                       \
+    X(PARTS_EXPIRED, "parts that were removed after a minute")                                     \
+    X(PARTS_IN_SNAPSHOT, "a snapshot with parts of an unfinished write")                           \
     X(SCRIPT, "a script of Redis that was run")                                                    \
     X(FUNCTION, "a function of Redis that was run")                                                \
     X(MESSAGE, "a message published and received")                                                 \

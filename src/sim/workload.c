@@ -13,6 +13,7 @@
 #include "sim/reference_log.h"
 #include "sim/rights_clients.h"
 #include "sim/script_clients.h"
+#include "sim/uploads/upload_client.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -241,6 +242,7 @@ void workload_applied(struct workload *workload, uint64_t index, struct slice by
 {
     struct command command;
     if (bytes.size == 0 || command_decode(bytes, &command) != 0 ||
+        upload_client_applied(workload->upload_client, &command, reply) ||
         script_clients_applied(workload, index, &command) || rights_clients_wrote(&command) ||
         change_clients_wrote(&command) ||
         collection_requests_applied(collection_clients_requests(workload->collection_clients),
@@ -533,24 +535,18 @@ struct workload *workload_new(struct simulation *simulation)
     workload->script_clients = script_clients_new(workload);
     workload->rights_clients = rights_clients_new(workload);
     workload->change_clients = change_clients_new(workload);
+    workload->upload_client = upload_client_new(workload);
     return workload;
-}
-
-/* Starts one client, which sends what workload_put asks for. Without a session, each of its writes
- * is one entry. */
-static void begin_calm(struct workload *workload)
-{
-    struct actor *actor = workload->actors[0];
-    workload->quiet = true;
-    actor->no_session = true;
-    actor->timeout_ms = CALM_TIMEOUT_MS;
-    start(actor);
 }
 
 void workload_begin(struct workload *workload)
 {
     if (workload->simulation->options->calm) {
-        begin_calm(workload);
+        /* One client sends what workload_put asks for, each write as one entry. */
+        workload->quiet = true;
+        workload->actors[0]->no_session = true;
+        workload->actors[0]->timeout_ms = CALM_TIMEOUT_MS;
+        start(workload->actors[0]);
         return;
     }
     redis_clients_begin(workload->redis_clients);
@@ -559,6 +555,7 @@ void workload_begin(struct workload *workload)
     script_clients_begin(workload->script_clients);
     change_clients_begin(workload->change_clients);
     rights_clients_begin(workload->rights_clients);
+    upload_client_begin(workload->upload_client);
     for (size_t i = 0; i < workload->actor_count; i++) {
         start(workload->actors[i]);
         plan(workload->actors[i]);
@@ -577,6 +574,7 @@ void workload_free(struct workload *workload)
     script_clients_free(workload->script_clients);
     change_clients_free(workload->change_clients);
     rights_clients_free(workload->rights_clients);
+    upload_client_free(workload->upload_client);
     buf_done(&workload->redis_scripts.answered);
     for (size_t i = 0; i < workload->actor_count; i++) {
         struct actor *actor = workload->actors[i];

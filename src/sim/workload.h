@@ -79,6 +79,7 @@ struct collection_clients;
 struct redis_clients;
 struct redis_link;
 struct rights_clients;
+struct upload_client;
 struct script_clients;
 struct subscription_clients;
 struct workload {
@@ -92,6 +93,7 @@ struct workload {
     struct script_clients *script_clients;
     struct rights_clients *rights_clients;
     struct change_clients *change_clients;
+    struct upload_client *upload_client;
     struct redis_link *links[LINKS_MAX]; /* the processes of all clients with Redis's protocol */
     size_t link_count;
     size_t mortal_count; /* the actors and the links after them that workload_crash may kill */

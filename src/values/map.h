@@ -30,6 +30,7 @@ enum {
     ETCD_CHANGES_DATABASE,
     ETCD_LEASES_DATABASE,
     ETCD_FACTS_DATABASE,
+    UPLOADS_DATABASE, /* commands/string/uploads.h */
     STORED_DATABASES,
 };
 

@@ -76,9 +76,7 @@ def peak_memory(server):
 
 
 def store(connection, key, value):
-    connection.ask("DEL", key)
-    for at in range(0, len(value), MIB):
-        connection.ask("APPEND", key, value[at:at + MIB])
+    expect_equal(connection.ask("SET", key, value), b"OK", "SET")
 
 
 def write_and_read(env, place):

@@ -179,8 +179,8 @@ def command_line_tells_limits_in_words(env):
         expect(done.returncode != 0, "refused")
         expect(b"Error: " in done.stderr + done.stdout, "an error is told", done)
         expect(text in done.stderr + done.stdout, "naming the limit", done)
-    # A value beyond the limit does not fit an argument; the shell reads it from a pipe.
-    done = env.client(cluster, stdin=b"put k " + b"v" * (1024 * 1024 + 1) + b"\nget k\nquit\n")
+    # An element beyond the limit does not fit an argument; the shell reads it from a pipe.
+    done = env.client(cluster, stdin=b"sadd k " + b"v" * (1024 * 1024 + 1) + b"\nget k\nquit\n")
     expect(b"1048576" in done.stderr + done.stdout, "naming the limit",
            done.stdout[-300:], done.stderr[-300:])
     expect(b"Key not found" in done.stdout, "nothing was stored", done.stdout[-300:])

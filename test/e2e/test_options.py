@@ -318,7 +318,7 @@ def the_last_argument_can_come_from_standard_input(env):
             expect_equal(client.get(b"k")[0], value, "byte for byte")
             client.put(b"k", b"")
     expect_equal(env.client(cluster, "put", "k", "-x").stdout, b"OK\n", "nothing is a value too")
-    done = env.client(cluster, "put", "k", "-x", stdin=bytes(1024 * 1024 + 1))
+    done = env.client(cluster, "sadd", "s", "-x", stdin=bytes(1024 * 1024 + 1))
     expect_equal(done.returncode, 2, "one byte too many")
     expect(b"1048576" in done.stderr, "naming the limit", done.stderr)
     expect_equal(env.client(cluster, "-x", stdin=b"v").returncode, 2, "without a command")

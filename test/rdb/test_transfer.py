@@ -194,9 +194,8 @@ def what_cannot_be_imported_is_named(env):
     redis, file = start_redis(env)
     with resp.Connection(redis.address) as connection:
         connection.pipeline([("SET", "k" * 5000, 1), ("SET", "good", 1), ("SET", "\x1b[1m", 1),
-                             ("SET", "big", "x"), ("APPEND", "big", "y" * 1048575),
                              ("CONFIG", "SET", "proto-max-bulk-len", "512mb"),
-                             ("APPEND", "big", "z"), ("SAVE",)])
+                             ("SADD", "big", "y" * 1048577), ("SAVE",)])
     redis.stop()
     cluster = env.cluster(size=1)
     address = cluster.client_addresses[0]

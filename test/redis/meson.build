@@ -34,6 +34,7 @@ redis_suites = {
     'pipelines': {
         'timeout': 120, 'priority': 8, 'backends': ['uring'], 'quick': 'uring', 'folder': 'clients',
     },
+    'large_requests': {'timeout': 400, 'priority': 14, 'backends': ['uring'], 'folder': 'clients'},
     'functions': {'timeout': 120, 'priority': 6, 'backends': ['portable'], 'quick': 'portable'},
     'differential': {
         'timeout': 240, 'priority': 16, 'backends': ['uring', 'portable'], 'quick': 'portable',

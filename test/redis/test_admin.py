@@ -178,7 +178,7 @@ KEPT = ("client-output-buffer-limit", "repl-backlog-size", "maxmemory-clients", 
         "maxmemory-policy", "maxmemory-samples", "lfu-*")
 # Here such a value would promise what kvapp does not do.
 HARMFUL = {"protected-mode yes": "ACL SETUSER",
-           "proto-max-bulk-len 2gb": "1 MiB", "min-replicas-to-write 1": "a majority",
+           "proto-max-bulk-len 2gb": "512 MiB", "min-replicas-to-write 1": "a majority",
            "acl-pubsub-default allchannels": "allchannels` gives",
            "replica-priority 0": "any voter", "replica-serve-stale-data yes": "never stale",
            "tcp-keepalive 5": "every 60 seconds"}

@@ -90,8 +90,8 @@ def a_request_that_is_too_large_gets_an_error_and_the_connection_stays(env):
     value = b"x" * (3 * 1024 * 1024)
     for server in cluster.servers:
         with connect(server) as connection:
-            answers = connection.pipeline([("SET", "k", "1"), ("SET", "k", value), ("INCR", "k"),
-                                           ("MULTI",), ("MSET", "a", value, "b", "2"), ("EXEC",)])
+            answers = connection.pipeline([("SET", "k", "1"), ("ECHO", value), ("INCR", "k"),
+                                           ("MULTI",), ("PUBLISH", "a", value), ("EXEC",)])
             expect_equal([answers[n] for n in (0, 2, 3)], [b"OK", 2, b"OK"], "the others")
             for n in (1, 4):
                 error_of(answers[n], "ERR")
@@ -800,7 +800,7 @@ def empty_and_too_large_arguments_get_errors(env):
     with connect(server) as connection:
         for words in (("SET", "", "v"), ("GET", ""), ("DEL", ""), ("MSET", "a", "1", "", "2"),
                       ("SET", "k" * 4097, "v"), ("GET", "k" * 4097), ("WATCH", ""),
-                      ("SET", "k", b"v" * (1024 * 1024 + 1))):
+                      ("SADD", "k", b"v" * (1024 * 1024 + 1))):
             error_of(connection.ask(*words), "ERR")
         expect_equal(connection.ask("DBSIZE"), 0, "nothing was stored")
         expect_equal(connection.ask("SET", "k" * 4096, b"v" * 1024 * 1024), b"OK", "the largest")
@@ -850,15 +850,12 @@ def a_transaction_can_have_a_thousand_requests(env):
 
 
 @case()
-def a_transaction_too_large_for_its_watched_keys_is_aborted(env):
+def a_transaction_may_have_more_commands_than_a_log_entry(env):
     server = env.cluster(size=1).servers[0]
     with connect(server) as connection:
         words = [("WATCH", "k"), ("MULTI",)] + [("INCR", "n")] * 16384 + [("EXEC",)]
         answers = connection.pipeline(words)
-        expect_equal(answers[-2], b"QUEUED", "the last one")
-        error_of(answers[-1], "EXECABORT")
-        expect("it may have 16384 keys" in str(answers[-1]), "why", answers[-1])
-        expect_equal(connection.ask("GET", "n"), None, "nothing was done")
+        expect_equal(answers[-1], list(range(1, 16385)), "executed")
 
 
 # ---- expiry ----

@@ -350,6 +350,36 @@ static void discard_parts(struct importing *importing)
     }
 }
 
+/* Stores a string that the client library sends in parts. Returns false if the import fails. */
+static bool put_large_string(struct importing *importing, struct slice value)
+{
+    struct import_keys *keys = importing->keys;
+    const struct rdb_key *key = importing->key;
+    const struct command put = {
+        .operation = OPERATION_PUT,
+        .database = (uint8_t)key->database,
+        .key = key->name,
+        .value = value,
+        .options = keys->replaces ? 0 : OPTION_ABSENT,
+        .expiry = {key->expires_ms == 0 ? EXPIRY_NEVER : EXPIRY_AT, (int64_t)key->expires_ms},
+    };
+    struct kvapp_reply reply;
+    const int status = call(keys, &put, &reply);
+    importing->result = status == KV_ERR_CONDITION ? IMPORT_EXISTS : IMPORT_DONE;
+    return status == 0 || status == KV_ERR_CONDITION || fail_request(keys, status);
+}
+
+/* Returns the value of a string that was read, and nothing for another type. */
+static struct slice string_of(const struct load_arguments *load)
+{
+    struct slice last = {0};
+    for (struct reader reader = reader_of(buf_slice(&load->arguments));
+         load->kind == RDB_KIND_STRING && reader.left > 0;) {
+        last = reader_sized(&reader);
+    }
+    return last;
+}
+
 /* ---- all ---- */
 
 static bool take_nothing(struct rdb_sink *sink, const struct slice *strings, size_t count)
@@ -383,6 +413,10 @@ static bool end_value(struct importing *importing)
         /* Of a hash with expiring fields, all have expired. */
         importing->result =
             load->kind == RDB_KIND_HASH_EXPIRING ? IMPORT_EXPIRED : IMPORT_NO_ELEMENTS;
+    } else if (string_of(load).size > VALUE_SIZE_MAX) {
+        if (!put_large_string(importing, string_of(load))) {
+            return false;
+        }
     } else if (importing->unfinished.size == 0) {
         return submit(keys, load, importing->key->database);
     } else if (!send_part(load) || (importing->result == IMPORT_DONE && !end_large(importing))) {
@@ -412,7 +446,9 @@ bool import_key(struct import_keys *keys, struct rdb_input *input, const struct 
         .key = key,
     };
     load_arguments_begin(&importing.load);
+    input->string_max = key->kind == RDB_KIND_STRING ? STRING_SIZE_MAX : VALUE_SIZE_MAX;
     const bool is_read = rdb_read_value(input, key->type, &importing.load.sink);
+    input->string_max = VALUE_SIZE_MAX;
     const bool goes_on = is_read && end_value(&importing);
     if (importing.has_parts) {
         discard_parts(&importing);

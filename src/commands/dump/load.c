@@ -59,6 +59,13 @@ static bool parse_expires(struct slice word, uint64_t now_ms, uint64_t *ret_ms)
     return true;
 }
 
+bool load_is_string(struct reader arguments)
+{
+    (void)reader_sized(&arguments); /* the key */
+    (void)reader_sized(&arguments); /* the mode */
+    return slice_is_word(reader_sized(&arguments), value_type_name(TYPE_STRING));
+}
+
 /* ---- checking the elements ---- */
 
 static double score_of(struct slice bytes)
@@ -277,7 +284,7 @@ static void create(struct store *store, struct load *load)
     struct item_place place;
     if (load->type == TYPE_STRING) {
         (void)map_locate(map, load->key, &place);
-        map_put(map, &place, load->key, reader_sized(&load->elements), load->expires_ms);
+        store_string(store, &place, load->key, reader_sized(&load->elements), load->expires_ms);
         return;
     }
     if (load->type == TYPE_STREAM) {

@@ -23,6 +23,9 @@ enum { LOAD_NUMBER = 2602 }; /* of the row */
 
 void execute_load(struct store *store, struct reader *arguments, struct reply *reply);
 
+/* Whether a call with these arguments creates a string. */
+bool load_is_string(struct reader arguments);
+
 /* What KV.LOAD answers if the key exists, as RESTORE does. */
 extern const char load_busy_error[];
 

@@ -68,7 +68,8 @@ static size_t measure(struct load_arguments *load, const struct slice *strings, 
         size += sizeof(uint32_t) + strings[i].size;
         largest = strings[i].size > largest ? strings[i].size : largest;
     }
-    if (size > LOAD_PART_SIZE || largest > (is_name ? GROUP_SIZE_MAX : VALUE_SIZE_MAX)) {
+    if (load->kind != RDB_KIND_STRING &&
+        (size > LOAD_PART_SIZE || largest > (is_name ? GROUP_SIZE_MAX : VALUE_SIZE_MAX))) {
         load->too_large = size > load->too_large ? size : load->too_large;
     }
     return size;

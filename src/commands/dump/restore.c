@@ -97,13 +97,14 @@ static bool parse_restore_options(struct translation *translation, struct restor
 struct restoring {
     struct load_arguments load;
     struct buf calls; /* the arguments of each, with their size */
+    size_t size_max;  /* of these, and of each string in the value */
 };
 
 static bool keep_part(struct load_arguments *load)
 {
     struct restoring *restoring = CONTAINER_OF(load, struct restoring, load);
     buf_put_sized(&restoring->calls, buf_slice(&load->arguments));
-    return restoring->calls.size <= SERIES_SIZE_MAX;
+    return restoring->calls.size <= restoring->size_max;
 }
 
 /* Decodes the value, or writes an error. */
@@ -115,9 +116,12 @@ static bool decode(struct translation *translation, struct restoring *restoring)
         return translation_fail(translation, "ERR DUMP payload version or checksum are wrong");
     }
     input.string_max = VALUE_SIZE_MAX;
-    input.packed_max = SERIES_SIZE_MAX;
+    input.packed_max = restoring->size_max;
     struct load_arguments *load = &restoring->load;
     load->kind = rdb_kind_of(&input, type);
+    if (load->kind == RDB_KIND_STRING) {
+        input.string_max = restoring->size_max;
+    }
     if (!input.has_error && load->kind == RDB_KIND_MODULE) {
         return translation_fail(translation,
                                 "ERR the value belongs to a module of Redis, and kvapp "
@@ -130,22 +134,23 @@ static bool decode(struct translation *translation, struct restoring *restoring)
     load->strict = &input;
     load_arguments_begin(load);
     const bool is_whole = rdb_read_value(&input, type, &load->sink);
-    if (input.skipped > 0 || load->too_large > 0) {
+    if (load->kind != RDB_KIND_STRING && (input.skipped > 0 || load->too_large > 0)) {
         return translation_fail(
             translation, "ERR the value has an element of %llu bytes; kvapp allows %d",
             (unsigned long long)(load->too_large > 0 ? load->too_large : input.skipped),
             VALUE_SIZE_MAX);
     }
-    if (!is_whole && !input.has_error) {
+    if (input.skipped > 0 || (!is_whole && !input.has_error)) {
         return translation_fail(translation,
-                                "ERR the value is larger than %d MiB: use `kvapp "
+                                "ERR the value is larger than %zu MiB: use `kvapp "
                                 "import`, which adds it in parts",
-                                SERIES_SIZE_MAX / 1024 / 1024);
+                                restoring->size_max / 1024 / 1024);
     }
     if (!is_whole || input.window.size > 0 || load->count == 0) {
         return translation_fail(translation, "ERR Bad data format");
     }
-    return keep_part(load);
+    (void)keep_part(load);
+    return true;
 }
 
 /* Adds the calls. If there are several, none of them may be executed if the key exists. */
@@ -198,6 +203,7 @@ static bool translate_restore(struct translation *translation)
     if (!options.is_absolute && ttl > 0) {
         *--begin = '+';
     }
+    const size_t size_max = translation->context->size_max;
     struct restoring restoring = {
         .load =
             {
@@ -209,6 +215,7 @@ static bool translate_restore(struct translation *translation)
                     },
                 .part = keep_part,
             },
+        .size_max = size_max > SERIES_SIZE_MAX ? size_max : SERIES_SIZE_MAX,
     };
     const bool is_added =
         decode(translation, &restoring) && add_calls(translation, &restoring, options.replaces);

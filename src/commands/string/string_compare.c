@@ -44,6 +44,18 @@ static bool format_digest(struct store *store, const struct item *item, struct r
     return true;
 }
 
+static bool has_bytes(const struct item *item, struct slice bytes)
+{
+    const struct string_value string = string_value_of(item);
+    bool is_equal = string.size == bytes.size;
+    for (size_t at = 0; is_equal && at < bytes.size;) {
+        const struct slice piece = string_value_piece(&string, at, bytes.size);
+        is_equal = slice_equal(piece, slice_of(bytes.data + at, piece.size));
+        at += piece.size;
+    }
+    return is_equal;
+}
+
 bool compare_string(struct store *store, const struct item *item, struct slice condition,
                     struct slice operand, struct reply *reply, bool *ret_holds)
 {
@@ -54,7 +66,7 @@ bool compare_string(struct store *store, const struct item *item, struct slice c
         return true;
     }
     if (!has_digest) {
-        *ret_holds = (!item_has_trees(item) && slice_equal(item->value, operand)) == wants_equal;
+        *ret_holds = has_bytes(item, operand) == wants_equal;
         return true;
     }
     if (operand.size != DIGEST_DIGITS) {

@@ -9,12 +9,12 @@
 
 enum {
     /* native_answered.request is the start, shifted by these bits, the operation and the result. */
-    OPERATION_BITS = 5,
+    OPERATION_BITS = 6,
     STARTED_SHIFT = OPERATION_BITS + 1,
 };
 
 STATIC_CHECK(NATIVE_OPERATIONS == 1 << OPERATION_BITS, "every operation has a number");
-STATIC_CHECK((int)OPERATION_CALL < NATIVE_OPERATIONS - 1, "the last one is no operation");
+STATIC_CHECK((int)OPERATION_JOIN < NATIVE_OPERATIONS - 1, "the last one is no operation");
 
 void native_stats_done(struct native_stats *stats)
 {

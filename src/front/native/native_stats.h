@@ -14,7 +14,7 @@ struct command_counts;
 struct kvapp_node;
 
 enum {
-    NATIVE_OPERATIONS = 32, /* more than there are; the last one stands for unknown ones */
+    NATIVE_OPERATIONS = 64, /* more than there are; the last one stands for unknown ones */
     ANSWERED_MAX = 128,
 };
 

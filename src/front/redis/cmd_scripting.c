@@ -126,32 +126,23 @@ bool eval_translate(struct client_connection *connection, const struct resp_requ
                       commands);
 }
 
-/* ---- commands that do not fit one log entry ---- */
+/* ---- commands that do not fit one log entry, while the cluster has no uploads ---- */
 
 bool large_translate(struct client_connection *connection, const struct resp_request *request,
                      const struct resp_writer *writer, struct buf *commands)
 {
-    enum { OTHER_BYTES = 4096 }; /* what the script takes besides the arguments */
-    const size_t others = 3;     /* the number of keys, the command's name, its key */
-    size_t size = 0;
+    const size_t others = 3; /* the number of keys, the command's name, its key */
     struct slice *arguments = memory_new(request->count + others, sizeof *arguments);
     arguments[0] = slice_of_string("1");
     arguments[1] = request->arguments[1];
     arguments[2] = slice_of_string(redis_of(connection)->request.form.row->name);
     for (size_t i = 2; i < request->count; i++) {
         arguments[i + 1] = request->arguments[i];
-        size += request->arguments[i].size;
     }
-    const size_t size_max = COMMAND_SIZE_MAX - OTHER_BYTES - KEY_SIZE_MAX;
-    const bool is_added =
-        size <= size_max && add_script(connection,
-                                       slice_of_string("return redis.pcall(ARGV[1], KEYS[1], "
-                                                       "unpack(ARGV, 2))"),
-                                       arguments, request->count + 1, writer, commands);
-    if (size > size_max) {
-        resp_error(writer, "ERR the value has %zu bytes, and %zu are allowed: use `kvapp import`",
-                   size, size_max);
-    }
+    const bool is_added = add_script(connection,
+                                     slice_of_string("return redis.pcall(ARGV[1], KEYS[1], "
+                                                     "unpack(ARGV, 2))"),
+                                     arguments, request->count + 1, writer, commands);
     free(arguments);
     return is_added;
 }

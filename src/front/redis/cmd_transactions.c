@@ -15,6 +15,7 @@
  */
 #include "front/front.h"
 #include "front/redis/execute.h"
+#include "front/redis/large/large.h"
 #include "node/node.h"
 
 enum {
@@ -22,7 +23,6 @@ enum {
     /* Limits for queued requests that the connection executes itself. Their replies may be long. */
     QUEUED_BYTES_MAX = 1024 * 1024,
     QUEUED_LOCAL_MAX = 64,
-    COMMANDS_SIZE_MAX = COMMAND_SIZE_MAX - 1024, /* leaves room for the command batch's header */
     GUARD_SIZE_MAX = 32, /* bytes that a guard has more than its record in `watched` */
 };
 
@@ -224,7 +224,7 @@ static enum redis_taken queue_request(struct client_connection *connection,
     /* PUBLISH has a short reply, and some clients send many in one transaction. */
     const bool is_limited = !needs_store && (row->flags & ROW_PUBSUB) == 0;
     bool is_too_large = queued->bytes.size > QUEUED_BYTES_MAX + 2 * queued->commands.size ||
-                        pipeline_batch_count(queued) > BATCH_COUNT_MAX ||
+                        pipeline_batch_count(queued) > LARGE_BATCH_COUNT_MAX ||
                         (is_limited && redis->transaction.local_count == QUEUED_LOCAL_MAX);
     if ((row->flags & ROW_NO_MULTI) != 0) {
         resp_error(writer, "ERR Command not allowed inside a transaction");
@@ -244,8 +244,9 @@ static enum redis_taken queue_request(struct client_connection *connection,
         note_queued_select(redis, row, request);
     } else if (redis_translate_into(connection, queued, request, writer)) {
         /* If the arguments are wrong, the error becomes part of EXEC's reply, as in Redis. */
-        is_too_large = is_too_large || pipeline_batch_commands_size(queued) > COMMANDS_SIZE_MAX ||
-                       queued->command_count + redis->request.form.count > BATCH_COUNT_MAX;
+        is_too_large = is_too_large ||
+                       pipeline_batch_commands_size(queued) > large_size_max(connection->node) ||
+                       queued->command_count + redis->request.form.count > LARGE_BATCH_COUNT_MAX;
     }
     if (is_too_large) {
         redis_untranslate(redis, queued, writer);
@@ -310,12 +311,12 @@ static bool check_exec(const struct redis_connection *redis, const struct resp_w
     } else if (redis->transaction.has_new_rules && redis->connection->limits != NULL) {
         resp_error(writer, "EXECABORT Transaction discarded because of: NOPERM ACLs rules changed "
                            "between the moment the transaction was accumulated and the EXEC call.");
-    } else if (commands_size(&redis->transaction) > COMMANDS_SIZE_MAX ||
-               queued->command_count + redis->transaction.watched_count > BATCH_COUNT_MAX) {
+    } else if (commands_size(&redis->transaction) > LARGE_COMMANDS_SIZE_MAX ||
+               queued->command_count + redis->transaction.watched_count > LARGE_BATCH_COUNT_MAX) {
         resp_error(writer,
                    "EXECABORT Transaction discarded because it is too large: with what is watched "
                    "it may have %d keys, and %d bytes of keys and values",
-                   BATCH_COUNT_MAX, COMMANDS_SIZE_MAX);
+                   LARGE_BATCH_COUNT_MAX, LARGE_COMMANDS_SIZE_MAX);
     } else if (unsuited != NULL) {
         resp_error(writer,
                    "EXECABORT Transaction discarded because '%s' cannot stand in one with a "
@@ -356,7 +357,7 @@ static enum redis_taken take_exec(struct client_connection *connection,
     }
     struct redis_request *exec = &redis->request;
     exec->kind = REPLY_EXEC;
-    exec->queued_count = (uint16_t)pipeline_batch_count(queued);
+    exec->queued_count = (uint32_t)pipeline_batch_count(queued);
     exec->form.number = redis->transaction.watched_count;
     exec->form.count = redis->transaction.watched_count + queued->command_count;
     exec->traits = queued->traits;

@@ -253,9 +253,13 @@ void redis_resume(struct kvapp_node *node)
 void redis_update_size(struct redis_connection *redis)
 {
     struct kvapp_node *node = redis->connection->node;
-    size_t size = redis->wait == NULL
-                      ? 0
-                      : redis->received.size + redis->batch.commands.size + redis->batch.bytes.size;
+    /* A large request has its own limit. It must not keep others waiting, nor its own parts. */
+    const struct pipeline_batch *batch = &redis->batch;
+    const bool is_large = batch->commands.size > COMMAND_SIZE_MAX;
+    const size_t size =
+        redis->wait == NULL || redis->wait->is_uploading
+            ? 0
+            : redis->received.size + (is_large ? 0 : batch->commands.size + batch->bytes.size);
     CHECK(node->shared.waiting_bytes >= redis->counted_size);
     node->shared.waiting_bytes += size - redis->counted_size;
     redis->counted_size = size;
@@ -305,7 +309,7 @@ static bool is_done(const struct client_connection *connection)
 static size_t partial_size(const struct client_connection *connection)
 {
     const struct redis_connection *redis = redis_of(connection);
-    return redis->wait == NULL ? redis->received.size : 0;
+    return redis->wait == NULL || redis->wait->is_uploading ? redis->received.size : 0;
 }
 
 const struct protocol redis_protocol = {

@@ -38,8 +38,9 @@ struct redis_wait {
      */
     void (*on_result)(struct client_connection *connection, const struct request *request,
                       const struct result *result);
-    bool is_blocked;  /* CLIENT LIST and INFO call the client blocked. */
-    bool delays_stop; /* A server that stops gives the connection a moment. */
+    bool is_blocked;   /* CLIENT LIST and INFO call the client blocked. */
+    bool delays_stop;  /* A server that stops gives the connection a moment. */
+    bool is_uploading; /* The connection sends a large request in parts: large/large.h. */
 };
 
 /* Which requests are executed at once. */
@@ -129,8 +130,10 @@ struct redis_connection {
     /* What features keep of the connection. */
     struct redis_transaction transaction;
     struct replicas_wait replicas;
-    struct large_reply *large_reply;  /* NULL: no reply waits for a large string */
-    struct list monitor;              /* in redis_server.monitors, after MONITOR */
+    struct large_reply *large_reply; /* NULL: no reply waits for a large string */
+    struct redis_uploads *uploads;   /* NULL: it has no large request */
+    size_t part_size;    /* The simulator sets it, to have small requests uploaded; else 0. */
+    struct list monitor; /* in redis_server.monitors, after MONITOR */
     struct pubsub_client *pubsub;     /* NULL: it has never subscribed, nor got other messages */
     struct tracking_client *tracking; /* NULL: CLIENT TRACKING is off */
     uint64_t behind_since_ms;         /* for output_limit_is_broken */
@@ -205,6 +208,8 @@ struct redis_server {
     struct pubsub pubsub;
     struct sentinel sentinel;
     struct replicas replicas;
+    struct caller uploads_caller; /* drops uploads: large/upload.c */
+    struct buf dropped_uploads;   /* their ids */
 };
 
 extern const struct protocol redis_protocol;
@@ -322,7 +327,8 @@ bool redis_sent_write(const struct redis_connection *redis);
 /* Whether the status is the state machine's reply, and no error of a server on the way to it. */
 bool redis_is_from_store(int status);
 
-/* Sends the replies to the pipeline batch, from the store's result. */
+/* Sends the replies to the pipeline batch, from the store's result. `request` may be NULL if that
+ * is an error. */
 void redis_reply(struct client_connection *connection, const struct request *request,
                  const struct result *result);
 

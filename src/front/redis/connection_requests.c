@@ -10,11 +10,11 @@
 #include "node/node.h"
 
 #include "front/redis/execute.h"
+#include "front/redis/large/large.h"
 #include "scripts/script.h"
 
 enum {
-    STRANGER_BATCH_BYTES_MAX = 4096,             /* in a batch of a client that must log in */
-    COMMANDS_SIZE_MAX = COMMAND_SIZE_MAX - 1024, /* leaves room for the command batch's header */
+    STRANGER_BATCH_BYTES_MAX = 4096, /* in a batch of a client that must log in */
 };
 
 /* ---- requests for the store ---- */
@@ -59,19 +59,24 @@ static bool translate(struct client_connection *connection, const struct resp_re
         .level = node->level.used,
         .database = record->database,
         .map = kv_map(node->machine.kv),
+        .size_max = (row->flags & ROW_MAY_BE_LARGE) != 0 ? large_size_max(node) : 0,
+        .references = large_value_refer(redis_of(connection)->uploads, &prepared),
     };
     const size_t before = commands->size;
     if (!redis_translate(row, &prepared, &context, writer, commands, writer->out, &record->form)) {
         return false;
     }
     record->form.row = row;
-    if ((row->flags & ROW_MAY_BE_LARGE) != 0 && record->form.count > 1) {
+    if ((row->flags & ROW_MAY_BE_LARGE) != 0 && record->form.count > 1 &&
+        node->level.used < LEVEL_UPLOADS &&
+        redis_of(connection)->request_text.size < COMMAND_SIZE_MAX - 2 * KEY_SIZE_MAX) {
         commands->size = before;
         buf_clear(writer->out);
         return large_translate(connection, request, writer, commands);
     }
     record->kind = REPLY_STORE;
     record->traits = traits_of(row, slice_of(commands->data + before, commands->size - before));
+    record->traits |= context.references.size > 0 ? TRAIT_UPLOADS : 0;
     return true;
 }
 
@@ -95,13 +100,12 @@ bool redis_translate_into(struct client_connection *connection, struct pipeline_
         return false;
     }
     record->commands_size = (uint32_t)(commands->size - before);
-    if (record->commands_size <= COMMANDS_SIZE_MAX && record->form.count <= BATCH_COUNT_MAX) {
+    if (record->commands_size <= LARGE_COMMANDS_SIZE_MAX) {
         return true;
     }
     redis_untranslate(redis_of(connection), batch, writer);
-    resp_error(writer,
-               "ERR the request is too large: it may have %d keys, and %d bytes of keys and values",
-               BATCH_COUNT_MAX, COMMANDS_SIZE_MAX);
+    resp_error(writer, "ERR the request is too large: it may have %d bytes of keys and values",
+               LARGE_COMMANDS_SIZE_MAX);
     return false;
 }
 
@@ -125,6 +129,7 @@ bool redis_batch_has_room(const struct redis_connection *redis, size_t commands_
     return batch->command_count == 0 ||
            (batch->command_count + record->form.count <= PIPELINE_BATCH_COMMANDS_MAX &&
             commands_size <= PIPELINE_BATCH_BYTES_MAX && (record->traits & TRAIT_OVERTAKES) == 0 &&
+            ((batch->traits | record->traits) & TRAIT_UPLOADS) == 0 &&
             (((batch->traits | record->traits) & TRAITS_OF_FORK) == 0 ||
              leader_runs(redis->connection->node, batch->traits, record->traits)));
 }
@@ -178,6 +183,12 @@ static bool must_wait(struct client_connection *connection, const struct command
            !pipeline_batch_is_empty(&redis_of(connection)->batch);
 }
 
+/* Other requests must fit a message between servers, or have no use for so many bytes. */
+static bool may_be_large(const struct command_row *row)
+{
+    return redis_needs_store(row) && (row->flags & (ROW_HAS_RULES | ROW_HAS_LIBRARY)) == 0;
+}
+
 /* Checks a request, and executes or translates it. */
 static enum redis_taken handle(struct client_connection *connection,
                                const struct redis_feature *const *features,
@@ -188,6 +199,11 @@ static enum redis_taken handle(struct client_connection *connection,
         return REDIS_REJECTED;
     }
     CHECK(form->row != NULL); /* redis_check rejects unknown commands. */
+    if (redis_of(connection)->request_text.size > RESP_REQUEST_SIZE_MAX &&
+        !may_be_large(form->row)) {
+        resp_error(writer, "ERR the request is larger than %d bytes", RESP_REQUEST_SIZE_MAX);
+        return REDIS_REJECTED;
+    }
     if (must_wait(connection, form->row)) {
         return REDIS_NEXT_BATCH;
     }
@@ -305,7 +321,10 @@ static void refuse_request(struct client_connection *connection, const struct re
                   is_too_large ? redis_find(redis_index_of(connection->node), request) : NULL,
                   slice_of(NULL, 0));
     if (is_too_large) {
-        resp_error(&writer, "ERR the request is larger than %d bytes", RESP_REQUEST_SIZE_MAX);
+        resp_error(&writer,
+                   "ERR the request is larger than %zu bytes, which is the most that this server "
+                   "holds with its free memory: split it",
+                   redis->decoder.size_max);
     } else {
         resp_error(&writer, "ERR %s", redis->decoder.error);
         redis->is_ending = true;
@@ -331,6 +350,8 @@ size_t redis_fill_batch(struct client_connection *connection, struct slice bytes
     watchers.are_known = false;
     redis->active_us = io_now_us(connection->node->io);
     timeline_begin(&redis->timeline, redis->active_us);
+    redis->decoder.size_max = large_size_max(connection->node);
+    redis->decoder.usual_max = redis->part_size != 0 ? redis->part_size : VALUE_SIZE_MAX;
     while (used < bytes.size && !is_batch_complete(redis)) {
         const struct slice rest = slice_of(bytes.data + used, bytes.size - used);
         struct resp_request request;
@@ -342,10 +363,14 @@ size_t redis_fill_batch(struct client_connection *connection, struct slice bytes
             break;
         }
         used += size;
-        if (err == KV_ERR_INCOMPLETE) {
+        /* The requests before a large argument get their replies first. */
+        if (err == KV_ERR_INCOMPLETE ||
+            (err == RESP_LARGE_ARGUMENT && !pipeline_batch_is_empty(&redis->batch))) {
             break;
         }
-        if (err != 0) {
+        if (err == RESP_LARGE_ARGUMENT) {
+            used += large_value_begin(connection, &request, rest);
+        } else if (err != 0) {
             refuse_request(connection, &request, err);
         }
     }

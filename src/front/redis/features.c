@@ -2,6 +2,7 @@
 #include "front/redis/feature.h"
 
 extern const struct redis_feature rights_feature;
+extern const struct redis_feature uploads_feature;
 extern const struct redis_feature monitor_feature;
 extern const struct redis_feature pause_feature;
 extern const struct redis_feature debug_feature;
@@ -20,6 +21,7 @@ extern const struct redis_feature large_replies_feature;
 
 const struct redis_feature *const redis_features[FEATURES_MAX + 1] = {
     &rights_feature,         /* rejects what the user may not do */
+    &uploads_feature,        /* rejects a request whose large value did not reach the store */
     &monitor_feature,        /* MONITOR */
     &pause_feature,          /* CLIENT PAUSE */
     &debug_feature,          /* DEBUG SLEEP, and the DEBUG commands that are scripts */

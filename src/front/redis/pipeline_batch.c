@@ -19,6 +19,7 @@ struct resp_request pipeline_batch_arguments(const struct pipeline_batch *batch,
     const struct slice text = slice_of(batch->bytes.data + request->at, request->text_size);
     struct resp_request arguments;
     size_t size = 0;
+    decoder->size_max = SIZE_MAX;
     CHECK(resp_decode(decoder, text, &arguments, &size) == 0);
     return arguments;
 }
@@ -178,8 +179,9 @@ struct batch_command pipeline_batch_command(struct pipeline_batch *batch, bool i
         command.bytes = slice_of(at - 1, size + 1);
     } else {
         const bool writes = (command.traits & TRAIT_WRITES) != 0;
-        const uint32_t options =
-            (command.is_shared ? OPTION_PARTLY : 0) | (writes && may_lend ? OPTION_LARGE : 0);
+        const uint32_t options = (command.is_shared ? OPTION_PARTLY : 0) |
+                                 (writes && may_lend ? OPTION_LARGE : 0) |
+                                 ((command.traits & TRAIT_UPLOADS) != 0 ? OPTION_UPLOADED : 0);
         command.bytes = command_encode_around(writes ? OPERATION_BATCH : OPERATION_READ_BATCH,
                                               options, at, size);
     }

@@ -42,6 +42,7 @@ enum batch_trait {
     TRAIT_MESSAGE = 1 << 5, /* A PUBLISH, which is executed when the batch is answered. */
     /* A script whose messages would overtake those of the batch, so it begins the next one. */
     TRAIT_OVERTAKES = 1 << 6,
+    TRAIT_UPLOADS = 1 << 7, /* They refer to uploads, so they share a batch with no others. */
     TRAITS_OF_FORK = TRAIT_SCRIPT | TRAIT_ATOMIC,
 };
 
@@ -53,7 +54,7 @@ struct redis_request {
     uint32_t text_size;     /* with so many bytes, */
     uint32_t reply_size;    /* and behind them its reply or its notes */
     uint32_t commands_size; /* bytes of its commands */
-    uint16_t queued_count;  /* EXEC: the records that belong to it */
+    uint32_t queued_count;  /* EXEC: the records that belong to it */
     uint8_t kind;           /* enum reply_kind */
     uint8_t traits;         /* enum batch_trait */
     uint8_t version;        /* of the protocol that the connection spoke when the request came */

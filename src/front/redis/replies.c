@@ -128,7 +128,8 @@ static void put_exec_error(const struct writing *writing, const struct resp_writ
     struct buf error = {0};
     const struct resp_writer inner = {.out = &error, .version = writer->version};
     redis_error_of(writing->status, writing->sentence, &inner);
-    if (writing->status == KV_ERR_FULL || writing->status == KV_ERR_REFUSED) {
+    if (writing->status == KV_ERR_FULL || writing->status == KV_ERR_REFUSED ||
+        writing->status == KV_ERR_UPLOAD_GONE) {
         transaction_put_aborted(buf_slice(&error), writer);
     } else {
         buf_append_slice(writer->out, buf_slice(&error));
@@ -227,6 +228,7 @@ bool redis_is_from_store(int status)
     case KV_ERR_FULL:
     case KV_ERR_REFUSED:
     case KV_ERR_STOPPED:
+    case KV_ERR_UPLOAD_GONE: /* Nothing of the batch was executed. */
         return false;
     default:
         return true;

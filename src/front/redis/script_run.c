@@ -14,11 +14,13 @@
  * A script that takes long pauses every few milliseconds, even within a command, and goes on in the
  * next turn. Meanwhile the server sends heartbeats, answers reads and receives requests, but
  * proposes no other write. If an entry comes in between nevertheless, as at a change of members,
- * the script is cancelled, and begins again.
+ * the script is cancelled, and begins again. The same holds while large changes are logged in
+ * parts.
  */
 #include "front/front.h"
 #include "front/redis/connection.h"
 #include "front/redis/info.h"
+#include "front/redis/large/large.h"
 #include "front/redis/login.h"
 #include "node/node.h"
 
@@ -34,6 +36,7 @@
 enum {
     BATCH_STEPS_MAX = 500 * 1000, /* after that, the next scripts are for the next write batch */
     KEPT_SIZE = 64 * 1024,        /* bytes that empty buffers may keep */
+    PARTS_PER_BATCH = 2,          /* of a script's changes */
 };
 
 struct script_runner {
@@ -41,6 +44,7 @@ struct script_runner {
     struct fiber *fiber;  /* runs the scripts of a batch */
     struct pauser pauser; /* lets a single command of a script pause */
     bool is_running;      /* A script has paused. */
+    bool is_logging;      /* It has ended, and the parts of its changes are being logged. */
     struct script_state state;
     struct buf script;   /* the script that runs; its record in the queue may move */
     struct buf entries;  /* the commands that it logs, each with its size */
@@ -114,6 +118,70 @@ static void stage(struct script_runner *runner, struct request request)
     }
 }
 
+/* Lets the next write batch begin. Returns false if the script was cancelled meanwhile. */
+static bool pause_logging(struct script_runner *runner)
+{
+    runner->is_logging = true;
+    if (!runner->state.is_cancelled) {
+        fiber_pause(runner->fiber);
+    }
+    runner->is_logging = false;
+    return !runner->state.is_cancelled;
+}
+
+/* Logs the upload with the script's changes, if there is one. A write batch gets only a few parts,
+ * so that heartbeats pass. Returns false if the script was cancelled, or a disk is full. */
+static bool log_upload(struct script_runner *runner)
+{
+    struct kvapp_node *node = runner->node;
+    const struct disk_full *disk = &node->disk_full;
+    struct reader bytes = reader_of(buf_slice(&runner->state.upload_bytes));
+    struct buf encoded = {0};
+    bool goes_on = true;
+    for (size_t count = 1; goes_on && bytes.left > 0; count++) {
+        const size_t offset = runner->state.upload.size - bytes.left;
+        const size_t size = bytes.left < VALUE_SIZE_MAX ? bytes.left : VALUE_SIZE_MAX;
+        const bool has_room = disk_full_has_room(disk, size + SCRIPT_TEXT_MAX);
+        if (has_room) {
+            const struct command part =
+                upload_part(&runner->state.upload, offset, reader_bytes(&bytes, size));
+            buf_clear(&encoded);
+            command_encode(&part, &encoded);
+            propose_stage(&node->proposer, runner->next_index++, runner->state.now_ms,
+                          buf_slice(&encoded), slice_of(NULL, 0), NULL);
+        }
+        if (!has_room || count % PARTS_PER_BATCH == 0 || bytes.left == 0) {
+            goes_on =
+                pause_logging(runner) && !disk->is_full && disk->quorum == PEER_DISK_HAS_SPACE;
+        }
+    }
+    buf_done(&encoded);
+    return goes_on;
+}
+
+/* Copies the first script of the queue, or the request in its upload. Fails it and returns false if
+ * there is none. */
+static bool read_script(struct script_runner *runner, const struct request *request,
+                        struct slice queued)
+{
+    buf_clear(&runner->script);
+    if (queued.data[0] != SCRIPT_UPLOADED) {
+        buf_append_slice(&runner->script, queued);
+        return true;
+    }
+    const struct upload upload = upload_decode(slice_of(queued.data + 1, queued.size - 1));
+    if (upload_read(&kv_store(runner->state.kv)->map, &upload, &runner->script) &&
+        runner->script.size > 0 && runner->script.data[0] > SCRIPT_KILL &&
+        script_request_check(buf_slice(&runner->script)) == 0) {
+        return true;
+    }
+    if (!runner->state.is_cancelled) {
+        request_queue_take(&runner->node->proposer.scripts);
+        request_fail(request, KV_ERR_UPLOAD_GONE, NULL);
+    }
+    return false;
+}
+
 /* Runs the first script of the queue and stages its entries, unless the disk is full. False: the
  * state must not be used for another script. */
 static bool run(struct script_runner *runner, struct request request)
@@ -130,6 +198,7 @@ static bool run(struct script_runner *runner, struct request request)
     runner->state.is_full = memory_limit_is_reached(&node->memory);
     runner->state.is_exhausted = runner->state.is_full && memory_limit_is_exhausted(&node->memory);
     runner->state.answer_must_fit_frame = !request.has_large_reply;
+    runner->state.upload_size_max = large_size_max(node);
     request.prepared = memory_new(1, sizeof *request.prepared);
     const bool is_usable =
         script_run(&node->front->redis->interpreter, &runner->state, buf_slice(&runner->script),
@@ -137,8 +206,10 @@ static bool run(struct script_runner *runner, struct request request)
     if (!is_usable) {
         buf_clear(&runner->state.messages); /* The script was ended, or its changes discarded. */
     }
-    if (runner->state.is_cancelled || kv_fork_lacks_changes(runner->state.kv) ||
-        needs_level(node, buf_slice(entries))) {
+    const bool must_wait = runner->state.is_cancelled || kv_fork_lacks_changes(runner->state.kv) ||
+                           needs_level(node, buf_slice(entries));
+    const bool has_parts = !must_wait && log_upload(runner);
+    if (must_wait || runner->state.is_cancelled) {
         /* It stays in the queue. */
         FEATURES_CALL(script_ended, node, false)
         buf_done(request.prepared);
@@ -150,6 +221,11 @@ static bool run(struct script_runner *runner, struct request request)
     node->apply.keys.hits += runner->state.reads.hits;
     node->apply.keys.misses += runner->state.reads.misses;
     FEATURES_CALL(script_ended, node, true)
+    if (!has_parts) {
+        request_fail(&request, KV_ERR_FULL,
+                     "the disk is full, so the script's changes were discarded: free some space");
+        return false;
+    }
     if (is_rejected(node, &request, buf_slice(entries), runner->state.messages.size)) {
         return false; /* The state has changes that will not be logged. */
     }
@@ -173,9 +249,7 @@ static void run_all(void *context)
     while (is_usable && runner->end_index - runner->next_index >= SERIES_COUNT_MAX &&
            runner->state.steps < BATCH_STEPS_MAX &&
            request_queue_peek(&runner->node->proposer.scripts, &request, &script)) {
-        buf_clear(&runner->script);
-        buf_append_slice(&runner->script, script);
-        is_usable = run(runner, request);
+        is_usable = read_script(runner, &request, script) && run(runner, request);
     }
     script_state_done(&runner->state);
     buf_shrink(&runner->script, KEPT_SIZE);
@@ -263,6 +337,7 @@ static void begin(struct script_runner *runner, uint64_t time_ms)
     login_update(node); /* The state has every change of a user. */
     state->level = node->level.used;
     kv_store(state->kv)->loans = &node->machine.loans;
+    state->upload.id = io_random(node->io);
     state->info = info;
     state->is_waited = node->waits.queue.notes_written ? is_waited : NULL;
     kv_note_written(state->kv, WAITS_FOR_ELEMENTS, node->waits.queue.notes_written);
@@ -309,7 +384,7 @@ uint64_t script_run_batch(struct kvapp_node *node, uint64_t first, uint64_t time
 static void kill(struct script_runner *runner, bool kills_function,
                  const struct resp_writer *writer)
 {
-    if (runner == NULL || !runner->is_running) {
+    if (runner == NULL || !runner->is_running || runner->is_logging) {
         resp_error(writer, "NOTBUSY No scripts in execution right now.");
         return;
     }

@@ -16,6 +16,7 @@
 #include "commands/call.h"
 #include "front/activity.h"
 #include "front/front.h"
+#include "front/redis/large/large.h"
 #include "node/node.h"
 #include "scripts/script.h"
 
@@ -150,14 +151,13 @@ static void note_command(struct client_connection *connection, const struct requ
 }
 
 /* The store has the request from now on. */
-static void accept_request(struct client_connection *connection, const struct request *request,
-                           struct slice command)
+static void accept_request(struct client_connection *connection, const struct request *request)
 {
     static const struct redis_wait executing = {.on_result = on_result};
     redis_wait(connection, &executing, 0);
     connection_accept(connection, request);
     if (connection->node->options.audit != NULL || connection->front->activity != NULL) {
-        struct script_parts parts = script_parts_of(command);
+        struct script_parts parts = script_parts_of(redis_of(connection)->sent.command.bytes);
         for (struct slice part; script_parts_next(&parts, &part);) {
             note_command(connection, request, part);
         }
@@ -176,12 +176,11 @@ static bool must_ask_leader(const struct redis_connection *redis, const struct r
            reads_kind(&node->reads, request->reads) != READ_STALE;
 }
 
-/* Submits the command, or forwards it to the leader. */
-static void send_command(struct client_connection *connection)
+/* Submits the batch's command, or what stands for it, or forwards that to the leader. */
+static void send_command(struct client_connection *connection, struct slice command)
 {
     struct kvapp_node *node = connection->node;
     struct redis_connection *redis = redis_of(connection);
-    const struct slice command = redis->sent.command.bytes;
     const bool leads = raft_role(node->core.raft) == RAFT_LEADER;
     struct request request = {
         .caller = &connection->caller,
@@ -202,21 +201,22 @@ static void send_command(struct client_connection *connection)
     if (first->kind == REPLY_STORE && (first->form.row->flags & ROW_BLOCKING) != 0 &&
         first->form.number != WAITS_NOT) {
         redis->sent.deadline_ms = 0; /* The wait itself looks for a leader. */
-        accept_request(connection, &request, command);
+        accept_request(connection, &request);
         waits_add(&node->waits, &request, command, (uint64_t)first->form.number);
         if (connection->ended) { /* The client had left before the command began. */
             waits_give_up(&node->waits, &connection->caller);
         }
         return;
     }
-    request.may_go_to_leader = request.is_read && redis->sent.may_read != READ_HERE;
+    request.may_go_to_leader = request.is_read && redis->sent.may_read != READ_HERE &&
+                               !command_needs_parts(command, redis->sent.command.count);
     const bool is_forwarded = !leads && (!request.is_read || must_ask_leader(redis, &request));
     redis->sent.reads_at_leader = is_forwarded && request.is_read;
     if (is_forwarded && !node->shared.callbacks->forward(&request, command)) {
         redis_wait_for_leader(connection);
         return;
     }
-    accept_request(connection, &request, command);
+    accept_request(connection, &request);
     if (!is_forwarded) {
         request_submit(&request, command);
     }
@@ -228,11 +228,17 @@ static void send_command(struct client_connection *connection)
 static void send_batch(struct client_connection *connection)
 {
     struct redis_connection *redis = redis_of(connection);
-    if (features_may_use_batch(connection)) {
-        const bool may_lend = connection->node->level.used >= LEVEL_LARGE_STRINGS;
-        redis->sent.command =
-            pipeline_batch_command(&redis->batch, redis->sent.is_first_alone, may_lend);
-        send_command(connection);
+    if (!features_may_use_batch(connection)) {
+        return;
+    }
+    const bool may_lend = connection->node->level.used >= LEVEL_LARGE_STRINGS;
+    redis->sent.command =
+        pipeline_batch_command(&redis->batch, redis->sent.is_first_alone, may_lend);
+    const struct slice command = large_command_needs_upload(connection)
+                                     ? large_command_upload(connection)
+                                     : redis->sent.command.bytes;
+    if (command.size > 0) {
+        send_command(connection, command);
     }
 }
 

@@ -464,15 +464,15 @@ static void memory_grows_with_the_arguments_and_is_freed(void **state)
     struct resp_request request;
     size_t size;
     struct buf stream = {0};
-    put_header(&stream, '*', RESP_ARGUMENTS_MAX);
+    put_header(&stream, '*', RESP_REQUEST_SIZE_MAX / 8);
     assert_int_equal(resp_decode(&decoder, buf_slice(&stream), &request, &size), KV_ERR_INCOMPLETE);
     assert_int_equal(decoder.capacity, 0);
-    for (size_t i = 0; i < RESP_ARGUMENTS_MAX; i++) {
+    for (size_t i = 0; i < RESP_REQUEST_SIZE_MAX / 8; i++) {
         put_string(&stream, "$0\r\n\r\n");
     }
     assert_int_equal(resp_decode(&decoder, buf_slice(&stream), &request, &size), 0);
-    assert_int_equal(request.count, RESP_ARGUMENTS_MAX);
-    assert_true(decoder.capacity >= RESP_ARGUMENTS_MAX);
+    assert_int_equal(request.count, RESP_REQUEST_SIZE_MAX / 8);
+    assert_true(decoder.capacity >= RESP_REQUEST_SIZE_MAX / 8);
 
     buf_clear(&stream);
     put_string(&stream, "echo '");

@@ -266,7 +266,7 @@ static void values_beyond_the_limits_are_not_sent(void **state)
     assert_int_equal(put(world, "k", "v", &reply), 0);
     size_t sightings = world->sighting_count;
     uint8_t *bytes = memory_new(1, VALUE_SIZE_MAX + 1);
-    assert_int_equal(kvapp_append(world->client, "k", 1, bytes, VALUE_SIZE_MAX + 1, &reply),
+    assert_int_equal(kvapp_append(world->client, "k", 1, bytes, STRING_SIZE_MAX + 1, &reply),
                      KV_ERR_VALUE_TOO_LARGE);
     struct kvapp_command commands[] = {put_for("a", ""), put_for("b", "")};
     commands[0].value = bytes;

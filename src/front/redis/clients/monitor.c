@@ -60,7 +60,7 @@ static void put_quoted(struct slice argument, struct buf *out)
     buf_put_u8(out, '"');
 }
 
-/* Appends a line without its time. */
+/* Appends a line without its time. That of a large request is cut short. */
 static void put_request(uint8_t database, const char *client, const struct resp_request *request,
                         struct buf *out)
 {
@@ -69,8 +69,11 @@ static void put_request(uint8_t database, const char *client, const struct resp_
         buf_put_u8(out, ' ');
         if (redis_is_secret(request->arguments, i)) {
             buf_print(out, "\"(redacted)\"");
-        } else {
+        } else if (out->size + request->arguments[i].size <= RESP_REQUEST_SIZE_MAX) {
             put_quoted(request->arguments[i], out);
+        } else {
+            buf_print(out, "\"... (%zu more arguments)\"", request->count - i);
+            break;
         }
     }
 }

@@ -2,6 +2,7 @@
 
 #include "front/front.h"
 #include "front/redis/connection.h"
+#include "front/redis/large/large.h"
 #include "node/node.h"
 
 #include "base/number.h"
@@ -166,8 +167,7 @@ static void format_port(const struct kvapp_node *node, char ret_value[PARAMETER_
 
 /* ---- the parameters of Redis ---- */
 
-STATIC_CHECK(VALUE_SIZE_MAX == 1048576, "proto-max-bulk-len is the size of the largest value");
-STATIC_CHECK(RESP_REQUEST_SIZE_MAX == 2097152, "so is client-query-buffer-limit");
+STATIC_CHECK(RESP_ARGUMENT_SIZE_MAX == 536870912, "that is the value of proto-max-bulk-len");
 STATIC_CHECK(DATABASES == 16, "that is the value of databases");
 
 static void format_notify(const struct kvapp_node *node, char ret_value[PARAMETER_SIZE_MAX])
@@ -177,6 +177,11 @@ static void format_notify(const struct kvapp_node *node, char ret_value[PARAMETE
     (void)snprintf(ret_value, PARAMETER_SIZE_MAX, "%.*s", (int)letters.size,
                    (const char *)letters.data);
     buf_done(&letters);
+}
+
+static void format_request_size(const struct kvapp_node *node, char ret_value[PARAMETER_SIZE_MAX])
+{
+    (void)snprintf(ret_value, PARAMETER_SIZE_MAX, "%zu", large_size_max(node));
 }
 
 /* Only the hash of a password is known. */
@@ -191,8 +196,8 @@ static const struct parameter parameters[] = {
     {"acl-pubsub-default", .value = "resetchannels",
      .refusal = "new users may use no channels. `ACL SETUSER name allchannels` gives them all"},
     {"aclfile", .value = "", .refusal = "users are part of the data, on all servers"},
-    {"client-query-buffer-limit", .value = "2097152",
-     .refusal = "a request has at most 2 MiB, since a write is one entry of the log"},
+    {"client-query-buffer-limit", .format = format_request_size,
+     .refusal = "it follows from the free memory of the server, up to 512 MiB"},
     {"daemonize", .value = "no"},
     {"databases", .value = "16"},
     {"dir", .option = "data-dir"},
@@ -207,8 +212,8 @@ static const struct parameter parameters[] = {
     {"notify-keyspace-events", .format = format_notify},
     {"port", .format = format_port,
      .refusal = "start the server with another --bind or --client-port-offset"},
-    {"proto-max-bulk-len", .value = "1048576",
-     .refusal = "a value has at most 1 MiB, since a write is one entry of the log"},
+    {"proto-max-bulk-len", .value = "536870912",
+     .refusal = "a string has at most 512 MiB, and an element of a collection 1 MiB"},
     {"protected-mode", .value = "no",
      .refusal = "users (ACL SETUSER) and certificates (--tls-clients) say who may connect"},
     {"requirepass", .format = format_password},

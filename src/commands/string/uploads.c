@@ -1,0 +1,209 @@
+/* The key of an upload is its id (u64) and its number (u32). */
+#include "commands/string/uploads.h"
+
+enum { UPLOAD_KEY_SIZE = 12 };
+
+/* ---- commands ---- */
+
+void upload_encode(const struct upload *upload, struct buf *out)
+{
+    buf_put_u64(out, upload->id);
+    buf_put_u32(out, upload->number);
+    buf_put_u32(out, upload->size);
+}
+
+struct upload upload_decode(struct slice reference)
+{
+    CHECK(reference.size == UPLOAD_REFERENCE_SIZE);
+    return (struct upload){.id = get_u64(reference.data),
+                           .number = get_u32(reference.data + 8),
+                           .size = get_u32(reference.data + 12)};
+}
+
+struct command upload_part(const struct upload *upload, size_t offset, struct slice bytes)
+{
+    return (struct command){.operation = OPERATION_PART,
+                            .last = (int64_t)upload->id,
+                            .limit = upload->number,
+                            .number = (int64_t)offset,
+                            .value = bytes};
+}
+
+void upload_encode_join(const struct upload *upload, uint32_t count, uint32_t level,
+                        struct buf *out)
+{
+    struct buf reference = {0};
+    upload_encode(upload, &reference);
+    const struct command join = {.operation = OPERATION_JOIN,
+                                 .value = buf_slice(&reference),
+                                 .limit = count - 1,
+                                 .number = level};
+    command_encode(&join, out);
+    buf_done(&reference);
+}
+
+/* ---- finding uploads ---- */
+
+/* An upload in the map. */
+struct stored_upload {
+    uint8_t key_bytes[UPLOAD_KEY_SIZE];
+    struct slice key;
+    struct item_place place;
+    const struct item *item; /* NULL: it does not exist */
+};
+
+/* Also selects the database of uploads. Returns whether the upload exists. */
+static bool find(struct map *map, const struct upload *upload, struct stored_upload *ret_stored)
+{
+    put_u64(ret_stored->key_bytes, upload->id);
+    put_u32(ret_stored->key_bytes + 8, upload->number);
+    ret_stored->key = slice_of(ret_stored->key_bytes, UPLOAD_KEY_SIZE);
+    map_select(map, UPLOADS_DATABASE);
+    ret_stored->item = map_locate(map, ret_stored->key, &ret_stored->place);
+    return ret_stored->item != NULL;
+}
+
+static bool find_complete(struct map *map, const struct upload *upload,
+                          struct stored_upload *ret_stored)
+{
+    return find(map, upload, ret_stored) && string_value_of(ret_stored->item).size == upload->size;
+}
+
+bool uploads_are_complete(struct map *map, struct slice commands)
+{
+    struct reader reader = reader_of(commands);
+    for (struct command command; command_next(&reader, &command);) {
+        if ((command.options & OPTION_UPLOADED) != 0) {
+            const struct upload upload = upload_decode(command.value);
+            struct stored_upload stored;
+            if (!find_complete(map, &upload, &stored)) {
+                return false;
+            }
+        }
+    }
+    return true;
+}
+
+bool upload_read(struct map *map, const struct upload *upload, struct buf *out)
+{
+    struct stored_upload stored;
+    if (!find_complete(map, upload, &stored)) {
+        return false;
+    }
+    const struct string_value string = string_value_of(stored.item);
+    string_value_read(&string, 0, string.size, buf_extend(out, string.size));
+    return true;
+}
+
+bool upload_remove(struct map *map, const struct upload *upload)
+{
+    struct stored_upload stored;
+    if (!find(map, upload, &stored)) {
+        return false;
+    }
+    map_delete(map, stored.item);
+    return true;
+}
+
+/* ---- parts ---- */
+
+/* Lets an upload expire a minute from now. Returns false if it does not exist. */
+static bool renew(struct map *map, const struct upload *upload)
+{
+    const uint64_t expires_ms = map->time_ms + UPLOAD_TTL_MS;
+    struct stored_upload stored;
+    if (find(map, upload, &stored) && stored.item->facts.expires_ms != expires_ms) {
+        map_put_copy(map, &stored.place, stored.key, stored.item, expires_ms);
+    }
+    return stored.item != NULL;
+}
+
+void upload_add_part(struct store *store, const struct command *command, struct reply *reply)
+{
+    struct upload upload = {.id = (uint64_t)command->last, .number = command->limit};
+    struct stored_upload stored;
+    (void)find(&store->map, &upload, &stored);
+    if ((size_t)command->number > string_value_of(stored.item).size) {
+        reply->status = KV_ERR_UPLOAD_GONE;
+        return;
+    }
+    reply->count =
+        string_value_write_key(&store->map, stored.key, (size_t)command->number, command->value);
+    reply->revision = store->map.applied;
+    while (renew(&store->map, &upload) && upload.number > 0) {
+        upload.number--;
+    }
+}
+
+void upload_drop_parts(struct store *store, const struct command *command, struct reply *reply)
+{
+    struct map *map = &store->map;
+    uint8_t id[sizeof(uint64_t)];
+    const struct slice prefix = slice_of(id, sizeof id);
+    put_u64(id, (uint64_t)command->last);
+    map_select(map, UPLOADS_DATABASE);
+    for (;; reply->count++) {
+        struct elements_place place;
+        struct item room;
+        items_seek(&map->database->items, prefix, &place);
+        const struct item *item = items_next(&map->database->items, &place, &room);
+        if (item == NULL || !slice_has_prefix(item->key, prefix)) {
+            break;
+        }
+        map_delete(map, item);
+    }
+    reply->revision = map->applied;
+}
+
+/* ---- values ---- */
+
+/* APPEND and SET_RANGE. They write the key once, so that it has one event. */
+static void overlay(struct store *store, const struct command *command, struct reply *reply)
+{
+    const struct string_value *uploaded = &store->uploaded;
+    const bool appends = command->operation == OPERATION_APPEND;
+    struct item_place place;
+    const struct item *item = map_locate(&store->map, command->key, &place);
+    if (!is_string(item, reply)) {
+        return;
+    }
+    const struct string_value before = string_value_of(item);
+    const uint64_t offset = appends ? before.size : (uint64_t)command->number;
+    if (offset > STRING_SIZE_MAX - uploaded->size) {
+        reply->status = KV_ERR_VALUE_TOO_LARGE;
+        return;
+    }
+    struct string_value after = string_value_copy(&before);
+    for (size_t done = 0; done < uploaded->size;) {
+        const struct slice piece = string_value_piece(uploaded, done, uploaded->size);
+        string_value_write(&after, (size_t)offset + done, piece);
+        done += piece.size;
+    }
+    reply->count = after.size;
+    reply->revision = store->map.applied;
+    event_rename(&store->map, appends ? "append" : "setrange");
+    string_value_store(&store->map, &place, command->key, &after,
+                       item == NULL ? 0 : item->facts.expires_ms);
+}
+
+void upload_execute(struct store *store, const struct command *command, struct reply *reply)
+{
+    const struct upload upload = upload_decode(command->value);
+    struct stored_upload stored;
+    if (!find_complete(&store->map, &upload, &stored)) {
+        reply->status = KV_ERR_UPLOAD_GONE;
+        return;
+    }
+    const struct string_value string = string_value_of(stored.item);
+    store->uploaded = string_value_copy(&string);
+    map_delete(&store->map, stored.item);
+    map_select(&store->map, command->database);
+    if (command->operation == OPERATION_APPEND || command->operation == OPERATION_SET_RANGE) {
+        overlay(store, command, reply);
+    } else {
+        operation_row(command->operation)->execute(store, command, reply);
+    }
+    if (string_value_has_blocks(&store->uploaded)) {
+        string_value_drop(&store->uploaded, &store->map.garbage);
+    }
+}

@@ -1,0 +1,64 @@
+/*
+ * Uploads: bytes that do not fit one log entry. They are logged in parts, between which other
+ * entries may stand, and a last entry refers to them:
+ *
+ *     PART │ PART │ ... │ PUT, APPEND or SET_RANGE with OPTION_UPLOADED   the bytes are its value
+ *     PART │ PART │ ... │ JOIN                                            the bytes are commands
+ *
+ * An upload is a string in a database that clients cannot select. So it is in the digest and in
+ * snapshots, counts as memory, and expires. The last entry takes it out, and a PUT gives its blocks
+ * to the key without copying them.
+ *
+ * - A part names its offset, so it may be sent again if its outcome is unknown.
+ * - The uploads of one request or transaction share an id, and have the numbers from 0 on. A part
+ *   also renews the uploads before its own, so none expires while the client sends another one.
+ * - A command whose upload is incomplete or gone fails with KV_ERR_UPLOAD_GONE. So does a whole
+ *   batch with OPTION_UPLOADED, before it executes anything.
+ */
+#ifndef COMMANDS_STRING_UPLOADS_H
+#define COMMANDS_STRING_UPLOADS_H
+
+#include "commands/operations.h"
+
+enum {
+    UPLOAD_TTL_MS = 60 * 1000, /* of cluster time, after the newest part */
+    /* Commands refer to an upload by: id u64 │ number u32 │ size u32 */
+    UPLOAD_REFERENCE_SIZE = 16,
+};
+
+struct upload {
+    uint64_t id; /* a random number, so that no other client can use the upload */
+    uint32_t number;
+    uint32_t size; /* when it is complete; at most STRING_SIZE_MAX */
+};
+
+void upload_encode(const struct upload *upload, struct buf *out);
+struct upload upload_decode(struct slice reference);
+
+/* Returns the PART with the bytes from `offset` on, which are at most VALUE_SIZE_MAX. */
+struct command upload_part(const struct upload *upload, size_t offset, struct slice bytes);
+
+/* Appends the JOIN of an upload that has `count` commands, which need this feature level. Each but
+ * the last one has its size (u32) in front. */
+void upload_encode_join(const struct upload *upload, uint32_t count, uint32_t level,
+                        struct buf *out);
+
+/* ---- in the state ---- */
+
+/* The functions of PART and DROP_PARTS. */
+void upload_add_part(struct store *store, const struct command *command, struct reply *reply);
+void upload_drop_parts(struct store *store, const struct command *command, struct reply *reply);
+
+/* Executes a write with OPTION_UPLOADED. Its upload is gone afterwards, whatever the reply is. */
+void upload_execute(struct store *store, const struct command *command, struct reply *reply);
+
+/* Whether all uploads are complete to which the commands of a batch refer. */
+bool uploads_are_complete(struct map *map, struct slice commands);
+
+/* Appends the bytes of an upload. Returns false if it is not complete. */
+bool upload_read(struct map *map, const struct upload *upload, struct buf *out);
+
+/* Removes an upload. Returns false if it does not exist. */
+bool upload_remove(struct map *map, const struct upload *upload);
+
+#endif

@@ -1,0 +1,89 @@
+/*
+ * Uploads the command of a batch that is too large for a log entry. A request for the leader to
+ * run, such as a script, is not logged itself. It is uploaded only to reach another server.
+ */
+#include "front/redis/large/large.h"
+
+#include "commands/call.h"
+#include "front/front.h"
+#include "node/node.h"
+#include "scripts/script.h"
+
+bool large_command_needs_upload(const struct client_connection *connection)
+{
+    const struct redis_connection *redis = redis_of(connection);
+    const struct batch_command *command = &redis->sent.command;
+    if (!redis_sent_write(redis) || command->is_shared) {
+        return false;
+    }
+    if (redis->part_size != 0 && command->bytes.size > redis->part_size) {
+        return true;
+    }
+    if (script_is_request(command->bytes)) {
+        return command->bytes.size > COMMAND_SIZE_MAX &&
+               raft_role(connection->node->core.raft) != RAFT_LEADER;
+    }
+    return command_needs_parts(command->bytes, command->count);
+}
+
+static void put_join(struct redis_uploads *uploads, struct slice command)
+{
+    if (script_is_request(command)) {
+        buf_put_u8(&uploads->join, SCRIPT_UPLOADED);
+        upload_encode(&uploads->newest, &uploads->join);
+    } else {
+        upload_encode_join(&uploads->newest, 1, level_needed(command), &uploads->join);
+    }
+}
+
+static void on_part(struct client_connection *connection, const struct result *result);
+
+static bool is_not_busy(struct client_connection *connection)
+{
+    return !node_is_busy(connection->node);
+}
+
+static void send_next(struct client_connection *connection)
+{
+    const struct redis_connection *redis = redis_of(connection);
+    const size_t at = redis->uploads->sent_size;
+    const size_t left = redis->sent.command.bytes.size - at;
+    const size_t size = upload_part_size(connection);
+    upload_send(connection,
+                slice_of(redis->sent.command.bytes.data + at, left < size ? left : size), on_part);
+}
+
+static void wait_for_room(struct client_connection *connection)
+{
+    static const struct redis_wait wait = {
+        .is_over = is_not_busy, .end = send_next, .is_uploading = true};
+    redis_wait(connection, &wait, 0);
+    connection->node->shared.more_work = true;
+}
+
+static void on_part(struct client_connection *connection, const struct result *result)
+{
+    struct redis_connection *redis = redis_of(connection);
+    if (result->reply.status != 0) {
+        redis_reply(connection, NULL, result);
+    } else if (redis->uploads->sent_size < redis->uploads->newest.size) {
+        wait_for_room(connection);
+        return;
+    } else {
+        put_join(redis->uploads, redis->sent.command.bytes);
+    }
+    redis_mark_ready(connection);
+    connection->node->shared.more_work = true;
+}
+
+struct slice large_command_upload(struct client_connection *connection)
+{
+    struct redis_connection *redis = redis_of(connection);
+    if (redis->uploads != NULL && redis->uploads->join.size > 0) {
+        return buf_slice(&redis->uploads->join);
+    }
+    redis->batch.is_complete = true;
+    (void)upload_begin(connection, redis->sent.command.bytes.size);
+    wait_for_room(connection);
+    return slice_of(NULL, 0);
+}

@@ -1,0 +1,74 @@
+/*
+ * JOIN: executes commands that were logged in parts (commands/string/uploads.h) as one step. They
+ * are a client's request or transaction, or the effects of a script. Either all are executed, or
+ * none.
+ *
+ * Unlike a batch, they have no budget for their work: a large transaction must not be cut short for
+ * its size. It takes as many turns as it needs.
+ */
+#include "commands/string/uploads.h"
+#include "kv/state.h"
+
+/* The commands of an upload. */
+struct joined {
+    struct reader bytes;
+    uint64_t left;
+};
+
+static struct slice next_of(struct joined *joined)
+{
+    joined->left--;
+    return joined->left > 0 ? reader_sized(&joined->bytes)
+                            : reader_bytes(&joined->bytes, joined->bytes.left);
+}
+
+static int check_one(struct map *map, struct slice bytes)
+{
+    struct command command;
+    int err = command_decode(bytes, &command);
+    if (err == 0) {
+        err = command_check_large(&command);
+    }
+    if (err != 0) {
+        return err;
+    }
+    const bool is_for_map =
+        command.operation == OPERATION_BATCH || operation_row(command.operation)->execute != NULL;
+    if (!is_for_map || !operation_is_write(command.operation) || command.session != 0) {
+        return KV_ERR_INVALID;
+    }
+    return uploads_are_complete(map, command.commands) ? 0 : KV_ERR_UPLOAD_GONE;
+}
+
+static void execute_one(struct store *store, struct slice bytes, struct reply *ret_reply)
+{
+    struct command command;
+    CHECK(command_decode(bytes, &command) == 0);
+    *ret_reply = (struct reply){0};
+    store->room = LOCAL_REPLY_SIZE_MAX;
+    store->reads_may_lend = (command.options & OPTION_LARGE) != 0;
+    if (command.operation == OPERATION_BATCH) {
+        batch_execute(store, &command, ret_reply);
+    } else {
+        operation_write(store, &command, ret_reply);
+    }
+}
+
+void join_execute(struct store *store, const struct command *join, struct reply *reply)
+{
+    const struct upload upload = upload_decode(join->value);
+    struct buf bytes = {0};
+    int err = upload_read(&store->map, &upload, &bytes) ? 0 : KV_ERR_UPLOAD_GONE;
+    (void)upload_remove(&store->map, &upload);
+    struct joined all = {.bytes = reader_of(buf_slice(&bytes)), .left = (uint64_t)join->limit + 1};
+    for (struct joined unchecked = all; err == 0 && unchecked.left > 0;) {
+        err = check_one(&store->map, next_of(&unchecked));
+    }
+    reply->status = err;
+    store->is_joined = true;
+    while (err == 0 && all.left > 0) {
+        execute_one(store, next_of(&all), reply);
+    }
+    store->is_joined = false;
+    buf_done(&bytes);
+}

@@ -1,0 +1,34 @@
+/* The part of the model that knows uploads, written from the description in
+ * commands/string/uploads.h. */
+#ifndef SIM_UPLOADS_MODEL_UPLOADS_H
+#define SIM_UPLOADS_MODEL_UPLOADS_H
+
+#include "sim/model.h"
+
+struct model_upload {
+    uint64_t id;
+    uint32_t number;
+    uint64_t expires_ms;
+    struct buf bytes;
+};
+
+struct model_uploads {
+    struct model_upload *all;
+    size_t count;
+    size_t capacity;
+    struct buf taken; /* struct buf: the bytes of uploads that commands have taken */
+    uint64_t time_ms;
+    size_t expired_count; /* with the newest entry */
+};
+
+void model_uploads_done(struct model_uploads *uploads);
+
+/* Begins an entry with this cluster time. */
+void model_uploads_advance(struct model_uploads *uploads, uint64_t time_ms);
+
+/* Returns true if the command has its reply: it is about uploads only, or lacks one. Otherwise puts
+ * the bytes of its upload into the command, if it has one. */
+bool model_uploads_answer(struct model_uploads *uploads, uint64_t index, struct command *command,
+                          struct model_reply *ret_reply);
+
+#endif

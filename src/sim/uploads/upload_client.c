@@ -1,0 +1,274 @@
+#include "sim/uploads/upload_client.h"
+
+#include "base/memory.h"
+#include "commands/call.h"
+#include "front/redis/connection.h"
+#include "sim/cluster.h"
+#include "sim/redis_link.h"
+#include "sim/redis_replies.h"
+#include "sim/reference_log.h"
+#include "sim/uploads/model_uploads.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+enum {
+    RUNS_PERCENT = 12, /* percentage of the runs with this client */
+    PATIENCE_US = 8 * 1000 * 1000,
+    PART_SIZE = 128,
+    PARTS_MAX = 4,      /* of a value */
+    REQUESTS_MAX = 60,  /* in a run */
+    STORED_MAX = 4096,  /* bytes of the key's value, from which on it is replaced */
+    QUEUED_REPLIES = 3, /* to MULTI and its two commands */
+};
+
+static const char prefix[] = "uploaded:";
+
+enum upload_step { NEXT_ID, NEXT_WRITE, NEXT_TRANSACTION, NEXT_READ, NEXT_LEAVE };
+
+struct upload_client {
+    struct redis_link link;
+    enum upload_step step; /* whose reply comes next, or which is sent next */
+    bool is_asking;
+    size_t request_count;
+    uint64_t key_number;
+    char key[48];
+    struct buf stored;  /* the key's value */
+    struct buf written; /* what it is if the present write succeeds */
+};
+
+/* ---- requests ---- */
+
+static void put_words(struct buf *out, size_t count, const char *const *words)
+{
+    for (size_t i = 0; i < count; i++) {
+        buf_print(out, "$%zu\r\n%s\r\n", strlen(words[i]), words[i]);
+    }
+}
+
+/* Appends a request with these words and a large value, and adds that value to `written`. */
+static void put_write(struct upload_client *client, size_t count, const char *const *words,
+                      struct buf *out)
+{
+    struct simulation *simulation = client->link.simulation;
+    const size_t size = simulation_draw(simulation, PART_SIZE + 1, PARTS_MAX * PART_SIZE);
+    uint8_t *value = buf_extend(&client->written, size);
+    for (size_t i = 0; i < size; i++) {
+        value[i] = (uint8_t)('a' + (client->request_count + i * i / 7) % 26);
+    }
+    buf_print(out, "*%zu\r\n", count + 1);
+    put_words(out, count, words);
+    buf_print(out, "$%zu\r\n%.*s\r\n", size, (int)size, (const char *)value);
+}
+
+static void draw_write(struct upload_client *client, struct buf *out)
+{
+    const char *const set[] = {"SET", client->key};
+    const char *const append[] = {"APPEND", client->key};
+    const char *const script[] = {"EVAL", "return redis.call('SET', KEYS[1], ARGV[1])", "1",
+                                  client->key};
+    const uint64_t kind = simulation_draw(client->link.simulation, 0, 9);
+    buf_clear(&client->written);
+    client->request_count++;
+    if (kind < 3 && client->stored.size < STORED_MAX) {
+        buf_append_slice(&client->written, buf_slice(&client->stored));
+        put_write(client, 2, append, out);
+    } else if (kind < 5) {
+        put_write(client, 2, set, out);
+    } else if (kind < 6) {
+        put_write(client, 4, script, out);
+    } else if (kind < 9) {
+        buf_print(out, "MULTI\r\n");
+        put_write(client, 2, set, out);
+        put_write(client, 2, append, out);
+        buf_print(out, "EXEC\r\n");
+        client->step = NEXT_TRANSACTION;
+    } else {
+        put_write(client, 2, set, out);
+        out->size -= PART_SIZE / 2;
+        client->step = NEXT_LEAVE;
+    }
+}
+
+static void next(struct sim_event *event)
+{
+    struct upload_client *client = CONTAINER_OF(event, struct upload_client, link.next);
+    struct simulation *simulation = client->link.simulation;
+    const struct server *leader = cluster_leader(simulation->cluster);
+    if (simulation->workload->quiet || client->is_asking || client->request_count == REQUESTS_MAX) {
+        return;
+    }
+    if (client->step == NEXT_ID && (leader == NULL || leader->node->level.used < LEVEL_UPLOADS)) {
+        redis_link_pause(&client->link);
+        return;
+    }
+    struct buf out = {0};
+    if (client->step == NEXT_ID) {
+        buf_print(&out, "CLIENT ID\r\n");
+    } else if (client->step == NEXT_READ) {
+        buf_print(&out, "GET %s\r\n", client->key);
+    } else {
+        draw_write(client, &out);
+    }
+    client->is_asking = true;
+    redis_link_send(&client->link, buf_slice(&out));
+    sim_world_schedule_in(simulation->world, &client->link.timeout,
+                          client->step == NEXT_LEAVE ? PATIENCE_US / 8 : PATIENCE_US);
+    buf_done(&out);
+}
+
+static void go_to(struct upload_client *client, enum upload_step step)
+{
+    sim_world_cancel(client->link.simulation->world, &client->link.timeout);
+    client->step = step;
+    client->is_asking = false;
+    if (!client->link.simulation->workload->quiet) {
+        redis_link_pause(&client->link);
+    }
+}
+
+/* Every other key is so long that the transaction is more than a part, and needs a JOIN. */
+static void take_new_key(struct upload_client *client)
+{
+    client->key_number++;
+    (void)snprintf(client->key, sizeof client->key, "%s%0*" PRIu64, prefix,
+                   client->key_number % 2 == 0 ? 1 : (int)(sizeof client->key - sizeof prefix),
+                   client->key_number);
+    buf_clear(&client->stored);
+}
+
+static void on_lost(struct redis_link *link)
+{
+    struct upload_client *client = CONTAINER_OF(link, struct upload_client, link);
+    if (client->is_asking && (client->step == NEXT_WRITE || client->step == NEXT_TRANSACTION)) {
+        take_new_key(client); /* The outcome is unknown. */
+    }
+    go_to(client, NEXT_ID);
+}
+
+/* ---- replies ---- */
+
+static void take_id(struct upload_client *client, const struct redis_reply *reply)
+{
+    const struct server *server = client->link.server;
+    struct redis_connection *redis = reply->kind == ':' && server != NULL &&
+                                             server->starts == client->link.server_start &&
+                                             server->node != NULL
+                                         ? redis_find_client(server->node, (uint64_t)reply->number)
+                                         : NULL;
+    if (redis != NULL) {
+        redis->part_size = PART_SIZE;
+    }
+    go_to(client, redis != NULL ? NEXT_READ : NEXT_ID);
+}
+
+static void take_read(struct upload_client *client, const struct redis_reply *reply)
+{
+    struct simulation *simulation = client->link.simulation;
+    const struct slice value = reply->null ? slice_of(NULL, 0) : reply->text;
+    if (reply->kind != '-' && !slice_equal(value, buf_slice(&client->stored))) {
+        simulation_fail(simulation, "exactly-once",
+                        "%s has %zu bytes, and must have the %zu that were uploaded", client->key,
+                        value.size, client->stored.size);
+    }
+    go_to(client, NEXT_WRITE);
+}
+
+static void take_outcome(struct upload_client *client, const struct redis_reply *reply)
+{
+    if (reply->kind != '-') {
+        buf_clear(&client->stored);
+        buf_append_slice(&client->stored, buf_slice(&client->written));
+    } else if (redis_reply_starts_with(reply, "UNKNOWN")) {
+        take_new_key(client);
+    }
+    go_to(client, NEXT_READ);
+}
+
+static size_t on_received(struct redis_link *link, struct slice bytes)
+{
+    struct upload_client *client = CONTAINER_OF(link, struct upload_client, link);
+    struct redis_reply replies[QUEUED_REPLIES + 3];
+    const size_t last = client->step == NEXT_TRANSACTION ? QUEUED_REPLIES : 0;
+    size_t size = redis_replies_decode(bytes, replies, last + 1);
+    if (size > 0 && replies[last].kind == '*') {
+        size = redis_replies_decode(bytes, replies, last + 3);
+    }
+    if (size == 0 || !client->is_asking) {
+        return size;
+    }
+    if (client->step == NEXT_ID) {
+        take_id(client, &replies[0]);
+    } else if (client->step == NEXT_READ) {
+        take_read(client, &replies[0]);
+    } else if (client->step == NEXT_LEAVE) {
+        simulation_fail(link->simulation, "integrity", "half of a request has got a reply");
+    } else {
+        take_outcome(client, &replies[last]);
+    }
+    return size;
+}
+
+/* ---- entries ---- */
+
+bool upload_client_applied(struct upload_client *client, const struct command *command,
+                           const struct model_reply *reply)
+{
+    if (client == NULL) {
+        return false;
+    }
+    struct simulation *simulation = client->link.simulation;
+    struct command first = *command;
+    struct reader commands = reader_of(command->commands);
+    (void)command_next(&commands, &first);
+    if (reply->status == 0 && (command->options & OPTION_UPLOADED) != 0) {
+        simulation_reached(simulation, REACHED_UPLOADED);
+    } else if (reply->status == 0 && command->operation == OPERATION_JOIN) {
+        simulation_reached(simulation, REACHED_JOINED_PARTS);
+    } else if (command->operation == OPERATION_DROP_PARTS && reply->count > 0 &&
+               client->step == NEXT_ID) {
+        simulation_reached(simulation, REACHED_PARTS_DROPPED);
+    }
+    if (model_uploads_of(simulation->reference_log->model)->expired_count > 0) {
+        simulation_reached(simulation, REACHED_PARTS_EXPIRED);
+    }
+    return command->operation == OPERATION_PART || command->operation == OPERATION_DROP_PARTS ||
+           command->operation == OPERATION_JOIN ||
+           slice_has_prefix(first.key, slice_of_string(prefix));
+}
+
+/* ---- the client ---- */
+
+struct upload_client *upload_client_new(struct workload *workload)
+{
+    if (!simulation_chance(workload->simulation, RUNS_PERCENT)) {
+        return NULL;
+    }
+    struct upload_client *client = memory_new(1, sizeof *client);
+    redis_link_init(&client->link, workload, 17, 0);
+    client->link.on_received = on_received;
+    client->link.on_lost = on_lost;
+    client->link.next.run = next;
+    client->key_number = simulation_draw(workload->simulation, 0, 1);
+    take_new_key(client);
+    return client;
+}
+
+void upload_client_begin(struct upload_client *client)
+{
+    if (client != NULL) {
+        redis_link_boot(&client->link);
+        go_to(client, NEXT_ID);
+    }
+}
+
+void upload_client_free(struct upload_client *client)
+{
+    if (client != NULL) {
+        redis_link_done(&client->link);
+        buf_done(&client->stored);
+        buf_done(&client->written);
+        free(client);
+    }
+}
