@@ -88,9 +88,11 @@ bool forward_has_way(struct kvapp_node *node)
            is_heard(node, node->core.leader);
 }
 
-/* Takes a free slot. False: too many forwarded requests have no response yet. */
-static bool take_slot(struct forwards *forwards, uint32_t *ret_slot)
+/* Gives a request a free slot. NULL: too many forwarded requests have no response yet. */
+static struct forwarded *take_slot(const struct request *client, uint64_t to)
 {
+    struct kvapp_node *node = client->caller->node;
+    struct forwards *forwards = &node->peers->forwards;
     if (forwards->free_count == 0 && forwards->capacity < SLOTS_MAX) {
         size_t capacity = forwards->capacity == 0 ? SLOTS_MIN : 2 * forwards->capacity;
         forwards->slots = memory_grow(forwards->slots, capacity * sizeof *forwards->slots);
@@ -103,10 +105,17 @@ static bool take_slot(struct forwards *forwards, uint32_t *ret_slot)
         forwards->capacity = capacity;
     }
     if (forwards->free_count == 0) {
-        return false;
+        return NULL;
     }
-    *ret_slot = forwards->free_slots[--forwards->free_count];
-    return true;
+    const uint32_t slot = forwards->free_slots[--forwards->free_count];
+    forwards->slots[slot] = (struct forwarded){
+        .tag = forwards->next_count++ << SLOT_BITS | slot,
+        .client = *client,
+        .to = to,
+        .skips = node->apply.skips,
+        .deadline_ms = state_machine_request_ms(&node->machine) + TIMEOUT_MS,
+    };
+    return &forwards->slots[slot];
 }
 
 /* Returns the feature level that the leader lacks for this command, or 0. An older leader would
@@ -120,34 +129,21 @@ static uint32_t missing_level(const struct kvapp_node *node, struct slice comman
     return level_of_peer(&node->level, node->core.leader) < needed ? needed : 0;
 }
 
-bool forward_send(const struct request *client, struct slice command)
-{
-    return forward_send_checked(client, command, NULL);
-}
-
 bool forward_send_checked(const struct request *client, struct slice command, const uint64_t *users)
 {
     struct kvapp_node *node = client->caller->node;
-    struct forwards *forwards = &node->peers->forwards;
-    uint32_t slot = 0;
-    if (!forward_has_way(node) || !take_slot(forwards, &slot)) {
+    struct forwarded *forwarded =
+        forward_has_way(node) ? take_slot(client, node->core.leader) : NULL;
+    if (forwarded == NULL) {
         return false;
     }
     struct send_buffer *out = peers_send_buffer(node->peers, node->core.leader);
-    struct forwarded *forwarded = &forwards->slots[slot];
-    *forwarded = (struct forwarded){
-        .tag = forwards->next_count++ << SLOT_BITS | slot,
-        .client = *client,
-        .to = node->core.leader,
-        .term = node->level.used >= LEVEL_FORWARDED ? raft_term(node->core.raft) : 0,
-        .skips = node->apply.skips,
-        .is_admin = command.data[0] == FORWARD_ADMIN,
-        .deadline_ms = state_machine_request_ms(&node->machine) + TIMEOUT_MS,
-        .level = missing_level(node, command, client->is_script),
-    };
+    forwarded->term = node->level.used >= LEVEL_FORWARDED ? raft_term(node->core.raft) : 0;
+    forwarded->is_admin = command.data[0] == FORWARD_ADMIN;
+    forwarded->level = missing_level(node, command, client->is_script);
     if (forwarded->level != 0) {
         forwarded->deadline_ms = 0;
-        forwards->check_ms = 0;
+        node->peers->forwards.check_ms = 0;
         return true; /* forward_expire ends the request in this turn. */
     }
     struct buf older = {0};
@@ -173,20 +169,12 @@ bool forward_send_checked(const struct request *client, struct slice command, co
 
 bool forward_ask(const struct request *request, uint64_t to, struct slice question)
 {
-    struct kvapp_node *node = request->caller->node;
-    struct forwards *forwards = &node->peers->forwards;
-    struct send_buffer *out = peers_send_buffer(node->peers, to);
-    uint32_t slot = 0;
-    if (out == NULL || !take_slot(forwards, &slot)) {
+    struct send_buffer *out = peers_send_buffer(request->caller->node->peers, to);
+    const struct forwarded *forwarded = out == NULL ? NULL : take_slot(request, to);
+    if (forwarded == NULL) {
         return false;
     }
-    forwards->slots[slot] = (struct forwarded){
-        .tag = forwards->next_count++ << SLOT_BITS | slot,
-        .client = *request,
-        .to = to,
-        .deadline_ms = state_machine_request_ms(&node->machine) + TIMEOUT_MS,
-    };
-    const struct forward_request sent = {.tag = forwards->slots[slot].tag, .command = question};
+    const struct forward_request sent = {.tag = forwarded->tag, .command = question};
     forward_request_encode(&sent, send_buffer_begin(out));
     send_buffer_end(out);
     return true;

@@ -69,14 +69,20 @@ bool forwards_none(const struct forwards *forwards);
 /* Whether the leader is connected in both directions, so that it can take requests and respond. */
 bool forward_has_way(struct kvapp_node *node);
 
-/* Forwards a client's request, which then ends like any other one. Returns false if it was not
- * sent, since there is no such leader or too many requests wait for a response. */
-bool forward_send(const struct request *client, struct slice command);
-
-/* The same for a client whose rights this server has checked. The leader answers KV_ERR_BUSY if
- * `*users`, the users_digest at that time, is outdated: node/waits/user_changes.h. */
+/*
+ * Forwards a client's request, which then ends like any other one. Returns false if it was not
+ * sent, since there is no such leader or too many requests wait for a response.
+ *
+ * If this server has checked the client's rights, `users` is the users_digest at that time. The
+ * leader answers KV_ERR_BUSY if that is outdated: node/waits/user_changes.h.
+ */
 bool forward_send_checked(const struct request *client, struct slice command,
                           const uint64_t *users);
+
+static inline bool forward_send(const struct request *client, struct slice command)
+{
+    return forward_send_checked(client, command, NULL);
+}
 
 /* Sends a question that changes nothing to any server. The request ends as a forwarded read does.
  * Returns false if it was not sent. */
