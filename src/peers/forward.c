@@ -139,7 +139,6 @@ bool forward_send_checked(const struct request *client, struct slice command, co
     }
     struct send_buffer *out = peers_send_buffer(node->peers, node->core.leader);
     forwarded->term = node->level.used >= LEVEL_FORWARDED ? raft_term(node->core.raft) : 0;
-    forwarded->is_admin = command.data[0] == FORWARD_ADMIN;
     forwarded->level = missing_level(node, command, client->is_script);
     if (forwarded->level != 0) {
         forwarded->deadline_ms = 0;
@@ -238,16 +237,6 @@ static bool hold(struct kvapp_node *node, struct forwarded *forwarded, const str
     return true;
 }
 
-static int end_admin(struct kvapp_node *node, struct forwarded *forwarded, struct slice data)
-{
-    struct admin_response response;
-    const int err = admin_response_decode(data, &response);
-    if (err == 0) {
-        end(node, forwarded, &(struct result){.admin = &response});
-    }
-    return err;
-}
-
 static int take_response(struct kvapp_node *node, uint64_t from, struct slice payload)
 {
     struct forward_response response;
@@ -278,9 +267,6 @@ static int take_response(struct kvapp_node *node, uint64_t from, struct slice pa
         timeline_add_remote(forwarded->client.timeline, response.steps, io_now_us(node->io));
     }
     request_note(&forwarded->client, STEP_LEADER_ANSWERED, from);
-    if (forwarded->is_admin && response.reply.status == 0) {
-        return end_admin(node, forwarded, response.reply.data);
-    }
     if (!hold(node, forwarded, &response.reply)) {
         end(node, forwarded, &result);
     }

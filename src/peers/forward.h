@@ -18,7 +18,6 @@ struct forwarded {
     uint64_t to;         /* the leader at that time */
     uint64_t term;       /* in which alone the leader may log it; 0: in any one */
     uint64_t skips;      /* node->apply.skips at that time */
-    bool is_admin;       /* The data of the response are an admin_response. */
     bool is_applied;     /* The leader still has to answer. */
     uint64_t held_index; /* not 0: the leader has answered, and this entry is not applied here */
     struct buf
@@ -128,8 +127,9 @@ void forward_admin_start(struct kvapp_node *node);
 
 /*
  * Passes an operator's request to the leader, and returns false if there is no connection to one
- * that takes it. The result is that of admin_submit. `request` must say is_read, because the log
- * cannot tell its outcome: after KV_ERR_NOT_LEADER it may have had its effect.
+ * that takes it. A result with status 0 has the payload of the admin_response as its data.
+ * `request` must say is_read, because the log cannot tell its outcome: after KV_ERR_NOT_LEADER it
+ * may have had its effect.
  */
 bool forward_admin(const struct request *request, const struct admin_request *admin);
 

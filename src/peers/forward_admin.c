@@ -25,15 +25,21 @@ bool forward_admin(const struct request *request, const struct admin_request *ad
 static void respond(struct caller *caller, const struct request *request,
                     const struct result *result)
 {
-    struct buf frame = {0};
+    const struct admin_response *admin = result->admin;
+    struct buf text = {0};
     struct result encoded = *result;
-    if (result->admin != NULL) {
-        admin_response_encode(result->admin, &frame);
-        encoded = (struct result){
-            .reply.data = slice_of(frame.data + FRAME_HEADER_SIZE, frame.size - FRAME_HEADER_SIZE)};
+    if (admin != NULL && admin->status == 0) {
+        admin_response_encode(admin, &text);
+        encoded.reply.revision = admin->index;
+        encoded.reply.data = slice_of(text.data + FRAME_HEADER_SIZE, text.size - FRAME_HEADER_SIZE);
+    } else if (admin != NULL) {
+        buf_append_slice(&text, admin->text);
+        buf_put_u8(&text, '\0');
+        encoded.reply.status = admin->status;
+        encoded.sentence = (const char *)text.data;
     }
     forward_respond(caller, request, &encoded);
-    buf_done(&frame);
+    buf_done(&text);
 }
 
 void forward_admin_start(struct kvapp_node *node)

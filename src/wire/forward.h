@@ -17,8 +17,8 @@
  *
  *     FORWARD_LOAN u8 │ number u64 │ last u64 │ offset u32 │ size u32
  *
- * Behind the byte FORWARD_ADMIN stands the payload of an operator's request (admin.h). The reply
- * has the payload of the response as its data.
+ * Behind the byte FORWARD_ADMIN stands the payload of an operator's request (admin.h). A reply
+ * without an error has the payload of the response as its data.
  */
 #ifndef WIRE_FORWARD_H
 #define WIRE_FORWARD_H

@@ -12,11 +12,11 @@ import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
+import rpc
 from cluster import HOST
 from tap import case, expect, expect_equal, run, wait_until
 
 import etcd
-import rpc
 
 DATA, HEADERS, RESET, SETTINGS, PING, GOAWAY, WINDOW_UPDATE = 0, 1, 3, 4, 6, 7, 8
 END_STREAM, ACK, END_HEADERS = 1, 1, 4
@@ -189,6 +189,24 @@ def a_server_that_stops_sends_its_clients_away_and_ends_their_streams(env):
                  [struct.pack(">II", 9999, 0)])
     expect_equal(sum(each.kind == HEADERS and each.flags & END_STREAM for each in last), 5000)
     expect_equal(server.wait(), 0)
+
+
+@case(timeout=60)
+def few_snapshots_are_sent_at_a_time_and_unread_ones_let_the_server_stop(env):
+    server = one_server(env)
+    client = rpc.Client(server)
+    client.put(b"a", os.urandom(1400000))
+    connection = Connection(server)
+    path = rpc.path_of("Maintenance/Snapshot")
+    connection.send(b"".join(call(stream, path) for stream in streams(4)))
+    next(each for each in connection.frames() if each.kind == DATA)
+    expect_equal(etcd.try_post(server, "maintenance/snapshot")[0], 429)
+    connection.send(frame(RESET, 0, 1, struct.pack(">I", 8)) + call(9, CHECK))
+    connection.response(9)
+    with etcd.stream(server, "maintenance/snapshot", {}) as objects:
+        saved = b"".join(etcd.decode(each["result"]["blob"]) for each in objects)
+    expect_equal(env.run("verify", "-", stdin=saved).returncode, 0)
+    expect_equal(server.terminate(), 0)
 
 
 @case(timeout=60)

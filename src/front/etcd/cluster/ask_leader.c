@@ -32,11 +32,19 @@ void etcd_take_answer(struct client_connection *connection, const struct request
                       const struct result *result)
 {
     struct etcd_call *call = (struct etcd_call *)(uintptr_t)request->id;
+    etcd_on_answer *on_answer = (etcd_on_answer *)(uintptr_t)request->context;
+    struct admin_response response = {
+        .status = result->reply.status,
+        .text = slice_of_string(result->sentence == NULL ? "" : result->sentence),
+    };
     (void)connection;
+    if (result->admin != NULL) {
+        response = *result->admin;
+    } else if (response.status == 0 && admin_response_decode(result->reply.data, &response) != 0) {
+        response.status = KV_ERR_MALFORMED;
+    }
     if (!call->is_over) {
-        const struct admin_response failure = {.status = result->reply.status};
-        ((etcd_on_answer *)(uintptr_t)request->context)(call, result->admin != NULL ? result->admin
-                                                                                    : &failure);
+        on_answer(call, &response);
     }
     etcd_call_unref(call);
 }

@@ -6,8 +6,8 @@
 #include "node/request.h"
 #include "wire/admin.h"
 
-/* Gets the leader's response, or only a status if the leader gave none. It is not called if the
- * call is over. */
+/* Gets the leader's response, of which an error has only the status and the text. It is not called
+ * if the call is over. */
 typedef void etcd_on_answer(struct etcd_call *call, const struct admin_response *response);
 
 void etcd_ask_leader(struct etcd_call *call, const struct admin_request *request,
