@@ -51,14 +51,15 @@ static void pack_leaf(struct elements *elements, struct packer *packer, struct e
     elements_free_node(elements, node);
 }
 
-/* Whether the leaves of the parent are less than two thirds full. */
+/* Whether the leaves of the parent are less than half full. Packing fuller ones costs more than it
+ * saves, since their holes are too small for the new leaves. */
 static bool has_thin_leaves(const struct elements_inner *parent)
 {
     size_t size = 0;
     for (unsigned slot = 0; slot < parent->node.count; slot++) {
         size += leaf_of(parent->children[slot])->size;
     }
-    return size < (size_t)(parent->node.count - 1) * RUN_SIZE_MAX / 3 * 2;
+    return size < (size_t)(parent->node.count - 1) * RUN_SIZE_MAX / 2;
 }
 
 /* Replaces the parent at the end of the path by one with fewer leaves. */
