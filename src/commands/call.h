@@ -50,6 +50,8 @@ enum {
     LEVEL_UPLOADS = 7,       /* Large writes are logged in parts: uploads.h. */
 };
 
+enum { EVICT_NUMBER = 207 }; /* of the row of KV.EVICT */
+
 /*
  * Below LEVEL_DATABASES there is only one database, and servers do not know a CLEAR of all of them.
  * Returns the bytes of the write with a CLEAR of the first one in its place, in `scratch`; or

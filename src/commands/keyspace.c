@@ -1,5 +1,5 @@
 /*
- * Commands on whole databases, the settings of the cluster, and the rows of SORT.
+ * Commands on whole databases, the settings of the cluster, evictions, and the rows of SORT.
  */
 #include "base/limits.h"
 #include "base/number.h"
@@ -7,6 +7,7 @@
 #include "commands/call.h"
 #include "commands/operations.h"
 #include "commands/rendering.h"
+#include "values/victims.h"
 
 /* RANDOM looks at this many items for one that has not expired, which takes about 10 µs. If all of
  * them have expired, their removal is far behind and will soon catch up. */
@@ -214,6 +215,30 @@ static void execute_kv_changes(struct store *store, struct reader *arguments, st
     }
 }
 
+/* ---- evictions ---- */
+
+/* Entries between the leader's choice and this one may have written the key or changed the policy.
+ */
+static void execute_kv_evict(struct store *store, struct reader *arguments, struct reply *reply)
+{
+    struct map *map = &store->map;
+    struct item_place place;
+    int64_t revision;
+    const struct item *item = map_locate(map, reader_sized(arguments), &place);
+    (void)reply;
+    if (!parse_integer(store, reader_sized(arguments), &revision)) {
+        return;
+    }
+    const bool goes = item != NULL && item->facts.modify == (uint64_t)revision &&
+                      victim_is_allowed(map, map_selected(map), item);
+    if (goes) {
+        event_begin(map, NULL, "evicted", EVENT_EVICTED);
+        map_delete_at(map, &place);
+        map->counts.evicted++;
+    }
+    reply_put_integer(&store->page, goes);
+}
+
 /* ---- rows ---- */
 
 static const struct command_row rows[] = {
@@ -271,6 +296,18 @@ static const struct command_row rows[] = {
      .summary = "Changes settings of the whole cluster, such as maxmemory-policy",
      .syntax = "{parameter value}...",
      .execute = execute_kv_config},
+    {.name = "kv.evict",
+     .number = EVICT_NUMBER,
+     .level = LEVEL_SETTINGS,
+     .arity = 3,
+     .flags = ROW_WRITES | ROW_ADMIN | ROW_NOSCRIPT | ROW_FAST,
+     .key_uses = {"RM delete"},
+     .group = "generic",
+     .since = "0.4",
+     .complexity = "O(1)",
+     .summary = "Evicts a key that has this revision, as the leader of a full cache does",
+     .syntax = "key revision:integer",
+     .execute = execute_kv_evict},
     {.name = "kv.notify",
      .number = 205,
      .level = LEVEL_COLLECTIONS,

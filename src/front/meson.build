@@ -15,6 +15,7 @@ front = declare_dependency(link_with: front_lib, include_directories: inc)
 front_redis_lib = static_library(
     'front_redis',
     'redis/clients/blocked.c', 'redis/clients/cmd_client.c', 'redis/clients/cmd_tracking.c',
+    'redis/clients/key_touches.c',
     'redis/clients/large_replies.c',
     'redis/clients/monitor.c', 'redis/clients/pause.c', 'redis/clients/tracked_prefixes.c',
     'redis/clients/tracking.c', 'redis/clients/tracking_reads.c', 'redis/cmd_acl.c',

@@ -394,6 +394,7 @@ struct store *kv_store(struct kv *kv)
 void kv_use_table(struct kv *kv, struct usage *usage)
 {
     kv->store.map.usage = usage;
+    kv->store.map.notes_usage = usage != NULL;
 }
 
 void kv_note_written(struct kv *kv, enum map_waits waits, bool notes)

@@ -167,6 +167,11 @@ uint32_t kv_notify(const struct kv *kv);
 /* Returns a setting of the cluster. It may be asked while a call is suspended. */
 const struct setting *kv_setting(const struct kv *kv, enum setting_id id);
 
+static inline enum eviction_policy kv_policy(const struct kv *kv)
+{
+    return (enum eviction_policy)kv_setting(kv, SETTING_MAXMEMORY_POLICY)->number;
+}
+
 /* Gives the state machine a table in which it notes writes (values/usage.h), or NULL. */
 void kv_use_table(struct kv *kv, struct usage *usage);
 

@@ -11,6 +11,8 @@
 
 #include <stdlib.h>
 
+enum { FREED_PER_CHUNK = 256 }; /* nodes; a chunk has the items of fewer */
+
 struct kv_snapshot {
     struct items items[STORED_DATABASES]; /* frozen; without a root if there are none */
     struct elements_garbage garbage;
@@ -235,6 +237,19 @@ static void put_items(struct kv_snapshot *snapshot, struct buf *chunk)
     piece_end(chunk, at, count);
 }
 
+/* Frees what is written and has been changed or deleted since. A cache replaces many keys while
+ * its snapshot is written, and would need memory for the old and the new ones. */
+static void free_written(struct kv_snapshot *snapshot)
+{
+    size_t nodes = FREED_PER_CHUNK;
+    for (unsigned i = 0; i < snapshot->database; i++) {
+        elements_drop(snapshot->items[i].elements.root, &snapshot->garbage);
+        snapshot->items[i].elements.root = NULL;
+    }
+    elements_drop_before(&snapshot->place, &snapshot->garbage);
+    (void)elements_free_step(&snapshot->garbage, &nodes);
+}
+
 static void put_sessions(struct kv_snapshot *snapshot, struct buf *chunk)
 {
     size_t at = piece_begin(chunk, PIECE_SESSIONS);
@@ -260,6 +275,7 @@ bool kv_snapshot_next(struct kv_snapshot *snapshot, struct buf *chunk)
         snapshot->has_state = true;
     } else if (snapshot->keys_left > 0) {
         put_items(snapshot, chunk);
+        free_written(snapshot);
     } else if (snapshot->sessions_left > 0) {
         put_sessions(snapshot, chunk);
     } else {

@@ -45,7 +45,8 @@ static void prefetch(struct apply *apply)
 void apply_count_keys(struct apply *apply, bool is_client)
 {
     const struct map_counts *counts = kv_last_counts(apply->machine->kv);
-    if ((counts->hits | counts->misses | counts->expired | counts->expired_fields) == 0) {
+    if ((counts->hits | counts->misses | counts->expired | counts->expired_fields |
+         counts->evicted) == 0) {
         return;
     }
     struct key_counts *keys = &apply->keys;
@@ -53,6 +54,7 @@ void apply_count_keys(struct apply *apply, bool is_client)
     keys->misses += is_client ? counts->misses : 0;
     if (kv_applied_index(apply->machine->kv) > apply->recovered_index) {
         keys->expired += counts->expired;
+        keys->evicted += counts->evicted;
         keys->expired_fields += counts->expired_fields;
     }
 }

@@ -23,6 +23,7 @@ struct key_counts {
     uint64_t misses;         /* keys that a command wanted to read, but that do not exist */
     uint64_t expired;        /* expired keys that were removed. Every server removes them. */
     uint64_t expired_fields; /* the same for the fields of hashes */
+    uint64_t evicted;        /* keys that a full cache has lost */
 };
 
 struct apply {

@@ -37,7 +37,9 @@
 #include "node/log.h"
 #include "node/members/membership.h"
 #include "node/members/other_cluster.h"
-#include "node/memory_limit.h"
+#include "node/memory/eviction.h"
+#include "node/memory/key_uses.h"
+#include "node/memory/memory_limit.h"
 #include "node/orphaned_writes.h"
 #include "node/pending_writes.h"
 #include "node/propose.h"
@@ -106,6 +108,8 @@ struct kvapp_node {
     struct digests digest;
     struct cluster_clock clock;
     struct memory_limit memory;
+    struct eviction eviction;
+    struct key_uses uses;
     struct latency_monitor latency;
 
     struct list callers; /* struct caller */

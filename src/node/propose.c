@@ -208,14 +208,23 @@ void propose_stage(struct proposer *proposer, uint64_t index, uint64_t time_ms,
     }
 }
 
+/* Nobody knows what scripts will write, so all of them wait while a cache makes room. */
+static bool may_run_scripts(struct kvapp_node *node)
+{
+    const size_t size = request_queue_size(&node->proposer.scripts);
+    return size > 0 &&
+           (node->disk_full.is_full || disk_full_has_room(&node->disk_full, SCRIPT_ROOM)) &&
+           (!node->eviction.is_active || node->proposer.is_script_running ||
+            eviction_admits_scripts(node, size));
+}
+
 /* Stages as many queued writes as there is room for; returns their number. */
 static uint64_t stage_writes(struct kvapp_node *node, uint64_t room)
 {
     const uint64_t first = raft_last_index(node->core.raft) + 1;
     const uint64_t time_ms = cluster_clock_now_ms(&node->clock);
     uint64_t count = 0;
-    if (request_queue_size(&node->proposer.scripts) > 0 &&
-        (node->disk_full.is_full || disk_full_has_room(&node->disk_full, SCRIPT_ROOM))) {
+    if (may_run_scripts(node)) {
         count = node->shared.callbacks->run_scripts(node, first, time_ms, room);
     }
     if (node->proposer.is_script_running) {
@@ -224,7 +233,8 @@ static uint64_t stage_writes(struct kvapp_node *node, uint64_t room)
     struct request request;
     struct slice command;
     struct buf scratch = {0};
-    while (request_queue_peek(&node->proposer.writes, &request, &command)) {
+    while (request_queue_peek(&node->proposer.writes, &request, &command) &&
+           (!node->eviction.is_active || request.is_read || eviction_admits_write(node, command))) {
         if (!needs_no_entry(node, &request, command)) {
             if (!level_allows(&node->level, command)) {
                 node->shared.more_work = true; /* The next turn begins with prepare_level. */
@@ -241,6 +251,8 @@ static uint64_t stage_writes(struct kvapp_node *node, uint64_t room)
         take_first(&node->proposer);
     }
     buf_done(&scratch);
+    /* Behind the writes, so that the keys which they write stay. */
+    count += count < room ? eviction_stage(node, first + count, time_ms) : 0;
     return count < room ? count + stage_purge(&node->proposer, first, count, time_ms) : count;
 }
 

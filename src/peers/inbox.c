@@ -54,6 +54,8 @@ static int take_message(struct kvapp_node *node, uint64_t from, const struct fra
         return cluster_clock_received(&node->clock, from, frame->payload);
     case FRAME_MEMORY:
         return memory_limit_received(&node->memory, from, frame->payload);
+    case FRAME_KEY_USES:
+        return key_uses_received(node, from, frame->payload);
     case FRAME_USERS_APPLIED:
         return user_changes_received(node, from, frame->payload);
     case FRAME_READ_INDEX_REQUEST:

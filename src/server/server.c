@@ -203,8 +203,11 @@ static void connect_parts(struct kvapp_node *node)
     node->clock = (struct cluster_clock){.shared = shared, .core = core, .machine = machine};
     node->digest = (struct digests){.shared = shared, .core = core, .machine = machine};
     node->write_phases = (struct write_phases){.shared = shared, .core = core, .machine = machine};
-    node->memory = (struct memory_limit){
-        .shared = shared, .core = core, .machine = machine, .load = &node->load};
+    node->memory = (struct memory_limit){.shared = shared,
+                                         .core = core,
+                                         .machine = machine,
+                                         .load = &node->load,
+                                         .snapshot = &node->snapshot};
     node->membership = (struct membership_state){.shared = shared,
                                                  .core = core,
                                                  .level = &node->level,
@@ -298,6 +301,8 @@ static void free_parts(struct kvapp_node *node)
     write_phases_done(&node->write_phases);
     reads_done(&node->reads);
     waits_done(&node->waits);
+    eviction_done(&node->eviction);
+    key_uses_done(&node->uses);
     latency_monitor_done(&node->latency);
     buf_done(&node->apply.piece);
     buf_done(&node->membership.received);

@@ -12,6 +12,7 @@
 #include "peers/peers.h"
 #include "peers/replace_lost.h"
 #include "server/server.h"
+#include "tree/tree_memory.h"
 
 #include <stdio.h>
 
@@ -169,6 +170,7 @@ static void run_stages(struct kvapp_node *node)
     disk_full_step(node);
     waits_step(&node->waits);
     user_changes_step(node);
+    eviction_step(node);
     propose_batch(node);
     reads_request_index(node);
     backups_ask(node);
@@ -185,6 +187,8 @@ static void run_stages(struct kvapp_node *node)
     }
     write_phases_step(&node->write_phases);
     level_step(&node->level);
+    key_uses_step(node);
+    eviction_applied(node);
     if (!kv_is_suspended(node->machine.kv)) {
         use_state(node);
     }
@@ -363,7 +367,9 @@ int kvapp_node_step(struct kvapp_node *node, uint32_t wait_ms)
     }
     node->server->in_step = true;
     memory_reserve_use(&node->machine.reserve);
+    tree_memory_count(&node->memory.trees);
     step(node, wait_ms);
+    tree_memory_count(NULL);
     memory_reserve_use(NULL);
     node->server->in_step = false;
     return 0;

@@ -11,6 +11,7 @@
 #include "sim/memory_faults.h"
 
 #include "base/memory.h"
+#include "sim/cache/cache_client.h"
 #include "sim/cluster.h"
 #include "sim/reference_log.h"
 #include "sim/workload.h"
@@ -21,6 +22,8 @@
 enum {
     SECOND_US = 1000 * 1000,
     ON_PERCENT = 35,
+    CACHE_SEEDS = 2, /* One in so many of the runs with at most CACHE_ROOM_MAX has a cache. */
+    CACHE_ROOM_MAX = 128 * 1024,
     ROOM_MIN = 32 * 1024,
     ROOM_MAX = 2 * 1024 * 1024,
     RESERVE_MIN = 512 * 1024,
@@ -96,6 +99,10 @@ struct memory_faults *memory_faults_new(struct simulation *simulation)
     if (faults->on) {
         schedule(faults, &faults->inject, PAUSE_US_MAX);
     }
+    if (faults->on && faults->room <= CACHE_ROOM_MAX &&
+        simulation->options->seed % CACHE_SEEDS == 0) {
+        simulation->cache = cache_client_new(simulation, faults->room);
+    }
     return faults;
 }
 
@@ -104,6 +111,7 @@ void memory_faults_free(struct memory_faults *faults)
     if (faults != NULL) {
         sim_world_cancel(faults->simulation->world, &faults->inject);
         sim_world_cancel(faults->simulation->world, &faults->give_back);
+        cache_client_free(faults->simulation->cache);
         free(faults);
     }
 }
@@ -131,24 +139,36 @@ static void set_limits(const struct memory_faults *faults, const struct server *
     }
 }
 
+/* The server reserves memory for the log's cache, so there is additional memory for it. A cluster
+ * that evicts keys gets only what is still reserved, so that its state fills up sooner. */
+static uint64_t for_log_cache(const struct memory_faults *faults, const struct server *server)
+{
+    const uint64_t size = faults->simulation->cluster->cache_size;
+    struct storage_stats stats = {0};
+    if (faults->simulation->cache != NULL && server->node->core.raft != NULL &&
+        server->node->core.storage != NULL) {
+        storage_stats(server->node->core.storage, &stats);
+    }
+    return size > stats.cache_bytes ? size - stats.cache_bytes : 0;
+}
+
 void memory_faults_set_available(struct memory_faults *faults, struct server *server)
 {
     if (!faults->on) {
         return;
     }
     set_limits(faults, server);
+    server->node->eviction.first_database = CACHE_FIRST_DATABASE;
     const uint64_t state = state_size(server->node);
     uint64_t available = faults->room + faults->reserve;
     available = available > state ? available - state : 0;
-    /* The server reserves memory for the log's cache, so there is additional memory for it. */
     const struct io_memory memory = {
         .used = state,
         .limit_count = 1,
         .limits = {{
             .kind = IO_MEMORY_MACHINE,
             .size = RESERVE_PARTS * faults->reserve,
-            .available =
-                faults->victim == server ? 0 : available + faults->simulation->cluster->cache_size,
+            .available = faults->victim == server ? 0 : available + for_log_cache(faults, server),
         }},
     };
     sim_memory_set(server->host, &memory);
@@ -157,6 +177,9 @@ void memory_faults_set_available(struct memory_faults *faults, struct server *se
 void memory_faults_check_size(struct memory_faults *faults, const struct server *server)
 {
     const uint64_t state = faults->on ? state_size(server->node) : 0;
+    if (server->node->eviction.waits_since_ms != 0) {
+        simulation_reached(faults->simulation, REACHED_EVICTION_AWAITED);
+    }
     if (state > faults->room + faults->reserve) {
         simulation_fail(faults->simulation, "memory",
                         "%s has a state of %" PRIu64 " bytes; puts had to be rejected from %" PRIu64
@@ -255,6 +278,7 @@ void memory_faults_check(struct memory_faults *faults)
     expect(faults, OPERATION_DELETE_RANGE, false, "with any amount of free memory");
     wait(faults);
     expect(faults, OPERATION_PUT, false, "after all keys were deleted");
+    cache_client_check(faults->simulation->cache);
     const struct server *victim = draw_member(faults);
     if (victim == NULL) {
         return;

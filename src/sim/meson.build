@@ -10,6 +10,7 @@ sim_lib = static_library(
     'server_checks.c', 'sim.c', 'subscription_clients.c',
     'change_clients.c',
     'unmounted.c', 'workload.c', 'workload_values.c',
+    'cache/cache_client.c', 'cache/model_cache.c',
     include_directories: inc,
     dependencies: [base, server, client, kv, storage, raft, wire, redis, io_sim],
 )

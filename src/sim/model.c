@@ -1,8 +1,8 @@
 #include "sim/model.h"
 
-#include "base/assert.h"
 #include "base/limits.h"
 #include "base/memory.h"
+#include "sim/cache/model_cache.h"
 #include "sim/model_collections.h"
 #include "sim/model_sessions.h"
 #include "sim/uploads/model_uploads.h"
@@ -25,6 +25,7 @@ struct model {
     struct model_sessions sessions;
     struct model_collections collections;
     struct model_uploads uploads;
+    struct model_cache cache;
     uint64_t time_ms;              /* cluster time: the highest time of any entry so far */
     struct model_expired *expired; /* the keys that expired with the newest entry */
     size_t expired_count;
@@ -396,9 +397,14 @@ static struct model_reply set_range(struct model *model, uint64_t index,
 static struct model_reply call(struct model *model, uint64_t index, const struct command *command)
 {
     struct model_reply reply = {.revision = index};
+    struct slice evicted = {0};
     model->collections.time_ms = model->time_ms;
-    if (!model_collections_call(&model->collections, command, &reply.data)) {
+    if (!model_cache_call(&model->cache, model, index, command, &reply.data, &evicted) &&
+        !model_collections_call(&model->collections, command, &reply.data)) {
         return (struct model_reply){.status = KV_ERR_COMMAND_UNKNOWN};
+    }
+    if (evicted.size > 0) {
+        remove_key(key_find(model, command->database, evicted), index, false);
     }
     return reply;
 }

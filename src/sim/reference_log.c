@@ -3,6 +3,7 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "kv/kv.h"
+#include "sim/cache/cache_client.h"
 #include "sim/change_clients.h"
 #include "sim/cluster.h"
 #include "sim/server_checks.h"
@@ -183,7 +184,9 @@ static void apply(struct reference_log *log, struct committed *committed)
         simulation_reached(log->simulation, REACHED_PURGED);
     }
     change_clients_applied(log->simulation->workload->change_clients, entry.index);
-    workload_applied(log->simulation->workload, entry.index, command, expected);
+    if (!cache_client_applied(log->simulation->cache, command)) {
+        workload_applied(log->simulation->workload, entry.index, command, expected);
+    }
 }
 
 /* Counts rare branches of membership changes. */

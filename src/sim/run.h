@@ -8,6 +8,7 @@
 #include "base/prng.h"
 #include "sim/sim.h"
 
+struct cache_client;
 struct clocks;
 struct cluster;
 struct faults;
@@ -28,6 +29,7 @@ struct simulation {
     struct clocks *clocks;
     struct faults *faults;
     struct memory_faults *memory;
+    struct cache_client *cache; /* NULL: the cluster is no cache */
     uint64_t step;
     bool healed; /* all faults have ended */
     bool quiet;  /* no faults at the moment, see unmounted.h */

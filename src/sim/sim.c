@@ -109,9 +109,9 @@ void simulation_begin(struct simulation *simulation)
     simulation->clocks = clocks_new(simulation);
     simulation->reference_log = reference_log_new(simulation);
     simulation->workload = workload_new(simulation);
+    simulation->memory = memory_faults_new(simulation); /* It may add a client. */
     simulation->operators = operator_new(simulation);
     simulation->faults = faults_new(simulation);
-    simulation->memory = memory_faults_new(simulation);
     cluster_begin(simulation->cluster);
     workload_begin(simulation->workload);
 }

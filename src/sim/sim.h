@@ -68,6 +68,8 @@ const char *simulation_fault_word(enum simulation_fault fault);
     X(DISK_FULL, "a server that goes on with a full disk")                                         \
     X(PUT_REFUSED, "a put refused for want of space")                                              \
     X(NO_MEMORY, "an entry that waited for memory, and was applied")                               \
+    X(EVICTED, "keys that a full cache evicted")                                                   \
+    X(EVICTION_AWAITED, "a write that waited for evictions")                                       \
     X(LONG_COMMAND, "a command that took more than a turn")                                        \
     X(READ_FROM_DISK, "entries applied from the disk")                                             \
     X(FED_FROM_DISK, "a follower fed from the disk")                                               \

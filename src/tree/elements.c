@@ -288,6 +288,47 @@ bool elements_first_to_expire(const struct elements *elements, struct elements_p
     return true;
 }
 
+/* Moves to the beginning of the next leaf in which an element expires. */
+static bool next_expiring_leaf(struct elements_place *place)
+{
+    unsigned depth = place->leaf;
+    struct elements_node *node = NULL;
+    while (node == NULL || node->level > 0) {
+        if (node != NULL) {
+            place->nodes[depth] = node;
+        } else if (depth-- == 0) {
+            return false;
+        }
+        const struct elements_inner *inner = inner_of(place->nodes[depth]);
+        uint16_t slot = node != NULL ? 0 : (uint16_t)(place->slots[depth] + 1);
+        while (slot < inner->node.count && inner->earliest[slot] == UINT64_MAX) {
+            slot++;
+        }
+        place->slots[depth] = slot;
+        node = slot < inner->node.count ? inner->children[slot] : NULL;
+        depth += node != NULL;
+    }
+    enter_leaf(place, depth, node);
+    return true;
+}
+
+bool elements_skip_to_expiring(const struct elements *elements, struct elements_place *place)
+{
+    CHECK(elements->has_items);
+    do {
+        const struct slice bytes = elements_leaf_bytes(elements, place);
+        for (; place->offset < bytes.size; place->index++) {
+            struct element element;
+            const uint8_t *end = element_read(bytes.data + place->offset, true, &element);
+            if (element_expiry(&element, true) != UINT64_MAX) {
+                return true;
+            }
+            place->offset = (uint32_t)(end - bytes.data);
+        }
+    } while (next_expiring_leaf(place));
+    return false;
+}
+
 /* ---- walking in either direction ---- */
 
 void elements_walk_begin(const struct elements *elements, uint64_t rank, bool is_backward,
@@ -433,6 +474,17 @@ void elements_drop(struct elements_node *root, struct elements_garbage *garbage)
     garbage->nodes[garbage->count++] = root;
 }
 
+void elements_drop_before(const struct elements_place *place, struct elements_garbage *garbage)
+{
+    for (unsigned depth = 0; depth < place->leaf && place->nodes[depth]->references == 1; depth++) {
+        struct elements_inner *inner = inner_of(place->nodes[depth]);
+        for (unsigned slot = 0; slot < place->slots[depth]; slot++) {
+            elements_drop(inner->children[slot], garbage);
+            inner->children[slot] = NULL;
+        }
+    }
+}
+
 bool elements_free_step(struct elements_garbage *garbage, size_t *nodes)
 {
     while (garbage->count > 0 && *nodes > 0) {
@@ -443,7 +495,7 @@ bool elements_free_step(struct elements_garbage *garbage, size_t *nodes)
         if ((node->holds & HOLDS_OUTSIDE) != 0) {
             records_drop(slice_of(leaf_of(node)->bytes, leaf_of(node)->size), garbage);
         }
-        free(node);
+        elements_node_free(node);
         (*nodes)--;
     }
     if (garbage->count > 0) {

@@ -168,6 +168,10 @@ uint64_t elements_earliest(const struct elements *elements);
 /* Finds the element that expires first, of several the first one. Returns false if none does. */
 bool elements_first_to_expire(const struct elements *elements, struct elements_place *ret_place);
 
+/* Moves the place forward to the next element that expires, unless its own one does. Returns false
+ * if there is none. The elements are items. */
+bool elements_skip_to_expiring(const struct elements *elements, struct elements_place *place);
+
 /* Returns the elements as a run, or false if they are too large for one. This does not depend on
  * their nodes. The run is valid until the next write; it may be in `room`. */
 bool elements_as_run(const struct elements *elements, uint8_t room[RUN_SIZE_MAX],
@@ -207,6 +211,11 @@ struct elements_garbage {
 /* Drops a reference to a root, which may be NULL. elements_free_step frees its nodes if that was
  * the last one. */
 void elements_drop(struct elements_node *root, struct elements_garbage *garbage);
+
+/* For a frozen tree that is read once from its beginning: drops the nodes before the place, as far
+ * as no other tree shares their parents. Afterwards the tree can only be read on from there, and be
+ * dropped. */
+void elements_drop_before(const struct elements_place *place, struct elements_garbage *garbage);
 
 /* Frees up to `*nodes` nodes and subtracts their number. Returns true when nothing is left. */
 bool elements_free_step(struct elements_garbage *garbage, size_t *nodes);

@@ -4,11 +4,10 @@
 
 #include "base/assert.h"
 #include "base/limits.h"
-#include "base/memory.h"
 #include "tree/item_record.h"
+#include "tree/tree_memory.h"
 
 #include <endian.h>
-#include <stdlib.h>
 
 STATIC_CHECK(RUN_SIZE_MAX <= UINT16_MAX, "the elements of a leaf can be counted in its header");
 
@@ -130,7 +129,7 @@ static size_t leaf_allocation(size_t size)
 static struct elements_leaf *leaf_allocate(size_t size, size_t count, unsigned holds)
 {
     CHECK(size <= UINT32_MAX);
-    struct elements_leaf *leaf = memory_grow(NULL, leaf_allocation(size));
+    struct elements_leaf *leaf = tree_memory_new(leaf_allocation(size));
     leaf->node =
         (struct elements_node){.references = 1, .count = (uint16_t)count, .holds = (uint8_t)holds};
     leaf->size = (uint32_t)size;
@@ -163,7 +162,7 @@ struct elements_node *leaf_splice(struct elements_node *node, size_t offset, siz
     struct elements_leaf *other = leaf_allocate(size, node->count, node->holds);
     memcpy(other->bytes, leaf->bytes, offset);
     memcpy(other->bytes + offset + new_size, leaf->bytes + offset + old_size, behind);
-    free(leaf);
+    elements_node_free(node);
     return &other->node;
 }
 
@@ -267,7 +266,7 @@ struct elements_node *inner_new(unsigned level, struct elements_node *const chil
     for (size_t i = 0; i < count && holds == 0; i++) {
         holds = children[i]->holds & HOLDS_EXPIRIES;
     }
-    struct elements_inner *inner = memory_grow(NULL, inner_size(holds));
+    struct elements_inner *inner = tree_memory_new(inner_size(holds));
     inner->node = (struct elements_node){.references = 1,
                                          .count = (uint16_t)count,
                                          .level = (uint8_t)level,
@@ -284,7 +283,9 @@ struct elements_node *inner_new(unsigned level, struct elements_node *const chil
 struct elements_node *inner_add_earliest(struct elements_node *node)
 {
     CHECK(node->references == 1 && !has_earliest(node));
-    struct elements_inner *inner = memory_grow(node, inner_size(HOLDS_EXPIRIES));
+    struct elements_inner *inner = tree_memory_new(inner_size(HOLDS_EXPIRIES));
+    memcpy(inner, node, sizeof *inner);
+    elements_node_free(node);
     inner->node.holds |= HOLDS_EXPIRIES;
     for (size_t i = 0; i < inner->node.count; i++) {
         inner->earliest[i] = UINT64_MAX;
@@ -414,9 +415,9 @@ struct elements_node *elements_node_own(struct elements_node *node)
     if (node->references == 1) {
         return node;
     }
-    struct elements_node *copy = memory_grow(NULL, elements_node_size(node));
+    struct elements_node *copy = tree_memory_new(elements_node_size(node));
     if (node->references == 1) {
-        free(copy);
+        tree_memory_free(copy, elements_node_size(node));
         return node; /* The other trees were freed while this one waited for memory. */
     }
     node->references--;
@@ -429,6 +430,11 @@ struct elements_node *elements_node_own(struct elements_node *node)
         records_share(slice_of(leaf_of(copy)->bytes, leaf_of(copy)->size));
     }
     return copy;
+}
+
+void elements_node_free(struct elements_node *node)
+{
+    tree_memory_free(node, elements_node_size(node));
 }
 
 size_t elements_node_footprint(const struct elements_node *node)

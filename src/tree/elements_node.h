@@ -183,6 +183,9 @@ struct elements_node *elements_node_own(struct elements_node *node);
 /* Returns the size of the node's allocation. */
 size_t elements_node_size(const struct elements_node *node);
 
+/* Frees the node, but nothing that it refers to. */
+void elements_node_free(struct elements_node *node);
+
 /* Returns the memory that the node takes. */
 size_t elements_node_footprint(const struct elements_node *node);
 

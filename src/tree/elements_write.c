@@ -114,7 +114,7 @@ static void note_earliest(const struct elements_place *path)
 void elements_free_node(struct elements *elements, struct elements_node *node)
 {
     elements->memory -= elements_node_footprint(node);
-    free(node);
+    elements_node_free(node);
 }
 
 /* Replaces bytes of the leaf by uninitialised ones, and returns where these begin. */
@@ -364,7 +364,7 @@ static struct elements_node *merge_nodes(struct elements *elements, struct eleme
         memcpy(&children[left->count], inner_of(right)->children,
                right->count * sizeof children[0]);
         const unsigned level = left->level;
-        free(left);
+        elements_node_free(left);
         left = inner_new(level, children, count, elements->is_sorted);
     }
     elements->memory += elements_node_footprint(left);

@@ -2,8 +2,7 @@
 
 #include "base/assert.h"
 #include "tree/elements_node.h"
-
-#include <stdlib.h>
+#include "tree/tree_memory.h"
 
 /* Writes a number in four bytes, or eight if the record is wide. */
 static inline uint8_t *write_number(uint8_t *at, uint64_t number, bool is_wide)
@@ -129,7 +128,7 @@ void outside_drop(struct outside_value *outside, bool has_trees, struct elements
         elements_drop(trees.elements, garbage);
         elements_drop(trees.members, garbage);
     }
-    free(outside);
+    tree_memory_free(outside, sizeof *outside + outside->size);
 }
 
 /* ---- leaves ---- */

@@ -1,10 +1,10 @@
 #include "tree/items.h"
 
 #include "base/assert.h"
-#include "base/memory.h"
 #include "base/pause.h"
 #include "tree/elements_node.h"
 #include "tree/item_record.h"
+#include "tree/tree_memory.h"
 
 struct items items_new(void)
 {
@@ -80,7 +80,7 @@ const struct item *items_first_to_expire(const struct items *items, struct item 
 /* Returns a new outside value. It has no references yet. */
 static struct outside_value *outside_new(struct slice value)
 {
-    struct outside_value *outside = memory_grow(NULL, sizeof *outside + value.size);
+    struct outside_value *outside = tree_memory_new(sizeof *outside + value.size);
     outside->references = 0;
     outside->size = (uint32_t)value.size;
     memcpy(outside->bytes, value.data, value.size);

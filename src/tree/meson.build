@@ -1,7 +1,7 @@
 tree_lib = static_library(
     'tree',
     'elements.c', 'elements_check.c', 'elements_digest.c', 'elements_node.c', 'elements_write.c',
-    'elements_pack.c', 'item_record.c', 'items.c',
+    'elements_pack.c', 'item_record.c', 'items.c', 'tree_memory.c',
     include_directories: inc,
     dependencies: [base],
 )

@@ -87,8 +87,8 @@ void event_written(struct map *map, unsigned type, struct slice key, bool is_new
 
 void event_deleted(struct map *map, struct slice key)
 {
-    const enum event_class class =
-        map->event.class == EVENT_EXPIRED ? EVENT_EXPIRED : EVENT_GENERIC;
+    const bool is_by_server = (map->event.class & (EVENT_EXPIRED | EVENT_EVICTED)) != 0;
+    const enum event_class class = is_by_server ? map->event.class : EVENT_GENERIC;
     if (!map->event.is_silent && !map->event.is_replacing) {
         event_note(map, class, map->event.deleted, key);
     }

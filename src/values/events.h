@@ -24,7 +24,7 @@ enum event_class {
     EVENT_HASH = 1 << 6,       /* h */
     EVENT_SORTED_SET = 1 << 7, /* z */
     EVENT_EXPIRED = 1 << 8,    /* x */
-    EVENT_EVICTED = 1 << 9,    /* e: there are none */
+    EVENT_EVICTED = 1 << 9,    /* e */
     EVENT_STREAM = 1 << 10,    /* t */
     EVENT_NEW = 1 << 11,       /* n: a key is created */
     EVENT_MODULE = 1 << 12,    /* d: there are none */

@@ -5,6 +5,7 @@
 #include "base/limits.h"
 #include "values/collection.h"
 #include "values/hash_fields.h"
+#include "values/usage.h"
 
 enum {
     /* Nodes that a clear frees at once. So small trees do not add up, even if a batch fills and
@@ -201,6 +202,15 @@ static void note_all(struct map *map)
     note_for(map, WRITES_FOR_COPIES, any);
 }
 
+/* Lets a cache know that the item was written. */
+static inline void note_use(struct map *map, const struct item *item)
+{
+    if (map->notes_usage && map_is_for_clients(map)) {
+        usage_written(map->usage, map_selected(map), item->key, map->time_ms,
+                      item->facts.version == 1);
+    }
+}
+
 /* Counts an item that is added to a database (1) or removed from it (-1). */
 static inline void count_item(struct database *database, unsigned type, int change)
 {
@@ -216,6 +226,7 @@ static void store(struct map *map, struct item_place *place, struct item *item)
     item->digest = compute_digest(item, false);
     map->database->items_digest += item->digest;
     count_item(map->database, item->type, 1);
+    note_use(map, item);
     items_put(&map->database->items, place, item, &map->garbage);
     if (item->type != TYPE_STRING) {
         note_written(map, item->type, item->key);
@@ -290,6 +301,7 @@ void map_update_trees(struct map *map, struct item_place *place, const struct it
     }
     item.facts.modify = map->applied;
     item.facts.version++;
+    note_use(map, &item);
     item.fields_ms = fields_ms;
     item.value = slice_of(trees, sizeof *trees);
     item.digest = compute_digest(&item, false);
@@ -331,6 +343,9 @@ void map_delete_at(struct map *map, struct item_place *place)
     }
     map->database->items_digest -= digest_of(item);
     count_item(map->database, item->type, -1);
+    if (map->notes_usage && map_is_for_clients(map)) {
+        usage_deleted(map->usage, map_selected(map), item->key, map->time_ms);
+    }
     items_remove(&map->database->items, place, &map->garbage);
 }
 

@@ -74,7 +74,7 @@ struct map {
     uint64_t time_ms; /* cluster time */
     struct setting settings[SETTINGS];
     struct usage *usage; /* when keys were used, which is no part of the state; or NULL */
-    bool is_applying;    /* All servers execute the present command, with the same result. */
+    bool notes_usage;    /* Writes are noted there. Those of a fork are not. */
 
     /* What has happened to keys in the last entry. */
     uint32_t notify;          /* the events that are noted: bits of enum event_class */
@@ -112,6 +112,11 @@ static inline bool map_has_change_stream(const struct map *map)
 static inline bool map_is_for_clients(const struct map *map)
 {
     return map->database < map->databases + DATABASES;
+}
+
+static inline enum eviction_policy map_policy(const struct map *map)
+{
+    return (enum eviction_policy)map->settings[SETTING_MAXMEMORY_POLICY].number;
 }
 
 /* Whether a full cache may lose this key, as far as its name and database tell. */

@@ -78,6 +78,7 @@ enum frame_type {
     FRAME_ADMISSION_REQUEST = 43,
     FRAME_ADMISSION_RESPONSE = 44,
     FRAME_USERS_APPLIED = 45, /* Between servers: wire/peer.h. */
+    FRAME_KEY_USES = 46,
 };
 
 struct frame {

@@ -293,6 +293,28 @@ int users_applied_decode(struct slice payload, uint64_t *ret_index)
 
 /* ---- memory ---- */
 
+void peer_key_uses_encode(const struct peer_key_uses *uses, struct buf *out)
+{
+    size_t mark = frame_begin(out, FRAME_KEY_USES);
+    buf_put_u64(out, uses->table);
+    buf_put_u64(out, uses->held);
+    buf_put_sized(out, uses->entries);
+    frame_end(out, mark);
+}
+
+int peer_key_uses_decode(struct slice payload, struct peer_key_uses *ret_uses)
+{
+    struct reader reader = reader_of(payload);
+    struct peer_key_uses uses = {.table = reader_u64(&reader)};
+    uses.held = reader_u64(&reader);
+    uses.entries = reader_sized(&reader);
+    if (!reader_finished(&reader) || uses.table == 0 || uses.entries.size % sizeof(uint64_t) != 0) {
+        return KV_ERR_MALFORMED;
+    }
+    *ret_uses = uses;
+    return 0;
+}
+
 void peer_memory_encode(const struct peer_memory *memory, struct buf *out)
 {
     size_t mark = frame_begin(out, FRAME_MEMORY);

@@ -144,6 +144,16 @@ int peer_clock_decode(struct slice payload, uint64_t *ret_wall_ms);
 void users_applied_encode(uint64_t index, struct buf *out);
 int users_applied_decode(struct slice payload, uint64_t *ret_index);
 
+/* What a server of a cache tells the others: node/memory/key_uses.h. */
+struct peer_key_uses {
+    uint64_t table; /* not 0 */
+    uint64_t held;
+    struct slice entries; /* 8 bytes each */
+};
+
+void peer_key_uses_encode(const struct peer_key_uses *uses, struct buf *out);
+int peer_key_uses_decode(struct slice payload, struct peer_key_uses *ret_uses);
+
 /* The limit on a server's memory that it will reach first. */
 enum peer_memory_kind {
     PEER_MEMORY_MACHINE = 0,

@@ -22,6 +22,7 @@ redis_suites = {
     'tracking': {'timeout': 120, 'priority': 8, 'backends': ['uring'], 'quick': 'uring'},
     'sentinel': {'timeout': 60, 'priority': 5, 'backends': ['uring'], 'folder': 'clients'},
     'events': {'timeout': 60, 'priority': 5, 'backends': ['uring'], 'quick': 'uring'},
+    'cache': {'timeout': 180, 'priority': 10, 'backends': ['uring'], 'folder': 'clients'},
     'change_stream': {'timeout': 120, 'priority': 5, 'backends': ['uring'], 'folder': 'clients'},
     'newer': {
         'timeout': 60, 'priority': 5, 'backends': ['uring'], 'quick': 'uring',
@@ -49,7 +50,8 @@ foreach name, how : redis_suites
         test(
             'redis-@0@-@1@'.format(name, backend),
             python,
-            args: [files(how.get('folder', '') / 'test_@0@.py'.format(name)), '--kvapp', kvapp, '--io', backend],
+            args: [files(how.get('folder', '') / 'test_@0@.py'.format(name)), '--kvapp', kvapp, '--io', backend,
+                   '--release', meson.project_source_root() / 'build' / 'kvapp'],
             protocol: 'tap',
             suite: ['redis'] + (how.get('quick', '') == backend ? [] : ['full']),
             timeout: how['timeout'],

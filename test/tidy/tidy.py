@@ -39,7 +39,8 @@ ARROWS = {
     "wire": ["commands/command.h", "kvapp/raft.h"],
     "redis": ["access", "tree", "commands", "wire/pubsub.h"],
     "scripts": ["redis", "commands", "kv", "rdb"],
-    "node": ["raft", "storage", "tree", "etcd", "commands", "kv", "wire", "io"],
+    "node": ["raft", "storage", "tree", "etcd", "commands", "kv", "wire", "io",
+             "values/usage.h", "values/victims.h"],
     "pages": [],
     "peers": ["node", "scripts/script.h", "etcd/calls.h",
               "storage", "commands", "wire", "io"],
@@ -48,7 +49,8 @@ ARROWS = {
                     "commands", "access", "wire", "io"],
     "front/etcd": ["front", "peers", "node", "etcd", "kv", "raft", "storage", "tree", "commands",
                    "access", "wire", "io"],
-    "server": ["front/etcd", "front/redis", "front", "peers", "node", "io"],
+    "server": ["front/etcd", "front/redis", "front", "peers", "node", "io",
+               "tree/tree_memory.h"],
     "client": ["access/user.h", "wire", "commands", "io"],
     "cli": ["client", "commands/call.h", "kvapp/node.h", "io/tls.h"],
     "manual": ["cli"],
@@ -69,9 +71,10 @@ PUBLIC = {
 }
 
 # Variables of the whole process: a limit that all who embed the library share. And those of a
-# thread: who waits while its work pauses, or lacks memory.
+# thread: who waits while its work pauses, or lacks memory, and whose trees take memory.
 SHARED_VARIABLES = ("src/io/resolver.c: static _Atomic uint64_t threads",
                     "src/base/memory.c: static _Thread_local struct memory_reserve *reserve_in_use",
+                    "src/tree/tree_memory.c: static _Thread_local uint64_t *counter_in_use",
                     "src/base/pause.c: _Thread_local struct pausing pausing = {}")
 
 # Files over FILE_LINES_MAX, each with the reason.

@@ -66,7 +66,7 @@ unit_tests = {
     'redis': {'tests': ['access'], 'dependencies': [redis, front_redis]},
     'scripts': {'tests': ['library', 'script', 'script_libraries'], 'dependencies': [scripts, front_redis]},
     'node': {
-        'tests': ['node_clock', 'node_delays', 'node_memory', 'node_plan', 'node_waits'],
+        'tests': ['node_cache', 'node_clock', 'node_delays', 'node_memory', 'node_plan', 'node_waits'],
         'dependencies': node,
     },
     'pages': {'tests': ['pages'], 'dependencies': pages},

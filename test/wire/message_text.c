@@ -546,6 +546,11 @@ void message_text(const struct message *message, struct buf *out)
     case MESSAGE_REPORT_REQUEST:
         text_put_number(out, "tag", message->report_tag);
         return;
+    case MESSAGE_KEY_USES:
+        NUMBER(&message->key_uses, table);
+        NUMBER(&message->key_uses, held);
+        BYTES(&message->key_uses, entries);
+        return;
     case MESSAGE_REPORT_RESPONSE:
         NUMBER(&message->report, tag);
         BYTES(&message->report, report);

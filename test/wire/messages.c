@@ -622,6 +622,12 @@ static void any_newest(struct prng *prng, struct buf *arena, struct message *mes
     case MESSAGE_ACTIVITY_RESPONSE:
         any_activity(prng, arena, &message->activity);
         return;
+    case MESSAGE_KEY_USES:
+        message->key_uses.table = any_id(prng);
+        message->key_uses.held = any_u64(prng);
+        message->key_uses.entries = any_bytes(prng, arena, 0, 300);
+        message->key_uses.entries.size -= message->key_uses.entries.size % sizeof(uint64_t);
+        return;
     case MESSAGE_REPORT_REQUEST:
     case MESSAGE_REPORT_RESPONSE:
         any_report(prng, arena, message);
@@ -799,6 +805,8 @@ static void encode_newest(const struct message *message, struct buf *out)
         report_request_encode(message->report_tag, out);
     } else if (message->kind == MESSAGE_REPORT_RESPONSE) {
         report_response_encode(&message->report, out);
+    } else if (message->kind == MESSAGE_KEY_USES) {
+        peer_key_uses_encode(&message->key_uses, out);
     } else if (message->kind == MESSAGE_TRACE_REQUEST) {
         encode_read_request(FRAME_TRACE_REQUEST, &message->read, out);
     } else if (message->kind == MESSAGE_TIMELINE) {
@@ -944,6 +952,8 @@ static int decode_peer_message(const struct frame *frame, struct message *ret_me
         return wait_offer_decode(frame->payload, &ret_message->wait_offer);
     case MESSAGE_REPORT_REQUEST:
         return report_request_decode(frame->payload, &ret_message->report_tag);
+    case MESSAGE_KEY_USES:
+        return peer_key_uses_decode(frame->payload, &ret_message->key_uses);
     case MESSAGE_REPORT_RESPONSE:
         return report_response_decode(frame->payload, &ret_message->report);
     case MESSAGE_ADMISSION_REQUEST:

@@ -66,6 +66,7 @@ enum message_kind {
     MESSAGE_ADMISSION_REQUEST,
     MESSAGE_ADMISSION_RESPONSE,
     MESSAGE_USERS_APPLIED,
+    MESSAGE_KEY_USES,
     MESSAGE_KIND_COUNT,
 };
 
@@ -108,6 +109,7 @@ struct message {
         struct wait_offer wait_offer;
         uint64_t report_tag;
         struct report_response report;
+        struct peer_key_uses key_uses;
         struct timeline_message timeline;
         uint64_t activity_request_id;
         struct activity_response activity;

@@ -520,6 +520,10 @@ static void record_snapshot(struct buf *out)
     record(out, "clock", "a voter's wall clock, late on 14 November 2023", &message);
     message = (struct message){.kind = MESSAGE_USERS_APPLIED, .applied_index = 1000};
     record(out, "users_applied", "a follower has applied the change of a user", &message);
+    static const uint8_t use[] = {6, 0x40, 0x42, 0x0f, 0x78, 0x56, 0x34, 0x12};
+    message = (struct message){.kind = MESSAGE_KEY_USES};
+    message.key_uses = (struct peer_key_uses){77, 4096, slice_of(use, sizeof use)};
+    record(out, "key_uses", "one key was read, and a snapshot holds 4 KiB", &message);
     message = (struct message){.kind = MESSAGE_MEMORY};
     message.memory = (struct peer_memory){
         .kind = PEER_MEMORY_GROUP, .size = 1000000, .available = 150000, .state_max = 900000};

@@ -4,6 +4,7 @@
 #include "values/hash_fields.h"
 #include "values/sorted_set.h"
 #include "values/stream_groups.h"
+#include "values/usage.h"
 
 #include <math.h>
 
@@ -326,6 +327,17 @@ static bool extend(struct store *store, struct load *load)
     return true;
 }
 
+/* See load_use. */
+static void restore_use(const struct store *store, struct slice key)
+{
+    const struct map *map = &store->map;
+    const int64_t use = (int64_t)store->random;
+    if (map->notes_usage) {
+        usage_restore(map->usage, map_selected(map), key, use > 0 ? use - 1 : -1,
+                      use < 0 ? -1 - use : -1);
+    }
+}
+
 void execute_load(struct store *store, struct reader *arguments, struct reply *reply)
 {
     struct map *map = &store->map;
@@ -337,6 +349,7 @@ void execute_load(struct store *store, struct reader *arguments, struct reply *r
     }
     if (load.mode == LOAD_MORE) {
         if (extend(store, &load)) {
+            restore_use(store, load.key);
             reply_put_ok(&store->page);
         }
         return;
@@ -354,6 +367,7 @@ void execute_load(struct store *store, struct reader *arguments, struct reply *r
     event_begin(map, "restore", "del", EVENT_GENERIC);
     if (!is_past) {
         create(store, &load);
+        restore_use(store, load.key);
     }
     reply_put_ok(&store->page);
 }

@@ -26,6 +26,13 @@ void execute_load(struct store *store, struct reader *arguments, struct reply *r
 /* Whether a call with these arguments creates a string. */
 bool load_is_string(struct reader arguments);
 
+/* Returns the call's `last` that gives a cache the key's idle seconds or its frequency; -1: not
+ * this one. Uses are no part of the state, so older servers may ignore them. */
+static inline int64_t load_use(int64_t idle_s, int64_t frequency)
+{
+    return frequency >= 0 ? -1 - frequency : idle_s < INT64_MAX ? idle_s + 1 : idle_s;
+}
+
 /* What KV.LOAD answers if the key exists, as RESTORE does. */
 extern const char load_busy_error[];
 

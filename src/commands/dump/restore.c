@@ -13,6 +13,7 @@
 #include "rdb/file.h"
 #include "rdb/foreign.h"
 #include "rdb/write.h"
+#include "values/usage.h"
 
 enum {
     SHARED_INTEGER_MAX = 9999, /* Redis has one object for each of these numbers. */
@@ -155,11 +156,11 @@ static bool decode(struct translation *translation, struct restoring *restoring)
 
 /* Adds the calls. If there are several, none of them may be executed if the key exists. */
 static bool add_calls(struct translation *translation, const struct restoring *restoring,
-                      bool replaces)
+                      const struct restore_options *options)
 {
     struct reader calls = reader_of(buf_slice(&restoring->calls));
     const size_t count = reader_count_sized(calls);
-    if (count > 1 && !replaces) {
+    if (count > 1 && !options->replaces) {
         const struct command guard = {
             .operation = OPERATION_GUARD,
             .key = translation->arguments[1],
@@ -174,6 +175,7 @@ static bool add_calls(struct translation *translation, const struct restoring *r
         const struct command call = {
             .operation = OPERATION_CALL,
             .number = LOAD_NUMBER,
+            .last = load_use(options->idle, options->frequency),
             .arguments = reader_sized(&calls),
         };
         if (!translation_add(translation, &call)) {
@@ -218,7 +220,7 @@ static bool translate_restore(struct translation *translation)
         .size_max = size_max > SERIES_SIZE_MAX ? size_max : SERIES_SIZE_MAX,
     };
     const bool is_added =
-        decode(translation, &restoring) && add_calls(translation, &restoring, options.replaces);
+        decode(translation, &restoring) && add_calls(translation, &restoring, &options);
     load_arguments_done(&restoring.load);
     buf_done(&restoring.calls);
     return is_added;
@@ -291,26 +293,41 @@ static void execute_object_encoding(struct store *store, struct reader *argument
     }
 }
 
-static void execute_object_freq(struct store *store, struct reader *arguments, struct reply *reply)
+/* Servers may know different uses. That is safe in a log entry, too: no session stores the reply to
+ * a read. Without a policy nobody notes uses, and no key seems idle. */
+static void put_use(struct store *store, struct reader *arguments, bool wants_frequency)
 {
+    const struct map *map = &store->map;
     struct item room;
-    (void)reply;
-    if (find(store, arguments, &room) != NULL) {
-        (void)fail(store, "ERR An LFU maxmemory policy is not selected, access frequency not "
-                          "tracked. Please note that when switching between policies at runtime "
-                          "LRU and LFU data will take some time to adjust.");
+    const struct item *item = find(store, arguments, &room);
+    if (item == NULL) {
+        return;
     }
+    if (policy_counts_uses(map_policy(map)) != wants_frequency) {
+        put_error(store,
+                  "ERR An LFU maxmemory policy is %s not tracked. Please note that when switching "
+                  "between policies at runtime LRU and LFU data will take some time to adjust.",
+                  wants_frequency ? "not selected, access frequency" : "selected, idle time");
+        return;
+    }
+    struct key_use use = {0};
+    if (map->usage != NULL) {
+        use = usage_of(map->usage, map_selected(map), item->key);
+    }
+    reply_put_integer(&store->page, wants_frequency ? use.frequency : (int64_t)use.idle_ms / 1000);
 }
 
-/* Nobody notes when keys are read, and nothing is evicted. So no key seems unused. */
+static void execute_object_freq(struct store *store, struct reader *arguments, struct reply *reply)
+{
+    (void)reply;
+    put_use(store, arguments, true);
+}
+
 static void execute_object_idletime(struct store *store, struct reader *arguments,
                                     struct reply *reply)
 {
-    struct item room;
     (void)reply;
-    if (find(store, arguments, &room) != NULL) {
-        reply_put_integer(&store->page, 0);
-    }
+    put_use(store, arguments, false);
 }
 
 static void execute_object_refcount(struct store *store, struct reader *arguments,
@@ -376,7 +393,7 @@ static const struct command_row rows[] = {
      .group = "generic",
      .since = "4.0.0",
      .complexity = "O(1)",
-     .summary = "Returns an error, since keys are not evicted by how often they are used",
+     .summary = "Returns how often a key is used, on a logarithmic scale, in a cache with LFU",
      .syntax = "key",
      .execute = execute_object_freq},
     {.name = "object|idletime",
@@ -388,7 +405,7 @@ static const struct command_row rows[] = {
      .group = "generic",
      .since = "2.2.3",
      .complexity = "O(1)",
-     .summary = "Returns 0 for a key that exists, since nobody notes when keys are read",
+     .summary = "Returns for how many seconds a key of a cache has not been used",
      .syntax = "key",
      .execute = execute_object_idletime},
     {.name = "object|refcount",

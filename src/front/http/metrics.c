@@ -288,6 +288,8 @@ static void write_keys(const struct kvapp_node *node, struct buf *out)
                    "Keys that clients wanted to read and that do not exist.", keys->misses);
     metric_counter(out, "kvapp_expired_keys_total", "Keys that were removed because they expired.",
                    keys->expired);
+    metric_counter(out, "kvapp_evicted_keys_total",
+                   "Keys that a full cache has removed to make room.", keys->evicted);
 }
 
 void metrics_write(struct kvapp_node *node, struct buf *out)

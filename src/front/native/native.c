@@ -251,6 +251,9 @@ static void take_command(struct client_connection *connection, const struct read
         request_fail(&request, err, error[0] == '\0' ? NULL : error);
     } else {
         audit_expect_write(connection, &request, taken->command);
+        if (key_uses_are_noted(&connection->node->uses)) {
+            key_uses_note_command(connection->node, taken->command);
+        }
         if (connection->front->activity != NULL) {
             activity_note(connection, slice_of(NULL, 0), taken->command);
         }

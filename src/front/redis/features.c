@@ -18,6 +18,7 @@ extern const struct redis_feature replicas_feature;
 extern const struct redis_feature slowlog_feature;
 extern const struct redis_feature stats_feature;
 extern const struct redis_feature large_replies_feature;
+extern const struct redis_feature key_touches_feature;
 
 const struct redis_feature *const redis_features[FEATURES_MAX + 1] = {
     &rights_feature,         /* rejects what the user may not do */
@@ -37,6 +38,7 @@ const struct redis_feature *const redis_features[FEATURES_MAX + 1] = {
     &slowlog_feature,        /* SLOWLOG and LATENCY */
     &stats_feature,          /* the rates in INFO */
     &large_replies_feature,  /* sends large strings piece by piece */
+    &key_touches_feature,    /* what a cache should keep */
 };
 
 size_t features_listened(const struct redis_connection *redis, char ret_letters[FEATURES_MAX])

@@ -89,7 +89,8 @@ void memory_use(const struct kvapp_node *node, struct memory_use *ret_use)
     read_process(node, &process);
     io_memory(node->io, &memory);
     const uint64_t dataset = kv_memory(node->machine.kv);
-    const uint64_t reusable = memory_limit_reusable(&node->memory, process.memory, dataset);
+    const uint64_t reusable =
+        memory_limit_reusable(&node->memory, process.memory, dataset + node->memory.beside_state);
     *ret_use = (struct memory_use){
         .used = process.memory > reusable + dataset ? process.memory - reusable : dataset,
         .dataset = dataset,
@@ -130,7 +131,8 @@ void info_memory(struct kvapp_node *node, struct buf *out)
         put_size(out, "total_system_memory", use.machine);
     }
     put_size(out, "maxmemory", memory_limit_max(&node->memory));
-    buf_print(out, "maxmemory_policy:noeviction\r\n");
+    buf_print(out, "maxmemory_policy:%s\r\n",
+              kv_setting(node->machine.kv, SETTING_MAXMEMORY_POLICY)->text);
     if (use.resident >= use.used && use.used > 0) {
         buf_print(out, "mem_fragmentation_ratio:%.2f\r\nmem_fragmentation_bytes:%" PRIu64 "\r\n",
                   (double)use.resident / (double)use.used, use.resident - use.used);

@@ -16,6 +16,7 @@ static const char *const counter_names[COUNTER_COUNT] = {
     [COUNTER_MISSES] = "keyspace_misses",
     [COUNTER_EXPIRED] = "expired_keys",
     [COUNTER_EXPIRED_FIELDS] = "expired_subkeys",
+    [COUNTER_EVICTED] = "evicted_keys",
 };
 
 void info_stats(struct kvapp_node *node, struct buf *out)
@@ -36,12 +37,9 @@ void info_stats(struct kvapp_node *node, struct buf *out)
               server_stats_rate(node, COUNTER_REQUESTS),
               (double)server_stats_rate(node, COUNTER_RECEIVED) / 1024,
               (double)server_stats_rate(node, COUNTER_SENT) / 1024);
-    /* kvapp never evicts keys and never forks. */
-    buf_print(
-        out,
-        "evicted_keys:0\r\nlatest_fork_usec:0\r\ntotal_forks:0\r\ntotal_error_replies:%" PRIu64
-        "\r\n",
-        errors);
+    /* kvapp never forks. */
+    buf_print(out, "latest_fork_usec:0\r\ntotal_forks:0\r\ntotal_error_replies:%" PRIu64 "\r\n",
+              errors);
     const size_t *channels = node->front->redis->pubsub.subscriptions.active_count;
     buf_print(out, "pubsub_channels:%zu\r\npubsub_patterns:%zu\r\npubsubshard_channels:%zu\r\n",
               channels[CHANNEL_PLAIN], channels[CHANNEL_PATTERN], channels[CHANNEL_SHARD]);

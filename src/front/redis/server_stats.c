@@ -29,6 +29,8 @@ static uint64_t counter_now(const struct kvapp_node *node, enum server_counter c
         return node->apply.keys.expired;
     case COUNTER_EXPIRED_FIELDS:
         return node->apply.keys.expired_fields;
+    case COUNTER_EVICTED:
+        return node->apply.keys.evicted;
     default:
         UNREACHABLE();
     }

@@ -21,6 +21,7 @@ enum server_counter {
     COUNTER_MISSES,
     COUNTER_EXPIRED,
     COUNTER_EXPIRED_FIELDS,
+    COUNTER_EVICTED,
     COUNTER_COUNT,
 };
 

@@ -1,6 +1,6 @@
 /* How large the state may become: the limit that a server finds on its machine, and the member
  * whose limit counts. */
-#include "node/memory_limit.h"
+#include "node/memory/memory_limit.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -73,9 +73,8 @@ static void split_request(const struct kvapp_node *node, const struct resp_reque
     const struct kv *kv = node->machine.kv;
     const struct slice *policy = value_for(request, SETTING_MAXMEMORY_POLICY);
     const bool has_limit = kv_setting(kv, SETTING_MAXMEMORY)->number != 0;
-    const bool evicts = policy != NULL
-                            ? !slice_is_word(*policy, "noeviction")
-                            : kv_setting(kv, SETTING_MAXMEMORY_POLICY)->number != POLICY_NOEVICTION;
+    const bool evicts =
+        policy != NULL ? !slice_is_word(*policy, "noeviction") : kv_policy(kv) != POLICY_NOEVICTION;
     add_pair(split->local, &split->local_count, request->arguments[0], request->arguments[1]);
     for (size_t i = 2; i < request->count; i += 2) {
         const struct slice name = request->arguments[i];

@@ -19,11 +19,14 @@
  * process. So memory that the state has freed since it was largest, and that the process still has,
  * counts as free.
  *
+ * A cache (eviction.h) replaces its keys all the time, so its snapshots hold much that the state
+ * has freed. There, all memory of trees counts as the state's, and members tell what they hold.
+ *
  * All moments are microseconds of a monotonic clock. The functions that take `now_us` or `state`
  * use no other part of the node.
  */
-#ifndef NODE_MEMORY_LIMIT_H
-#define NODE_MEMORY_LIMIT_H
+#ifndef NODE_MEMORY_MEMORY_LIMIT_H
+#define NODE_MEMORY_MEMORY_LIMIT_H
 
 #include "base/limits.h"
 #include "io/io.h"
@@ -34,6 +37,7 @@ struct core;
 struct request;
 struct send_buffer;
 struct shared;
+struct snapshot;
 struct snapshot_load;
 struct state_machine;
 
@@ -42,6 +46,9 @@ struct memory_report {
     uint64_t id; /* 0: this place is free */
     uint64_t heard_us;
     struct peer_memory memory;
+    bool is_counted;  /* It is new, and of a member. */
+    uint64_t held;    /* see struct memory_limit */
+    uint64_t held_us; /* when the member told that */
 };
 
 struct memory_limit {
@@ -49,6 +56,8 @@ struct memory_limit {
     const struct core *core;
     const struct state_machine *machine;
     const struct snapshot_load *load;
+    const struct snapshot *snapshot;
+    uint64_t max_read;   /* memory_limit_max at the last reading */
     uint64_t read_us;    /* when to read the free memory next */
     uint64_t state_read; /* the size of the state at the last reading */
     uint64_t state_peak; /* the size of the state when it was largest */
@@ -61,6 +70,14 @@ struct memory_limit {
     struct memory_report reports[MEMBERS_MAX];
     struct memory_report nearest; /* the report with the smallest limit for the state */
     uint64_t refused_us;          /* leader: when the last put was rejected, 0: puts are accepted */
+    uint64_t trees;               /* bytes of all trees of this server: tree/tree_memory.h */
+
+    /* Of a cache; otherwise 0: */
+    bool is_cache;
+    bool makes_room;       /* leader: Puts wait for evictions, and are not rejected. */
+    uint64_t beside_state; /* bytes of trees that the state does not have */
+    uint64_t held;         /* the same, while a snapshot or a lazy free is going to return them */
+    uint64_t room;         /* how large the state may be beside what members hold */
 };
 
 /* Sets everything but the other parts of the node. */
@@ -85,6 +102,10 @@ uint64_t memory_limit_reusable(const struct memory_limit *limit, uint64_t used, 
 /* Notes the report of a member, or of this server. */
 void memory_limit_hear(struct memory_limit *limit, uint64_t now_us, uint64_t id,
                        const struct peer_memory *memory);
+
+/* Notes what a member of a cache holds. That counts for a second. */
+void memory_limit_hear_held(struct memory_limit *limit, uint64_t now_us, uint64_t id,
+                            uint64_t held);
 
 /* Sets `nearest` from the reports of members that are not older than ten seconds. */
 void memory_limit_compare(struct memory_limit *limit, uint64_t now_us,
@@ -114,13 +135,14 @@ void memory_limit_tell(struct memory_limit *limit, const struct raft_message *me
 /* Handles a peer's memory report. Returns 0 or KV_ERR_MALFORMED. */
 int memory_limit_received(struct memory_limit *limit, uint64_t from, struct slice payload);
 
-/* Leader: whether the state has reached the size that the member with the least memory can hold. */
+/* Leader: whether the state has reached the size that the member with the least memory can hold,
+ * and no eviction is going to change that. */
 bool memory_limit_is_reached(const struct memory_limit *limit);
 
 enum memory_left {
-    MEMORY_ENOUGH,
-    MEMORY_LOW,  /* The state has reached nine tenths of the size at which puts are rejected. */
-    MEMORY_FULL, /* Puts are rejected, or were in the last seconds. */
+    MEMORY_ENOUGH, /* also in a full cache that has keys to evict */
+    MEMORY_LOW,    /* The state has reached nine tenths of the size at which puts are rejected. */
+    MEMORY_FULL,   /* Puts are rejected, or were in the last seconds. */
 };
 
 /* Returns how much room the state has. If it is not enough, also returns the member with the least

@@ -1,9 +1,10 @@
-#include "node/memory_limit.h"
+#include "node/memory/memory_limit.h"
 
 #include "base/memory.h"
 #include "base/mutation.h"
 #include "commands/string/bitmap.h"
 #include "node/node.h"
+#include "values/victims.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -16,6 +17,7 @@ enum {
                          reserve. */
     SHARE_MIN = 256 * 1024,
     INTERVAL_US = 1000 * 1000,
+    HELD_US = 1000 * 1000,
     FORGET_US = 10 * 1000 * 1000,
     OVER_US =
         10 * 1000 * 1000, /* how long after the last rejected put puts count as accepted again */
@@ -115,7 +117,11 @@ static void return_memory(struct memory_limit *limit, const struct peer_memory *
     const uint64_t little = reserve / KEPT_PARTS;
     limit->pause = minus(limit->pause, 1);
     const bool is_due = limit->pause == 0 || minus(limit->state_kept, state) >= little;
-    if (is_due && report->state_max < state + little && minus(used, state) > 2 * reserve) {
+    /* A cache above its limit is about to free much more. */
+    const bool is_shrinking = limit->makes_room && report->kind == PEER_MEMORY_OPTION &&
+                              report->state_max + little < state;
+    if (is_due && !is_shrinking && report->state_max < state + little &&
+        minus(used, state) > 2 * reserve) {
         limit->pause = used / PAUSE_BYTES;
         limit->state_kept = state;
         limit->read_us = 0; /* The next turn finds out how much came back. */
@@ -189,7 +195,21 @@ void memory_limit_hear(struct memory_limit *limit, uint64_t now_us, uint64_t id,
             place = report;
         }
     }
-    *place = (struct memory_report){.id = id, .heard_us = now_us, .memory = *memory};
+    if (place->id != id) {
+        *place = (struct memory_report){.id = id};
+    }
+    place->heard_us = now_us;
+    place->memory = *memory;
+}
+
+void memory_limit_hear_held(struct memory_limit *limit, uint64_t now_us, uint64_t id, uint64_t held)
+{
+    for (size_t i = 0; i < MEMBERS_MAX; i++) {
+        if (limit->reports[i].id == id) {
+            limit->reports[i].held = held;
+            limit->reports[i].held_us = now_us;
+        }
+    }
 }
 
 void memory_limit_compare(struct memory_limit *limit, uint64_t now_us,
@@ -197,10 +217,10 @@ void memory_limit_compare(struct memory_limit *limit, uint64_t now_us,
 {
     limit->nearest = (struct memory_report){.memory = {.state_max = UINT64_MAX}};
     for (size_t i = 0; i < MEMBERS_MAX; i++) {
-        const struct memory_report *report = &limit->reports[i];
-        if (report->id != 0 && now_us - report->heard_us <= FORGET_US &&
-            report->memory.state_max < limit->nearest.memory.state_max &&
-            raft_find_member(membership, report->id) != NULL) {
+        struct memory_report *report = &limit->reports[i];
+        report->is_counted = report->id != 0 && now_us - report->heard_us <= FORGET_US &&
+                             raft_find_member(membership, report->id) != NULL;
+        if (report->is_counted && report->memory.state_max < limit->nearest.memory.state_max) {
             limit->nearest = *report;
         }
     }
@@ -252,23 +272,65 @@ static void note_enough_memory(struct memory_limit *limit)
     }
 }
 
-void memory_limit_step(struct memory_limit *limit)
+/* Finds out what a cache has beside its state. */
+static void look_beside_state(struct memory_limit *limit)
 {
-    const uint64_t now_us = io_now_us(limit->shared->io);
-    const uint64_t state = state_size(limit);
-    if (!memory_limit_is_due(limit, now_us, state)) {
-        return;
+    const struct map *map = kv_map(limit->machine->kv);
+    const bool passes = limit->snapshot->frozen != NULL || limit->snapshot->releasing != NULL ||
+                        map == NULL || map->garbage.count > 0;
+    const bool counts = limit->is_cache && !limit->load->has_dropped_state;
+    limit->beside_state = counts ? minus(limit->trees, state_size(limit)) : 0;
+    limit->held = passes ? limit->beside_state : 0;
+}
+
+static void find_room(struct memory_limit *limit, uint64_t now_us)
+{
+    memory_limit_hear_held(limit, now_us, limit->shared->config->id, limit->held);
+    limit->room = UINT64_MAX;
+    for (size_t i = 0; i < MEMBERS_MAX; i++) {
+        const struct memory_report *report = &limit->reports[i];
+        const uint64_t held = now_us - report->held_us <= HELD_US ? report->held : 0;
+        const uint64_t room = minus(report->memory.state_max, held);
+        limit->room = report->is_counted && room < limit->room ? room : limit->room;
     }
-    limit->read_us = now_us + INTERVAL_US;
+}
+
+static void read_memory(struct memory_limit *limit, uint64_t now_us, uint64_t state)
+{
     struct io_memory memory;
     struct peer_memory report;
+    limit->read_us = now_us + INTERVAL_US;
+    limit->max_read = memory_limit_max(limit);
     io_memory(limit->shared->io, &memory);
     expect_full_cache(limit, &memory);
-    if (memory_limit_judge(limit, &memory, memory_limit_max(limit), state, &report)) {
+    if (memory_limit_judge(limit, &memory, limit->max_read, state, &report)) {
+        /* What does not pass soon, such as a large answer to a slow client, costs keys. */
+        report.state_max = minus(report.state_max, limit->beside_state - limit->held);
         memory_limit_hear(limit, now_us, limit->shared->config->id, &report);
     }
     compare(limit);
-    note_enough_memory(limit);
+}
+
+void memory_limit_step(struct memory_limit *limit)
+{
+    const uint64_t now_us = io_now_us(limit->shared->io);
+    const bool was_cache = limit->is_cache;
+    limit->is_cache = kv_policy(limit->machine->kv) != POLICY_NOEVICTION;
+    if (limit->is_cache || was_cache) {
+        look_beside_state(limit);
+    }
+    const uint64_t state = state_size(limit) + limit->beside_state;
+    const bool is_due = memory_limit_is_due(limit, now_us, state) ||
+                        (limit->is_cache && limit->max_read != memory_limit_max(limit));
+    if (is_due) {
+        read_memory(limit, now_us, state);
+    }
+    if (limit->is_cache) {
+        find_room(limit, now_us);
+    }
+    if (is_due) {
+        note_enough_memory(limit);
+    }
 }
 
 void memory_limit_tell(struct memory_limit *limit, const struct raft_message *message,
@@ -305,9 +367,10 @@ int memory_limit_received(struct memory_limit *limit, uint64_t from, struct slic
 
 bool memory_limit_is_reached(const struct memory_limit *limit)
 {
+    const uint64_t most = limit->is_cache ? limit->room : limit->nearest.memory.state_max;
     /* Open requests will soon be part of the state. */
-    return !MUTATION(fill_memory) && kv_memory(limit->machine->kv) + limit->shared->waiting_bytes >=
-                                         limit->nearest.memory.state_max;
+    return !MUTATION(fill_memory) && !limit->makes_room &&
+           kv_memory(limit->machine->kv) + limit->shared->waiting_bytes >= most;
 }
 
 bool memory_limit_is_exhausted(const struct memory_limit *limit)
@@ -338,7 +401,7 @@ static uint64_t left_now(const struct peer_memory *memory, uint64_t state)
 }
 
 /* Writes, for example, "node 3 has 3.9 MiB of memory left of the 40 MiB of its control group". */
-static void put_cause(const struct memory_report *report, uint64_t state, char *text, size_t size)
+static void put_cause(const struct memory_limit *limit, char *text, size_t size)
 {
     static const char *const of[] = {
         [PEER_MEMORY_MACHINE] = "its machine",
@@ -346,11 +409,28 @@ static void put_cause(const struct memory_report *report, uint64_t state, char *
         [PEER_MEMORY_PROCESS] = "its ulimit",
         [PEER_MEMORY_OPTION] = "its --memory-max",
     };
+    const struct memory_report *report = &limit->nearest;
+    const uint64_t state = kv_memory(limit->machine->kv);
+    const bool is_of_cluster = report->memory.kind == PEER_MEMORY_OPTION &&
+                               kv_setting(limit->machine->kv, SETTING_MAXMEMORY)->number != 0;
     char available[SIZE_TEXT];
     char all[SIZE_TEXT];
     (void)snprintf(text, size, "node %" PRIu64 " has %s of memory left of the %s of %s", report->id,
                    size_text(left_now(&report->memory, state), available),
-                   size_text(report->memory.size, all), of[report->memory.kind]);
+                   size_text(report->memory.size, all),
+                   is_of_cluster ? "maxmemory" : of[report->memory.kind]);
+}
+
+/* Whether the cluster is a cache, and has keys that its policy lets go. */
+static bool can_evict(const struct memory_limit *limit)
+{
+    const struct kv *kv = limit->machine->kv;
+    uint64_t count = 0;
+    for (unsigned i = 0; i < DATABASES && limit->is_cache; i++) {
+        const struct kv_key_counts counts = kv_database_counts(kv, i);
+        count += policy_needs_expiry(kv_policy(kv)) ? counts.expiring : counts.stored;
+    }
+    return count > 0;
 }
 
 enum memory_left memory_limit_look(const struct memory_limit *limit, uint64_t *ret_member,
@@ -358,22 +438,22 @@ enum memory_left memory_limit_look(const struct memory_limit *limit, uint64_t *r
 {
     const struct memory_report *nearest = &limit->nearest;
     const uint64_t state = kv_memory(limit->machine->kv);
-    if (nearest->memory.state_max == UINT64_MAX ||
+    if (nearest->memory.state_max == UINT64_MAX || (can_evict(limit) && limit->refused_us == 0) ||
         minus(nearest->memory.state_max, state) > nearest->memory.state_max / RESERVE_PARTS) {
         return MEMORY_ENOUGH;
     }
     *ret_member = nearest->id;
-    put_cause(nearest, state, text, size);
+    put_cause(limit, text, size);
     const bool refuses = memory_limit_is_reached(limit) || limit->refused_us != 0;
     return refuses ? MEMORY_FULL : MEMORY_LOW;
 }
 
 void memory_limit_refuse(struct memory_limit *limit, const struct request *request)
 {
-    char cause[120];
+    char cause[100];
     char sentence[200]; /* A server that forwards the reply keeps 255 bytes, see
                            OUT_OF_MEMORY_SIZE. */
-    put_cause(&limit->nearest, kv_memory(limit->machine->kv), cause, sizeof cause);
+    put_cause(limit, cause, sizeof cause);
     if (limit->refused_us == 0) {
         TRACE(limit->shared->trace, TRACE_WARN,
               "%s: puts are refused, reads and deletes go on; delete keys or give it more memory, "
@@ -382,7 +462,9 @@ void memory_limit_refuse(struct memory_limit *limit, const struct request *reque
     }
     limit->refused_us = io_now_us(limit->shared->io);
     (void)snprintf(sentence, sizeof sentence,
-                   "%s: puts are refused until keys are deleted or it has more", cause);
+                   "%s: puts are refused until keys are deleted or it has more. %s", cause,
+                   limit->is_cache ? "maxmemory-policy could not make room"
+                                   : "For a cache, set maxmemory-policy");
     const struct result result = {
         .reply.status = KV_ERR_FULL,
         .sentence = sentence,
@@ -406,7 +488,7 @@ bool memory_limit_rejects_growth(struct memory_limit *limit, const struct reques
     char cause[120];
     char size[SIZE_TEXT];
     char sentence[200];
-    put_cause(&limit->nearest, kv_memory(kv), cause, sizeof cause);
+    put_cause(limit, cause, sizeof cause);
     (void)snprintf(sentence, sizeof sentence, "the result needs %s, and %s",
                    size_text(growth, size), cause);
     const struct result result = {

@@ -1,0 +1,48 @@
+/* While the cluster is a cache, notes the keys that clients and their scripts use. */
+#include "front/front.h"
+#include "front/redis/execute.h"
+#include "node/node.h"
+
+static void touch_keys(struct kvapp_node *node, uint8_t database, const struct command_row *row,
+                       const struct resp_request *request)
+{
+    if (row == NULL || !key_uses_concern(row)) {
+        return;
+    }
+    const struct key_places places = redis_key_places(row, request);
+    for (size_t i = 0; i < key_places_count(&places); i++) {
+        key_uses_note(node, database, request->arguments[key_places_at(&places, i)],
+                      (row->flags & ROW_WRITES) != 0);
+    }
+}
+
+static bool watches(const struct redis_connection *redis)
+{
+    return key_uses_are_noted(&redis->connection->node->uses);
+}
+
+static void taken(struct client_connection *connection, const struct resp_request *request,
+                  const struct resp_writer *writer)
+{
+    const struct redis_connection *redis = redis_of(connection);
+    const struct command_row *row = redis->request.form.row;
+    (void)writer;
+    if (watches(redis) && !redis->request.is_rejected && row != NULL &&
+        (!redis->is_no_touch || strcmp(row->name, "touch") == 0)) {
+        touch_keys(connection->node, redis->request.database, row, request);
+    }
+}
+
+static void script_called(struct kvapp_node *node, uint8_t database,
+                          const struct resp_request *request)
+{
+    if (key_uses_are_noted(&node->uses)) {
+        touch_keys(node, database, redis_find(redis_index_of(node), request), request);
+    }
+}
+
+const struct redis_feature key_touches_feature = {
+    .watches = watches,
+    .taken = taken,
+    .script_called = script_called,
+};

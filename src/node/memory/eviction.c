@@ -1,0 +1,259 @@
+#include "node/memory/eviction.h"
+
+#include "base/number.h"
+#include "commands/call.h"
+#include "commands/string/bitmap.h"
+#include "node/node.h"
+#include "values/victims.h"
+
+#include <stdlib.h>
+
+enum {
+    HEADROOM_PARTS = 16,
+    MARGIN_PARTS = 50, /* for what other members have taken since they last told the leader */
+    /* Each search frees this part more than is needed, so that not every write causes one. */
+    AHEAD_PARTS = 500,
+    COMMANDS_SIZE_MAX = 128 * 1024,
+    SNAPSHOT_WAIT_MS = 1000,
+    WAIT_MS_MAX = 10 * 1000, /* Then writes are refused, so that their clients learn the cause. */
+};
+
+static uint64_t minus(uint64_t from, uint64_t what)
+{
+    return from > what ? from - what : 0;
+}
+
+/* ---- sizes ---- */
+
+/* Open requests will soon be part of the state. */
+static uint64_t size_now(const struct kvapp_node *node)
+{
+    return kv_memory(node->machine.kv) + node->shared.waiting_bytes + node->eviction.growth;
+}
+
+static uint64_t state_max(const struct kvapp_node *node)
+{
+    return node->memory.nearest.memory.state_max;
+}
+
+static uint64_t size_to_keep(const struct kvapp_node *node)
+{
+    return state_max(node) - state_max(node) / HEADROOM_PARTS;
+}
+
+static uint64_t size_to_wait(const struct kvapp_node *node)
+{
+    const uint64_t margin = node->eviction.found_nothing ? 0 : state_max(node) / MARGIN_PARTS;
+    return minus(node->memory.room, margin);
+}
+
+static bool is_held(const struct kvapp_node *node)
+{
+    return node->memory.room < state_max(node);
+}
+
+/* After the limit was lowered, evicting may take minutes. Writes go on meanwhile, at half its pace.
+ * But a limit of the system cannot spare what a snapshot would hold of them. */
+static bool is_shrinking(const struct kvapp_node *node)
+{
+    return kv_memory(node->machine.kv) >= state_max(node) - state_max(node) / MARGIN_PARTS &&
+           (!is_held(node) || node->memory.nearest.memory.kind == PEER_MEMORY_OPTION);
+}
+
+static uint64_t waited_ms(const struct kvapp_node *node)
+{
+    const uint64_t since_ms = node->eviction.waits_since_ms;
+    return since_ms == 0 ? 0 : minus(state_machine_request_ms(&node->machine), since_ms);
+}
+
+/* ---- choosing ---- */
+
+static void add_victim(const struct victim *victim, struct buf *arguments, struct buf *commands)
+{
+    char text[INTEGER_TEXT_SIZE_MAX];
+    const char *revision = number_write_before(text + sizeof text, (int64_t)victim->revision);
+    buf_clear(arguments);
+    buf_put_sized(arguments, victim->key);
+    buf_put_sized(arguments, slice_of(revision, (size_t)(text + sizeof text - revision)));
+    const struct command call = {
+        .operation = OPERATION_CALL,
+        .database = victim->database,
+        .number = EVICT_NUMBER,
+        .arguments = buf_slice(arguments),
+    };
+    command_encode_into_batch(&call, commands);
+}
+
+/* Makes the command that frees so many bytes, or a part of them. Returns false if no key may go. */
+static bool choose(struct kvapp_node *node, uint64_t bytes, uint64_t written_after)
+{
+    struct eviction *eviction = &node->eviction;
+    const struct victim_search search = {
+        .map = kv_map(node->machine.kv),
+        .usage = key_uses_now(node),
+        .chance = &eviction->chance,
+        .memory = bytes + state_max(node) / AHEAD_PARTS,
+        .written_after = written_after,
+        .first_database = eviction->first_database,
+    };
+    size_t count;
+    struct victim *victims = victims_choose(&search, &count);
+    struct buf arguments = {0};
+    struct buf commands = {0};
+    for (size_t i = 0; i < count && commands.size < COMMANDS_SIZE_MAX; i++) {
+        add_victim(&victims[i], &arguments, &commands);
+        eviction->freeing += victims[i].memory;
+    }
+    if (count > 0) {
+        const struct command batch = {.operation = OPERATION_BATCH,
+                                      .commands = buf_slice(&commands)};
+        command_encode(&batch, &eviction->command);
+    }
+    buf_done(&commands);
+    buf_done(&arguments);
+    free(victims);
+    return count > 0;
+}
+
+/* A new leader first applies what its predecessor has evicted. */
+static bool may_search(const struct kvapp_node *node)
+{
+    const struct eviction *eviction = &node->eviction;
+    return eviction->freeing == 0 && eviction->searched_index != eviction->seen_index &&
+           node->apply.term == raft_term(node->core.raft) && !kv_is_suspended(node->machine.kv);
+}
+
+static void search(struct kvapp_node *node)
+{
+    struct eviction *eviction = &node->eviction;
+    const uint64_t size = size_now(node);
+    const uint64_t size_beside_snapshot = minus(size_to_wait(node), state_max(node) / MARGIN_PARTS);
+    if (size > size_to_keep(node)) {
+        eviction->searched_index = eviction->seen_index;
+        eviction->found_nothing = !choose(node, size - size_to_keep(node), 0);
+    } else if (eviction->takes_new_keys && size > size_beside_snapshot) {
+        eviction->searched_index = eviction->seen_index;
+        (void)choose(node, size - size_beside_snapshot, eviction->unheld_index);
+    } else {
+        eviction->found_nothing = false;
+    }
+}
+
+/* ---- the turn ---- */
+
+/* Whether there will be more room soon. Entries on their way may bring keys that may go. */
+static bool expects_room(const struct kvapp_node *node)
+{
+    const struct kv *kv = node->machine.kv;
+    return waited_ms(node) < WAIT_MS_MAX &&
+           (!node->eviction.found_nothing || is_held(node) ||
+            kv_applied_index(kv) < raft_last_index(node->core.raft) ||
+            kv_next_expiry(kv) <= kv_time_ms(kv));
+}
+
+void eviction_step(struct kvapp_node *node)
+{
+    struct eviction *eviction = &node->eviction;
+    /* On a full disk, what is left of the log is for the deletes of clients. */
+    if (!node->memory.is_cache || raft_role(node->core.raft) != RAFT_LEADER ||
+        node->disk_full.is_full || node->disk_full.quorum != PEER_DISK_HAS_SPACE) {
+        if (eviction->is_active) {
+            eviction_done(eviction);
+            node->memory.makes_room = false;
+        }
+        return;
+    }
+    if (!eviction->is_active) {
+        eviction->is_active = true;
+        eviction->unheld_index = kv_applied_index(node->machine.kv);
+        prng_init(&eviction->chance, io_random(node->io));
+    }
+    eviction->seen_index = kv_applied_index(node->machine.kv);
+    if (eviction->command.size == 0 && eviction->index <= eviction->seen_index) {
+        eviction->credit = is_shrinking(node) ? eviction->credit + eviction->freeing / 2 : 0;
+        eviction->freeing = 0;
+    }
+    if (size_now(node) < size_to_wait(node)) {
+        eviction->waits_since_ms = 0;
+    }
+    eviction->unheld_index = is_held(node) ? eviction->unheld_index : eviction->seen_index;
+    eviction->takes_new_keys =
+        is_held(node) && (eviction->takes_new_keys || waited_ms(node) >= SNAPSHOT_WAIT_MS);
+    if (may_search(node)) {
+        search(node);
+    }
+    if (eviction->command.size > 0 && !level_allows(&node->level, buf_slice(&eviction->command))) {
+        char sentence[HEALTH_SENTENCE_SIZE]; /* The settings have come with a backup. */
+        (void)level_raise(node, LEVEL_SETTINGS, sentence, sizeof sentence);
+    }
+    node->memory.makes_room = expects_room(node);
+}
+
+void eviction_applied(struct kvapp_node *node)
+{
+    const struct eviction *eviction = &node->eviction;
+    if (eviction->is_active && kv_applied_index(node->machine.kv) > eviction->seen_index &&
+        (eviction->waits_since_ms != 0 || size_now(node) > size_to_keep(node))) {
+        node->shared.more_work = true;
+    }
+}
+
+static bool has_room(const struct kvapp_node *node)
+{
+    return !node->memory.makes_room || size_now(node) < size_to_wait(node);
+}
+
+/* Whether a write of this size may go on although there is no room. */
+static bool takes_credit(struct kvapp_node *node, size_t size)
+{
+    struct eviction *eviction = &node->eviction;
+    if (size <= eviction->credit) {
+        eviction->credit -= size;
+        eviction->waits_since_ms = 0;
+        return true;
+    }
+    if (eviction->waits_since_ms == 0) {
+        eviction->waits_since_ms = state_machine_request_ms(&node->machine) + 1;
+    }
+    return false;
+}
+
+bool eviction_admits_write(struct kvapp_node *node, struct slice command)
+{
+    struct eviction *eviction = &node->eviction;
+    const uint64_t growth = bitop_growth(kv_map(node->machine.kv), command);
+    const uint64_t before = eviction->growth;
+    eviction->growth = growth < size_to_keep(node) ? growth : 0; /* Else no eviction helps. */
+    if (has_room(node) || !disk_full_concerns(command) ||
+        takes_credit(node, command.size + eviction->growth)) {
+        eviction->growth = 0;
+        return true;
+    }
+    node->shared.more_work = node->shared.more_work || eviction->growth != before;
+    return false;
+}
+
+bool eviction_admits_scripts(struct kvapp_node *node, size_t size)
+{
+    return has_room(node) || takes_credit(node, size);
+}
+
+uint64_t eviction_stage(struct kvapp_node *node, uint64_t index, uint64_t time_ms)
+{
+    struct eviction *eviction = &node->eviction;
+    const struct slice command = buf_slice(&eviction->command);
+    if (command.size == 0 || !disk_full_has_room(&node->disk_full, command.size) ||
+        !level_allows(&node->level, command)) {
+        return 0;
+    }
+    propose_stage(&node->proposer, index, time_ms, command, slice_of(NULL, 0), NULL);
+    eviction->index = index;
+    buf_clear(&eviction->command);
+    return 1;
+}
+
+void eviction_done(struct eviction *eviction)
+{
+    buf_done(&eviction->command);
+    *eviction = (struct eviction){.first_database = eviction->first_database};
+}

@@ -1,0 +1,60 @@
+/*
+ * A cache makes room instead of refusing writes. The leader chooses keys (values/victims.h) and
+ * logs their deletion, so all servers lose the same ones. Sizes are shares of what the member with
+ * the least memory can hold (memory_limit.h):
+ *
+ *     0                                  94 %                           98 %     100 %
+ *     ├── keys, and requests that wait ───┼── held by snapshots, and ────┼─────────┤
+ *                                         │   writes ahead of eviction   │         │
+ *                            keys are evicted                  writes wait     writes are refused
+ *                                                                              if nothing can go
+ *
+ * One entry of evictions is on its way at a time. It names each key with its revision, so a key
+ * that is written meanwhile stays.
+ *
+ * A snapshot keeps evicted keys in memory until it has written them. Evicting more would free
+ * nothing, so writes wait for the snapshot. If it frees nothing for a second, keys go that are
+ * newer than the snapshot.
+ */
+#ifndef NODE_MEMORY_EVICTION_H
+#define NODE_MEMORY_EVICTION_H
+
+#include "base/bytes.h"
+#include "base/prng.h"
+
+struct kvapp_node;
+
+struct eviction {
+    unsigned first_database; /* Keys before it stay. 0, except in the simulator. */
+    bool is_active;          /* This server leads a cache. Else the following fields are 0. */
+    struct prng chance;
+    struct buf command;      /* evictions that are not staged yet */
+    uint64_t index;          /* of the newest entry with evictions */
+    uint64_t freeing;        /* bytes that the command or this entry will free */
+    bool found_nothing;      /* The last search found no key that may go. */
+    uint64_t seen_index;     /* the applied index at the last step */
+    uint64_t searched_index; /* and at the last search */
+    uint64_t unheld_index;   /* and when last no snapshot held memory */
+    bool takes_new_keys;     /* Writes have waited too long for a snapshot. */
+    uint64_t growth;         /* what the waiting write needs beyond its own bytes */
+    uint64_t credit;         /* bytes that may be written while a lowered limit is still exceeded */
+    uint64_t waits_since_ms; /* state_machine_request_ms; 0: no write waits */
+};
+
+/* Call it once a turn, before writes are proposed. */
+void eviction_step(struct kvapp_node *node);
+
+/* Call it after entries were applied: asks for another turn if they have made work or room. */
+void eviction_applied(struct kvapp_node *node);
+
+/* While `is_active`: whether the first queued write, or scripts of this size, may go on now, to be
+ * logged or refused. Otherwise they wait for room. */
+bool eviction_admits_write(struct kvapp_node *node, struct slice command);
+bool eviction_admits_scripts(struct kvapp_node *node, size_t size);
+
+/* Stages the chosen evictions as the entry `index`. Returns the number of staged entries. */
+uint64_t eviction_stage(struct kvapp_node *node, uint64_t index, uint64_t time_ms);
+
+void eviction_done(struct eviction *eviction);
+
+#endif

@@ -1,0 +1,200 @@
+#include "node/memory/key_uses.h"
+
+#include "commands/call.h"
+#include "commands/operations.h"
+#include "node/node.h"
+
+enum {
+    TABLE_SHARES = 2, /* of memory_limit_share: a fortieth of the limit */
+    TABLE_SIZE_MAX = 64 * 1024 * 1024,
+    INTERVAL_US = 100 * 1000,
+    QUIET_US = 1000 * 1000, /* between messages without news, which tell of a new table */
+    PLACES_PER_MESSAGE = USAGE_NEWS_MAX / sizeof(uint64_t),
+};
+
+/* ---- this server's clients ---- */
+
+/* A follower's clock may be behind the entries that it has applied. */
+static uint64_t now_ms(struct kvapp_node *node)
+{
+    const uint64_t clock_ms = cluster_clock_now_ms(&node->clock);
+    const uint64_t applied_ms = kv_time_ms(node->machine.kv);
+    return clock_ms > applied_ms ? clock_ms : applied_ms;
+}
+
+const struct usage *key_uses_now(struct kvapp_node *node)
+{
+    const struct kv *kv = node->machine.kv;
+    struct usage *usage = &node->uses.usage;
+    usage->now_ms = now_ms(node);
+    usage->counts = policy_counts_uses(kv_policy(kv));
+    usage->log_factor = (uint64_t)kv_setting(kv, SETTING_LFU_LOG_FACTOR)->number;
+    usage->decay_ms = (uint64_t)kv_setting(kv, SETTING_LFU_DECAY_TIME)->number * 60 * 1000;
+    return usage;
+}
+
+bool key_uses_concern(const struct command_row *row)
+{
+    if ((row->flags & (ROW_READS | ROW_WRITES)) == 0) {
+        return false;
+    }
+    if (strcmp(row->group, "generic") != 0) {
+        return strcmp(row->group, "server") != 0;
+    }
+    return strcmp(row->name, "touch") == 0 || strcmp(row->name, "dump") == 0 ||
+           strncmp(row->name, "sort", 4) == 0;
+}
+
+void key_uses_note(struct kvapp_node *node, unsigned database, struct slice key, bool is_write)
+{
+    struct usage *usage = &node->uses.usage;
+    usage->now_ms = now_ms(node);
+    if (usage_touch(usage, database, key, !is_write) || is_write) {
+        return;
+    }
+    /* Keys that do not exist would displace those that do. */
+    const struct map *map = kv_map(node->machine.kv);
+    struct item room;
+    if (map != NULL && database < map->database_count &&
+        items_get(&map->databases[database].items, key, &room) != NULL) {
+        usage_add(usage, database, key);
+    }
+}
+
+static void note_reads(struct kvapp_node *node, const struct command *command)
+{
+    const enum operation operation = command->operation;
+    const bool reads =
+        operation == OPERATION_GET || operation == OPERATION_GET_RANGE ||
+        (operation == OPERATION_READ_CALL && key_uses_concern(call_row(command->number)));
+    struct command_keys keys;
+    struct slice key;
+    if (reads) {
+        for (command_keys_begin(&keys, command); command_keys_next(&keys, &key);) {
+            key_uses_note(node, keys.database, key, false);
+        }
+    }
+}
+
+void key_uses_note_command(struct kvapp_node *node, struct slice bytes)
+{
+    struct command command;
+    CHECK(command_decode(bytes, &command) == 0);
+    note_reads(node, &command);
+    for (struct reader batch = reader_of(command.commands); command_next(&batch, &command);) {
+        note_reads(node, &command);
+    }
+}
+
+/* ---- other servers ---- */
+
+static const struct raft_membership *members_of(const struct kvapp_node *node)
+{
+    return &raft_membership(node->core.raft)->membership;
+}
+
+int key_uses_received(struct kvapp_node *node, uint64_t from, struct slice payload)
+{
+    struct key_uses *uses = &node->uses;
+    struct peer_key_uses message;
+    const int err = peer_key_uses_decode(payload, &message);
+    if (err != 0 || !key_uses_are_noted(uses)) {
+        return err;
+    }
+    (void)key_uses_now(node);
+    usage_merge(&uses->usage, message.entries);
+    memory_limit_hear_held(&node->memory, io_now_us(node->io), from, message.held);
+    for (size_t i = 0; i < members_of(node)->count; i++) {
+        struct key_uses_peer *peer = &uses->peers[i];
+        if (members_of(node)->members[i].id == from &&
+            (peer->id != from || peer->table != message.table)) {
+            *peer = (struct key_uses_peer){.id = from, .table = message.table, .place = 0};
+        }
+    }
+    return 0;
+}
+
+static void tell(struct kvapp_node *node, struct send_buffer *out, struct slice entries)
+{
+    const struct peer_key_uses message = {
+        .table = node->uses.table, .held = node->memory.held, .entries = entries};
+    peer_key_uses_encode(&message, send_buffer_begin(out));
+    send_buffer_end(out);
+}
+
+/* `with_entries`: also sends the news, and the next part of the table to those who lack it. */
+static void tell_all(struct kvapp_node *node, bool with_entries)
+{
+    struct key_uses *uses = &node->uses;
+    struct buf part = {0};
+    for (size_t i = 0; i < members_of(node)->count; i++) {
+        const uint64_t id = members_of(node)->members[i].id;
+        struct key_uses_peer *peer = &uses->peers[i];
+        struct send_buffer *out = level_is_spoken_by(&node->shared, id, LEVEL_SETTINGS)
+                                      ? shared_send_buffer(&node->shared, id)
+                                      : NULL;
+        if (out == NULL) {
+            continue;
+        }
+        buf_clear(&part);
+        if (with_entries) {
+            buf_append_slice(&part, buf_slice(&uses->usage.news));
+        }
+        if (with_entries && peer->id == id && peer->place != SIZE_MAX) {
+            peer->place = usage_export(&uses->usage, peer->place, PLACES_PER_MESSAGE, &part);
+        }
+        tell(node, out, buf_slice(&part));
+    }
+    buf_done(&part);
+    uses->sent_held = node->memory.held;
+    if (with_entries) {
+        buf_clear(&uses->usage.news);
+        uses->sent_us = io_now_us(node->io);
+    }
+}
+
+static bool has_something_to_tell(const struct kvapp_node *node)
+{
+    const struct key_uses *uses = &node->uses;
+    bool has = uses->usage.news.size > 0 || node->memory.held > 0 || uses->sent_held > 0;
+    for (size_t i = 0; i < members_of(node)->count; i++) {
+        has = has || (uses->peers[i].id == members_of(node)->members[i].id &&
+                      uses->peers[i].place != SIZE_MAX);
+    }
+    return has;
+}
+
+/* ---- the table ---- */
+
+void key_uses_step(struct kvapp_node *node)
+{
+    struct key_uses *uses = &node->uses;
+    if (kv_policy(node->machine.kv) == POLICY_NOEVICTION) {
+        if (key_uses_are_noted(uses)) {
+            kv_use_table(node->machine.kv, NULL);
+            key_uses_done(uses);
+        }
+        return;
+    }
+    if (!key_uses_are_noted(uses)) {
+        uses->table = io_random(node->io) | 1;
+        prng_init(&uses->usage.chance, uses->table);
+    }
+    (void)key_uses_now(node);
+    const uint64_t share = memory_limit_share(&node->memory, TABLE_SIZE_MAX / TABLE_SHARES);
+    usage_resize(&uses->usage, TABLE_SHARES * share);
+    kv_use_table(node->machine.kv, &uses->usage);
+    const uint64_t quiet_us = io_now_us(node->io) - uses->sent_us;
+    const uint64_t held = node->memory.held;
+    if (quiet_us >= QUIET_US || (quiet_us >= INTERVAL_US && has_something_to_tell(node))) {
+        tell_all(node, true);
+    } else if (held > uses->sent_held + share / 8 || uses->sent_held > held + share / 8) {
+        tell_all(node, false);
+    }
+}
+
+void key_uses_done(struct key_uses *uses)
+{
+    usage_resize(&uses->usage, 0);
+    *uses = (struct key_uses){0};
+}

@@ -1,0 +1,57 @@
+/*
+ * Keeps this server's table of used keys (values/usage.h) while the cluster is a cache. Every
+ * server may lead next, so every server learns what is used anywhere:
+ *
+ *     writes                      from the log
+ *     reads of its own clients    from the fronts
+ *     reads at other servers      KeyUses, ten times a second: a sample, if there are very many
+ *     all that happened before    the whole tables of the others, when its own one is new
+ *
+ * KeyUses also says how much memory the sender's snapshot holds: memory_limit.h.
+ */
+#ifndef NODE_MEMORY_KEY_USES_H
+#define NODE_MEMORY_KEY_USES_H
+
+#include "base/limits.h"
+#include "values/usage.h"
+
+struct command_row;
+struct kvapp_node;
+
+struct key_uses {
+    struct usage usage;
+    uint64_t table; /* a random number for the present table; 0: there is none */
+    uint64_t sent_us;
+    uint64_t sent_held;
+    struct key_uses_peer {
+        uint64_t id;
+        uint64_t table;
+        size_t place; /* of the next entries that its new table gets; SIZE_MAX: it has all */
+    } peers[MEMBERS_MAX];
+};
+
+static inline bool key_uses_are_noted(const struct key_uses *uses)
+{
+    return uses->table != 0;
+}
+
+/* Call it once a turn, after entries were applied. */
+void key_uses_step(struct kvapp_node *node);
+void key_uses_done(struct key_uses *uses);
+
+/* Brings the table's time and settings up to date. */
+const struct usage *key_uses_now(struct kvapp_node *node);
+
+/* Whether a command uses its keys. As in Redis, one that only asks for their facts does not. */
+bool key_uses_concern(const struct command_row *row);
+
+/* Notes a key of a client's command, while key_uses_are_noted. The log will count a write. */
+void key_uses_note(struct kvapp_node *node, unsigned database, struct slice key, bool is_write);
+
+/* Notes the keys that an encoded command or batch reads. It has passed command_check. */
+void key_uses_note_command(struct kvapp_node *node, struct slice bytes);
+
+/* Takes the KeyUses of a peer. Returns 0 or KV_ERR_MALFORMED. */
+int key_uses_received(struct kvapp_node *node, uint64_t from, struct slice payload);
+
+#endif

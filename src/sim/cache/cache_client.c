@@ -1,0 +1,251 @@
+#include "sim/cache/cache_client.h"
+
+#include "base/memory.h"
+#include "commands/call.h"
+#include "sim/cluster.h"
+#include "sim/redis_link.h"
+#include "sim/redis_replies.h"
+#include "sim/reference_log.h"
+#include "sim/workload.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+enum {
+    SECOND_US = 1000 * 1000,
+    PATIENCE_US = 12 * SECOND_US,
+    KEYS = 24,        /* in each of two databases */
+    LASTING_KEYS = 2, /* The first ones are small, and have no expiry. */
+    VALUE_PARTS = 8,  /* A value takes at most this part of the room. */
+    REQUESTS_MAX = 150,
+    LAST_REQUESTS = 30,
+    POLICY_PERCENT = 5,
+    REPLIES = 3, /* to SELECT, SET or CONFIG SET, and GET */
+};
+
+static const char *const policies[] = {
+    "allkeys-lru",  "allkeys-lfu",     "allkeys-random", "volatile-lru",
+    "volatile-lfu", "volatile-random", "volatile-ttl",
+};
+
+struct cache_client {
+    struct redis_link link;
+    uint64_t room;
+    bool has_policy;
+    bool is_checking; /* The faults are over, and nobody else writes. */
+    uint64_t requests_left;
+    bool is_asking;
+    /* of the requests that wait for their replies */
+    uint8_t database;
+    char read[KEY_SIZE];
+    uint64_t committed; /* the highest committed index when they were sent */
+};
+
+/* ---- requests ---- */
+
+static void put_request(struct buf *out, const struct slice *words, size_t count)
+{
+    buf_print(out, "*%zu\r\n", count);
+    for (size_t i = 0; i < count; i++) {
+        buf_print(out, "$%zu\r\n", words[i].size);
+        buf_append_slice(out, words[i]);
+        buf_print(out, "\r\n");
+    }
+}
+
+static void put_set(struct cache_client *client, struct buf *out)
+{
+    struct simulation *simulation = client->link.simulation;
+    const uint64_t number = simulation_draw(simulation, 0, KEYS - 1);
+    const bool lasts = number < LASTING_KEYS;
+    char key[KEY_SIZE];
+    char seconds[16];
+    struct buf value = {0};
+    (void)snprintf(key, sizeof key, "cached%u", (unsigned)number);
+    (void)snprintf(seconds, sizeof seconds, "%u",
+                   (unsigned)simulation_draw(simulation, 100000, 200000));
+    workload_fill(&value, simulation->step,
+                  lasts ? VALUE_HEADER
+                        : simulation_draw(simulation, VALUE_HEADER, client->room / VALUE_PARTS));
+    const struct slice words[] = {slice_of_string("SET"), slice_of_string(key), buf_slice(&value),
+                                  slice_of_string("EX"), slice_of_string(seconds)};
+    put_request(out, words, lasts ? 3 : 5);
+    buf_done(&value);
+}
+
+static void next(struct sim_event *event)
+{
+    struct cache_client *client = CONTAINER_OF(event, struct cache_client, link.next);
+    struct redis_link *link = &client->link;
+    struct simulation *simulation = link->simulation;
+    const struct server *leader = cluster_leader(simulation->cluster);
+    if (client->requests_left == 0 || client->is_asking ||
+        (simulation->workload->quiet && !client->is_checking)) {
+        return;
+    }
+    if (link->state == LINK_DOWN) {
+        redis_link_boot(link);
+    }
+    if (!client->has_policy && (leader == NULL || leader->node->level.used < LEVEL_SETTINGS)) {
+        redis_link_pause(link);
+        return;
+    }
+    struct buf text = {0};
+    client->requests_left--;
+    client->is_asking = true;
+    client->database = (uint8_t)(CACHE_FIRST_DATABASE + simulation_draw(simulation, 0, 1));
+    client->committed = simulation->reference_log->committed_count;
+    (void)snprintf(client->read, sizeof client->read, "cached%u",
+                   (unsigned)simulation_draw(simulation, 0, KEYS - 1));
+    buf_print(&text, "SELECT %u\r\n", client->database);
+    if (!client->has_policy || simulation_chance(simulation, POLICY_PERCENT)) {
+        const size_t count = sizeof policies / sizeof policies[0];
+        buf_print(&text, "CONFIG SET maxmemory-policy %s\r\n",
+                  policies[simulation_draw(simulation, 0, count - 1)]);
+    } else {
+        put_set(client, &text);
+    }
+    buf_print(&text, "GET %s\r\n", client->read);
+    redis_link_send(link, buf_slice(&text));
+    sim_world_schedule_in(simulation->world, &link->timeout, PATIENCE_US);
+    buf_done(&text);
+}
+
+/* ---- replies ---- */
+
+static void end_requests(struct redis_link *link)
+{
+    struct cache_client *client = CONTAINER_OF(link, struct cache_client, link);
+    sim_world_cancel(link->simulation->world, &link->timeout);
+    sim_world_cancel(link->simulation->world, &link->next);
+    client->is_asking = false;
+    if (client->is_checking) {
+        sim_world_schedule_in(link->simulation->world, &link->next, 0);
+    } else {
+        redis_link_pause(link);
+    }
+}
+
+/* Whether the key has had this value, or none, at some time since the read was sent. */
+static bool is_right(const struct cache_client *client, const struct redis_reply *value)
+{
+    const struct model *model = client->link.simulation->reference_log->model;
+    for (uint64_t index = client->committed, until = 0; until != UINT64_MAX; index = until + 1) {
+        const struct version *version =
+            model_at(model, client->database, slice_of_string(client->read), index, &until);
+        const bool exists = version != NULL && version->present;
+        if (exists ? !value->null && slice_equal(version->value, value->text) : value->null) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static uint64_t count_evictable(const struct cache_client *client)
+{
+    const struct kv *kv = client->link.simulation->reference_log->reference;
+    return kv_database_counts(kv, CACHE_FIRST_DATABASE).expiring +
+           kv_database_counts(kv, CACHE_FIRST_DATABASE + 1).expiring;
+}
+
+static size_t on_received(struct redis_link *link, struct slice bytes)
+{
+    struct cache_client *client = CONTAINER_OF(link, struct cache_client, link);
+    struct redis_reply replies[REPLIES];
+    const size_t size = redis_replies_decode(bytes, replies, REPLIES);
+    if (size == 0) {
+        return 0;
+    }
+    const bool is_written = replies[1].kind == '+';
+    if (is_written && replies[2].kind == '$' && !is_right(client, &replies[2])) {
+        simulation_fail(link->simulation, "cache", "GET %s returns %s", client->read,
+                        replies[2].null ? "nothing, but the key was not evicted" : "a wrong value");
+    }
+    if (client->is_checking && redis_reply_starts_with(&replies[1], "OOM") &&
+        count_evictable(client) > 0) {
+        simulation_fail(link->simulation, "cache",
+                        "a write is refused, although %" PRIu64 " keys could be evicted",
+                        count_evictable(client));
+    }
+    client->has_policy = client->has_policy || is_written;
+    link->must_close = link->must_close || !is_written || simulation_chance(link->simulation, 10);
+    end_requests(link);
+    return size;
+}
+
+/* ---- the log ---- */
+
+bool cache_client_applied(struct cache_client *client, struct slice bytes)
+{
+    struct command command;
+    if (client == NULL || bytes.size == 0 || command_decode(bytes, &command) != 0) {
+        return false;
+    }
+    struct reader batch = reader_of(command.commands);
+    (void)command_next(&batch, &command);
+    if (command.operation != OPERATION_CALL || command.number != EVICT_NUMBER) {
+        struct reader arguments = reader_of(command.arguments);
+        return command.database >= CACHE_FIRST_DATABASE ||
+               slice_is_word(reader_sized(&arguments), "maxmemory-policy");
+    }
+    struct simulation *simulation = client->link.simulation;
+    if (kv_last_counts(simulation->reference_log->reference)->evicted > 0) {
+        simulation_reached(simulation, REACHED_EVICTED);
+    }
+    return true;
+}
+
+/* ---- start and end ---- */
+
+static void check_trees(struct simulation *simulation)
+{
+    for (size_t i = 0; i < simulation->cluster->count; i++) {
+        const struct server *server = &simulation->cluster->servers[i];
+        const struct kvapp_node *node = server->node;
+        if (node != NULL && node->shared.state == NODE_SERVING &&
+            node->memory.beside_state > node->memory.held) {
+            simulation_fail(simulation, "cache",
+                            "%s counts %" PRIu64 " bytes of trees that nothing holds", server->name,
+                            node->memory.beside_state);
+        }
+    }
+}
+
+void cache_client_check(struct cache_client *client)
+{
+    if (client == NULL || !client->has_policy) {
+        return;
+    }
+    struct simulation *simulation = client->link.simulation;
+    client->is_checking = true;
+    client->requests_left = LAST_REQUESTS;
+    if (!client->is_asking) {
+        end_requests(&client->link);
+    }
+    while (!simulation_failed(simulation) && (client->requests_left > 0 || client->is_asking)) {
+        simulation_advance(simulation, sim_world_now(simulation->world) + SECOND_US / 10);
+    }
+    check_trees(simulation);
+}
+
+struct cache_client *cache_client_new(struct simulation *simulation, uint64_t room)
+{
+    struct cache_client *client = memory_new(1, sizeof *client);
+    client->room = room;
+    client->requests_left = REQUESTS_MAX;
+    redis_link_init(&client->link, simulation->workload, 12, 0);
+    client->link.on_received = on_received;
+    client->link.on_lost = end_requests;
+    client->link.next.run = next;
+    redis_link_pause(&client->link);
+    return client;
+}
+
+void cache_client_free(struct cache_client *client)
+{
+    if (client != NULL) {
+        redis_link_done(&client->link);
+        free(client);
+    }
+}

@@ -1,0 +1,31 @@
+#include "tree/tree_memory.h"
+
+#include "base/memory.h"
+#include "tree/item.h"
+
+#include <stdlib.h>
+
+static _Thread_local uint64_t *counter_in_use;
+
+void tree_memory_count(uint64_t *counter)
+{
+    counter_in_use = counter;
+}
+
+void *tree_memory_new(size_t size)
+{
+    void *memory = memory_grow(NULL, size);
+    if (counter_in_use != NULL) {
+        *counter_in_use += allocation_footprint(size);
+    }
+    return memory;
+}
+
+void tree_memory_free(void *memory, size_t size)
+{
+    if (counter_in_use != NULL) {
+        const uint64_t bytes = allocation_footprint(size);
+        *counter_in_use -= bytes < *counter_in_use ? bytes : *counter_in_use;
+    }
+    free(memory);
+}
