@@ -19,10 +19,10 @@ static void write_raft(const struct kvapp_node *node, struct buf *out)
     metric_counter(out, "etcd_server_leader_changes_seen_total",
                    "Terms with a leader that this server has seen begin.",
                    node->core.leader_change_count);
-    metric_gauge(out, "etcd_server_proposals_committed_total",
-                 "The last entry that is known to be committed.", committed);
-    metric_gauge(out, "etcd_server_proposals_applied_total", "The last entry that was applied.",
-                 kv_applied_index(node->machine.kv));
+    metric_counter(out, "etcd_server_proposals_committed_total",
+                   "The last entry that is known to be committed.", committed);
+    metric_counter(out, "etcd_server_proposals_applied_total", "The last entry that was applied.",
+                   kv_applied_index(node->machine.kv));
     metric_gauge(out, "etcd_server_proposals_pending", "Entries that are not committed yet.",
                  last > committed ? last - committed : 0);
     if (node->write_phases.durations[WRITE_PHASE_DISK] != NULL) {
@@ -41,8 +41,9 @@ static void write_state(const struct kvapp_node *node, const struct map *map, st
         metric_gauge(out, "etcd_server_quota_backend_bytes",
                      "The size of the state at which puts are refused.", etcd_database_quota(node));
     }
-    metric_gauge(out, "etcd_debugging_mvcc_keys_total", "Keys of etcd's keyspace.",
-                 etcd_sizes(map).keys);
+    /* It is a gauge, but promtool takes none with such a name. */
+    metric_head(out, "etcd_debugging_mvcc_keys_total", "untyped", "Keys of etcd's keyspace.");
+    metric_value(out, "etcd_debugging_mvcc_keys_total", NULL, etcd_sizes(map).keys);
     metric_gauge(out, "etcd_debugging_mvcc_current_revision", "Its newest revision.",
                  (uint64_t)etcd_revision(map));
     metric_gauge(out, "etcd_debugging_mvcc_compact_revision", "The revision of its last Compact.",
