@@ -129,8 +129,9 @@ def every_server_returns_large_strings_in_pipelines_and_transactions(env):
                 answers = connection.pipeline([("MULTI",)] + before + reads + [("EXEC",)])
                 expect_same(answers[-1][len(before):], wanted, "a transaction " + what)
             for words in (("GETSET", "c", "x"), ("GETDEL", "c"), ("GETEX", "c", "EX", 99),
-                          ("SET", "c", "x", "GET"), ("SET", "c", "x", "IFNE", "y", "GET"),
-                          ("KV.SWAP", "c", "x"), ("EVAL", "return redis.call('GETDEL', 'c')", 0)):
+                          ("GETSET", "c", value[:2 * MIB]), ("SET", "c", "x", "GET"),
+                          ("SET", "c", "x", "IFNE", "y", "GET"), ("KV.SWAP", "c", "x"),
+                          ("EVAL", "return redis.call('GETDEL', 'c')", 0)):
                 connection.ask("COPY", "k", "c", "REPLACE")
                 expect_same(connection.ask(*words), value, "%r at node %d" % (words, server.id))
             connection.send(resp.encode("CLIENT", "REPLY", "SKIP") + resp.encode("GET", "k"))
