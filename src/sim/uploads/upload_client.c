@@ -31,6 +31,7 @@ struct upload_client {
     struct redis_link link;
     enum upload_step step; /* whose reply comes next, or which is sent next */
     bool is_asking;
+    bool stalls; /* It stops in the middle of its first value, so that the parts expire. */
     size_t request_count;
     uint64_t key_number;
     char key[48];
@@ -68,7 +69,7 @@ static void draw_write(struct upload_client *client, struct buf *out)
     const char *const append[] = {"APPEND", client->key};
     const char *const script[] = {"EVAL", "return redis.call('SET', KEYS[1], ARGV[1])", "1",
                                   client->key};
-    const uint64_t kind = simulation_draw(client->link.simulation, 0, 9);
+    const uint64_t kind = client->stalls ? 9 : simulation_draw(client->link.simulation, 0, 9);
     buf_clear(&client->written);
     client->request_count++;
     if (kind < 3 && client->stored.size < STORED_MAX) {
@@ -113,8 +114,12 @@ static void next(struct sim_event *event)
     }
     client->is_asking = true;
     redis_link_send(&client->link, buf_slice(&out));
-    sim_world_schedule_in(simulation->world, &client->link.timeout,
-                          client->step == NEXT_LEAVE ? PATIENCE_US / 8 : PATIENCE_US);
+    if (client->step == NEXT_LEAVE && client->stalls) {
+        client->stalls = false;
+    } else {
+        sim_world_schedule_in(simulation->world, &client->link.timeout,
+                              client->step == NEXT_LEAVE ? PATIENCE_US / 8 : PATIENCE_US);
+    }
     buf_done(&out);
 }
 
@@ -123,7 +128,12 @@ static void go_to(struct upload_client *client, enum upload_step step)
     sim_world_cancel(client->link.simulation->world, &client->link.timeout);
     client->step = step;
     client->is_asking = false;
-    if (!client->link.simulation->workload->quiet) {
+    if (client->link.simulation->workload->quiet) {
+        return;
+    }
+    if (step == NEXT_READ || (step == NEXT_WRITE && client->request_count == 0)) {
+        sim_world_schedule_in(client->link.simulation->world, &client->link.next, 0);
+    } else {
         redis_link_pause(&client->link);
     }
 }
@@ -171,6 +181,9 @@ static void take_read(struct upload_client *client, const struct redis_reply *re
         simulation_fail(simulation, "exactly-once",
                         "%s has %zu bytes, and must have the %zu that were uploaded", client->key,
                         value.size, client->stored.size);
+    }
+    if (simulation_chance(simulation, 20)) {
+        take_new_key(client);
     }
     go_to(client, NEXT_WRITE);
 }
@@ -250,7 +263,7 @@ struct upload_client *upload_client_new(struct workload *workload)
     client->link.on_received = on_received;
     client->link.on_lost = on_lost;
     client->link.next.run = next;
-    client->key_number = simulation_draw(workload->simulation, 0, 1);
+    client->stalls = simulation_chance(workload->simulation, 25);
     take_new_key(client);
     return client;
 }
