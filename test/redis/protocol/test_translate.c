@@ -82,7 +82,7 @@ static void translate(struct scene *scene, const struct resp_request *request, u
     buf_consume(&scene->commands, 4);
     const struct command batch = {.operation = OPERATION_BATCH,
                                   .commands = buf_slice(&scene->commands)};
-    assert_int_equal(command_check(&batch), 0);
+    assert_int_equal(command_check_large(&batch), 0);
     struct reader reader = reader_of(batch.commands);
     struct command command;
     uint32_t count = 0;
@@ -313,11 +313,15 @@ static void arguments_beyond_the_limits_of_the_store_are_errors(void **state)
         words[i] = small;
     }
     words[0] = slice_of_string("set");
-    words[2] = slice_of(large.data, VALUE_SIZE_MAX);
-    assert_taken(&scene, words, 3, 1);
     words[2] = slice_of(large.data, VALUE_SIZE_MAX + 1);
+    assert_taken(&scene, words, 3, 1);
+    words[0] = slice_of_string("sadd");
     assert_refused(&scene, words, 3,
-                   "-ERR the value is larger than 1048576 bytes, which kvapp does not allow\r\n");
+                   "-ERR the value is larger than 1048576 bytes, which kvapp allows only for the "
+                   "value of a string, not for an element of a collection or an entry of a "
+                   "stream\r\n");
+    words[2].size--;
+    assert_taken(&scene, words, 3, 1);
     words[0] = slice_of_string("keys");
     words[1] = slice_of(large.data, PATTERN_SIZE_MAX);
     assert_taken(&scene, words, 2, 1);
@@ -332,22 +336,19 @@ static void a_request_that_exceeds_a_batch_is_an_error(void **state)
 {
     (void)state;
     static const char error[] =
-        "-ERR the command takes more than 16384 steps, which kvapp does not allow\r\n";
+        "-ERR the command takes more than 1048576 steps, which kvapp does not allow\r\n";
     struct scene scene = {.context = {.now_ms = 1}};
-    size_t count = 2 * BATCH_COUNT_MAX + 3;
+    size_t count = LARGE_BATCH_COUNT_MAX + 3;
     struct slice *words = memory_new(count, sizeof *words);
     for (size_t i = 0; i < count; i++) {
         words[i] = slice_of_string("k");
     }
     words[0] = slice_of_string("mget");
-    assert_taken(&scene, words, 1 + BATCH_COUNT_MAX, BATCH_COUNT_MAX);
-    assert_refused(&scene, words, 2 + BATCH_COUNT_MAX, error);
-    words[0] = slice_of_string("mset");
-    assert_taken(&scene, words, 1 + 2 * BATCH_COUNT_MAX, BATCH_COUNT_MAX);
-    assert_refused(&scene, words, 3 + 2 * BATCH_COUNT_MAX, error);
+    assert_taken(&scene, words, 1 + LARGE_BATCH_COUNT_MAX, LARGE_BATCH_COUNT_MAX);
+    assert_refused(&scene, words, 2 + LARGE_BATCH_COUNT_MAX, error);
     words[0] = slice_of_string("msetnx");
-    assert_taken(&scene, words, 1 + BATCH_COUNT_MAX, BATCH_COUNT_MAX);
-    assert_refused(&scene, words, 3 + BATCH_COUNT_MAX, error);
+    assert_taken(&scene, words, 1 + LARGE_BATCH_COUNT_MAX, LARGE_BATCH_COUNT_MAX);
+    assert_refused(&scene, words, 3 + LARGE_BATCH_COUNT_MAX, error);
     free(words);
     scene_done(&scene);
 }
