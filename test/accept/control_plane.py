@@ -54,10 +54,11 @@ def free_ports(count):
 
 
 class ControlPlane:
-    """Runs within a `with` statement."""
+    """Runs within a `with` statement. `store` has endpoints to use instead of a new etcd."""
 
-    def __init__(self, folder):
+    def __init__(self, folder, store=None):
         self.folder = folder
+        self.store = store
         self.kubeconfig = os.path.join(folder, "kubeconfig")
         self.environment = environment_of(PATH=find_programs(), KUBECONFIG=self.kubeconfig)
         self.authority = Authority(folder)
@@ -104,13 +105,15 @@ class ControlPlane:
             "clusters": [{"name": "test", "cluster": {
                 "server": "https://127.0.0.1:%d" % self.port,
                 "certificate-authority": self.authority.path}}]}))
-        self.launch("etcd", {
-            "data-dir": os.path.join(self.folder, "etcd"), "unsafe-no-fsync": "true",
-            "listen-client-urls": clients, "advertise-client-urls": clients,
-            "listen-peer-urls": peers, "initial-advertise-peer-urls": peers,
-            "initial-cluster": "default=" + peers})
+        if self.store is None:
+            self.launch("etcd", {
+                "data-dir": os.path.join(self.folder, "etcd"), "unsafe-no-fsync": "true",
+                "listen-client-urls": clients, "advertise-client-urls": clients,
+                "listen-peer-urls": peers, "initial-advertise-peer-urls": peers,
+                "initial-cluster": "default=" + peers})
         self.launch("kube-apiserver", {
-            "etcd-servers": clients, "bind-address": "127.0.0.1", "secure-port": self.port,
+            "etcd-servers": self.store or clients,
+            "bind-address": "127.0.0.1", "secure-port": self.port,
             "advertise-address": "127.0.0.1", "endpoint-reconciler-type": "none",
             "tls-cert-file": certificate, "tls-private-key-file": certificate,
             "token-auth-file": self.write("tokens", self.token + ",test,1,system:masters\n"),
@@ -136,10 +139,13 @@ class ControlPlane:
         except OSError:
             return False
 
+    def connect(self):
+        context = ssl.create_default_context(cafile=self.authority.path)
+        return http.client.HTTPSConnection("127.0.0.1", self.port, context=context)
+
     def request(self, method, path, body=None):
         """The status and the body of the answer."""
-        context = ssl.create_default_context(cafile=self.authority.path)
-        connection = http.client.HTTPSConnection("127.0.0.1", self.port, context=context)
+        connection = self.connect()
         try:
             connection.request(method, path, body and json.dumps(body), {
                 "Authorization": "Bearer " + self.token,
@@ -150,7 +156,7 @@ class ControlPlane:
             connection.close()
 
     def items(self, path):
-        return json.loads(self.request("GET", path)[1])["items"]
+        return json.loads(self.request("GET", path)[1]).get("items", [])  # none after an error
 
 
 def path_of(one, plural):

@@ -42,8 +42,9 @@ def grpc(message):
 class Etcd:
     """Started by start(), ended by stop()."""
 
-    def __init__(self, folder, ports):
+    def __init__(self, folder, ports, server="etcd"):
         self.folder = folder
+        self.server = server
         self.peers = [ports.take() for _ in range(MEMBERS)]
         self.clients = [port + library.CLIENT_OFFSET for port in self.peers]
         self.processes = []
@@ -55,7 +56,7 @@ class Etcd:
         for number, (peer, client) in enumerate(zip(self.peers, self.clients)):
             with open(os.path.join(self.folder, "etcd%d.log" % number), "ab") as log:
                 self.processes.append(subprocess.Popen(
-                    ["etcd", "--name", "e%d" % number,
+                    [self.server, "--name", "e%d" % number,
                      "--data-dir", os.path.join(self.folder, "etcd%d" % number),
                      "--listen-peer-urls", "http://127.0.0.1:%d" % peer,
                      "--initial-advertise-peer-urls", "http://127.0.0.1:%d" % peer,

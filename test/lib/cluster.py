@@ -200,17 +200,25 @@ class Server:
             return file.read()
 
     def resident_kib(self):
-        with open("/proc/%d/status" % self.process.pid, encoding="ascii") as file:
-            return int(re.search(r"VmRSS:\s+(\d+)", file.read()).group(1))
+        return resident_kib_of(self.process)
 
     def cpu_seconds(self):
-        """Exact, while the times in /proc/PID/stat are counted in ticks."""
-        folder = "/proc/%d/task" % self.process.pid
-        spent = 0
-        for task in os.listdir(folder):
-            with open(os.path.join(folder, task, "schedstat"), encoding="ascii") as file:
-                spent += int(file.read().split()[0])
-        return spent / 1e9
+        return cpu_seconds_of(self.process)
+
+
+def resident_kib_of(process):
+    with open("/proc/%d/status" % process.pid, encoding="ascii") as file:
+        return int(re.search(r"VmRSS:\s+(\d+)", file.read()).group(1))
+
+
+def cpu_seconds_of(process):
+    """Exact, while the times in /proc/PID/stat are counted in ticks."""
+    folder = "/proc/%d/task" % process.pid
+    spent = 0
+    for task in os.listdir(folder):
+        with open(os.path.join(folder, task, "schedstat"), encoding="ascii") as file:
+            spent += int(file.read().split()[0])
+    return spent / 1e9
 
 
 @contextlib.contextmanager

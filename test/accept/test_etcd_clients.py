@@ -1,0 +1,67 @@
+"""
+etcd's client libraries, each at a follower. Every program in etcd/clients writes a key, swaps its
+value twice, puts a second key with a short lease, lists both, and watches all that from the start.
+"""
+# packages: python3-etcd3 python3-etcd3gw nodejs npm default-jdk-headless maven protobuf-compiler
+
+import os
+import subprocess
+import sys
+
+HERE = os.path.dirname(os.path.abspath(__file__))
+sys.path[:0] = [os.path.join(HERE, "..", "lib"), os.path.join(HERE, "..", "etcd"),
+                os.path.join(HERE, "etcd")]
+
+import etcd
+import libraries
+import npm
+import programs
+from tap import case, expect, expect_equal, run
+
+CLIENTS = os.path.join(HERE, "etcd", "clients")
+
+
+def check(env, words, **environment):
+    follower = etcd.cluster(env).followers()[0]
+    done = subprocess.run(words + ["http://" + etcd.address(follower)], capture_output=True,
+                          text=True, timeout=120, check=False, env=dict(os.environ, **environment))
+    expect(done.returncode == 0, "the program fails:", done.stdout, done.stderr[-2000:])
+    expect_equal(done.stdout.lower().splitlines(),
+                 ["swapped true false", "listed 2 4", "watched 1 2 4 gone"], "what it prints")
+
+
+@case(timeout=300)
+def go_client_works(env):
+    check(env, libraries.golang(env, programs.source("clients/main.go"),
+                                "go.etcd.io/etcd/client/v3@" + programs.ETCD))
+
+
+@case(timeout=60)
+def python_etcd3_works(env):
+    check(env, [sys.executable, os.path.join(CLIENTS, "grpc_client.py")])
+
+
+@case(timeout=60)
+def python_etcd3gw_works_through_the_gateway(env):
+    check(env, [sys.executable, os.path.join(CLIENTS, "gateway_client.py")])
+
+
+@case(timeout=120)
+def node_etcd3_works(env):
+    folder = os.path.join(CLIENTS, "node")
+    check(env, ["node", os.path.join(folder, "client.js")], NODE_PATH=npm.packages(env, folder))
+
+
+@case(timeout=300)
+def jetcd_works(env):
+    check(env, libraries.java(env, programs.source("clients/Main.java"),
+                              "io.etcd:jetcd-core:0.8.6"))
+
+
+@case(timeout=600)
+def rust_etcd_client_works(env):
+    check(env, libraries.rust(env, programs.source("clients/main.rs"), [
+        'etcd-client = "0.21"', 'tokio = { version = "1", features = ["rt", "macros"] }']))
+
+
+run()
