@@ -12,11 +12,12 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path[:0] = [os.path.join(HERE, "..", "lib"), os.path.join(HERE, "..", "etcd"),
                 os.path.join(HERE, "etcd")]
 
-import etcd
 import libraries
 import npm
 import programs
 from tap import case, expect, expect_equal, run
+
+import etcd
 
 CLIENTS = os.path.join(HERE, "etcd", "clients")
 

@@ -10,11 +10,12 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path[:0] = [os.path.join(HERE, "..", "lib"), os.path.join(HERE, "..", "etcd"),
                 os.path.join(HERE, "etcd")]
 
-import etcd
 import programs
 from cluster import die_with_parent, voters
-from etcd import ctl, ctl_error, ctl_json
 from tap import case, expect, expect_equal, run, wait_until
+
+import etcd
+from etcd import ctl, ctl_error, ctl_json
 
 
 def with_both(function):

@@ -16,8 +16,9 @@ import urllib.request
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path[:0] = [os.path.join(HERE, "..", "lib"), os.path.join(HERE, "..", "etcd")]
 
-import etcd
 from tap import case, expect_equal, run, wait_until
+
+import etcd
 
 PROGRAMS = max(glob.glob("/usr/lib/postgresql/*/bin"), default="")
 OWNER = pwd.getpwnam("postgres").pw_uid if os.geteuid() == 0 else None  # It refuses root.

@@ -17,7 +17,7 @@ import sys
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
 import cluster as library
-import etcd
+import real_etcd
 import redis_load
 
 KINDS = ("put", "get")
@@ -162,7 +162,7 @@ def run(options, folder, ports):
     try:
         cluster.start()
         if options.peers:
-            peer = etcd.Etcd(folder, ports)
+            peer = real_etcd.Etcd(folder, ports)
             peer.build_load()
             peer.start()
             systems[OWN] = lambda kind: measure_etcd(options, peer.load_own, kind)

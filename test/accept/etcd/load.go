@@ -55,7 +55,8 @@ func must[T any](result T, err error) T {
 }
 
 func main() {
-	kind, workers, requests := os.Args[2], must(strconv.Atoi(os.Args[3])), must(strconv.Atoi(os.Args[4]))
+	kind := os.Args[2]
+	workers, requests := must(strconv.Atoi(os.Args[3])), must(strconv.Atoi(os.Args[4]))
 	if kind == "fill" {
 		requests /= keysPerFill
 	}
