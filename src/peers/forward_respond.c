@@ -119,13 +119,15 @@ int forward_take_request(struct kvapp_node *node, uint64_t from, struct slice pa
         .has_large_reply =
             (is_script || is_etcd) && level_is_spoken_by(&node->shared, from, LEVEL_LARGE_ANSWERS),
     };
+    /* Without this request, which may be larger than the limit of a server with little memory. */
+    const bool is_busy = node_is_busy(node);
     request_accept(&taken);
     const bool is_late = request.term != 0 && request.term != raft_term(node->core.raft);
     const bool is_early = request.term != 0 && node->level.used < LEVEL_FORWARDED;
     if (node->shared.state != NODE_SERVING || raft_role(node->core.raft) != RAFT_LEADER ||
         is_late) {
         request_fail(&taken, KV_ERR_NOT_LEADER, NULL);
-    } else if (node_is_busy(node) || is_early) {
+    } else if (is_busy || is_early) {
         request_fail(&taken, KV_ERR_BUSY, NULL);
     } else if (request.has_users && !user_changes_are_known(node, request.users)) {
         request_fail(&taken, KV_ERR_BUSY,
