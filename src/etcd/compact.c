@@ -3,7 +3,7 @@
  * history in steps, in the order of the changes:
  *
  *     a change before the compacted revision   is removed, with the version that it has replaced
- *     a change of the compacted revision       stays for watches; that version is removed
+ *     a change of the compacted revision       stays for watches, but the replaced version goes
  *
  * Each step is a log entry, so that all servers have the same items and digests at each index.
  */
@@ -16,7 +16,7 @@ enum {
     RESTORED_GAP = 1000 * 1000 * 1000,
 };
 
-/* Returns the change with so many others before it, or false. */
+/* Finds the stored change with this rank; the oldest one has 0. Returns false if there is none. */
 static bool change_at(const struct map *map, uint64_t rank, struct item_place *ret_place,
                       struct change *ret_change)
 {

@@ -30,7 +30,7 @@ struct etcd_sizes etcd_sizes(const struct map *map)
     return sizes;
 }
 
-/* Without a revision or a Compact there are no facts, and nothing else but leases. */
+/* The first change or Compact stores the facts. Before that, only leases can exist. */
 bool etcd_is_used(const struct map *map)
 {
     return items_count(layout_items(map, ETCD_FACTS_DATABASE)) > 0 ||

@@ -69,7 +69,7 @@ int64_t etcd_lease_seconds_left(const struct etcd_lease *lease, uint64_t now_ms)
     return seconds < lease->ttl ? seconds : lease->ttl;
 }
 
-/* Finds id and end of the lease that ends first. Its item is the first of the database. */
+/* Finds the id and the end of the lease that ends first: see LEASE_ENDS, which sorts first. */
 static bool first_to_end(const struct map *map, struct etcd_lease *ret_lease)
 {
     struct etcd_lease_walk walk;

@@ -3,6 +3,7 @@
 #include "base/protobuf.h"
 #include "etcd/view.h"
 
+/* A Txn fails if it has too much work (txn.c), so old entries depend on how work is counted. */
 enum {
     STEP_WORK = 16 * 1024, /* A unit is a key of a walk, which takes about 50 ns. */
     WORK_OF_SORTING = 16,  /* for each time that a key is offered, sorted or taken */
@@ -249,6 +250,7 @@ bool listing_step(struct listing *listing, const struct keyspace *keyspace, size
         }
         step.work += WORK_OF_SORTING;
     }
+    listing->work += step.work;
     if (listing->phase == LISTING_DONE) {
         end_answer(listing, out);
     }

@@ -33,6 +33,7 @@ struct listing {
     int64_t matches;     /* those of them that pass the filters, as far as the walk has looked */
     int64_t listed;
     uint64_t size; /* bytes of the answer so far */
+    uint64_t work; /* of all steps so far, in the units of a view */
     struct selection selection;
     /* CORRECTING: the next change, and the revision of the count that is corrected */
     int64_t change_revision;

@@ -78,6 +78,7 @@ static struct etcd_progress step_range(struct etcd_range *range, const struct ma
     }
     progress.is_done = listing_step(listing, &keyspace, size_max, out);
     progress.size = listing->size;
+    progress.work = listing->work;
     return progress;
 }
 
@@ -85,6 +86,12 @@ struct etcd_progress etcd_range_step(struct etcd_range *range, const struct map 
                                      size_t size_max, struct buf *out)
 {
     return step_range(range, map, size_max, out);
+}
+
+void etcd_range_rewind(struct etcd_range *range)
+{
+    listing_done(&range->answer);
+    range->answer = (struct listing){0};
 }
 
 struct etcd_progress etcd_range_measure(struct etcd_range *range, const struct map *map)

@@ -4,11 +4,11 @@
  * because history keeps its revision as it was. A step takes about a millisecond at most.
  *
  *     etcd_range_new ──► etcd_range_step ──done──► one small message
- *                              │ not done: keep what it has appended
+ *                              │ not done: etcd_range_rewind
  *                              ▼
  *                        etcd_range_measure, until done ──► announce the size
  *                              ▼
- *                        etcd_range_step, until done ──► the other pieces
+ *                        etcd_range_step, until done ──► the pieces
  *
  * RangeStream needs no size: each piece that is not empty is a RangeResponse of its own.
  */
@@ -36,6 +36,7 @@ struct etcd_progress {
     bool is_done;
     int64_t revision; /* for the header: the newest one at the first step */
     uint64_t size;    /* bytes that were appended or measured so far */
+    uint64_t work;    /* of the same steps; a unit takes about 50 ns */
 };
 
 /*
@@ -45,8 +46,10 @@ struct etcd_progress {
 struct etcd_progress etcd_range_step(struct etcd_range *range, const struct map *map,
                                      size_t size_max, struct buf *out);
 
-/* Finds, in steps, how many bytes all calls of etcd_range_step append, the earlier ones included.
- */
+/* Lets the next etcd_range_step begin the answer again, at the same revision. */
+void etcd_range_rewind(struct etcd_range *range);
+
+/* Finds, in steps, how many bytes the whole answer has. */
 struct etcd_progress etcd_range_measure(struct etcd_range *range, const struct map *map);
 
 /* ---- HashKV ---- */

@@ -5,7 +5,7 @@
 
 #include <stdlib.h>
 
-/* What decides about the place of a pair. Only what the target needs is set, and the key. */
+/* What a pair is sorted by: its number or its value, as the target says, and then its key. */
 struct rank {
     int64_t number;
     struct slice value;
@@ -43,10 +43,10 @@ static bool is_before(const struct selection *selection, const struct rank *a, c
     return selection->descends ? order > 0 : order < 0;
 }
 
+/* An estimate that is the same on all machines, because the work of a Txn depends on it. */
 static size_t memory_of(const struct rank *rank)
 {
-    return allocation_footprint(sizeof(struct candidate) + rank->key.size + rank->value.size) +
-           sizeof(void *);
+    return 64 + rank->key.size + rank->value.size;
 }
 
 static struct candidate *candidate_new(const struct rank *rank)

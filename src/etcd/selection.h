@@ -6,7 +6,7 @@
  *            ▲                                                         │
  *            └── if `is_cut` ◄── selection_next, until it returns false ┘
  *
- * Pairs that the order leaves equal ascend by their keys.
+ * Pairs with the same sort value come in ascending order of their keys.
  */
 #ifndef ETCD_SELECTION_H
 #define ETCD_SELECTION_H

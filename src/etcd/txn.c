@@ -19,7 +19,19 @@ enum {
     TXN_RESPONSES = 3,
 };
 
-enum { RANGE_PIECE_SIZE = 1024 * 1024 };
+enum {
+    RANGE_PIECE_SIZE = 1024 * 1024,
+    /* Nested Txns can have a hundred thousand compares and Ranges that each walk through all keys,
+     * and no server applies another entry meanwhile. This much work takes a few seconds. Old
+     * entries depend on these two numbers. */
+    TXN_WORK_MAX = 1 << 26,
+    COMPARED_BYTES_PER_WORK = 256,
+};
+
+static bool has_too_much_work(const struct writer *writer)
+{
+    return writer->work > TXN_WORK_MAX;
+}
 
 static bool is_too_large(const struct store *store)
 {
@@ -93,11 +105,14 @@ static enum etcd_error execute_range(struct writer *writer, struct slice request
     struct listing listing;
     listing_init(&listing, &range, range.revision == 0 ? writer->keyspace.revision : range.revision,
                  true);
-    while (!is_too_large(writer->store) &&
-           !listing_step(&listing, &writer->keyspace, RANGE_PIECE_SIZE, &writer->store->page)) {
+    const uint64_t work_before = writer->work;
+    bool is_done = false;
+    while (!is_done && !is_too_large(writer->store) && !has_too_much_work(writer)) {
+        is_done = listing_step(&listing, &writer->keyspace, RANGE_PIECE_SIZE, &writer->store->page);
+        writer->work = work_before + listing.work;
     }
     listing_done(&listing);
-    return ETCD_OK;
+    return has_too_much_work(writer) ? ETCD_ERR_TOO_MANY_OPERATIONS : ETCD_OK;
 }
 
 /* ---- compares ---- */
@@ -133,14 +148,17 @@ static bool holds_for(const struct compare *compare, const struct pair *pair)
     }
 }
 
-static bool holds(const struct writer *writer, const struct compare *compare)
+/* The result means nothing if the Txn has too much work afterwards. */
+static bool holds(struct writer *writer, const struct compare *compare)
 {
     struct view view;
     struct pair pair;
     bool has_keys = false;
     view_begin(&view, &writer->keyspace, compare->span, writer->before, slice_of(NULL, 0));
     for (enum view_step found; (found = view_next(&view, &pair)) != VIEW_END;) {
-        if (found == VIEW_PAIR && !holds_for(compare, &pair)) {
+        writer->work += view.work + compare->value.size / COMPARED_BYTES_PER_WORK;
+        view.work = 0;
+        if (has_too_much_work(writer) || (found == VIEW_PAIR && !holds_for(compare, &pair))) {
             return false;
         }
         has_keys = has_keys || found == VIEW_PAIR;
@@ -148,7 +166,7 @@ static bool holds(const struct writer *writer, const struct compare *compare)
     return has_keys || (compare->target != OF_VALUE && holds_for(compare, &(struct pair){0}));
 }
 
-static bool all_hold(const struct writer *writer, struct slice txn)
+static bool all_hold(struct writer *writer, struct slice txn)
 {
     struct reader reader = reader_of(txn);
     for (struct slice message; next_repeated(&reader, TXN_COMPARE, &message);) {
@@ -174,7 +192,7 @@ static struct response response_begin(struct buf *page, enum etcd_kind kind)
     return (struct response){.outer = outer, .inner = protobuf_begin(page, kind + 1)};
 }
 
-/* The header comes last, because the operation decides about its revision. */
+/* The header comes last, because its revision is known only after the operation. */
 static void response_end(struct buf *page, struct response response, int64_t revision)
 {
     protobuf_put_head(page, FIELD_HEADER,
@@ -211,6 +229,7 @@ enum etcd_error etcd_execute_txn(struct writer *writer, struct slice request)
             error = execute_operation(writer, &step);
         } else if (step.kind == TXN_BEGINS) {
             const bool has_succeeded = all_hold(writer, step.request);
+            error = has_too_much_work(writer) ? ETCD_ERR_TOO_MANY_OPERATIONS : ETCD_OK;
             txn_walk_choose(&walk, has_succeeded);
             if (step.depth > 0) {
                 nested[step.depth] = response_begin(page, ETCD_TXN);

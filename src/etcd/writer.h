@@ -15,6 +15,7 @@ struct writer {
     struct keyspace keyspace; /* with the changes so far */
     int64_t before;           /* the revision without them */
     uint64_t changes;
+    uint64_t work; /* that the compares and Ranges of a Txn have taken */
 };
 
 struct writer writer_begin(struct store *store);

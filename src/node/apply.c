@@ -22,6 +22,14 @@ enum {
     MORE_ENTRIES = 128,
 };
 
+/* Returns the command of the first of the encoded entries. */
+static struct slice first_command(struct slice encoded)
+{
+    return entry_command((enum entry_kind)encoded.data[ENTRY_KIND_OFFSET],
+                         slice_of(encoded.data + ENTRY_HEADER_SIZE,
+                                  entry_size_at(encoded.data) - ENTRY_HEADER_SIZE));
+}
+
 /* Loads the keys of the next entries into the processor's cache. */
 static void prefetch(struct apply *apply)
 {
@@ -31,10 +39,7 @@ static void prefetch(struct apply *apply)
     struct slice encoded;
     while (count < PREFETCH_ENTRIES && first + count <= apply->core->commit_index &&
            storage_get(apply->core->storage, first + count, &encoded) == 0) {
-        commands[count] = entry_command((enum entry_kind)encoded.data[ENTRY_KIND_OFFSET],
-                                        slice_of(encoded.data + ENTRY_HEADER_SIZE,
-                                                 entry_size_at(encoded.data) - ENTRY_HEADER_SIZE));
-        count++;
+        commands[count++] = first_command(encoded);
     }
     CHECK(count > 0);
     apply->prefetched_index = first + kv_prefetch(apply->machine->kv, commands, count) - 1;
@@ -93,12 +98,13 @@ static bool begin_entry(struct apply *apply, struct slice encoded, struct reply 
     return false;
 }
 
-static bool is_of_etcd(const struct entry *entry)
+/* Returns the number of the command if it is one of etcd's calls, or 0. */
+static int64_t etcd_call_of(struct slice bytes)
 {
-    const struct slice bytes = entry_command(entry->kind, entry->payload);
     struct command command;
-    return bytes.size > 0 && bytes.data[0] == OPERATION_CALL &&
-           command_decode(bytes, &command) == 0 && etcd_is_call(&command);
+    const bool is_call = bytes.size > 0 && bytes.data[0] == OPERATION_CALL &&
+                         command_decode(bytes, &command) == 0 && etcd_is_call(&command);
+    return is_call ? command.number : 0;
 }
 
 /* The entry is applied: answers the requests that wait for it. */
@@ -117,7 +123,7 @@ static void end_entry(struct kvapp_node *node, struct reply reply)
         node->shared.callbacks->notify(node, kv_last_events(node->machine.kv));
     }
     if (kv_last_events(node->machine.kv).size > 0 || kv_has_new_changes(node->machine.kv) ||
-        is_of_etcd(&entry)) {
+        etcd_call_of(entry_command(entry.kind, entry.payload)) != 0) {
         reads_announce_commit(&node->reads, entry.index); /* Clients of followers may wait. */
     }
     if (entry.kind == ENTRY_PUBLISHING) {
@@ -253,6 +259,9 @@ void apply_committed(struct kvapp_node *node)
             kv_applied_index(node->machine.kv) >= node->core.commit_index ||
             !next_entry(&node->apply, &encoded)) {
             return;
+        }
+        if (n > 0 && etcd_call_of(first_command(encoded)) == ETCD_CALL_COMPACT) {
+            break; /* etcd's watches first get a turn for the changes that it will remove. */
         }
         if (!begin_entry(&node->apply, encoded, &reply)) {
             return;

@@ -3,6 +3,7 @@ foreach name, how : {
     'gateway': {'timeout': 120},
     'cluster': {'timeout': 240},
     'services': {'timeout': 300},
+    'trouble': {'timeout': 420},
     'grpc': {'timeout': 240},
 }
     test(

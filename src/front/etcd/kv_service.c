@@ -12,6 +12,8 @@
 
 enum {
     PIECE_SIZE = 256 * 1024,
+    TURN_WORK = 128 * 1024, /* for first steps: see etcd_progress */
+    SMALL_WORK = 256,       /* A step with less does not count. */
     SWEPT_POLL_MS = 10,
     STREAM_RANGE_RESPONSE = 1,
 };
@@ -21,7 +23,6 @@ enum { COMPACT_REVISION = 1, COMPACT_PHYSICAL };
 
 struct range_call {
     struct etcd_range *range;
-    struct buf first; /* the first piece of a large answer, while its size is not known */
     bool has_begun;
     etcd_on_reply *on_room; /* how the call continues when it has room; NULL: it does not wait */
 };
@@ -59,8 +60,7 @@ static void continue_or_finish(struct etcd_call *call, bool is_done, etcd_on_rep
     }
 }
 
-/* A step asks right before it reads, since other calls of the connection may have taken the room.
- */
+/* A step asks right before it reads, since other calls of the connection share the room. */
 static bool waits_for_room(struct etcd_call *call, etcd_on_reply *step)
 {
     struct range_call *state = call->state;
@@ -95,7 +95,7 @@ static void send_rest(struct etcd_call *call, const struct reply *reply)
 static void measure(struct etcd_call *call, const struct reply *reply)
 {
     (void)reply;
-    struct range_call *state = call->state;
+    const struct range_call *state = call->state;
     const struct etcd_progress progress = etcd_range_measure(state->range, etcd_map(call->node));
     if (has_failed(call, progress)) {
         return;
@@ -104,9 +104,7 @@ static void measure(struct etcd_call *call, const struct reply *reply)
         etcd_await_turn(call, 0, measure);
     } else {
         etcd_send_header(call, progress.revision, progress.size);
-        etcd_call_send_more(call, buf_slice(&state->first));
-        buf_done(&state->first);
-        continue_or_finish(call, false, send_rest);
+        etcd_await_turn(call, 0, send_rest);
     }
 }
 
@@ -122,11 +120,12 @@ static void send_first(struct etcd_call *call, const struct reply *reply)
     if (has_failed(call, progress)) {
         return;
     }
+    etcd_services_of(call->node)->range_work += progress.work < SMALL_WORK ? 0 : progress.work;
     if (progress.is_done) {
         etcd_respond(call, progress.revision, piece);
     } else {
-        buf_append_slice(&state->first, piece);
-        measure(call, NULL);
+        etcd_range_rewind(state->range); /* Thousands of calls cannot each keep a piece. */
+        etcd_await_turn(call, 0, measure);
     }
 }
 
@@ -155,6 +154,19 @@ static void stream_piece(struct etcd_call *call, const struct reply *reply)
     continue_or_finish(call, progress.is_done, stream_piece);
 }
 
+/* Most Ranges are small, and are answered at once. But thousands may become ready in one turn. */
+static void begin_answer(struct etcd_call *call, const struct reply *reply)
+{
+    if (call->method->returns_stream) {
+        etcd_await_turn(call, 0, stream_piece);
+    } else if (etcd_map(call->node) == NULL ||
+               etcd_services_of(call->node)->range_work >= TURN_WORK) {
+        etcd_await_turn(call, 0, send_first);
+    } else {
+        send_first(call, reply);
+    }
+}
+
 static void on_range(struct etcd_call *call, struct slice request)
 {
     struct range_call *state = call->state;
@@ -165,16 +177,13 @@ static void on_range(struct etcd_call *call, struct slice request)
     }
     etcd_note_keys(call, ETCD_RANGE, request);
     state->range = etcd_range_new(request);
-    etcd_on_reply *first_step = call->method->returns_stream ? stream_piece : send_first;
     if (call->method->returns_stream && !etcd_range_is_plain(state->range)) {
         etcd_call_finish(call, CALL_UNIMPLEMENTED,
                          "RangeStream neither sorts nor filters by revisions: use Range");
     } else if (!summary.is_serializable) {
-        etcd_await_present(call, first_step);
-    } else if (etcd_map(call->node) == NULL) {
-        etcd_await_turn(call, 0, first_step);
+        etcd_await_present(call, begin_answer);
     } else {
-        first_step(call, NULL);
+        begin_answer(call, NULL);
     }
 }
 
@@ -182,7 +191,6 @@ static void free_range(struct etcd_call *call)
 {
     struct range_call *state = call->state;
     etcd_range_free(state->range);
-    buf_done(&state->first);
 }
 
 /* ---- writes ---- */

@@ -56,6 +56,7 @@ static void on_keep_alive(struct etcd_call *call, struct slice request)
 {
     struct keep_alives *state = call->state;
     (void)etcd_lasting_begin(&state->lasting, call);
+    state->lasting.only_writes = true;
     state->unanswered++;
     (void)etcd_submit_request(call, ETCD_LEASE_KEEP_ALIVE, request, on_kept_alive);
 }

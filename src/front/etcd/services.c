@@ -8,7 +8,7 @@
 
 #include <stdlib.h>
 
-enum { PIECE_KEPT = 512 * 1024 };
+enum { PIECE_KEPT = 512 * 1024, STUCK_MS = 1000 };
 
 static const struct etcd_service *const all_services[] = {
     &etcd_kv_service,          &etcd_lease_service,
@@ -61,11 +61,20 @@ void etcd_lasting_end(struct etcd_lasting *lasting)
 static void end_lasting(struct etcd_services *services, enum etcd_error error)
 {
     for (struct list *at = services->lasting.next; at != &services->lasting; at = at->next) {
-        struct etcd_call *call = CONTAINER_OF(at, struct etcd_lasting, link)->call;
-        if (error != ETCD_ERR_NO_LEADER || call->needs_leader) {
-            (void)etcd_fail(call, error);
+        const struct etcd_lasting *lasting = CONTAINER_OF(at, struct etcd_lasting, link);
+        const bool goes_on = (error == ETCD_ERR_NO_LEADER && !lasting->call->needs_leader) ||
+                             (error == ETCD_ERR_TIMEOUT && lasting->only_writes);
+        if (!goes_on) {
+            (void)etcd_fail(lasting->call, error);
         }
     }
+}
+
+/* Whether the cluster has committed entries for which this follower's disk has no room. */
+static bool is_stuck(const struct kvapp_node *node)
+{
+    return node->disk_full.has_ignored_entries &&
+           shared_now_ms(&node->shared) >= reads_late_since_ms(&node->reads) + STUCK_MS;
 }
 
 void etcd_services_step(struct kvapp_node *node)
@@ -79,9 +88,12 @@ void etcd_services_step(struct kvapp_node *node)
     if (!list_empty(&services->lasting)) {
         if (etcd_lacks_leader(node)) {
             end_lasting(services, ETCD_ERR_NO_LEADER);
+        } else if (is_stuck(node)) {
+            end_lasting(services, ETCD_ERR_TIMEOUT);
         }
         etcd_watches_step(&services->watches);
     }
+    services->range_work = 0;
     buf_clear(&services->piece);
     buf_shrink(&services->piece, PIECE_KEPT);
 }

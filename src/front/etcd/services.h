@@ -11,6 +11,7 @@ struct etcd_services {
     struct etcd_watches watches;
     struct list lasting; /* struct etcd_lasting */
     struct buf piece;    /* a piece of a response, while it is made */
+    uint64_t range_work; /* that Ranges have taken in this turn for their first steps */
 };
 
 struct etcd_services *etcd_services_new(struct kvapp_node *node);
@@ -26,10 +27,12 @@ void etcd_services_stop(struct kvapp_node *node);
 const struct etcd_method *etcd_method_named(struct slice path);
 
 /* A call that may stay open for ever, such as a stream of watches. The server ends it when it
- * stops, and when it lacks a leader that the call needs. A zeroed struct has not begun. */
+ * stops, when it lacks a leader that the call needs, and when its full disk keeps it from getting
+ * the changes that the call waits for. A zeroed struct has not begun. */
 struct etcd_lasting {
     struct list link;
     struct etcd_call *call;
+    bool only_writes; /* It waits for no change of this server's state. */
 };
 
 /* Returns false if it has begun before. */

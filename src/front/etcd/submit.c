@@ -14,14 +14,14 @@ enum {
     SCRATCH_KEPT = 64 * 1024,
 };
 
-/* A request, or without a command a call that waits for a later turn. */
+/* A request of a call. If it has no command, the call only waits for a later turn. */
 struct pending {
     struct list link;
-    struct etcd_call *call; /* NULL: a cleanup */
+    struct etcd_call *call; /* NULL: see etcd_submit_cleanup */
     etcd_on_reply *on_reply;
     struct etcd_audited *audited;
     uint64_t due_ms;
-    uint64_t deadline_ms; /* for finding a leader */
+    uint64_t deadline_ms; /* Until then, it is sent again if it was not executed. */
     enum kvapp_reads reads;
     bool is_read;
     uint32_t size;
@@ -123,7 +123,7 @@ static void put_off(struct kvapp_node *node, struct pending *pending, uint64_t d
     }
 }
 
-/* The request was certainly not logged. */
+/* Takes a request that was certainly not logged. After its deadline it ends with `status`. */
 static void send_later(struct kvapp_node *node, struct pending *pending, int status)
 {
     if (shared_now_ms(&node->shared) >= pending->deadline_ms || is_unwanted(pending)) {
@@ -139,6 +139,12 @@ static void on_result(struct caller *caller, const struct request *request,
     struct kvapp_node *node = caller->node;
     struct pending *pending = (struct pending *)(uintptr_t)request->id;
     const int status = result->reply.status;
+    if (status == KV_ERR_NOT_LEADER && pending->is_read && reads_need_leader(node)) {
+        /* This follower is behind. It may catch up soon, unless its disk is full. */
+        pending->deadline_ms = node->disk_full.has_ignored_entries ? 0 : pending->deadline_ms;
+        send_later(node, pending, KV_ERR_TIMEOUT);
+        return;
+    }
     if (status == KV_ERR_NOT_LEADER && request->term != 0) {
         /* The leader was lost with the command, perhaps after a long stall. */
         pending->deadline_ms = leader_deadline_ms(&node->core, shared_now_ms(&node->shared));
@@ -175,6 +181,7 @@ static void send_now(struct kvapp_node *node, struct pending *pending)
         .waits_for_outcome = true,
         .waits_until_applied = true, /* A serializable read at this server then sees the write. */
         .fails_without_leader = true,
+        .may_go_to_leader = pending->is_read, /* It then fails, and its client moves on. */
         .has_large_reply = true,
     };
     const bool is_forwarded = !leads && !pending->is_read;
@@ -334,9 +341,12 @@ void etcd_submitter_stop(struct etcd_submitter *submitter)
 {
     list_move(&submitter->due, &submitter->later);
     submitter->later_ms = UINT64_MAX;
-    for (struct list *at; (at = list_pop(&submitter->due)) != NULL;) {
-        end_with(CONTAINER_OF(at, struct pending, link), KV_ERR_STOPPED);
+    for (struct list *at = submitter->due.next; at != &submitter->due;) {
+        struct pending *pending = CONTAINER_OF(at, struct pending, link);
+        at = at->next;
+        end_with(pending, KV_ERR_STOPPED);
     }
+    list_init(&submitter->due);
 }
 
 /* ---- responding ---- */

@@ -141,10 +141,10 @@ static void on_predecessor(struct etcd_call *call, const struct reply *reply)
     const struct slice key = protobuf_bytes(contest_found(&txn), PAIR_KEY);
     range_index_remove(&watches->index, &contender->awaited);
     contender->is_asking = false;
+    contender->withdraws = key.size > 0;
     if (!contest_has_succeeded(&txn)) {
         etcd_call_finish(call, CALL_UNKNOWN, "mutex: session is expired");
     } else if (key.size == 0) {
-        contender->entered = 0;
         contender->on_won(call, txn.revision);
     } else {
         buf_clear(&contender->predecessor);
@@ -164,7 +164,7 @@ static void find_predecessor(struct contender *contender)
     contest_submit(contender->lasting.call, &txn, on_predecessor);
 }
 
-/* A read that is under way is executed later, and so sees the change. */
+/* If the contender is asking already, its read is yet to be executed, and will see this change. */
 static void on_change(struct indexed_range *range, int64_t first, int64_t last)
 {
     (void)first;
@@ -182,6 +182,7 @@ static void on_entered(struct etcd_call *call, const struct reply *reply)
     if (etcd_take_reply(call, reply, &txn)) {
         contender->entered = txn.revision;
         contender->created = (int64_t)protobuf_number(contest_found(&txn), PAIR_CREATE_REVISION);
+        contender->withdraws = contender->created == contender->entered;
         find_predecessor(contender);
     }
 }
@@ -232,7 +233,7 @@ void contest_enter(struct etcd_call *call, struct slice request,
 void contest_leave(struct etcd_call *call)
 {
     struct contender *contender = call->state;
-    if (contender->entered != 0) {
+    if (contender->withdraws) {
         /* The key stays if the client has meanwhile repeated its call, perhaps elsewhere. */
         struct buf txn = {0};
         put_compare(buf_slice(&contender->key), false, contender->entered, &txn);

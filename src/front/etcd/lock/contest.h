@@ -16,7 +16,10 @@ struct contender {
     struct buf value;
     int64_t lease;
     int64_t created; /* the revision of the key */
-    int64_t entered; /* the revision of this call's put; 0: there is none to take back */
+    int64_t entered; /* the revision of this call's put */
+    /* The call deletes the key if it ends now. It does not while an earlier call with the same
+     * lease may have won with this key. */
+    bool withdraws;
     struct buf predecessor;
     struct indexed_range awaited; /* the predecessor */
     bool is_asking;

@@ -8,7 +8,7 @@
 #include "base/protobuf.h"
 
 enum {
-    PIECE_SIZE = 1024 * 1024, /* With one more event, it stays below the 4 MiB that clients take. */
+    PIECE_SIZE = 1024 * 1024, /* A piece ends with the event that reaches this size. */
     PIECE_CHANGES = 4096,
     MESSAGE_WORK = 4,
 };

@@ -193,9 +193,9 @@ static void create(struct watch_stream *stream, const struct map *map, struct sl
     char room[REASON_SIZE];
     const char *reason = refusal(stream, request, key, end, room);
     struct watch *watch = reason == NULL ? watch_new(stream, request, key, end) : NULL;
-    struct buf *fields = begin_response(stream, watch == NULL ? NO_WATCH : watch->id);
+    struct buf *fields = begin_response(stream, reason != NULL ? NO_WATCH : watch->id);
     protobuf_put_number(fields, WATCH_CREATED, true);
-    if (watch == NULL) {
+    if (reason != NULL) {
         protobuf_put_number(fields, WATCH_CANCELED, true);
         protobuf_put_bytes(fields, WATCH_CANCEL_REASON, slice_of_string(reason));
     } else {
@@ -328,7 +328,7 @@ void watch_stream_step(struct watch_stream *stream, const struct map *map)
         answer_progress(stream);
     }
     if (stream->requests.size > 0 && stream->confirming == 0 && !call->is_over) {
-        mark_ready(stream); /* They have waited for a long revision. */
+        mark_ready(stream); /* The requests had to wait until a long revision was sent. */
     }
 }
 
@@ -369,8 +369,10 @@ static void on_free(struct etcd_call *call)
     if (stream->watches == NULL) {
         return;
     }
-    for (struct list *at; (at = list_pop(&stream->all)) != NULL;) {
-        watch_free(CONTAINER_OF(at, struct watch, link));
+    for (struct list *at = stream->all.next; at != &stream->all;) {
+        struct watch *watch = CONTAINER_OF(at, struct watch, link);
+        at = at->next;
+        watch_free(watch);
     }
     list_remove(&stream->link);
     list_remove(&stream->ready_link);

@@ -28,7 +28,7 @@ struct watch {
     int64_t id;
     int64_t start; /* The client wants no earlier revision. */
     int64_t next;  /* the first revision that may have events to send; 0: none has */
-    int64_t last;  /* the last one */
+    int64_t last;  /* the last such revision */
     bool omits_puts;
     bool omits_deletes;
     bool with_prev_kv;
@@ -40,7 +40,7 @@ struct watch {
 
 /* A revision with more events than one step may send. Nothing else is sent meanwhile. */
 struct long_revision {
-    struct watch *watch; /* whose `next` it is; NULL: there is none */
+    struct watch *watch; /* The revision is watch->next. NULL: no long revision is being sent */
     int64_t compacted;   /* etcd_compacted when it began */
     uint64_t sub;        /* the change to continue with */
     size_t size;         /* of the events so far, while the message is measured */
@@ -62,8 +62,8 @@ struct watch_stream {
     /* Requests wait here, each with its size. A new watch must begin behind all that was
      * acknowledged before its request, so it waits until the state is known to have that. */
     struct buf requests;
-    size_t confirmed;  /* bytes of the requests for which it is known */
-    size_t confirming; /* bytes for which it will be known next; 0: nobody is asked */
+    size_t confirmed;  /* bytes at the start of `requests` that need not wait any more */
+    size_t confirming; /* bytes that the read under way will confirm; 0: no read is under way */
 };
 
 /* ---- stream.c ---- */
