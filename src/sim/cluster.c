@@ -19,6 +19,7 @@ enum {
     RESTART_US = 1000 * 1000, /* when the supervisor restarts a server that ended by itself */
     FIRST_START_US = 200 * 1000,
     RECOVERY_RUNS = 8,
+    ETCD_PROGRESS_MS = 700,
     THREADS_SEEDS = 16,    /* The servers have network threads in one of so many seeds. */
     SNAPSHOT_SECTORS = 64, /* snapshot_bytes in sectors; small, so leaders keep a short log */
 };
@@ -172,6 +173,7 @@ void cluster_start(struct server *server)
             SNAPSHOT_SECTORS *
             (sector_size > DISK_SECTOR_SIZE_MIN ? sector_size : (uint64_t)DISK_SECTOR_SIZE_MIN);
     }
+    options.etcd_progress_interval_ms = ETCD_PROGRESS_MS;
     options.log = log_line;
     options.log_context = server;
     options.log_level =

@@ -4,6 +4,7 @@
 #include "sim/clocks.h"
 #include "sim/cluster.h"
 #include "sim/collection_clients.h"
+#include "sim/etcd/clients.h"
 #include "sim/internals.h"
 #include "sim/memory_faults.h"
 #include "sim/operator.h"
@@ -83,6 +84,11 @@ static bool all_answered(struct simulation *simulation)
 static bool nothing_open(struct simulation *simulation)
 {
     return workload_open(simulation->workload) == 0 && operator_is_idle(simulation->operators);
+}
+
+static bool etcd_is_finished(struct simulation *simulation)
+{
+    return etcd_clients_missing(simulation->workload->etcd_clients) == NULL;
 }
 
 /* Whether the connection must work: its peer is a member and not damaged. */
@@ -330,6 +336,11 @@ void liveness_check(struct simulation *simulation)
         return;
     }
     uint64_t rest_us = ANSWER_ELECTIONS * election_us + transfers_us(cluster);
+    if (!happens_in_time(simulation, etcd_is_finished, QUIET_US_MAX + rest_us)) {
+        simulation_fail(simulation, "liveness", "for etcd's clients, %s after the last fault",
+                        etcd_clients_missing(workload->etcd_clients));
+        return;
+    }
     if (!happens_in_time(simulation, all_settled, rest_us)) {
         report_unsettled(simulation);
         return;

@@ -130,6 +130,14 @@ const char *simulation_fault_word(enum simulation_fault fault);
     X(COPY, "a copy that a follower called outdated")                                              \
     X(RIGHTS, "a write that a follower refused after its right was taken")                         \
     X(CHANGE_STREAM, "the stream of changes, checked, and followed at a follower")                 \
+    X(ETCD_TXN, "a Txn of etcd that writes")                                                       \
+    X(ETCD_OLD_REVISION, "a Range of etcd at an old revision")                                     \
+    X(ETCD_COMPACTED, "a read of etcd refused for its compacted revision")                         \
+    X(ETCD_RESUMED, "a watch of etcd that resumed at another server")                              \
+    X(ETCD_PROGRESS, "a watch of etcd told of its progress")                                       \
+    X(ETCD_WATCH_COMPACTED, "a watch of etcd canceled for its compacted revision")                 \
+    X(ETCD_LEASE_KEYS, "a lease of etcd that ended with several keys")                             \
+    X(ETCD_LEASE_INHERITED, "a lease of etcd ended by a later leader")                             \
     X(WAITED, "a client that waited for an element and got it")                                    \
     X(WAITED_AGAIN, "the same, under another leader than before")                                  \
     X(WAITED_IN_VAIN, "a client that waited until its time was up")                                \

@@ -6,6 +6,7 @@
 #include "sim/change_clients.h"
 #include "sim/cluster.h"
 #include "sim/collection_clients.h"
+#include "sim/etcd/clients.h"
 #include "sim/quorums.h"
 #include "sim/redis_clients.h"
 #include "sim/redis_link.h"
@@ -52,22 +53,6 @@ struct actor {
 };
 
 /* ---- requests ---- */
-
-struct operation_note *workload_note(struct workload *workload, size_t actor)
-{
-    workload->notes = memory_make_room(workload->notes, workload->note_count,
-                                       &workload->note_capacity, sizeof *workload->notes);
-    struct operation_note *note = memory_new(1, sizeof *note);
-    workload->notes[workload->note_count++] = note;
-    note->number = workload->note_count;
-    note->actor = actor;
-    note->began = ++workload->order;
-    note->began_us = sim_world_now(workload->simulation->world);
-    note->index_min = workload->known_committed;
-    note->sent_at = clocks_now(workload->simulation->clocks);
-    workload->simulation->result->operations++;
-    return note;
-}
 
 static void draw_note(struct actor *actor, struct operation_note *note, bool puts)
 {
@@ -175,43 +160,6 @@ static enum outcome outcome_of(const struct operation_note *note)
     default:
         return OUTCOME_NOT;
     }
-}
-
-static void count_outcome(struct simulation *simulation, const struct operation_note *note)
-{
-    if (note->outcome == OUTCOME_OK) {
-        simulation->result->answered++;
-    }
-    switch (note->status) {
-    case KV_ERR_CONDITION:
-        simulation_reached(simulation, REACHED_CONDITION);
-        break;
-    case KV_ERR_OUTCOME_UNKNOWN:
-        simulation_reached(simulation, REACHED_OUTCOME_UNKNOWN);
-        break;
-    case KV_ERR_FULL:
-        simulation_reached(simulation, REACHED_PUT_REFUSED);
-        break;
-    case KV_ERR_TIMEOUT:
-        simulation_reached(simulation, REACHED_TIMEOUT);
-        break;
-    default:
-        break;
-    }
-}
-
-void workload_end(struct workload *workload, struct operation_note *note, enum outcome outcome,
-                  int status)
-{
-    note->ended = ++workload->order;
-    note->status = status;
-    note->outcome = outcome;
-    count_outcome(workload->simulation, note);
-    SIMULATION_TRACE(
-        workload->simulation, note->redis ? "redis" : "native",
-        "client %zu: operation %" PRIu64 ", %s %s: %s, revision %" PRIu64 ", count %" PRIu64,
-        note->actor + 1, note->number, operation_name(note->operation), workload->keys[note->key],
-        kvapp_err_name(note->status), note->revision, note->count);
 }
 
 static void on_reply(void *context, const struct kvapp_reply *reply)
@@ -536,6 +484,7 @@ struct workload *workload_new(struct simulation *simulation)
     workload->rights_clients = rights_clients_new(workload);
     workload->change_clients = change_clients_new(workload);
     workload->upload_client = upload_client_new(workload);
+    workload->etcd_clients = etcd_clients_new(workload);
     return workload;
 }
 
@@ -556,6 +505,7 @@ void workload_begin(struct workload *workload)
     change_clients_begin(workload->change_clients);
     rights_clients_begin(workload->rights_clients);
     upload_client_begin(workload->upload_client);
+    etcd_clients_begin(workload->etcd_clients);
     for (size_t i = 0; i < workload->actor_count; i++) {
         start(workload->actors[i]);
         plan(workload->actors[i]);
@@ -575,6 +525,7 @@ void workload_free(struct workload *workload)
     change_clients_free(workload->change_clients);
     rights_clients_free(workload->rights_clients);
     upload_client_free(workload->upload_client);
+    etcd_clients_free(workload->etcd_clients);
     buf_done(&workload->redis_scripts.answered);
     for (size_t i = 0; i < workload->actor_count; i++) {
         struct actor *actor = workload->actors[i];

@@ -76,6 +76,7 @@ struct operation_note {
 struct actor;
 struct change_clients;
 struct collection_clients;
+struct etcd_clients;
 struct redis_clients;
 struct redis_link;
 struct rights_clients;
@@ -94,7 +95,8 @@ struct workload {
     struct rights_clients *rights_clients;
     struct change_clients *change_clients;
     struct upload_client *upload_client;
-    struct redis_link *links[LINKS_MAX]; /* the processes of all clients with Redis's protocol */
+    struct etcd_clients *etcd_clients;   /* NULL: the run has none */
+    struct redis_link *links[LINKS_MAX]; /* the processes of all clients but the actors */
     size_t link_count;
     size_t mortal_count; /* the actors and the links after them that workload_crash may kill */
     size_t key_count;

@@ -8,7 +8,7 @@
  * too long; the result counts them as undecided.
  */
 #include "base/memory.h"
-#include "sim/history_steps.h"
+#include "sim/linearizable/history_steps.h"
 #include "sim/workload.h"
 
 #include <stdlib.h>

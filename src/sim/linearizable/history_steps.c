@@ -1,4 +1,4 @@
-#include "sim/history_steps.h"
+#include "sim/linearizable/history_steps.h"
 
 #include "base/assert.h"
 #include "base/hash.h"

@@ -1,0 +1,244 @@
+#include "sim/etcd/clients.h"
+
+#include "base/memory.h"
+#include "etcd/calls.h"
+#include "sim/etcd/watcher.h"
+#include "sim/workload.h"
+
+#include <stdlib.h>
+
+enum {
+    ETCD_SEEDS = 13, /* One of so many seeds has these clients. */
+    CLIENTS = 2,
+    NETWORK = 20,
+    CALLS_MAX = 3,
+    PAUSE_US_MAX = 400 * 1000,
+    PATIENCE_US = 3 * 1000 * 1000,
+    MOVE_PERCENT = 3,
+};
+
+/* What a client does when the workload is quiet, in this order. */
+enum farewell { AWAIT_LEASES, READ_ALL, AWAIT_EVENTS, COMPACT_ALL, FINISHED };
+
+struct etcd_client;
+
+struct unary_call {
+    struct grpc_call call;
+    struct etcd_client *client;
+    struct etcd_note *note;
+    uint64_t began_us;
+    bool has_response;
+    bool is_farewell;
+};
+
+struct etcd_client {
+    struct etcd_history *history;
+    struct grpc_link link;
+    struct unary_call calls[CALLS_MAX];
+    struct watcher watcher;
+    enum farewell farewell;
+};
+
+struct etcd_clients {
+    struct etcd_history history;
+    struct etcd_client clients[CLIENTS];
+};
+
+/* ---- calls ---- */
+
+static void on_response(struct grpc_call *call, struct slice response)
+{
+    struct unary_call *unary = CONTAINER_OF(call, struct unary_call, call);
+    unary->has_response = true;
+    etcd_history_check_response(unary->client->history, unary->note, response);
+}
+
+static void on_end(struct grpc_call *call)
+{
+    struct unary_call *unary = CONTAINER_OF(call, struct unary_call, call);
+    struct etcd_client *client = unary->client;
+    if (!unary->has_response) {
+        etcd_history_check_error(client->history, unary->note, call->status, call->message);
+    }
+    if (unary->is_farewell && call->status != GRPC_UNAVAILABLE) {
+        client->farewell++;
+    }
+}
+
+/* Returns NULL if all calls are open. */
+static struct unary_call *free_call(struct etcd_client *client)
+{
+    for (size_t i = 0; i < CALLS_MAX; i++) {
+        if (!client->calls[i].call.is_open) {
+            return &client->calls[i];
+        }
+    }
+    return NULL;
+}
+
+static void start_call(struct etcd_client *client, struct etcd_request request, bool is_farewell)
+{
+    struct unary_call *unary = free_call(client);
+    *unary = (struct unary_call){.call = {.on_message = on_response, .on_end = on_end},
+                                 .client = client,
+                                 .note = etcd_history_add(client->history, request),
+                                 .began_us = sim_world_now(client->history->simulation->world),
+                                 .is_farewell = is_farewell};
+    grpc_call_start(&client->link, &unary->call, api_path(request.call));
+    grpc_call_send(&client->link, &unary->call, buf_slice(&unary->note->request.bytes), true);
+}
+
+/* Returns when the oldest open call began, or UINT64_MAX. */
+static uint64_t oldest_call_us(const struct etcd_client *client)
+{
+    uint64_t oldest_us = UINT64_MAX;
+    for (size_t i = 0; i < CALLS_MAX; i++) {
+        const struct unary_call *unary = &client->calls[i];
+        if (unary->call.is_open && unary->began_us < oldest_us) {
+            oldest_us = unary->began_us;
+        }
+    }
+    return oldest_us;
+}
+
+/* ---- what a client does ---- */
+
+static void send_requests(struct etcd_client *client)
+{
+    struct simulation *simulation = client->history->simulation;
+    for (bool sends = true; sends && free_call(client) != NULL;
+         sends = simulation_chance(simulation, 30)) {
+        struct etcd_request request = {0};
+        etcd_request_draw(simulation, &client->history->model, &request);
+        start_call(client, request, false);
+    }
+}
+
+static bool has_leases(const struct etcd_model *model)
+{
+    return etcd_model_overdue_lease(model, UINT64_MAX) != 0;
+}
+
+static void say_farewell(struct etcd_client *client)
+{
+    const struct etcd_model *model = &client->history->model;
+    struct etcd_request request = {0};
+    if (oldest_call_us(client) != UINT64_MAX) {
+        return;
+    }
+    if ((client->farewell == AWAIT_LEASES && !has_leases(model)) ||
+        (client->farewell == AWAIT_EVENTS && watcher_is_up_to_date(&client->watcher))) {
+        client->farewell++;
+    }
+    if (client->farewell == READ_ALL) {
+        request.call = API_RANGE;
+        protobuf_put_bytes(&request.bytes, API_KEY, api_key(0));
+        protobuf_put_bytes(&request.bytes, API_RANGE_END, api_key(API_KEYS));
+        start_call(client, request, true);
+    } else if (client->farewell == COMPACT_ALL) {
+        request.call = API_COMPACT;
+        request.has_writes = true;
+        api_put_number(&request.bytes, COMPACT_TO, etcd_model_now(model)->revision);
+        start_call(client, request, true);
+    }
+}
+
+static void next(struct sim_event *event)
+{
+    struct redis_link *link = CONTAINER_OF(event, struct redis_link, next);
+    struct etcd_client *client = CONTAINER_OF(link, struct etcd_client, link.link);
+    struct simulation *simulation = link->simulation;
+    const bool is_quiet = simulation->workload->quiet;
+    const uint64_t oldest_us = oldest_call_us(client);
+    if (client->farewell == FINISHED) {
+        return;
+    }
+    sim_world_schedule_in(simulation->world, event, simulation_draw(simulation, 0, PAUSE_US_MAX));
+    if (simulation->healed) {
+        redis_link_heal(link, true);
+    }
+    if ((oldest_us != UINT64_MAX && sim_world_now(simulation->world) > oldest_us + PATIENCE_US) ||
+        (!is_quiet && simulation_chance(simulation, MOVE_PERCENT))) {
+        redis_link_close(link);
+    }
+    if (link->must_close) {
+        return;
+    }
+    watcher_step(&client->watcher, !is_quiet);
+    if (is_quiet) {
+        say_farewell(client);
+    } else {
+        send_requests(client);
+    }
+}
+
+/* ---- all clients ---- */
+
+bool etcd_clients_applied(struct etcd_clients *clients, const struct record *record,
+                          struct slice bytes)
+{
+    struct command command;
+    if (clients == NULL || bytes.size == 0 || command_decode(bytes, &command) != 0 ||
+        !etcd_is_call(&command)) {
+        return false;
+    }
+    etcd_history_apply(&clients->history, record, &command);
+    return true;
+}
+
+const char *etcd_clients_missing(const struct etcd_clients *clients)
+{
+    static const char *const missing[] = {
+        [AWAIT_LEASES] = "a lease does not end",
+        [READ_ALL] = "a Range gets no answer",
+        [AWAIT_EVENTS] = "a watch does not get its events",
+        [COMPACT_ALL] = "a Compact gets no answer",
+    };
+    for (size_t i = 0; clients != NULL && i < CLIENTS; i++) {
+        if (clients->clients[i].farewell != FINISHED) {
+            return missing[clients->clients[i].farewell];
+        }
+    }
+    return NULL;
+}
+
+struct etcd_clients *etcd_clients_new(struct workload *workload)
+{
+    const struct simulation_options *options = workload->simulation->options;
+    const bool has_room = workload->link_count + CLIENTS < LINKS_MAX; /* A cache may need one. */
+    if (options->seed % ETCD_SEEDS != ETCD_SEEDS - 1 || options->calm || !has_room) {
+        return NULL;
+    }
+    workload->pause_us *= 2; /* The other clients make room, so that the run is not much longer. */
+    struct etcd_clients *clients = memory_new(1, sizeof *clients);
+    etcd_history_init(&clients->history, workload->simulation);
+    for (size_t i = 0; i < CLIENTS; i++) {
+        struct etcd_client *client = &clients->clients[i];
+        client->history = &clients->history;
+        grpc_link_init(&client->link, workload, NETWORK, i);
+        client->link.link.next.run = next;
+        watcher_init(&client->watcher, &clients->history, &client->link);
+    }
+    return clients;
+}
+
+void etcd_clients_begin(struct etcd_clients *clients)
+{
+    for (size_t i = 0; clients != NULL && i < CLIENTS; i++) {
+        redis_link_boot(&clients->clients[i].link.link);
+        redis_link_pause(&clients->clients[i].link.link);
+    }
+}
+
+void etcd_clients_free(struct etcd_clients *clients)
+{
+    if (clients == NULL) {
+        return;
+    }
+    for (size_t i = 0; i < CLIENTS; i++) {
+        grpc_link_done(&clients->clients[i].link);
+        watcher_done(&clients->clients[i].watcher);
+    }
+    etcd_history_done(&clients->history);
+    free(clients);
+}

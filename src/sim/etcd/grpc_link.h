@@ -1,0 +1,47 @@
+/*
+ * A simulated process that makes calls of gRPC over one connection, with nghttp2's client. Its
+ * bytes go through a redis_link, which connects to any server when there is something to send.
+ */
+#ifndef SIM_ETCD_GRPC_LINK_H
+#define SIM_ETCD_GRPC_LINK_H
+
+#include "base/list.h"
+#include "sim/redis_link.h"
+
+struct nghttp2_session;
+struct workload;
+
+enum { GRPC_OK = 0, GRPC_EXHAUSTED = 8, GRPC_PRECONDITION = 9, GRPC_UNAVAILABLE = 14 };
+
+struct grpc_call {
+    /* The user sets these two. They must neither start calls nor send. */
+    void (*on_message)(struct grpc_call *call, struct slice message);
+    void (*on_end)(struct grpc_call *call);
+    int status;        /* at the end; GRPC_UNAVAILABLE if the server has sent none */
+    char message[200]; /* the text of an error */
+    bool is_open;
+
+    struct list node;
+    int32_t stream;
+    struct buf in;
+    struct buf out;
+    bool has_last; /* `out` ends with the last message. */
+};
+
+struct grpc_link {
+    struct redis_link link;
+    struct nghttp2_session *session; /* NULL: the next call begins one, on a new connection */
+    struct list calls;
+};
+
+/* Like redis_link_init. The user sets link.next. */
+void grpc_link_init(struct grpc_link *link, struct workload *workload, unsigned network,
+                    size_t number);
+void grpc_link_done(struct grpc_link *link);
+
+/* Starts a call that is not open. */
+void grpc_call_start(struct grpc_link *link, struct grpc_call *call, const char *path);
+void grpc_call_send(struct grpc_link *link, struct grpc_call *call, struct slice message,
+                    bool is_last);
+
+#endif
