@@ -25,6 +25,15 @@ static bool may_run(const struct selector *selector, int command,
            (request->count > 1 && has_first_argument(selector, command, request->arguments[1]));
 }
 
+/* KV.CONFIG does what CONFIG SET does. Rules that were written for Redis forbid only the latter. */
+static bool lacks_config_set(const struct selector *selector,
+                             const struct access_commands *commands, const struct command_row *row)
+{
+    return (row->flags & ROW_CHANGES_SETTINGS) != 0 && strcmp(row->name, "kv.config") == 0 &&
+           !command_set_has(&selector->allowed,
+                            access_command_named(commands, slice_of_string("config|set")));
+}
+
 /* ---- keys ---- */
 
 /* Whether a BITFIELD has no part that changes the value. */
@@ -202,6 +211,9 @@ enum access_result user_check(const struct user *user, const struct access_comma
     enum access_result result = USER_LACKS_COMMAND;
     *ret_place = 0;
     for (size_t i = 0; i < user->selector_count; i++) {
+        if (lacks_config_set(&user->selectors[i], commands, request->row)) {
+            continue;
+        }
         size_t place;
         const enum access_result found = check(&user->selectors[i], command, request, &place);
         if (found == USER_MAY) {

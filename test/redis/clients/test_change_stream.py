@@ -43,6 +43,19 @@ def every_way_to_change_a_key_is_in_the_stream(env):
 
 
 @case()
+def a_user_without_config_set_cannot_name_the_stream(env):
+    cluster = with_stream(env, 1)
+    ask(cluster, "ACL", "SETUSER", "app", "on", ">secret", "~app:*", "+@all", "-config")
+    with resp.Connection(cluster.wait_leader().client_address) as connection:
+        connection.ask("AUTH", "app", "secret")
+        refusal = connection.ask("KV.CONFIG", "changes-stream", "app:all")
+        expect("NOPERM" in str(refusal), "the refusal", refusal)
+        expect_equal(ask(cluster, "KV.CHANGES"), b"changes")
+        ask(cluster, "ACL", "SETUSER", "app", "+config|set")
+        expect_equal(connection.ask("KV.CONFIG", "changes-stream", "app:all"), b"OK")
+
+
+@case()
 def waiting_consumers_at_a_follower_learn_of_writes_and_flushes(env):
     cluster = with_stream(env)
     address = cluster.followers()[0].client_address
