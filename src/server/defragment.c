@@ -21,7 +21,7 @@ static uint64_t least(uint64_t one, uint64_t other)
 
 /* Waits until writes are calm: otherwise the next snapshot would soon need the memory again, and
  * fresh pages are expensive. Packing needs some free memory, since full leaves fit no small hole.
- */
+ * So a full cache is never packed: it would have to evict keys for that memory. */
 static bool is_due(struct defragment *defragment, const struct kvapp_node *node)
 {
     struct storage_stats stats;
@@ -35,7 +35,7 @@ static bool is_due(struct defragment *defragment, const struct kvapp_node *node)
         node->snapshot.taken_count != defragment->snapshots || state < peak / 4 * 3;
     return has_holes && peak >= STATE_MIN && written < peak / CALM_CHECKS &&
            node->snapshot.state == SNAPSHOT_IDLE && node->snapshot.releasing == NULL &&
-           node->memory.available >= state / 4;
+           node->load.kv == NULL && node->memory.available >= state / 4;
 }
 
 static void check(struct defragment *defragment, const struct kvapp_node *node)
@@ -86,8 +86,8 @@ void defragment_step(struct kvapp_node *node)
             memory_trim();
             end(defragment, node);
         }
-    } else if (kv_is_suspended(node->machine.kv)) {
-        /* The command waits for memory, perhaps for what is held here. */
+    } else if (kv_is_suspended(node->machine.kv) || node->load.kv != NULL) {
+        /* A command that waits for memory, or a snapshot that is loaded, may need what is held. */
         defragment->phase = DEFRAGMENT_FREEING;
     } else if (kv_pack_step(node->machine.kv, &defragment->cursor, &defragment->relocation)) {
         if (defragment->phase == DEFRAGMENT_PACKING) {

@@ -32,8 +32,8 @@ struct defragment {
     struct relocation relocation;
 };
 
-/* Call it once a turn, when no deleted data wait to be freed, and no command has paused
- * except for lack of memory. */
+/* Call it once a turn, once all deleted data are freed. While a command has paused, call it only if
+ * that command waits for memory. */
 void defragment_step(struct kvapp_node *node);
 void defragment_done(struct defragment *defragment);
 

@@ -138,10 +138,10 @@ static void free_deleted(struct kvapp_node *node)
 {
     const bool is_busy =
         kv_is_suspended(node->machine.kv) && !state_machine_lacks_memory(&node->machine);
-    if (is_busy || node->load.kv != NULL) {
+    if (is_busy) {
         return;
     }
-    if (kv_lazy_free_step(node->machine.kv, LAZY_FREE_NODES)) {
+    if (node->load.kv != NULL || kv_lazy_free_step(node->machine.kv, LAZY_FREE_NODES)) {
         defragment_step(node);
     } else {
         node->shared.more_work = true;
