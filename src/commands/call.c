@@ -366,7 +366,8 @@ int call_check(const struct command *call, bool is_large)
         return KV_ERR_INVALID;
     }
     if (etcd_is_call(call)) {
-        const bool fits = call->arguments.size <= sizeof(uint32_t) + ETCD_REQUEST_SIZE_MAX;
+        struct reader arguments = reader_of(call->arguments);
+        const bool fits = count <= 3 && reader_sized(&arguments).size <= ETCD_REQUEST_SIZE_MAX;
         return fits && call->session == 0 ? 0 : KV_ERR_INVALID;
     }
     const bool has_large_strings = is_large && call->arguments.size > VALUE_SIZE_MAX &&

@@ -2,6 +2,7 @@
 
 #include "commands/command_row.h"
 #include "commands/reply_value.h"
+#include "etcd/auth.h"
 #include "etcd/execute.h"
 
 enum {
@@ -26,7 +27,7 @@ static void execute_call(struct store *store, struct reader *arguments, struct r
         .row = {.name = "etcd." text,                                                              \
                 .number = (call),                                                                  \
                 .level = LEVEL_ETCD,                                                               \
-                .arity = 2,                                                                        \
+                .arity = -2,                                                                       \
                 .flags = (row_flags),                                                              \
                 .execute = execute_call},                                                          \
         .kind = (request_kind),                                                                    \
@@ -50,6 +51,8 @@ static const struct call calls[ETCD_CALL_END - ETCD_CALL_FIRST] = {
          etcd_execute_keep_alive),
     CALL(ETCD_CALL_END_LEASES, "end-leases", ROW_WRITES, ETCD_COMPACT, etcd_execute_end_leases),
     CALL(ETCD_CALL_SWEEP, "sweep", ROW_WRITES, ETCD_COMPACT, etcd_execute_sweep),
+    /* Like a Compact, it needs the role root. A full cluster can still take rights away. */
+    CALL(ETCD_CALL_AUTH, "auth", ROW_WRITES, ETCD_COMPACT, etcd_execute_auth),
 };
 
 const struct command_row *etcd_call_row(int64_t number)
@@ -103,10 +106,14 @@ struct etcd_reply etcd_reply_decode(struct slice data)
 
 /* Checks the request again, because the log and other servers may bring any bytes. */
 static enum etcd_error execute_checked(const struct call *call, struct writer *writer,
-                                       struct slice request)
+                                       struct reader *arguments)
 {
+    const struct slice request = reader_sized(arguments);
     struct etcd_summary summary;
     enum etcd_error error = etcd_request_check(call->kind, request, &summary);
+    if (error == ETCD_OK && arguments->left > 0) {
+        error = auth_check_call(&writer->store->map, reader_sized(arguments), call->kind, request);
+    }
     if (error != ETCD_OK) {
         return error;
     }
@@ -129,7 +136,7 @@ static void execute_call(struct store *store, struct reader *arguments, struct r
     buf_shrink(page, FRAME_SIZE_MAX);
     (void)buf_extend(page, AT_FIELDS);
     struct writer writer = writer_begin(store);
-    const enum etcd_error error = execute_checked(call, &writer, reader_sized(arguments));
+    const enum etcd_error error = execute_checked(call, &writer, arguments);
     if (error == ETCD_OK) {
         writer_commit(&writer);
     } else {

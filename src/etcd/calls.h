@@ -1,7 +1,8 @@
 /*
- * The calls (commands/call.h) that change etcd's keyspace, or read it in a Txn. Their one argument
- * is the request as the client sent it. Only servers make them: they are in no table of commands
- * that clients see, command_check rejects them, and they have no session and are in no batch.
+ * The calls (commands/call.h) that change etcd's keyspace, or read it in a Txn. Their first
+ * argument is the request as the client sent it. Calls of clients have a second one, which says who
+ * the client is (auth_check_call). Only servers make them: they are in no table of commands that
+ * clients see, command_check rejects them, and they have no session and are in no batch.
  *
  *     etcd_request_check ──► etcd_call_make ──► the log, or a read ──► etcd_reply_decode
  *
@@ -32,6 +33,7 @@ enum etcd_call_number {
     /* The leader logs these two by itself. Field 1 of the request limits their work. */
     ETCD_CALL_END_LEASES, /* revokes leases whose time is over, each in a revision of its own */
     ETCD_CALL_SWEEP,      /* removes history that is compacted */
+    ETCD_CALL_AUTH,       /* changes users and roles: see auth.h */
     ETCD_CALL_END,
 };
 

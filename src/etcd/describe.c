@@ -1,6 +1,7 @@
 #include "etcd/describe.h"
 
 #include "base/protobuf.h"
+#include "etcd/auth.h"
 #include "etcd/calls.h"
 #include "etcd/messages.h"
 
@@ -81,6 +82,32 @@ static void describe_txn(const struct description *to, struct slice request)
     }
 }
 
+/* Shows neither the hash of a password nor the secret. */
+static void describe_auth(const struct description *to, struct slice change)
+{
+    static const char *const verbs[AUTH_OPERATIONS] = {
+        [0] = "unknown",
+        [AUTH_SET_SECRET] = "set the secret",
+        [AUTH_ENABLE] = "enable",
+        [AUTH_DISABLE] = "disable",
+        [AUTH_USER_ADD] = "add the user",
+        [AUTH_USER_DELETE] = "delete the user",
+        [AUTH_USER_CHANGE_PASSWORD] = "change the password of",
+        [AUTH_USER_GRANT_ROLE] = "grant a role to",
+        [AUTH_USER_REVOKE_ROLE] = "revoke a role of",
+        [AUTH_ROLE_ADD] = "add the role",
+        [AUTH_ROLE_DELETE] = "delete the role",
+        [AUTH_ROLE_GRANT_PERMISSION] = "grant a permission to",
+        [AUTH_ROLE_REVOKE_PERMISSION] = "revoke a permission of",
+    };
+    const uint64_t operation = protobuf_number(change, AUTH_CHANGE_OPERATION);
+    const struct slice name = protobuf_bytes(change, AUTH_CHANGE_NAME);
+    buf_print(to->out, " %s", verbs[operation < AUTH_OPERATIONS ? operation : 0]);
+    if (name.size > 0) {
+        to->put_word(to->out, name);
+    }
+}
+
 void etcd_call_describe(const struct command *call, etcd_word_writer *put_word, struct buf *out)
 {
     const struct description to = {.put_word = put_word, .out = out};
@@ -109,6 +136,9 @@ void etcd_call_describe(const struct command *call, etcd_word_writer *put_word, 
     case ETCD_CALL_LEASE_REVOKE:
     case ETCD_CALL_LEASE_KEEP_ALIVE:
         buf_print(out, " lease %016" PRIx64, first);
+        break;
+    case ETCD_CALL_AUTH:
+        describe_auth(&to, request);
         break;
     default:
         break;

@@ -19,6 +19,9 @@ enum etcd_error etcd_execute_revoke(struct writer *writer, struct slice request)
 enum etcd_error etcd_execute_keep_alive(struct writer *writer, struct slice request);
 enum etcd_error etcd_execute_end_leases(struct writer *writer, struct slice request);
 
+/* auth_changes.c */
+enum etcd_error etcd_execute_auth(struct writer *writer, struct slice request);
+
 /* compact.c */
 enum etcd_error etcd_execute_compact(struct writer *writer, struct slice request);
 enum etcd_error etcd_execute_sweep(struct writer *writer, struct slice request);

@@ -1,5 +1,6 @@
 etcd_lib = static_library(
     'etcd',
+    'auth.c', 'auth_changes.c',
     'calls.c', 'compact.c', 'describe.c', 'errors.c', 'keyspace.c', 'layout.c', 'leases.c',
     'listing.c', 'messages.c', 'range.c', 'request.c', 'selection.c', 'txn.c', 'view.c', 'writer.c',
     include_directories: inc,

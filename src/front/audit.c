@@ -287,6 +287,15 @@ void audit_expect_range(struct client_connection *connection, const struct reque
     }
 }
 
+void audit_expect_user(struct client_connection *connection, const struct request *request,
+                       const char *command, struct slice name)
+{
+    struct buf *record = audit_begin(connection, "user");
+    audit_text(record, "command", slice_of_string(command));
+    audit_text(record, "name", name);
+    expect(connection, request, 0, false, record);
+}
+
 static void put_edits(const struct admin_request *admin, struct buf *record)
 {
     static const char *const names[] = {[EDIT_ADD_LEARNER] = "add",

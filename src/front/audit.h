@@ -45,6 +45,9 @@ void audit_expect_key(struct client_connection *connection, const struct request
 /* The same for a key of etcd's keyspace, or for a range if it has an end. */
 void audit_expect_range(struct client_connection *connection, const struct request *request,
                         const char *command, struct slice key, struct slice end);
+/* The same for a change of etcd's users or roles. */
+void audit_expect_user(struct client_connection *connection, const struct request *request,
+                       const char *command, struct slice name);
 void audit_expect_admin(struct client_connection *connection, const struct request *request,
                         const struct admin_request *admin);
 /* Call it for every request that ends. */

@@ -93,7 +93,7 @@ struct client_connection {
     const char *user;      /* its name; NULL: not known yet */
     bool has_logged_in;    /* with a password or certificate that was checked */
     bool must_log_in;      /* The client can do nothing else, and the server keeps little for it. */
-    uint64_t login_due_ms; /* native and HTTP: when a login may be answered; 0: none waits */
+    uint64_t login_due_ms; /* all but Redis: when a login may be answered; 0: none waits */
     uint64_t user_changed_us; /* when this server last applied a change of the user; 0: never */
 };
 

@@ -11,6 +11,7 @@
 
 struct activity;
 struct etcd_front;
+struct etcd_logins;
 struct io_process;
 struct redis_server;
 
@@ -92,6 +93,7 @@ struct front {
     /* only of the clients' port */
     struct backup backups[BACKUPS_MAX];
     const struct native_logins *logins;
+    const struct etcd_logins *etcd_logins;
     struct redis_server *redis; /* what src/redis stores for all its connections */
     struct etcd_front *etcd;
     const struct protocol *grpc; /* the last of `protocols`, but its preface is tried first */

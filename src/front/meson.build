@@ -26,6 +26,7 @@ front_redis_lib = static_library(
     'redis/execute.c', 'redis/features.c', 'redis/info_cluster.c', 'redis/info_server.c',
     'redis/info_stats.c', 'redis/login.c', 'redis/login_native.c', 'redis/login_redis.c',
     'redis/large/large_command.c', 'redis/large/large_value.c', 'redis/large/upload.c',
+    'redis/login_etcd.c',
     'redis/members.c', 'redis/pipeline_batch.c', 'redis/pubsub/cmd_pubsub.c',
     'redis/pubsub/pubsub.c', 'redis/pubsub/pubsub_events.c', 'redis/pubsub/pubsub_peers.c',
     'redis/pubsub/script_messages.c', 'redis/replies.c', 'redis/script_run.c', 'redis/sentinel.c',
@@ -43,6 +44,7 @@ front_redis = declare_dependency(link_with: front_redis_lib, include_directories
 front_etcd_lib = static_library(
     'front_etcd',
     'etcd/call.c', 'etcd/call_stats.c', 'etcd/etcd_front.c',
+    'etcd/auth/auth_service.c', 'etcd/auth/token.c',
     'etcd/cluster/ask_leader.c', 'etcd/cluster/client_urls.c', 'etcd/cluster/cluster_service.c',
     'etcd/cluster/health.c', 'etcd/cluster/maintenance_service.c', 'etcd/cluster/metrics.c',
     'etcd/cluster/snapshot_service.c',

@@ -12,6 +12,15 @@
 #define HAS_NO_MODULES "kvapp has no modules. Scripts and functions can add commands"
 
 static const struct command_row rows[] = {
+    {.name = "kv.etcd",
+     .arity = 1,
+     .flags = ROW_ADMIN | ROW_NOSCRIPT,
+     .group = "server",
+     .since = "0.4",
+     .complexity = "O(1)",
+     .summary = "Is refused: its name stands for the right to use etcd's API",
+     .redis =
+         REFUSED("the rule +kv.etcd lets a user log in with a client of etcd, such as etcdctl")},
     {.name = "migrate",
      .arity = -6,
      .flags = ROW_WRITES | ROW_MOVABLE_KEYS,

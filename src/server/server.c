@@ -303,6 +303,7 @@ static void free_parts(struct kvapp_node *node)
     waits_done(&node->waits);
     eviction_done(&node->eviction);
     key_uses_done(&node->uses);
+    user_changes_done(&node->user_changes);
     latency_monitor_done(&node->latency);
     buf_done(&node->apply.piece);
     buf_done(&node->membership.received);

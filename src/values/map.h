@@ -30,7 +30,8 @@ enum {
     ETCD_CHANGES_DATABASE,
     ETCD_LEASES_DATABASE,
     ETCD_FACTS_DATABASE,
-    UPLOADS_DATABASE, /* commands/string/uploads.h */
+    UPLOADS_DATABASE,   /* commands/string/uploads.h */
+    ETCD_AUTH_DATABASE, /* etcd/auth.h */
     STORED_DATABASES,
 };
 

@@ -171,8 +171,9 @@ static void on_range(struct etcd_call *call, struct slice request)
 {
     struct range_call *state = call->state;
     struct etcd_summary summary;
+    struct etcd_client client;
     if (etcd_fail(call, etcd_request_check(ETCD_RANGE, request, &summary)) ||
-        etcd_fail(call, etcd_rights_for_request(call, ETCD_RANGE, request))) {
+        etcd_fail(call, etcd_rights_for_request(call, ETCD_RANGE, request, &client))) {
         return;
     }
     etcd_note_keys(call, ETCD_RANGE, request);
@@ -180,8 +181,8 @@ static void on_range(struct etcd_call *call, struct slice request)
     if (call->method->returns_stream && !etcd_range_is_plain(state->range)) {
         etcd_call_finish(call, CALL_UNIMPLEMENTED,
                          "RangeStream neither sorts nor filters by revisions: use Range");
-    } else if (!summary.is_serializable) {
-        etcd_await_present(call, begin_answer);
+    } else if (!summary.is_serializable || !etcd_rights_allow_stale(call->node)) {
+        etcd_await_present_users(call, begin_answer);
     } else {
         begin_answer(call, NULL);
     }

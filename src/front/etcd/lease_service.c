@@ -124,7 +124,7 @@ static void on_time_to_live(struct etcd_call *call, struct slice request)
     state->id = (int64_t)protobuf_number(request, ASKED_ID);
     state->with_keys = protobuf_number(request, ASKED_KEYS) != 0;
     if (!etcd_fail(call, etcd_rights_of_user(call))) {
-        etcd_await_present(call, tell_time_left);
+        etcd_await_present_users(call, tell_time_left);
     }
 }
 
@@ -153,7 +153,7 @@ static void on_leases(struct etcd_call *call, struct slice request)
 {
     (void)request;
     if (!etcd_fail(call, etcd_rights_of_user(call))) {
-        etcd_await_present(call, list_leases);
+        etcd_await_present_users(call, list_leases);
     }
 }
 

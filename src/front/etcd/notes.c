@@ -1,8 +1,10 @@
 #include "front/etcd/notes.h"
 
 #include "base/memory.h"
+#include "base/protobuf.h"
 #include "etcd/calls.h"
 #include "front/activity.h"
+#include "front/etcd/rights.h"
 #include "front/front.h"
 #include "node/node.h"
 
@@ -45,8 +47,9 @@ static bool expect_use(void *context, const struct etcd_use *use)
     return true;
 }
 
-struct etcd_audited *etcd_audit_begin(const struct etcd_call *call, enum etcd_kind kind,
-                                      struct slice request)
+/* The connection has the client's name while records are made: its calls may be of several users.
+ */
+static struct etcd_audited *begin(const struct etcd_call *call, const struct etcd_client *client)
 {
     if (call->node->options.audit == NULL || call->is_over) {
         return NULL;
@@ -57,7 +60,31 @@ struct etcd_audited *etcd_audit_begin(const struct etcd_call *call, enum etcd_ki
     audited->request.id = (uintptr_t)audited;
     audited->command = call->method->path;
     connection_accept(audited->connection, &audited->request);
-    (void)etcd_request_visit(kind, request, expect_use, audited);
+    audited->connection->user = client->room;
+    return audited;
+}
+
+struct etcd_audited *etcd_audit_begin(const struct etcd_call *call,
+                                      const struct etcd_client *client, enum etcd_kind kind,
+                                      struct slice request)
+{
+    struct etcd_audited *audited = begin(call, client);
+    if (audited != NULL) {
+        (void)etcd_request_visit(kind, request, expect_use, audited);
+        audited->connection->user = NULL;
+    }
+    return audited;
+}
+
+struct etcd_audited *etcd_audit_begin_auth(const struct etcd_call *call,
+                                           const struct etcd_client *client, struct slice change)
+{
+    struct etcd_audited *audited = begin(call, client);
+    if (audited != NULL) {
+        audit_expect_user(audited->connection, &audited->request, audited->command,
+                          protobuf_bytes(change, AUTH_CHANGE_NAME));
+        audited->connection->user = NULL;
+    }
     return audited;
 }
 

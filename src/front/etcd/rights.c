@@ -1,29 +1,179 @@
 #include "front/etcd/rights.h"
 
+#include "access/user.h"
+#include "base/protobuf.h"
+#include "front/etcd/auth/token.h"
+#include "front/etcd_logins.h"
+#include "front/front.h"
+#include "io/tls.h"
 #include "node/node.h"
 
-enum etcd_error etcd_rights_of_user(struct etcd_call *call)
+#include <stdio.h>
+
+STATIC_CHECK((int)USER_NAME_SIZE_MAX <= (int)AUTH_NAME_SIZE_MAX, "ACL users fit a token");
+
+static struct acl_rights acl_rights_of(struct kvapp_node *node, struct slice name)
 {
-    return kv_needs_no_password(call->node->machine.kv) ? ETCD_OK : ETCD_ERR_USER_EMPTY;
+    return node->front->etcd_logins->rights_of(node, name);
 }
 
-enum etcd_error etcd_rights_of_root(struct etcd_call *call)
+bool etcd_rights_are_open(struct kvapp_node *node)
 {
-    return etcd_rights_of_user(call);
+    const struct acl_rights rights = acl_rights_of(node, slice_of_string(user_default_name));
+    return rights.is_open && rights.may_use_etcd && rights.may_administer &&
+           auth_facts(user_changes_etcd_auth(node)).enabled == 0;
+}
+
+/* ---- the client ---- */
+
+static void set_name(struct etcd_client *client, const char *name)
+{
+    (void)snprintf(client->room, sizeof client->room, "%s", name);
+    client->name = slice_of_string(client->room);
+}
+
+/* Browsers show their certificates by themselves, so these do not count at the gateway. */
+static const char *certified_name(const struct etcd_call *call)
+{
+    const struct client_connection *connection = call->connection;
+    const bool counts = !call->is_over && connection->stream != NULL &&
+                        connection->protocol == connection->front->grpc;
+    return counts ? io_tls_peer(connection->stream) : "";
+}
+
+static enum etcd_error find_etcd_user(struct etcd_call *call, const struct items *auth,
+                                      struct token_claim *claim, struct etcd_client *client)
+{
+    const bool exists = auth_find(auth, AUTH_USER, client->name, &client->user);
+    if (call->token.size > 0) {
+        client->stamp = claim->stamp = protobuf_number(client->user, AUTH_USER_STAMP);
+        if (!exists || !token_is_valid(call->token, claim)) {
+            return ETCD_ERR_AUTH_TOKEN;
+        }
+    }
+    if (!exists) {
+        return client->name.size == 0 ? ETCD_ERR_USER_EMPTY : etcd_client_refuse(call, client);
+    }
+    client->is_root = auth_has_role(client->user, AUTH_ROOT);
+    client->administers = client->is_root && claim->facts.root_administers;
+    return ETCD_OK;
+}
+
+static enum etcd_error find_acl_user(struct etcd_call *call, struct token_claim *claim,
+                                     struct etcd_client *client)
+{
+    struct acl_rights rights = acl_rights_of(call->node, client->name);
+    claim->stamp = rights.stamp;
+    if (client->name.size == 0 || !rights.is_on ||
+        (call->token.size > 0 && !token_is_valid(call->token, claim))) {
+        set_name(client, user_default_name);
+        rights = acl_rights_of(call->node, client->name);
+        if (!rights.is_open || !rights.may_use_etcd) {
+            return call->token.size > 0 ? ETCD_ERR_AUTH_TOKEN : ETCD_ERR_USER_EMPTY;
+        }
+    }
+    client->is_root = true;
+    client->administers = rights.may_administer;
+    return rights.may_use_etcd ? ETCD_OK : etcd_client_refuse(call, client);
+}
+
+enum etcd_error etcd_client_of(struct etcd_call *call, struct etcd_client *ret_client)
+{
+    const struct items *auth = user_changes_etcd_auth(call->node);
+    struct token_claim claim = {.facts = auth_facts(auth)};
+    *ret_client = (struct etcd_client){.is_of_etcd = claim.facts.enabled != 0};
+    if (call->token.size == 0) {
+        set_name(ret_client, certified_name(call));
+    } else if (!token_read_name(call->token, ret_client->room, &ret_client->name)) {
+        set_name(ret_client, "");
+    }
+    claim.name = ret_client->name;
+    return ret_client->is_of_etcd ? find_etcd_user(call, auth, &claim, ret_client)
+                                  : find_acl_user(call, &claim, ret_client);
+}
+
+enum etcd_error etcd_client_refuse(struct etcd_call *call, const struct etcd_client *client)
+{
+    if (!call->is_over) {
+        call->connection->user = client->room;
+        audit_refusal(call->connection, "command", slice_of_string(call->method->path));
+        call->connection->user = NULL; /* The next call may be that of another user. */
+    }
+    return ETCD_ERR_PERMISSION_DENIED;
+}
+
+void etcd_client_put(const struct etcd_client *client, struct buf *arguments)
+{
+    buf_put_u32(arguments, client->is_of_etcd ? (uint32_t)(8 + client->name.size) : 0);
+    if (client->is_of_etcd) {
+        buf_put_u64(arguments, client->stamp);
+        buf_append_slice(arguments, client->name);
+    }
+}
+
+/* ---- rights ---- */
+
+enum etcd_error etcd_rights_for_request(struct etcd_call *call, enum etcd_kind kind,
+                                        struct slice request, struct etcd_client *ret_client)
+{
+    const enum etcd_error error = etcd_client_of(call, ret_client);
+    return error != ETCD_OK || ret_client->is_root ||
+                   auth_permits_request(user_changes_etcd_auth(call->node), ret_client->user, kind,
+                                        request)
+               ? error
+               : etcd_client_refuse(call, ret_client);
 }
 
 enum etcd_error etcd_rights_to_read(struct etcd_call *call, struct slice key,
                                     struct slice range_end)
 {
-    (void)key;
-    (void)range_end;
-    return etcd_rights_of_user(call);
+    const struct etcd_use use = {.key = key, .range_end = range_end, .reads = true};
+    struct etcd_client client;
+    const enum etcd_error error = etcd_client_of(call, &client);
+    return error != ETCD_OK || client.is_root ||
+                   auth_permits(user_changes_etcd_auth(call->node), client.user, &use)
+               ? error
+               : etcd_client_refuse(call, &client);
 }
 
-enum etcd_error etcd_rights_for_request(struct etcd_call *call, enum etcd_kind kind,
-                                        struct slice request)
+enum etcd_error etcd_rights_of_user(struct etcd_call *call)
 {
-    (void)kind;
-    (void)request;
-    return etcd_rights_of_user(call);
+    struct etcd_client client;
+    return etcd_client_of(call, &client);
+}
+
+enum etcd_error etcd_rights_to_list_members(struct etcd_call *call)
+{
+    const bool is_enabled = auth_facts(user_changes_etcd_auth(call->node)).enabled != 0;
+    return is_enabled ? ETCD_OK : etcd_rights_of_user(call);
+}
+
+enum etcd_error etcd_rights_of_root(struct etcd_call *call)
+{
+    if (!call->node->front->etcd_logins->is_certain(call->node)) {
+        return ETCD_ERR_NO_LEADER;
+    }
+    struct etcd_client client;
+    const enum etcd_error error = etcd_client_of(call, &client);
+    return error != ETCD_OK || client.administers ? error : etcd_client_refuse(call, &client);
+}
+
+/* ---- changes of users ---- */
+
+uint64_t etcd_rights_version(struct kvapp_node *node)
+{
+    return node->front->etcd_logins->digest(node) +
+           auth_facts(user_changes_etcd_auth(node)).revision;
+}
+
+enum etcd_error etcd_rights_since(struct kvapp_node *node, uint64_t version)
+{
+    return version == etcd_rights_version(node) || etcd_rights_are_open(node)
+               ? ETCD_OK
+               : ETCD_ERR_AUTH_OLD_REVISION;
+}
+
+bool etcd_rights_allow_stale(struct kvapp_node *node)
+{
+    return node->core.leader == 0 || node->front->etcd_logins->is_certain(node);
 }

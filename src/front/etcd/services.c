@@ -11,11 +11,17 @@
 enum { PIECE_KEPT = 512 * 1024, STUCK_MS = 1000 };
 
 static const struct etcd_service *const all_services[] = {
-    &etcd_kv_service,          &etcd_lease_service,
-    &etcd_watch_service,       &etcd_lock_service,
-    &etcd_election_service,    &etcd_cluster_service,
-    &etcd_maintenance_service, &etcd_snapshot_service,
-    &etcd_health_service,      NULL,
+    &etcd_kv_service,
+    &etcd_lease_service,
+    &etcd_watch_service,
+    &etcd_lock_service,
+    &etcd_election_service,
+    &etcd_auth_service,
+    &etcd_cluster_service,
+    &etcd_maintenance_service,
+    &etcd_snapshot_service,
+    &etcd_health_service,
+    NULL,
 };
 
 struct etcd_services *etcd_services_new(struct kvapp_node *node)

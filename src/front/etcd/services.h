@@ -39,6 +39,7 @@ struct etcd_lasting {
 bool etcd_lasting_begin(struct etcd_lasting *lasting, struct etcd_call *call);
 void etcd_lasting_end(struct etcd_lasting *lasting);
 
+extern const struct etcd_service etcd_auth_service;
 extern const struct etcd_service etcd_kv_service;
 extern const struct etcd_service etcd_lease_service;
 extern const struct etcd_service etcd_watch_service;

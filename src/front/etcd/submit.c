@@ -24,6 +24,8 @@ struct pending {
     uint64_t deadline_ms; /* Until then, it is sent again if it was not executed. */
     enum kvapp_reads reads;
     bool is_read;
+    bool has_rights; /* They were checked for the users with this version: */
+    uint64_t rights_version;
     uint32_t size;
     uint8_t command[];
 };
@@ -78,12 +80,20 @@ static enum etcd_error error_of(int status)
     }
 }
 
+/* Ends the call if users have changed since its rights were checked. */
+static bool has_old_rights(const struct pending *pending)
+{
+    return pending->has_rights &&
+           etcd_fail(pending->call,
+                     etcd_rights_since(pending->call->node, pending->rights_version));
+}
+
 static void end(struct pending *pending, const struct result *result)
 {
     struct etcd_call *call = pending->call;
     const int status = result->reply.status;
     etcd_audit_end(pending->audited, result);
-    if (call != NULL && !call->is_over) {
+    if (call != NULL && !call->is_over && !(pending->is_read && has_old_rights(pending))) {
         if (status == 0) {
             pending->on_reply(call, &result->reply);
         } else if (!etcd_fail(call, error_of(status))) {
@@ -215,35 +225,60 @@ void etcd_submit(struct etcd_call *call, const struct command *command, etcd_on_
     send_now(call->node, prepare(call->node, call, command, on_reply));
 }
 
-static void submit_checked(struct kvapp_node *node, struct etcd_call *call, enum etcd_kind kind,
-                           struct slice request, const struct etcd_summary *summary,
-                           etcd_on_reply *on_reply)
+static void note_rights(struct pending *pending)
+{
+    pending->has_rights = true;
+    pending->rights_version = etcd_rights_version(pending->call->node);
+}
+
+/* Prepares a call of the state machine. Without a client, nobody checks rights for it. */
+static struct pending *prepare_call(struct kvapp_node *node, struct etcd_call *call,
+                                    const struct etcd_client *client, enum etcd_call_number number,
+                                    struct slice request, etcd_on_reply *on_reply)
 {
     struct buf arguments = {0};
-    const uint64_t random = kind == ETCD_LEASE_GRANT ? io_random(node->io) : 0;
-    const struct command command =
-        etcd_call_make(etcd_call_for(kind, summary), request, random, &arguments);
+    const uint64_t random = number == ETCD_CALL_LEASE_GRANT ? io_random(node->io) : 0;
+    struct command command = etcd_call_make(number, request, random, &arguments);
+    if (client != NULL) {
+        etcd_client_put(client, &arguments);
+        command.arguments = buf_slice(&arguments);
+    }
     struct pending *pending = prepare(node, call, &command, on_reply);
     buf_done(&arguments);
-    if (summary->is_serializable) {
-        pending->reads = KVAPP_READS_STALE;
-    } else if (call != NULL && summary->writes) {
-        pending->audited = etcd_audit_begin(call, kind, request);
+    if (client != NULL) {
+        note_rights(pending);
     }
-    send_now(node, pending);
+    return pending;
 }
 
 bool etcd_submit_request(struct etcd_call *call, enum etcd_kind kind, struct slice request,
                          etcd_on_reply *on_reply)
 {
     struct etcd_summary summary;
+    struct etcd_client client;
     if (etcd_fail(call, etcd_request_check(kind, request, &summary)) ||
-        etcd_fail(call, etcd_rights_for_request(call, kind, request))) {
+        etcd_fail(call, etcd_rights_for_request(call, kind, request, &client))) {
         return false;
     }
     etcd_note_keys(call, kind, request);
-    submit_checked(call->node, call, kind, request, &summary, on_reply);
+    struct pending *pending =
+        prepare_call(call->node, call, &client, etcd_call_for(kind, &summary), request, on_reply);
+    if (summary.is_serializable && etcd_rights_allow_stale(call->node)) {
+        pending->reads = KVAPP_READS_STALE;
+    } else if (summary.writes) {
+        pending->audited = etcd_audit_begin(call, &client, kind, request);
+    }
+    send_now(call->node, pending);
     return !call->is_over;
+}
+
+void etcd_submit_auth(struct etcd_call *call, const struct etcd_client *client, struct slice change,
+                      etcd_on_reply *on_reply)
+{
+    struct pending *pending =
+        prepare_call(call->node, call, client, ETCD_CALL_AUTH, change, on_reply);
+    pending->audited = client == NULL ? NULL : etcd_audit_begin_auth(call, client, change);
+    send_now(call->node, pending);
 }
 
 void etcd_submit_cleanup(struct kvapp_node *node, struct slice txn)
@@ -251,7 +286,8 @@ void etcd_submit_cleanup(struct kvapp_node *node, struct slice txn)
     struct etcd_summary summary;
     if (node->shared.state == NODE_SERVING &&
         etcd_request_check(ETCD_TXN, txn, &summary) == ETCD_OK) {
-        submit_checked(node, NULL, ETCD_TXN, txn, &summary, NULL);
+        send_now(node,
+                 prepare_call(node, NULL, NULL, etcd_call_for(ETCD_TXN, &summary), txn, NULL));
     }
 }
 
@@ -263,10 +299,18 @@ const struct map *etcd_map(const struct kvapp_node *node)
                                                                     : kv_map(node->machine.kv);
 }
 
+static const struct command any_read = {.operation = OPERATION_COUNT};
+
 void etcd_await_present(struct etcd_call *call, etcd_on_reply *on_reply)
 {
-    static const struct command any_read = {.operation = OPERATION_COUNT};
     etcd_submit(call, &any_read, on_reply);
+}
+
+void etcd_await_present_users(struct etcd_call *call, etcd_on_reply *on_reply)
+{
+    struct pending *pending = prepare(call->node, call, &any_read, on_reply);
+    note_rights(pending);
+    send_now(call->node, pending);
 }
 
 void etcd_await_turn(struct etcd_call *call, uint64_t delay_ms, etcd_on_reply *on_reply)
@@ -314,6 +358,8 @@ static void take_later(struct etcd_submitter *submitter, uint64_t now_ms)
             end_with(pending, KV_ERR_NO_LEADER);
         } else if (pending->due_ms > now_ms) {
             put_off(node, pending, pending->due_ms - now_ms);
+        } else if (has_old_rights(pending)) {
+            end_with(pending, KV_ERR_FORBIDDEN);
         } else if (pending->size > 0) {
             send_now(node, pending);
         } else {

@@ -11,6 +11,7 @@
 #include "front/etcd/status.h"
 #include "node/request.h"
 
+struct etcd_client;
 struct map;
 
 struct etcd_submitter {
@@ -40,6 +41,9 @@ void etcd_submit(struct etcd_call *call, const struct command *command, etcd_on_
  * it has ended the call instead. */
 bool etcd_submit_request(struct etcd_call *call, enum etcd_kind kind, struct slice request,
                          etcd_on_reply *on_reply);
+/* Submits an ETCD_CALL_AUTH for a client who is root, or with NULL for the server. */
+void etcd_submit_auth(struct etcd_call *call, const struct etcd_client *client, struct slice change,
+                      etcd_on_reply *on_reply);
 /* Submits a Txn that writes, on behalf of no call. Nobody learns whether it takes effect. */
 void etcd_submit_cleanup(struct kvapp_node *node, struct slice txn);
 /* Decodes the reply to such a request. Returns false if it has ended the call with an error. */
@@ -55,6 +59,9 @@ const struct map *etcd_map(const struct kvapp_node *node);
  * server has applied all that is committed now. The second one waits for a later turn. */
 void etcd_await_present(struct etcd_call *call, etcd_on_reply *on_reply);
 void etcd_await_turn(struct etcd_call *call, uint64_t delay_ms, etcd_on_reply *on_reply);
+
+/* As etcd_await_present, for a call whose rights were just checked: see etcd_rights_since. */
+void etcd_await_present_users(struct etcd_call *call, etcd_on_reply *on_reply);
 
 /* Whether this server has known no leader for three election timeouts. */
 bool etcd_lacks_leader(const struct kvapp_node *node);

@@ -190,6 +190,7 @@ void login_init(struct kvapp_node *node)
 {
     accounts_init(&node->front->redis->accounts, redis_index_of(node));
     node->front->logins = &native_logins;
+    node->front->etcd_logins = &etcd_logins;
     caller_init(&node->front->redis->discovery.caller, node, on_discovered);
     caller_init(&node->front->redis->discovery.leader_caller, node, on_leader_users);
 }
@@ -231,8 +232,7 @@ void login_update(struct kvapp_node *node)
 
 /* ---- passwords ---- */
 
-static void record_login(const struct client_connection *connection, struct slice name,
-                         bool is_right)
+void login_record(const struct client_connection *connection, struct slice name, bool is_right)
 {
     struct buf *record = audit_begin(connection, "login");
     audit_text(record, "name", name);
@@ -251,7 +251,7 @@ bool login_try(struct client_connection *connection, struct slice name, struct s
     }
     /* At the HTTP port each request is a login: Prometheus sends one all the time. */
     if (!connection->front->is_http) {
-        record_login(connection, name, true);
+        login_record(connection, name, true);
     }
     struct account *account = accounts_find(accounts, name);
     /* Nobody has checked a password of `default` while it has none. */
@@ -271,7 +271,7 @@ void login_note_wrong(struct client_connection *connection, struct slice name)
     TRACE(&node->trace, TRACE_WARN,
           "a client at %s sent a wrong user name or password; this address has sent %u lately%s",
           peer, count, login_delay_ms(connection) > 0 ? ", so all logins from there are slow" : "");
-    record_login(connection, name, false);
+    login_record(connection, name, false);
 }
 
 uint64_t login_delay_ms(const struct client_connection *connection)

@@ -42,6 +42,9 @@ bool login_is_missing(const struct client_connection *connection);
 /* Makes the connection that of the user, and returns whether the password is right. */
 bool login_try(struct client_connection *connection, struct slice name, struct slice password);
 
+/* Records a login for the audit. */
+void login_record(const struct client_connection *connection, struct slice name, bool is_right);
+
 /* Counts, logs and records a login that was refused. */
 void login_note_wrong(struct client_connection *connection, struct slice name);
 
@@ -61,5 +64,9 @@ void login_check_waiting(struct client_connection *connection);
 /* ---- login_native.c ---- */
 
 extern const struct native_logins native_logins;
+
+/* ---- login_etcd.c ---- */
+
+extern const struct etcd_logins etcd_logins;
 
 #endif

@@ -2,6 +2,7 @@
 
 #include "base/mutation.h"
 #include "commands/users.h"
+#include "etcd/auth.h"
 #include "node/node.h"
 
 static void tell_leader(struct kvapp_node *node, uint64_t index)
@@ -15,10 +16,40 @@ static void tell_leader(struct kvapp_node *node, uint64_t index)
     }
 }
 
+void user_changes_done(struct user_changes *changes)
+{
+    struct elements_garbage garbage = {0};
+    size_t nodes = SIZE_MAX;
+    elements_drop(changes->etcd_auth.elements.root, &garbage);
+    (void)elements_free_step(&garbage, &nodes);
+}
+
+/* Returns whether etcd's users have changed. */
+static bool copy_etcd_auth(struct kvapp_node *node)
+{
+    struct user_changes *changes = &node->user_changes;
+    const struct map *map =
+        node->machine.kv == NULL || node->load.has_dropped_state ? NULL : kv_map(node->machine.kv);
+    if (map == NULL || auth_digest(map) == changes->etcd_digest) {
+        return false;
+    }
+    user_changes_done(changes);
+    changes->etcd_auth = *auth_items(map);
+    changes->etcd_digest = auth_digest(map);
+    elements_share(changes->etcd_auth.elements.root);
+    return true;
+}
+
+const struct items *user_changes_etcd_auth(struct kvapp_node *node)
+{
+    (void)copy_etcd_auth(node);
+    return &node->user_changes.etcd_auth;
+}
+
 bool user_changes_applied(struct kvapp_node *node, uint64_t index)
 {
     const uint64_t digest = users_digest(kv_map(node->machine.kv));
-    if (digest == node->user_changes.digest) {
+    if (!copy_etcd_auth(node) && digest == node->user_changes.digest) {
         return false;
     }
     node->user_changes.digest = digest;
@@ -57,6 +88,7 @@ static bool answers(const struct kvapp_node *node, uint64_t id)
 void user_changes_step(struct kvapp_node *node)
 {
     struct user_changes *changes = &node->user_changes;
+    (void)copy_etcd_auth(node); /* A snapshot may have brought others. */
     if (list_empty(&changes->held.all)) {
         return;
     }

@@ -8,16 +8,20 @@
  *
  * The leader waits for a second at most, and not for servers that it does not hear. Such a server
  * still has the old users, but cannot use them for keys: its reads wait for the change, and the
- * leader refuses its writes (user_changes_are_known).
+ * leader refuses its writes (user_changes_are_known). Changes of etcd's users are held in the same
+ * way.
  */
 #ifndef NODE_WAITS_USER_CHANGES_H
 #define NODE_WAITS_USER_CHANGES_H
 
 #include "base/limits.h"
 #include "node/waits/held_replies.h"
+#include "tree/items.h"
 
 struct user_changes {
-    uint64_t digest; /* users_digest after the last applied entry */
+    uint64_t digest;        /* users_digest after the last applied entry */
+    struct items etcd_auth; /* a frozen copy of etcd's users */
+    uint64_t etcd_digest;   /* their auth_digest */
     struct held_replies held;
     /* Leader: the newest change that each follower has applied. */
     struct {
@@ -25,6 +29,12 @@ struct user_changes {
         uint64_t index;
     } followers[MEMBERS_MAX];
 };
+
+void user_changes_done(struct user_changes *changes);
+
+/* Returns etcd's users (etcd/auth.h), also while an entry has paused or a snapshot is loaded. They
+ * are valid until the next entry is applied. */
+const struct items *user_changes_etcd_auth(struct kvapp_node *node);
 
 /* Call it after each entry. Returns whether the entry has changed a user. */
 bool user_changes_applied(struct kvapp_node *node, uint64_t index);

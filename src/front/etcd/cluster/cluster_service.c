@@ -147,11 +147,11 @@ static void proceed(struct etcd_call *call, const struct reply *reply)
 
 static void on_list(struct etcd_call *call, struct slice request)
 {
-    if (etcd_fail(call, etcd_rights_of_user(call))) {
+    if (etcd_fail(call, etcd_rights_to_list_members(call))) {
         return;
     }
     if (protobuf_number(request, LIST_LINEARIZABLE) != 0) {
-        etcd_await_present(call, proceed);
+        etcd_await_present_users(call, proceed);
     } else {
         proceed(call, NULL);
     }
@@ -192,7 +192,7 @@ static void begin_change(struct etcd_call *call, struct slice request,
     if (urls != 0 && !take_address(request, urls, state->edit.address)) {
         (void)etcd_fail(call, ETCD_ERR_MEMBER_BAD_URLS);
     } else {
-        etcd_await_present(call, proceed);
+        etcd_await_present_users(call, proceed);
     }
 }
 

@@ -215,7 +215,7 @@ static void on_move_leader(struct etcd_call *call, struct slice request)
 {
     *(uint64_t *)call->state = protobuf_number(request, MOVE_TARGET);
     if (!etcd_fail(call, etcd_rights_of_root(call))) {
-        etcd_await_present(call, move_leader);
+        etcd_await_present_users(call, move_leader);
     }
 }
 

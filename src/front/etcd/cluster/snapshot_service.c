@@ -148,7 +148,7 @@ static void on_request(struct etcd_call *call, struct slice request)
         memory_exhausted("the state of SHA-256");
     }
     io_timer_init(&state->idle, on_idle);
-    etcd_await_present(call, take_snapshot);
+    etcd_await_present_users(call, take_snapshot);
 }
 
 static void on_free(struct etcd_call *call)

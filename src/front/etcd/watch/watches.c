@@ -1,6 +1,7 @@
 #include "front/etcd/watch/watches.h"
 
 #include "base/memory.h"
+#include "front/etcd/rights.h"
 #include "front/etcd/watch/stream.h"
 #include "node/node.h"
 
@@ -113,6 +114,29 @@ static void notify_progress(struct etcd_watches *watches)
     }
 }
 
+/* Ends each stream with a watch that its client may not have any more. After this status, clients
+ * log in again and create their watches anew, so they keep those that are allowed. */
+static void check_rights(struct etcd_watches *watches)
+{
+    const uint64_t version = etcd_rights_version(watches->node);
+    if (version == watches->rights_version) {
+        return;
+    }
+    watches->rights_version = version;
+    for (struct list *at = watches->streams.next; at != &watches->streams; at = at->next) {
+        const struct watch_stream *stream = CONTAINER_OF(at, struct watch_stream, link);
+        struct etcd_call *call = stream->lasting.call;
+        for (struct list *one = stream->all.next; one != &stream->all && !call->is_over;
+             one = one->next) {
+            const struct indexed_range *range = &CONTAINER_OF(one, struct watch, link)->range;
+            const enum etcd_error error = etcd_rights_to_read(call, range->key, range->end);
+            if (error != ETCD_OK) {
+                etcd_call_finish(call, CALL_UNAVAILABLE, etcd_error_text(error));
+            }
+        }
+    }
+}
+
 void etcd_watches_step(struct etcd_watches *watches)
 {
     struct kvapp_node *node = watches->node;
@@ -121,6 +145,7 @@ void etcd_watches_step(struct etcd_watches *watches)
     if (map == NULL) {
         return;
     }
+    check_rights(watches);
     const bool is_told = tell_changes(watches, map);
     struct list ready;
     list_init(&ready);

@@ -1,0 +1,390 @@
+/*
+ * The service Auth. Changes are calls of the state machine (etcd/auth.h), which get the hash of a
+ * password and never the password. Logins and questions wait until this server has caught up.
+ */
+#include "access/user.h"
+#include "base/protobuf.h"
+#include "etcd/keyspace.h"
+#include "front/etcd/auth/token.h"
+#include "front/etcd/rights.h"
+#include "front/etcd/services.h"
+#include "front/etcd_logins.h"
+#include "front/front.h"
+#include "node/node.h"
+
+/* the fields of requests and responses */
+enum { ASKED_NAME = 1, ASKED_ARGUMENT };
+enum { ADD_OPTIONS = 3, ADD_HASHED_PASSWORD, OPTIONS_NO_PASSWORD = 1, CHANGE_HASHED_PASSWORD = 3 };
+enum { STATUS_ENABLED = 2, STATUS_REVISION, LOGIN_TOKEN = 2 };
+
+enum { LOGIN_SIZE_MAX = 16 * 1024 }; /* bytes that the server keeps for a stranger */
+
+/* ---- changes ---- */
+
+/* `client` is NULL for a change that the server makes by itself. */
+static void submit(struct etcd_call *call, const struct etcd_client *client,
+                   enum auth_operation operation, struct slice name, struct slice argument,
+                   etcd_on_reply *on_reply)
+{
+    struct buf bytes = {0};
+    protobuf_put_number(&bytes, AUTH_CHANGE_OPERATION, operation);
+    protobuf_put_bytes(&bytes, AUTH_CHANGE_NAME, name);
+    protobuf_put_bytes(&bytes, AUTH_CHANGE_ARGUMENT, argument);
+    protobuf_put_number(&bytes, AUTH_CHANGE_ADMINISTERS, client != NULL && client->administers);
+    protobuf_put_head(&bytes, AUTH_CHANGE_SECRET, AUTH_SECRET_SIZE);
+    for (size_t i = 0; i < AUTH_SECRET_SIZE / sizeof(uint64_t); i++) {
+        buf_put_u64(&bytes, io_random(call->node->io));
+    }
+    if (!etcd_fail(call,
+                   bytes.size > ETCD_REQUEST_SIZE_MAX ? ETCD_ERR_REQUEST_TOO_LARGE : ETCD_OK)) {
+        etcd_submit_auth(call, client, buf_slice(&bytes), on_reply);
+    }
+    buf_done(&bytes);
+}
+
+static void change_with(struct etcd_call *call, enum auth_operation operation, struct slice request,
+                        struct slice argument)
+{
+    struct etcd_client client;
+    if (!etcd_fail(call, etcd_client_of(call, &client)) &&
+        !etcd_fail(call, client.is_root ? ETCD_OK : etcd_client_refuse(call, &client))) {
+        submit(call, &client, operation, protobuf_bytes(request, ASKED_NAME), argument,
+               etcd_pass_reply);
+    }
+}
+
+/* For a request that has at most a name and one argument. */
+static void change(struct etcd_call *call, enum auth_operation operation, struct slice request)
+{
+    change_with(call, operation, request, protobuf_bytes(request, ASKED_ARGUMENT));
+}
+
+static void on_enable(struct etcd_call *call, struct slice request)
+{
+    change(call, AUTH_ENABLE, request);
+}
+
+static void on_disable(struct etcd_call *call, struct slice request)
+{
+    change(call, AUTH_DISABLE, request);
+}
+
+static void on_user_delete(struct etcd_call *call, struct slice request)
+{
+    change(call, AUTH_USER_DELETE, request);
+}
+
+static void on_grant_role(struct etcd_call *call, struct slice request)
+{
+    change(call, AUTH_USER_GRANT_ROLE, request);
+}
+
+static void on_revoke_role(struct etcd_call *call, struct slice request)
+{
+    change(call, AUTH_USER_REVOKE_ROLE, request);
+}
+
+static void on_role_add(struct etcd_call *call, struct slice request)
+{
+    change(call, AUTH_ROLE_ADD, request);
+}
+
+static void on_role_delete(struct etcd_call *call, struct slice request)
+{
+    change(call, AUTH_ROLE_DELETE, request);
+}
+
+static void change_password(struct etcd_call *call, enum auth_operation operation,
+                            struct slice request, uint32_t hashed_field)
+{
+    char hash[PASSWORD_HASH_SIZE + 1];
+    if (protobuf_bytes(request, hashed_field).size > 0) {
+        etcd_call_finish(
+            call, CALL_UNIMPLEMENTED,
+            "kvapp does not check bcrypt: send `password` instead of `hashedPassword`");
+        return;
+    }
+    password_hash(protobuf_bytes(request, ASKED_ARGUMENT), hash);
+    change_with(call, operation, request, slice_of_string(hash));
+}
+
+static void on_user_add(struct etcd_call *call, struct slice request)
+{
+    if (protobuf_number(protobuf_bytes(request, ADD_OPTIONS), OPTIONS_NO_PASSWORD) != 0) {
+        change_with(call, AUTH_USER_ADD, request, slice_of(NULL, 0));
+    } else {
+        change_password(call, AUTH_USER_ADD, request, ADD_HASHED_PASSWORD);
+    }
+}
+
+static void on_change_password(struct etcd_call *call, struct slice request)
+{
+    change_password(call, AUTH_USER_CHANGE_PASSWORD, request, CHANGE_HASHED_PASSWORD);
+}
+
+static void on_grant_permission(struct etcd_call *call, struct slice request)
+{
+    const struct slice permission = protobuf_bytes(request, ASKED_ARGUMENT);
+    if (!etcd_fail(call, permission.size == 0 ? ETCD_ERR_PERMISSION_NOT_GIVEN : ETCD_OK)) {
+        change_with(call, AUTH_ROLE_GRANT_PERMISSION, request, permission);
+    }
+}
+
+/* The request has its key and end where a Permission has them. */
+static void on_revoke_permission(struct etcd_call *call, struct slice request)
+{
+    change_with(call, AUTH_ROLE_REVOKE_PERMISSION, request, request);
+}
+
+/* ---- questions ---- */
+
+/* Appends the fields of the response, or returns an error. */
+typedef enum etcd_error answer_function(struct etcd_call *call, const struct items *auth,
+                                        struct slice name, struct buf *fields);
+
+struct question {
+    struct buf request;
+    answer_function *answer;
+};
+
+static struct slice asked(const struct etcd_call *call, uint32_t field)
+{
+    return protobuf_bytes(buf_slice(&((const struct question *)call->state)->request), field);
+}
+
+static void respond(struct etcd_call *call, const struct reply *reply)
+{
+    const struct question *question = call->state;
+    const struct map *map = etcd_map(call->node);
+    struct buf fields = {0};
+    (void)reply;
+    if (!etcd_fail(call,
+                   question->answer(call, auth_items(map), asked(call, ASKED_NAME), &fields))) {
+        etcd_respond(call, etcd_revision(map), buf_slice(&fields));
+    }
+    buf_done(&fields);
+}
+
+static void ask(struct etcd_call *call, struct slice request, answer_function *answer,
+                etcd_on_reply *when_present)
+{
+    struct question *question = call->state;
+    if (!etcd_fail(call, request.size > LOGIN_SIZE_MAX ? ETCD_ERR_REQUEST_TOO_LARGE : ETCD_OK)) {
+        buf_append_slice(&question->request, request);
+        question->answer = answer;
+        etcd_await_present(call, when_present);
+    }
+}
+
+static void free_question(struct etcd_call *call)
+{
+    buf_done(&((struct question *)call->state)->request);
+}
+
+static enum etcd_error status(struct etcd_call *call, const struct items *auth, struct slice name,
+                              struct buf *fields)
+{
+    (void)call;
+    (void)name;
+    protobuf_put_number(fields, STATUS_ENABLED, auth_facts(auth).enabled != 0);
+    protobuf_put_number(fields, STATUS_REVISION, auth_facts(auth).revision);
+    return ETCD_OK;
+}
+
+/* Root may see everything, and other users themselves and their roles. No name asks for all. */
+static enum etcd_error may_see(struct etcd_call *call, enum auth_kind kind, struct slice name)
+{
+    struct etcd_client client;
+    const enum etcd_error error = etcd_client_of(call, &client);
+    if (error != ETCD_OK || client.is_root) {
+        return error;
+    }
+    const bool is_own =
+        kind == AUTH_USER ? slice_equal(client.name, name) : auth_has_role(client.user, name);
+    return is_own ? ETCD_OK : etcd_client_refuse(call, &client);
+}
+
+static enum etcd_error list(struct etcd_call *call, const struct items *auth, enum auth_kind kind,
+                            struct buf *fields)
+{
+    const enum etcd_error error = may_see(call, kind, slice_of(NULL, 0));
+    if (error == ETCD_OK) {
+        auth_put_names(auth, kind, fields);
+    }
+    return error;
+}
+
+static enum etcd_error user_list(struct etcd_call *call, const struct items *auth,
+                                 struct slice name, struct buf *fields)
+{
+    (void)name;
+    return list(call, auth, AUTH_USER, fields);
+}
+
+static enum etcd_error role_list(struct etcd_call *call, const struct items *auth,
+                                 struct slice name, struct buf *fields)
+{
+    (void)name;
+    return list(call, auth, AUTH_ROLE, fields);
+}
+
+static enum etcd_error user_get(struct etcd_call *call, const struct items *auth, struct slice name,
+                                struct buf *fields)
+{
+    struct slice user;
+    const enum etcd_error error = may_see(call, AUTH_USER, name);
+    if (error != ETCD_OK || !auth_find(auth, AUTH_USER, name, &user)) {
+        return error != ETCD_OK ? error : ETCD_ERR_USER_NOT_FOUND;
+    }
+    struct reader reader = reader_of(user);
+    for (struct protobuf_field field; protobuf_next(&reader, &field);) {
+        if (field.number == AUTH_LISTED) {
+            protobuf_put_message(fields, AUTH_LISTED, field.bytes);
+        }
+    }
+    return ETCD_OK;
+}
+
+static enum etcd_error role_get(struct etcd_call *call, const struct items *auth, struct slice name,
+                                struct buf *fields)
+{
+    struct slice role;
+    const enum etcd_error error = may_see(call, AUTH_ROLE, name);
+    if (error != ETCD_OK || !auth_find(auth, AUTH_ROLE, name, &role)) {
+        return error != ETCD_OK ? error : ETCD_ERR_ROLE_NOT_FOUND;
+    }
+    if (slice_equal(name, AUTH_ROOT)) {
+        const size_t begin = protobuf_begin(fields, AUTH_LISTED);
+        protobuf_put_number(fields, PERMISSION_TYPE, PERMITS_BOTH);
+        protobuf_put_bytes(fields, PERMISSION_RANGE_END, slice_of("", 1));
+        protobuf_end(fields, begin);
+    } else {
+        buf_append_slice(fields, role);
+    }
+    return ETCD_OK;
+}
+
+static void on_status(struct etcd_call *call, struct slice request)
+{
+    ask(call, request, status, respond);
+}
+
+static void on_user_get(struct etcd_call *call, struct slice request)
+{
+    ask(call, request, user_get, respond);
+}
+
+static void on_user_list(struct etcd_call *call, struct slice request)
+{
+    ask(call, request, user_list, respond);
+}
+
+static void on_role_get(struct etcd_call *call, struct slice request)
+{
+    ask(call, request, role_get, respond);
+}
+
+static void on_role_list(struct etcd_call *call, struct slice request)
+{
+    ask(call, request, role_list, respond);
+}
+
+/* ---- Authenticate ---- */
+
+static enum etcd_error log_in(struct etcd_call *call, const struct items *auth, struct slice name,
+                              struct buf *fields)
+{
+    const struct etcd_logins *logins = call->node->front->etcd_logins;
+    const struct slice password = asked(call, ASKED_ARGUMENT);
+    struct token_claim claim = {.facts = auth_facts(auth), .name = name};
+    bool is_right;
+    if (claim.facts.enabled != 0) {
+        char hash[PASSWORD_HASH_SIZE + 1];
+        struct slice user = {0};
+        password_hash(password, hash);
+        (void)auth_find(auth, AUTH_USER, name, &user);
+        is_right = token_is_same(slice_of_string(hash), protobuf_bytes(user, AUTH_USER_HASH));
+        claim.stamp = protobuf_number(user, AUTH_USER_STAMP);
+    } else {
+        is_right = logins->accepts(call->node, name, password);
+        claim.stamp = logins->rights_of(call->node, name).stamp;
+    }
+    logins->note_login(call->connection, name, is_right);
+    if (!is_right) {
+        return ETCD_ERR_AUTH_FAILED;
+    }
+    const size_t begin = protobuf_begin(fields, LOGIN_TOKEN);
+    token_put(&claim, fields);
+    protobuf_end(fields, begin);
+    return ETCD_OK;
+}
+
+static void begin_login(struct etcd_call *call, const struct reply *reply);
+
+static void on_secret_set(struct etcd_call *call, const struct reply *reply)
+{
+    struct etcd_reply decoded;
+    if (etcd_take_reply(call, reply, &decoded)) {
+        etcd_await_present(call, begin_login);
+    }
+}
+
+/* After wrong passwords, the logins of a connection wait one after the other, however many calls it
+ * has open. */
+static void begin_login(struct etcd_call *call, const struct reply *reply)
+{
+    struct client_connection *connection = call->connection;
+    if (etcd_fail(call, etcd_rights_are_open(call->node) ? ETCD_ERR_AUTH_NOT_ENABLED : ETCD_OK)) {
+        return;
+    }
+    if (auth_facts(auth_items(etcd_map(call->node))).secret.size == 0) {
+        submit(call, NULL, AUTH_SET_SECRET, slice_of(NULL, 0), slice_of(NULL, 0), on_secret_set);
+        return;
+    }
+    const uint64_t now_ms = shared_now_ms(&call->node->shared);
+    const uint64_t delay_ms = call->node->front->etcd_logins->delay_ms(connection);
+    if (delay_ms == 0) {
+        respond(call, reply);
+        return;
+    }
+    uint64_t *due_ms = &connection->login_due_ms;
+    *due_ms = (*due_ms > now_ms ? *due_ms : now_ms) + delay_ms;
+    etcd_await_turn(call, *due_ms - now_ms, respond);
+}
+
+static void on_authenticate(struct etcd_call *call, struct slice request)
+{
+    ask(call, request, log_in, begin_login);
+}
+
+#define CHANGE(name, function)                                                                     \
+    {                                                                                              \
+        .path = "/etcdserverpb.Auth/" name, .on_message = (function)                               \
+    }
+#define QUESTION(name, function)                                                                   \
+    {                                                                                              \
+        .path = "/etcdserverpb.Auth/" name, .state_size = sizeof(struct question),                 \
+        .on_message = (function), .on_free = free_question                                         \
+    }
+
+static const struct etcd_method methods[] = {
+    QUESTION("Authenticate", on_authenticate),
+    QUESTION("AuthStatus", on_status),
+    QUESTION("UserGet", on_user_get),
+    QUESTION("UserList", on_user_list),
+    QUESTION("RoleGet", on_role_get),
+    QUESTION("RoleList", on_role_list),
+    CHANGE("AuthEnable", on_enable),
+    CHANGE("AuthDisable", on_disable),
+    CHANGE("UserAdd", on_user_add),
+    CHANGE("UserDelete", on_user_delete),
+    CHANGE("UserChangePassword", on_change_password),
+    CHANGE("UserGrantRole", on_grant_role),
+    CHANGE("UserRevokeRole", on_revoke_role),
+    CHANGE("RoleAdd", on_role_add),
+    CHANGE("RoleDelete", on_role_delete),
+    CHANGE("RoleGrantPermission", on_grant_permission),
+    CHANGE("RoleRevokePermission", on_revoke_permission),
+};
+
+const struct etcd_service etcd_auth_service = {methods, sizeof methods / sizeof methods[0]};
