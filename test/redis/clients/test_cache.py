@@ -77,6 +77,22 @@ def a_full_cache_takes_all_writes_and_is_healthy(env):
 
 
 @case(timeout=60)
+def a_large_write_gets_room_and_the_stream_of_changes_stays(env):
+    cluster, _ = make_cache(env, "allkeys-random")
+    address = cluster.followers()[0].client_address
+    large = os.urandom(ROOM // 4)
+    resp.ask(address, "CONFIG", "SET", "changes-stream", "changes")
+    fill(address, "key", KEYS * 2 // 3)
+    with resp.Connection(address, timeout=30) as connection:
+        expect_equal(connection.ask("SET", "large", large), b"OK")
+        connection.ask("CONFIG", "SET", "maxmemory", 1)
+        wait_until(lambda: connection.ask("DBSIZE") == 1, 20, "all other keys are evicted")
+        events = [fields for _, fields in connection.ask("XRANGE", "changes", "-", "+")]
+    expect_equal(sum(b"evicted" in fields for fields in events),
+                 sum(b"set" in fields for fields in events), "evictions in the stream")
+
+
+@case(timeout=60)
 def a_lower_limit_evicts_without_a_write_and_survives_restarts(env):
     cluster, limit = make_cache(env, "allkeys-random")
     address = cluster.client_addresses[0]
