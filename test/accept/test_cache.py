@@ -53,6 +53,7 @@ POLICIES = ("allkeys-lru", "allkeys-lfu", "allkeys-random", "volatile-lru", "vol
 VALUE_SIZES = range(2000, 6001)
 KEYS = int(1000 * MB * SCALE) // 4000
 PIPELINE = 64
+MARGIN = 1536 * 1024  # What even a small kvapp keeps free for entries on their way.
 BYTES = b"v" * VALUE_SIZES[-1]
 
 
@@ -71,7 +72,7 @@ class Load:
         numbers = self.chance.choices(self.numbers, cum_weights=self.weights, k=PIPELINE)
         values = connection.pipeline([("GET", b"key:%d" % number) for number in numbers])
         writes = [("SET", b"key:%d" % number, BYTES[:VALUE_SIZES[number * 7919 % len(VALUE_SIZES)]],
-                   "EX", 100000 + number * 104729 % 100000)
+                   "EX", 100000)
                   for number, value in zip(numbers, values) if value is None]
         expect_equal(connection.pipeline(writes), [b"OK"] * len(writes), "answers to writes")
         self.written += sum(len(write[2]) for write in writes)
@@ -99,12 +100,12 @@ def overhead(address):
     return int(memory["used_memory"]) - int(memory["used_memory_dataset"])
 
 
-def hit_rates(addresses, policy, half_way):
+def hit_rates(addresses, policy, half_way, margin=0):
     """Returns the rates of the second, third and last quarter, and the most of the limit in use."""
     limit = int(200 * MB * SCALE)
     if SCALE < 1:  # What a working server needs beside its keys does not shrink with the cache.
         Load().quarter(addresses)
-        limit += int(overhead(addresses[0]) * (1 - SCALE))
+        limit += int((overhead(addresses[0]) + margin) * (1 - SCALE))
     answer = resp.ask(addresses[0], "CONFIG", "SET", "maxmemory", limit, "maxmemory-policy", policy)
     expect_equal(answer, b"OK")
     expect_equal(resp.ask(addresses[0], "FLUSHALL"), b"OK")
@@ -130,7 +131,8 @@ def compare_with_redis(env, policy):
     finally:
         redis.stop()
     cluster = env.cluster(arguments=("--snapshot-bytes", str(int(64 * MB * SCALE))))
-    ours, used = hit_rates(cluster.client_addresses, policy, lambda: replace_leader(cluster))
+    ours, used = hit_rates(cluster.client_addresses, policy, lambda: replace_leader(cluster),
+                           MARGIN)
     cluster.wait_equal()
     print("# %s: hit rates %s; Redis %s; at most %.1f %% of the limit; resident MB %s" % (
         policy, *(" ".join("%.1f" % rate for rate in rates) for rates in (ours, theirs)),

@@ -9,8 +9,9 @@
 #include <stdlib.h>
 
 enum {
-    HEADROOM_PARTS = 16,
-    MARGIN_PARTS = 50, /* for what other members have taken since they last told the leader */
+    SNAPSHOT_PARTS = 24,
+    MARGIN_PARTS = 50,
+    MARGIN_MIN = 1536 * 1024, /* a few appends; in a tiny cache an eighth of it */
     /* Each search frees this part more than is needed, so that not every write causes one. */
     AHEAD_PARTS = 500,
     COMMANDS_SIZE_MAX = 128 * 1024,
@@ -36,15 +37,21 @@ static uint64_t state_max(const struct kvapp_node *node)
     return node->memory.nearest.memory.state_max;
 }
 
+/* Returns the room for what other members have taken since they last told the leader. */
+static uint64_t margin(const struct kvapp_node *node)
+{
+    const uint64_t least = state_max(node) / 8 < MARGIN_MIN ? state_max(node) / 8 : MARGIN_MIN;
+    return state_max(node) / MARGIN_PARTS > least ? state_max(node) / MARGIN_PARTS : least;
+}
+
 static uint64_t size_to_keep(const struct kvapp_node *node)
 {
-    return state_max(node) - state_max(node) / HEADROOM_PARTS;
+    return state_max(node) - margin(node) - state_max(node) / SNAPSHOT_PARTS;
 }
 
 static uint64_t size_to_wait(const struct kvapp_node *node)
 {
-    const uint64_t margin = node->eviction.found_nothing ? 0 : state_max(node) / MARGIN_PARTS;
-    return minus(node->memory.room, margin);
+    return minus(node->memory.room, node->eviction.found_nothing ? 0 : margin(node));
 }
 
 static bool is_held(const struct kvapp_node *node)
@@ -56,7 +63,7 @@ static bool is_held(const struct kvapp_node *node)
  * But a limit of the system cannot spare what a snapshot would hold of them. */
 static bool is_shrinking(const struct kvapp_node *node)
 {
-    return kv_memory(node->machine.kv) >= state_max(node) - state_max(node) / MARGIN_PARTS &&
+    return kv_memory(node->machine.kv) >= state_max(node) - margin(node) &&
            (!is_held(node) || node->memory.nearest.memory.kind == PEER_MEMORY_OPTION);
 }
 
@@ -127,7 +134,7 @@ static void search(struct kvapp_node *node)
 {
     struct eviction *eviction = &node->eviction;
     const uint64_t size = size_now(node);
-    const uint64_t size_beside_snapshot = minus(size_to_wait(node), state_max(node) / MARGIN_PARTS);
+    const uint64_t size_beside_snapshot = minus(size_to_wait(node), margin(node));
     if (size > size_to_keep(node)) {
         eviction->searched_index = eviction->seen_index;
         eviction->found_nothing = !choose(node, size - size_to_keep(node), 0);
