@@ -104,6 +104,8 @@ def hit_rates(addresses, policy, half_way, margin=0):
     """Returns the rates of the second, third and last quarter, and the most of the limit in use."""
     limit = int(200 * MB * SCALE)
     if SCALE < 1:  # What a working server needs beside its keys does not shrink with the cache.
+        resp.ask(addresses[0], "CONFIG", "SET", "maxmemory", limit + 16 * MB, "maxmemory-policy",
+                 policy)
         Load().quarter(addresses)
         limit += int((overhead(addresses[0]) + margin) * (1 - SCALE))
     answer = resp.ask(addresses[0], "CONFIG", "SET", "maxmemory", limit, "maxmemory-policy", policy)
