@@ -11,7 +11,7 @@
 enum {
     SNAPSHOT_PARTS = 24,
     MARGIN_PARTS = 50,
-    MARGIN_MIN = 1536 * 1024, /* a few appends; in a tiny cache an eighth of it */
+    MARGIN_MIN = 1536 * 1024, /* a few appends, but at most an eighth of the cache */
     /* Each search frees this part more than is needed, so that not every write causes one. */
     AHEAD_PARTS = 500,
     COMMANDS_SIZE_MAX = 128 * 1024,
@@ -54,13 +54,15 @@ static uint64_t size_to_wait(const struct kvapp_node *node)
     return minus(node->memory.room, node->eviction.found_nothing ? 0 : margin(node));
 }
 
+/* Whether some member still holds deleted keys in memory, as during a snapshot. */
 static bool is_held(const struct kvapp_node *node)
 {
     return node->memory.room < state_max(node);
 }
 
-/* After the limit was lowered, evicting may take minutes. Writes go on meanwhile, at half its pace.
- * But a limit of the system cannot spare what a snapshot would hold of them. */
+/* After the limit was lowered, evicting may take minutes. Meanwhile clients may write half as many
+ * bytes as are evicted. They may not while a snapshot holds evicted keys and the limit is one of
+ * the system, since the process would then exceed that limit. */
 static bool is_shrinking(const struct kvapp_node *node)
 {
     return kv_memory(node->machine.kv) >= state_max(node) - margin(node) &&
