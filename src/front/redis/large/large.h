@@ -89,8 +89,9 @@ void large_value_taken(struct client_connection *connection, const struct resp_r
 /* Whether the command that was made for the batch is too large to be sent as it is. */
 bool large_command_needs_upload(const struct client_connection *connection);
 
-/* Returns what stands for that command once it is uploaded. Before, it begins the upload and
- * returns nothing; the batch is then submitted again, or answered with an error. */
+/* The first call begins to upload that command, and returns an empty slice. If the upload fails,
+ * the batch is answered with an error. Otherwise it is submitted again, and the next call returns
+ * what is sent in place of the command. */
 struct slice large_command_upload(struct client_connection *connection);
 
 #endif

@@ -10,8 +10,8 @@
 enum {
     /* A request that is held as a whole is in several buffers at once. */
     HELD_COPIES = 8,
-    /* Parts of this size fit into what a server with little memory may queue, beside other writes.
-     */
+    /* A server with little memory may queue only few bytes. A part takes this fraction of them, so
+     * that other writes have room. */
     PARTS_PER_SHARE = 4,
 };
 
@@ -73,7 +73,7 @@ static bool is_retry_due(struct client_connection *connection)
 }
 
 /* Whether another attempt may succeed. It does no harm if the store has got the part already. */
-static bool is_passing(int status)
+static bool is_temporary(int status)
 {
     return status == KV_ERR_NOT_LEADER || status == KV_ERR_NO_LEADER || status == KV_ERR_BUSY ||
            status == KV_ERR_OUTCOME_UNKNOWN || status == KV_ERR_TIMEOUT;
@@ -94,7 +94,7 @@ static void on_result(struct client_connection *connection, const struct request
     }
     if (node->shared.state != NODE_SERVING) {
         connection_abort(connection);
-    } else if (!is_passing(result->reply.status)) {
+    } else if (!is_temporary(result->reply.status)) {
         uploads->on_done(connection, result);
     } else if (uploads->retry_ms != 0 && now_ms >= uploads->deadline_ms) {
         uploads->on_done(connection, &no_leader);
