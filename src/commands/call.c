@@ -361,8 +361,10 @@ int call_check(const struct command *call, bool is_large)
     if (count == 0) {
         return KV_ERR_MALFORMED;
     }
+    /* A call has a value only to refer to an upload. Older servers would not execute it. */
+    const bool is_uploaded = (call->options & OPTION_UPLOADED) != 0;
     if (!command_row_fits_arity(row, count) ||
-        ((call->options & OPTION_UPLOADED) != 0 && row->value_at == 0)) {
+        (is_uploaded ? row->value_at == 0 : call->value.size > 0)) {
         return KV_ERR_INVALID;
     }
     if (etcd_is_call(call)) {

@@ -333,6 +333,12 @@ static int check_alone(const struct operation_row *row, const struct command *co
     return err == 0 ? command_check_session(command) : err;
 }
 
+/* A batch must not have these, since no budget limits their work. */
+static bool changes_uploads(const struct command *command)
+{
+    return command->operation == OPERATION_PART || command->operation == OPERATION_DROP_PARTS;
+}
+
 static int check_commands(const struct command *batch, bool is_large)
 {
     bool may_write = batch->operation == OPERATION_BATCH;
@@ -347,7 +353,7 @@ static int check_commands(const struct command *batch, bool is_large)
         }
         const struct operation_row *row = operation_row(command.operation);
         bool allowed = is_batched(row) && command.session == 0 && !etcd_is_call(&command) &&
-                       (may_write || (row->traits & IS_WRITE) == 0);
+                       !changes_uploads(&command) && (may_write || (row->traits & IS_WRITE) == 0);
         err = allowed ? check_alone(row, &command, is_large) : KV_ERR_INVALID;
         if (err != 0) {
             return err;
@@ -374,8 +380,8 @@ static int check(const struct command *command, bool is_large)
     return err == 0 && is_batch ? check_commands(command, is_large) : err;
 }
 
-/* Whether only servers may make the command. Nobody has checked a user's rights for what it does.
- */
+/* Whether only servers may make the command. From a client it would get around the user's
+ * rights. */
 static bool is_only_for_log(const struct command *command)
 {
     return command->operation == OPERATION_JOIN ||

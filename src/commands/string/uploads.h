@@ -9,7 +9,8 @@
  * snapshots, counts as memory, and expires. The last entry takes it out, and a PUT gives its blocks
  * to the key without copying them.
  *
- * - A part names its offset, so it may be sent again if its outcome is unknown.
+ * - A part names its offset, so it may be sent again if its outcome is unknown. It cannot be in a
+ *   batch.
  * - The uploads of one request or transaction share an id, and have the numbers from 0 on. A part
  *   also renews the uploads before its own, so none expires while the client sends another one.
  * - A command whose upload is incomplete or gone fails with KV_ERR_UPLOAD_GONE. So does a whole

@@ -233,6 +233,35 @@ static void clients_cannot_send_a_join(void **state)
     assert_int_equal(command_check(&command), KV_ERR_INVALID);
 }
 
+static void a_call_has_a_value_only_with_an_upload(void **state)
+{
+    enum { SET_NUMBER = 102 };
+    (void)state;
+    struct buf arguments = {0};
+    buf_put_sized(&arguments, text("key"));
+    buf_put_sized(&arguments, text("value"));
+    struct command call = {
+        .operation = OPERATION_CALL, .number = SET_NUMBER, .arguments = buf_slice(&arguments)};
+    assert_int_equal(command_check(&call), 0);
+    call.value = slice_of(value_bytes, UPLOAD_REFERENCE_SIZE);
+    assert_int_equal(command_check(&call), KV_ERR_INVALID);
+    call.options = OPTION_UPLOADED;
+    assert_int_equal(command_check(&call), 0);
+    buf_done(&arguments);
+}
+
+static void a_batch_cannot_have_parts(void **state)
+{
+    (void)state;
+    struct buf commands = {0};
+    const struct command part = upload_part(&whole, 0, text("x"));
+    command_encode_into_batch(&part, &commands);
+    const struct command batch = {.operation = OPERATION_BATCH, .commands = buf_slice(&commands)};
+    assert_int_equal(command_check(&part), 0);
+    assert_int_equal(command_check(&batch), KV_ERR_INVALID);
+    buf_done(&commands);
+}
+
 /* ---- series ---- */
 
 /* Applies a batch that adds to both keys. */
@@ -337,6 +366,8 @@ int main(void)
         TEST(a_join_may_write_a_key_more_often_than_a_batch),
         TEST(a_join_with_a_wrong_command_executes_nothing),
         TEST(clients_cannot_send_a_join),
+        TEST(a_call_has_a_value_only_with_an_upload),
+        TEST(a_batch_cannot_have_parts),
         TEST(the_last_entry_applies_all),
         TEST(any_other_entry_ends_a_series_without_effect),
         TEST(a_series_has_a_maximum_size),
