@@ -183,7 +183,7 @@ static const struct scene_step free_play[] = {
 static const struct scene scenes[] = {
     {"election", "An election", "How do servers agree on a leader, and on the next one?", 17, 3,
      STEPS(election)},
-    {"split-vote", "A split vote", "What if two servers want to lead at the same time?", 134, 5,
+    {"split-vote", "A split vote", "What if two servers want to lead at the same time?", 77, 5,
      STEPS(split_vote)},
     {"cut-off", "A leader that is cut off", "Why can a leader without a majority not commit?", 1, 3,
      STEPS(cut_off)},

@@ -13,7 +13,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 import native  # pylint: disable=wrong-import-position
 import resp  # pylint: disable=wrong-import-position
 from tap import (  # pylint: disable=wrong-import-position
-    Skip, case, expect, expect_equal, run, wait_until)
+    Skip, case, expect, expect_equal, release_of, run, wait_until)
 
 MIB = 1024 * 1024
 GROUP_MIB = 40
@@ -97,9 +97,7 @@ def fill(client, prefix):
 
 @case(timeout=60)
 def servers_with_little_memory_refuse_puts_and_live(env):
-    if env.release is None or not os.path.exists(env.release):
-        raise Skip("no release build: a sanitizer takes more memory than there is")
-    cluster = env.cluster(start=False, binary=env.release)
+    cluster = env.cluster(start=False, binary=release_of(env))
     with small_machines(cluster), cluster.client() as client:
         cluster.start()
         keys, refused = fill(client, b"a")
@@ -164,9 +162,7 @@ def limit_memory(server, more):
 
 @case(timeout=60)
 def servers_that_lack_memory_for_a_command_wait_until_they_have_it(env):
-    if env.release is None or not os.path.exists(env.release):
-        raise Skip("no release build: a sanitizer takes more memory than there is")
-    cluster = env.cluster(binary=env.release)
+    cluster = env.cluster(binary=release_of(env))
     leader = cluster.wait_settled()
     sets = ["set%d" % number for number in range(4)]
     with resp.Connection(leader.client_address, timeout=30) as redis:
@@ -236,9 +232,7 @@ def for_all(redis, request, numbers):
 def memory_comes_back_after_a_snapshot_and_after_deletions(env):
     """Writes during a snapshot copy their leaves, and leave holes behind."""
     keys, size = 300000, 15 + 100
-    if env.release is None or not os.path.exists(env.release):
-        raise Skip("no release build: a sanitizer has a heap of its own")
-    cluster = env.cluster(size=1, binary=env.release,
+    cluster = env.cluster(size=1, binary=release_of(env),
                           arguments=["--cache-size", "1M", "--snapshot-rate", "20M"])
     server = cluster.wait_leader()
     most = resident(server) + 8 * MIB  # buffers and the log's cache

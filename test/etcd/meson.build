@@ -10,7 +10,8 @@ foreach name, how : {
     test(
         'etcd-' + name,
         python,
-        args: [files('test_@0@.py'.format(name)), '--kvapp', kvapp, '--io', 'portable'],
+        args: [files('test_@0@.py'.format(name)), '--kvapp', kvapp, '--io', 'portable',
+               '--release', meson.project_source_root() / 'build' / 'kvapp'],
         protocol: 'tap',
         suite: ['e2e', 'full'],
         timeout: how['timeout'],

@@ -14,7 +14,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 
 import rpc
 from cluster import HOST
-from tap import case, expect, expect_equal, run, wait_until
+from tap import case, expect, expect_equal, release_of, run, wait_until
 
 import etcd
 
@@ -158,7 +158,7 @@ def many_large_requests_share_one_connection(env):
 
 @case(timeout=90)
 def responses_that_nobody_reads_take_limited_memory_and_stop_no_other_client(env):
-    server = one_server(env)
+    server = env.cluster(1, binary=release_of(env)).servers[0]
     client = rpc.Client(server)
     client.put(b"a", bytes(1400000))
     before = server.resident_kib()

@@ -8,7 +8,7 @@ import time
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
 from rpc import Client, error_of, prefix
-from tap import case, expect, expect_equal, run, wait_until
+from tap import case, expect, expect_equal, release_of, run, wait_until
 
 START, PROGRESS_NOTIFY, FILTERS, PREV_KV, CHOSEN_ID, FRAGMENT = 3, 4, 5, 6, 7, 8
 ID, CREATED, CANCELED, COMPACTED, REASON, IS_FRAGMENT, EVENTS = 2, 3, 4, 5, 6, 7, 11
@@ -56,7 +56,7 @@ def a_follower_answers_with_what_was_just_written(env):
 
 @case(timeout=60)
 def a_long_list_is_of_one_revision_and_takes_little_memory(env):
-    server = env.cluster(1).servers[0]
+    server = env.cluster(1, binary=release_of(env)).servers[0]
     client = Client(server)
     keys = fill(client, 600, 100000)
     whole = client.call("KV/Range", prefix(b"k/"))

@@ -8,7 +8,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 
 from rpc import Client, error_of, prefix
 from small_disk import fill, make_room, small_disks
-from tap import case, expect, expect_equal, run, wait_until
+from tap import case, expect, expect_equal, release_of, run, wait_until
 
 SMALL_LOG = ["--segment-size", "4M", "--snapshot-entries", "1000000", "--snapshot-bytes", "1G"]
 VALUE = b"v" * 65536
@@ -51,7 +51,8 @@ def check_without_space(client, lease):
 
 @case(timeout=60)
 def history_fills_the_memory_and_a_compact_frees_it(env):
-    client = Client(env.cluster(arguments=["--memory-max", "32M"]).followers()[0])
+    cluster = env.cluster(arguments=["--memory-max", "32M"], binary=release_of(env))
+    client = Client(cluster.followers()[0])
     lease = store_keys(client)
     client.put(b"large", VALUE * 16)
     wait_until(lambda: error_of(client.call, "KV/Put", {1: b"large", IGNORE_VALUE: True}), 30,

@@ -42,6 +42,13 @@ def case(timeout=30, only=None):
     return register
 
 
+def release_of(env):
+    """The binary for cases about memory, which a sanitizer keeps long after it is freed."""
+    if env.release is None or not os.path.exists(env.release):
+        raise Skip("no release build: a sanitizer has a heap of its own")
+    return env.release
+
+
 def expect(condition, sentence, *shown):
     if not condition:
         raise AssertionError(sentence + "".join(" %r" % (value,) for value in shown))

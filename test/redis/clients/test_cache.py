@@ -9,7 +9,7 @@ sys.path[:0] = [os.path.join(HERE, ".."), os.path.join(HERE, "..", "..", "lib")]
 
 import resp
 from differential import RedisServer
-from tap import Skip, case, expect, expect_equal, run, wait_until
+from tap import case, expect, expect_equal, release_of, run, wait_until
 
 MIB = 1024 * 1024
 VALUE = b"v" * 20000
@@ -29,9 +29,7 @@ def setting(address, name):
 
 def make_cache(env, policy, size=3):
     """As users type it: the limit first, at whatever server."""
-    if env.release is None or not os.path.exists(env.release):
-        raise Skip("no release build: a sanitizer keeps the memory that evictions free")
-    cluster = env.cluster(size=size, arguments=SMALL, binary=env.release)
+    cluster = env.cluster(size=size, arguments=SMALL, binary=release_of(env))
     cluster.wait_settled()
     limit = max(int(info(address, "used_memory")) for address in cluster.client_addresses) + ROOM
     with resp.Connection(cluster.client_addresses[-1]) as connection:

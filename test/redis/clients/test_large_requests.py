@@ -15,7 +15,7 @@ sys.path.insert(0, os.path.join(HERE, ".."))
 import resp
 import small_disk
 from differential import RedisServer
-from tap import case, expect, expect_equal, run, wait_until
+from tap import case, expect, expect_equal, release_of, run, wait_until
 
 MIB = 1024 * 1024
 ONE, TWO = (random.Random(size).randbytes(size) for size in (MIB + 1, 3 * MIB + 17))
@@ -156,7 +156,7 @@ def the_parts_of_a_client_that_leaves_are_removed(env):
 
 @case(timeout=90)
 def full_memory_refuses_a_value_in_the_middle_and_is_free_again(env):
-    cluster = env.cluster(arguments=["--memory-max", "60M"])
+    cluster = env.cluster(arguments=["--memory-max", "60M"], binary=release_of(env))
     for server in (cluster.wait_leader(), cluster.followers()[0]):
         with connect(server) as connection:
             answers = connection.pipeline([("SET", "k", TWO * 25), ("MULTI",), ("EXISTS", "k"),

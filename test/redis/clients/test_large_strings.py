@@ -13,7 +13,7 @@ sys.path.insert(0, os.path.join(HERE, ".."))
 
 import resp
 from differential import RedisServer
-from tap import case, expect, expect_equal, run, wait_until
+from tap import case, expect, expect_equal, release_of, run, wait_until
 
 MIB = 1024 * 1024
 BLOCK = 16 * 1024
@@ -217,7 +217,7 @@ def a_client_is_disconnected_if_the_rest_of_its_reply_dies_with_the_leader(env):
 
 @case()
 def gaps_need_no_memory_and_a_result_that_does_not_fit_is_refused(env):
-    cluster = env.cluster(arguments=["--memory-max", "400M"])
+    cluster = env.cluster(arguments=["--memory-max", "400M"], binary=release_of(env))
     with connect(cluster.followers()[0]) as connection:
         answers = connection.pipeline([("SETBIT", "k", 2 ** 32 - 1, 1), ("BITOP", "NOT", "n", "k"),
                                        ("BITOP", "OR", "o", "k", "k"), ("BITPOS", "o", 1)])

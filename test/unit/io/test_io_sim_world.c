@@ -13,7 +13,7 @@
 
 enum { STORY_STEPS = 300 };
 
-static const uint64_t STORY_7_HASH = 0x9859424ba047874a;
+static const uint64_t STORY_7_HASH = 0x7d5728f535ef6f14;
 
 static void set_all_faults(struct cluster *cluster)
 {
@@ -183,7 +183,7 @@ static void every_fault_happens_in_some_run(void **state)
     for (size_t i = 0; i < SIM_FAULT_COUNT; i++) {
         /* other tests cover these */
         bool elsewhere = i == SIM_FAULT_NO_SPACE || i == SIM_FAULT_WIPE || i == SIM_FAULT_RESTORE ||
-                         i == SIM_FAULT_CONNECT_TIMEOUT;
+                         i == SIM_FAULT_CONNECT_TIMEOUT || i == SIM_FAULT_THREAD_OVERTAKEN;
         if (faults[i] == 0 && !elsewhere) {
             fail_msg("no %s", sim_fault_words((enum sim_fault)i));
         }

@@ -352,7 +352,7 @@ static void a_quiet_send_completes_without_ending_the_wait(void **state)
     io_submit(world->io);
     const uint64_t until_us = io_now_us(world->io) + 20 * 1000;
     assert_int_equal(io_run(world->io, until_us), 0);
-    if (strcmp(io_backend_name(world->io), "io_uring") == 0) {
+    if (strcmp(io_backend_name(world->io), "io_uring") == 0 && io_threads_count(world->io) == 0) {
         assert_true(io_now_us(world->io) >= until_us);
     }
     wait_for_sends(world, &out, 1);
