@@ -48,7 +48,7 @@ static int malformed(struct resp_decoder *decoder, const char *why)
 
 static void add_argument(struct resp_decoder *decoder, size_t offset, size_t size)
 {
-    if (decoder->count == decoder->capacity) {
+    if (decoder->offsets == NULL || decoder->count == decoder->capacity) {
         size_t capacity = decoder->capacity == 0 ? 8 : 2 * decoder->capacity;
         decoder->offsets = memory_grow(decoder->offsets, 2 * capacity * sizeof(size_t));
         decoder->arguments = memory_grow(decoder->arguments, capacity * sizeof(struct slice));

@@ -144,7 +144,7 @@ def mistakes_outside_the_shell_name_the_command_line_to_type(env):
             (("get", "--prefix", "a"), "'kvapp client scan PREFIX' prints the keys"),
             (("-p", "9080", "get", "a"), "--cluster HOST:PORT names the servers"),
             (("put", "a"), "kvapp client put KEY -x < FILE"),
-            (("get", "a", "--limit", "3"), "it belongs to list, scan\n")):
+            (("get", "a", "--limit", "3"), "it belongs to list, scan, watch\n")):
         done = env.client(cluster, *words)
         expect_equal((done.returncode, done.stdout), (2, b""), "exit status of %s" % (words,))
         expect(sentence in done.stderr.decode(), "%s should say %s" % (words, sentence),
