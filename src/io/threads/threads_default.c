@@ -42,17 +42,18 @@ size_t posix_threads_for(const char *root, uint64_t cores)
     return cores < CORES_MIN ? 0 : smaller(cores / 2, THREADS_MAX);
 }
 
-static bool is_limited(int resource)
+static bool memory_is_limited(void)
 {
     struct rlimit limit;
-    return getrlimit(resource, &limit) == 0 && limit.rlim_cur != RLIM_INFINITY;
+    return (getrlimit(RLIMIT_AS, &limit) == 0 && limit.rlim_cur != RLIM_INFINITY) ||
+           (getrlimit(RLIMIT_DATA, &limit) == 0 && limit.rlim_cur != RLIM_INFINITY);
 }
 
 size_t io_threads_default(void)
 {
     /* Under `ulimit -v` or -d an allocation can fail, and only the main thread has a reserve. The C
      * library also takes 72 MiB of addresses for each thread. */
-    if (is_limited(RLIMIT_AS) || is_limited(RLIMIT_DATA)) {
+    if (memory_is_limited()) {
         return 0;
     }
     cpu_set_t allowed; /* It is too small for a machine with more than 1024 cores. */
