@@ -42,6 +42,7 @@ struct fiber_stack {
 void fiber_change(struct fiber_stack *from, const struct fiber_stack *to);
 
 __asm__(".text\n"
+        ".globl fiber_change\n"
         ".hidden fiber_change\n"
         ".type fiber_change, @function\n"
         "fiber_change:\n"
