@@ -13,6 +13,7 @@ struct acl_rights {
     bool is_open;        /* Any password is right. */
     bool may_use_etcd;   /* +kv.etcd */
     bool may_administer; /* what backups and changes of members need */
+    bool may_monitor;    /* +info */
     uint64_t stamp;      /* changes with the passwords */
 };
 

@@ -9,6 +9,7 @@ import urllib.request
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
+import resp
 from tap import case, expect, expect_equal, run, wait_until
 
 import etcd
@@ -201,6 +202,17 @@ def calls_are_in_the_metrics_under_the_names_of_kvapp_and_of_etcd(env):
         "etcd_debugging_mvcc_keys_total": "2",
     }
     expect_equal({name: found.get(name) for name in wanted}, wanted)
+
+
+@case()
+def the_etcd_port_has_the_metrics_as_long_as_they_need_no_login(env):
+    server = etcd.cluster(env, size=1).servers[0]
+    with resp.Connection(server.client_address) as admin:
+        for rules, status in (("+info", 200), ("-info", 403), ("+info", 200), (">secret", 403)):
+            expect_equal(admin.ask("ACL", "SETUSER", "default", rules), b"OK", rules)
+            found, text = etcd.get(server, "/metrics")
+            expect_equal((found, "process_resident_memory_bytes" in text), (status, status == 200),
+                         "the page after " + rules)
 
 
 if __name__ == "__main__":

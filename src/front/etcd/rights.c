@@ -24,6 +24,12 @@ bool etcd_rights_are_open(struct kvapp_node *node)
            auth_facts(user_changes_etcd_auth(node)).enabled == 0;
 }
 
+bool etcd_rights_allow_metrics(struct kvapp_node *node)
+{
+    const struct acl_rights rights = acl_rights_of(node, slice_of_string(user_default_name));
+    return rights.is_open && rights.may_monitor;
+}
+
 /* ---- the client ---- */
 
 static void set_name(struct etcd_client *client, const char *name)

@@ -50,6 +50,9 @@ enum etcd_error etcd_rights_of_root(struct etcd_call *call);
 /* Whether everybody may do everything. */
 bool etcd_rights_are_open(struct kvapp_node *node);
 
+/* Whether everybody may see /metrics, as at the HTTP port. */
+bool etcd_rights_allow_metrics(struct kvapp_node *node);
+
 /* Returns a number that changes with the users of both kinds. */
 uint64_t etcd_rights_version(struct kvapp_node *node);
 

@@ -29,6 +29,7 @@ static struct acl_rights rights_of(struct kvapp_node *node, struct slice name)
     static const struct command_row etcd = {.name = "kv.etcd"};
     static const struct command_row sync = {.name = "sync"};
     static const struct command_row config = {.name = "config|set"};
+    static const struct command_row info = {.name = "info"};
     const struct accounts *accounts = present_accounts(node);
     const struct account *account = accounts_find(accounts, name);
     if (account == NULL || (account->user->flags & USER_ON) == 0) {
@@ -41,6 +42,7 @@ static struct acl_rights rights_of(struct kvapp_node *node, struct slice name)
         .may_use_etcd = may_run(accounts, account, &etcd, false),
         .may_administer =
             may_run(accounts, account, &sync, true) && may_run(accounts, account, &config, false),
+        .may_monitor = may_run(accounts, account, &info, false),
         .stamp = hash_bytes_seeded(passwords->data, passwords->size,
                                    2 * account->create + user_is_open(account->user)),
     };

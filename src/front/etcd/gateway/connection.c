@@ -157,8 +157,8 @@ static void answer(struct gateway *gateway, const struct http_request *request)
         buf_done(&page.body);
     } else {
         response_error(response, 404, CALL_NOT_FOUND,
-                       "Not Found: this port has /version, /health, /livez, /readyz and paths such "
-                       "as /v3/kv/range; /metrics is at --http-port");
+                       "Not Found: this port has /version, /health, /livez, /readyz, /metrics and "
+                       "paths such as /v3/kv/range");
     }
 }
 

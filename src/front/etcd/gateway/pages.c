@@ -1,6 +1,7 @@
 #include "front/etcd/gateway/pages.h"
 
 #include "front/etcd/cluster/cluster.h"
+#include "front/etcd/rights.h"
 #include "node/health.h"
 #include "node/node.h"
 
@@ -92,6 +93,21 @@ static bool write_checks(struct kvapp_node *node, const struct http_request *req
     return is_known;
 }
 
+/* `etcdctl check datascale` reads this page. Logins at this port are tokens, which Prometheus
+ * cannot get. */
+static void write_metrics(struct kvapp_node *node, const struct http_request *request,
+                          struct http_page *page)
+{
+    if (etcd_rights_allow_metrics(node)) {
+        http_page_write(node, request->path, page);
+    } else {
+        page->status = 403;
+        page->type = "text/plain; charset=utf-8";
+        buf_print(&page->body, "the cluster has users, so /metrics is only at --http-port, with "
+                               "the login of a user who may run INFO\n");
+    }
+}
+
 bool gateway_page_write(struct kvapp_node *node, const struct http_request *request,
                         struct http_page *ret_page)
 {
@@ -104,6 +120,10 @@ bool gateway_page_write(struct kvapp_node *node, const struct http_request *requ
     }
     if (is(request->path, "/health")) {
         write_health(node, request->query, ret_page);
+        return true;
+    }
+    if (is(request->path, "/metrics")) {
+        write_metrics(node, request, ret_page);
         return true;
     }
     const char *base =
