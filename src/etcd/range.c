@@ -60,7 +60,9 @@ void etcd_range_free(struct etcd_range *range)
 
 bool etcd_range_is_plain(const struct etcd_range *range)
 {
-    return !range_request_sorts(&range->request) && !range_request_filters(&range->request);
+    const struct range_request *request = &range->request;
+    return (request->order == ORDER_NONE || !range_request_sorts(request)) &&
+           !range_request_filters(request);
 }
 
 /* Without `out`, it is a step of measuring. */

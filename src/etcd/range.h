@@ -26,7 +26,8 @@ struct map;
 struct etcd_range *etcd_range_new(struct slice request);
 void etcd_range_free(struct etcd_range *range); /* Takes NULL. */
 
-/* Whether the request neither sorts nor filters. etcd's RangeStream takes no others. */
+/* Whether the request has no filter, and no order but that of ascending keys. etcd's RangeStream
+ * takes no others. A sort target without an order passes, as in etcd. */
 bool etcd_range_is_plain(const struct etcd_range *range);
 
 struct etcd_progress {

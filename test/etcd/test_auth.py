@@ -110,6 +110,25 @@ def requests_need_permissions_for_all_their_keys(env):
 
 
 @case()
+def a_user_lists_the_leases_only_if_it_may_read_all_their_keys(env):
+    server = etcd.cluster(env, size=1).servers[0]
+    root, app = enable(server)
+    for lease in (1, 2):
+        etcd.post(server, "lease/grant", {"ID": lease, "TTL": 600}, root)
+        for first in range(0, 6000, 120):  # more than the server checks in one turn
+            puts = [{"request_put": {"key": b"a%d-%d" % (lease, number), "lease": lease}}
+                    for number in range(first, first + 120)]
+            etcd.post(server, "kv/txn", {"success": puts}, root)
+    both = [{"ID": "1"}, {"ID": "2"}]
+    for key, lease in ((b"z", 1), (b"0", 2)):
+        expect_equal(etcd.post(server, "lease/leases", {}, app)["leases"], both)
+        etcd.post(server, "kv/put", {"key": key, "lease": lease}, root)
+        expect_equal(outcome(server, "lease/leases", {}, app), DENIED, "with the key %r" % key)
+        expect_equal(etcd.post(server, "lease/leases", {}, root)["leases"], both)
+        etcd.post(server, "kv/deleterange", {"key": key}, root)
+
+
+@case()
 def a_change_holds_at_every_member_once_it_is_answered(env):
     cluster = etcd.cluster(env)
     follower = cluster.followers()[0]

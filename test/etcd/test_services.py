@@ -13,6 +13,7 @@ from tap import case, expect, expect_equal, release_of, run, wait_until
 START, PROGRESS_NOTIFY, FILTERS, PREV_KV, CHOSEN_ID, FRAGMENT = 3, 4, 5, 6, 7, 8
 ID, CREATED, CANCELED, COMPACTED, REASON, IS_FRAGMENT, EVENTS = 2, 3, 4, 5, 6, 7, 11
 ASK_FOR_PROGRESS = {3: {}}
+SORT_TARGET, BY_VALUE = 6, 4
 
 
 def fill(client, count, size):
@@ -70,6 +71,16 @@ def a_long_list_is_of_one_revision_and_takes_little_memory(env):
     expect_equal([pair.bytes(1) for piece in pieces for pair in piece.parts(2)], keys, "the keys")
     expect_equal([(piece.revision, piece.number(4)) for piece in pieces if piece.revision],
                  [(whole.revision, 600)], "revision and count, which only the last piece has")
+
+
+@case()
+def a_streamed_list_may_have_a_sort_target_without_an_order(env):
+    client = Client(env.cluster(1).servers[0])
+    for key, value in ((b"k/a", b"2"), (b"k/b", b"1")):
+        client.put(key, value)
+    stream = client.stream("KV/RangeStream", {**prefix(b"k/"), SORT_TARGET: BY_VALUE})
+    expect_equal([pair.bytes(1) for message in stream.call for pair in message.part(1).parts(2)],
+                 [b"k/b", b"k/a"], "the keys")
 
 
 @case()

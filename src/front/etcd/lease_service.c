@@ -77,6 +77,7 @@ static void free_keep_alives(struct etcd_call *call)
 struct listing {
     int64_t id; /* the lease that was asked for, or the last one that is listed */
     bool with_keys;
+    int64_t checked_id; /* LeaseLeases: the lease that `last_key` belongs to */
     struct buf last_key;
     struct buf fields;
 };
@@ -128,6 +129,34 @@ static void on_time_to_live(struct etcd_call *call, struct slice request)
     }
 }
 
+static void list_leases(struct etcd_call *call, const struct reply *reply);
+
+/* A user may list the leases only if it may read all their keys. Returns false if the call has
+ * failed, or continues in a later turn. */
+static bool check_keys(struct etcd_call *call, int64_t id, int *work)
+{
+    struct listing *state = call->state;
+    struct etcd_lease_walk walk;
+    struct slice key;
+    if (state->checked_id != id) {
+        state->checked_id = id;
+        buf_clear(&state->last_key);
+    }
+    etcd_lease_keys_begin(&walk, etcd_map(call->node), id, buf_slice(&state->last_key));
+    while (etcd_lease_keys_next(&walk, &key)) {
+        if (etcd_fail(call, etcd_rights_to_read(call, key, slice_of(NULL, 0)))) {
+            return false;
+        }
+        if (++*work >= LISTED_PER_STEP) {
+            buf_clear(&state->last_key);
+            buf_append_slice(&state->last_key, key);
+            etcd_await_turn(call, 0, list_leases);
+            return false;
+        }
+    }
+    return true;
+}
+
 static void list_leases(struct etcd_call *call, const struct reply *reply)
 {
     (void)reply;
@@ -135,13 +164,20 @@ static void list_leases(struct etcd_call *call, const struct reply *reply)
     const struct map *map = etcd_map(call->node);
     struct etcd_lease_walk walk;
     struct etcd_lease lease;
+    struct etcd_client client;
+    if (etcd_fail(call, etcd_client_of(call, &client))) {
+        return;
+    }
     etcd_leases_begin(&walk, map, state->id);
-    for (int count = 1; etcd_leases_next(&walk, &lease); count++) {
+    for (int work = 0; etcd_leases_next(&walk, &lease);) {
+        if (!client.is_root && !check_keys(call, lease.id, &work)) {
+            return;
+        }
         const size_t begin = protobuf_begin(&state->fields, LIST_LEASES);
         protobuf_put_number(&state->fields, STATUS_ID, (uint64_t)lease.id);
         protobuf_end(&state->fields, begin);
-        if (count == LISTED_PER_STEP) {
-            state->id = lease.id;
+        state->id = lease.id;
+        if (++work >= LISTED_PER_STEP) {
             etcd_await_turn(call, 0, list_leases);
             return;
         }

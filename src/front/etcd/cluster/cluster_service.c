@@ -115,6 +115,9 @@ static enum etcd_error check_change(const struct kvapp_node *node, struct member
     if (member == NULL) {
         return ETCD_ERR_MEMBER_NOT_FOUND;
     }
+    if (edit->operation == EDIT_REMOVE && membership->count == 1) {
+        return ETCD_ERR_MEMBERS_NOT_STARTED;
+    }
     return edit->operation == EDIT_PROMOTE && member->voter ? ETCD_ERR_MEMBER_NOT_LEARNER : ETCD_OK;
 }
 
