@@ -428,8 +428,7 @@ static struct model_reply apply_write(struct model *model, uint64_t index,
     case OPERATION_SET_RANGE:
         return set_range(model, index, command);
     case OPERATION_PURGE:
-        return (struct model_reply){.revision = index,
-                                    .count = model->expired_count + model->uploads.expired_count};
+        return (struct model_reply){.revision = index, .count = model->expired_count};
     case OPERATION_CALL:
     case OPERATION_READ_CALL:
         return call(model, index, command);

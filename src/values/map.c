@@ -362,7 +362,7 @@ static uint64_t purge_database(struct map *map, uint64_t count_max)
         if (map_is_expired(map, item)) {
             event_begin(map, NULL, "expired", EVENT_EXPIRED);
             map_delete(map, item);
-            map->counts.expired++;
+            map->counts.expired += map_is_for_clients(map);
             count++;
         } else {
             count += hash_purge(map, item->key, count_max - count);

@@ -61,7 +61,7 @@ struct written_keys {
 struct map_counts {
     uint64_t hits;    /* keys whose value or facts were read, and that exist */
     uint64_t misses;  /* the same for keys that do not exist */
-    uint64_t expired; /* expired keys that were removed */
+    uint64_t expired; /* expired keys of clients that were removed */
     uint64_t expired_fields;
     uint64_t evicted;
 };
