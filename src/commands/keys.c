@@ -36,10 +36,8 @@ void key_delete(struct store *store, const struct command *command, struct reply
 void key_stat_read(struct store *store, const struct command *command, struct reply *reply)
 {
     struct item room;
-    const struct item *item = map_read(&store->map, command->key, &room);
+    const struct item *item = read_command_key(store, command, &room, reply);
     if (item == NULL) {
-        reply->status = KV_ERR_NOT_FOUND;
-        reply->revision = store->map.applied;
         return;
     }
     struct key_stat stat = {.create = item->facts.create,

@@ -143,6 +143,19 @@ void collection_match(struct store *store, const struct command *command, struct
  */
 bool condition_holds(const struct command *command, const struct item *item, struct reply *reply);
 
+/* As map_read. If the key does not exist, the reply gets KV_ERR_NOT_FOUND. */
+static inline const struct item *read_command_key(struct store *store,
+                                                  const struct command *command, struct item *room,
+                                                  struct reply *reply)
+{
+    const struct item *item = map_read(&store->map, command->key, room);
+    if (item == NULL) {
+        reply->status = KV_ERR_NOT_FOUND;
+        reply->revision = store->map.applied;
+    }
+    return item;
+}
+
 /* Whether the item is a string, or NULL. Otherwise the reply gets KV_ERR_WRONG_TYPE. */
 static inline bool is_string(const struct item *item, struct reply *reply)
 {

@@ -190,7 +190,8 @@ static bool permits_request(struct checked_user *checked, enum etcd_kind kind, s
         return checked->map == NULL ||
                permits_lease(checked, (int64_t)protobuf_number(request, LEASE_ID));
     }
-    return kind != ETCD_COMPACT && etcd_request_visit(kind, request, permits_use, checked);
+    const bool needs_root = kind == ETCD_COMPACT || kind == ETCD_INTERNAL;
+    return !needs_root && etcd_request_visit(kind, request, permits_use, checked);
 }
 
 bool auth_permits_request(const struct items *auth, struct slice user, enum etcd_kind kind,

@@ -24,6 +24,7 @@ enum etcd_kind {
     ETCD_LEASE_GRANT,
     ETCD_LEASE_REVOKE,
     ETCD_LEASE_KEEP_ALIVE,
+    ETCD_INTERNAL, /* A server has made the request. It names no keys, and needs the role root. */
 };
 
 /* What the server must know of a request to pass it on. For a Txn, both branches count. */

@@ -11,13 +11,8 @@
 void string_get(struct store *store, const struct command *command, struct reply *reply)
 {
     struct item room;
-    const struct item *item = map_read(&store->map, command->key, &room);
-    if (item == NULL) {
-        reply->status = KV_ERR_NOT_FOUND;
-        reply->revision = store->map.applied;
-        return;
-    }
-    if (!is_string(item, reply)) {
+    const struct item *item = read_command_key(store, command, &room, reply);
+    if (item == NULL || !is_string(item, reply)) {
         return;
     }
     reply->revision = item->facts.modify;

@@ -42,60 +42,23 @@ static void submit(struct etcd_call *call, const struct etcd_client *client,
     buf_done(&bytes);
 }
 
-static void change_with(struct etcd_call *call, enum auth_operation operation, struct slice request,
-                        struct slice argument)
+static void change(struct etcd_call *call, struct slice request, struct slice argument)
 {
     struct etcd_client client;
     if (!etcd_fail(call, etcd_client_of(call, &client)) &&
         !etcd_fail(call, client.is_root ? ETCD_OK : etcd_client_refuse(call, &client))) {
-        submit(call, &client, operation, protobuf_bytes(request, ASKED_NAME), argument,
-               etcd_pass_reply);
+        submit(call, &client, (enum auth_operation)call->method->operation,
+               protobuf_bytes(request, ASKED_NAME), argument, etcd_pass_reply);
     }
 }
 
 /* For a request that has at most a name and one argument. */
-static void change(struct etcd_call *call, enum auth_operation operation, struct slice request)
+static void on_change(struct etcd_call *call, struct slice request)
 {
-    change_with(call, operation, request, protobuf_bytes(request, ASKED_ARGUMENT));
+    change(call, request, protobuf_bytes(request, ASKED_ARGUMENT));
 }
 
-static void on_enable(struct etcd_call *call, struct slice request)
-{
-    change(call, AUTH_ENABLE, request);
-}
-
-static void on_disable(struct etcd_call *call, struct slice request)
-{
-    change(call, AUTH_DISABLE, request);
-}
-
-static void on_user_delete(struct etcd_call *call, struct slice request)
-{
-    change(call, AUTH_USER_DELETE, request);
-}
-
-static void on_grant_role(struct etcd_call *call, struct slice request)
-{
-    change(call, AUTH_USER_GRANT_ROLE, request);
-}
-
-static void on_revoke_role(struct etcd_call *call, struct slice request)
-{
-    change(call, AUTH_USER_REVOKE_ROLE, request);
-}
-
-static void on_role_add(struct etcd_call *call, struct slice request)
-{
-    change(call, AUTH_ROLE_ADD, request);
-}
-
-static void on_role_delete(struct etcd_call *call, struct slice request)
-{
-    change(call, AUTH_ROLE_DELETE, request);
-}
-
-static void change_password(struct etcd_call *call, enum auth_operation operation,
-                            struct slice request, uint32_t hashed_field)
+static void change_password(struct etcd_call *call, struct slice request, uint32_t hashed_field)
 {
     char hash[PASSWORD_HASH_SIZE + 1];
     if (protobuf_bytes(request, hashed_field).size > 0) {
@@ -105,35 +68,35 @@ static void change_password(struct etcd_call *call, enum auth_operation operatio
         return;
     }
     password_hash(protobuf_bytes(request, ASKED_ARGUMENT), hash);
-    change_with(call, operation, request, slice_of_string(hash));
+    change(call, request, slice_of_string(hash));
 }
 
 static void on_user_add(struct etcd_call *call, struct slice request)
 {
     if (protobuf_number(protobuf_bytes(request, ADD_OPTIONS), OPTIONS_NO_PASSWORD) != 0) {
-        change_with(call, AUTH_USER_ADD, request, slice_of(NULL, 0));
+        change(call, request, slice_of(NULL, 0));
     } else {
-        change_password(call, AUTH_USER_ADD, request, ADD_HASHED_PASSWORD);
+        change_password(call, request, ADD_HASHED_PASSWORD);
     }
 }
 
 static void on_change_password(struct etcd_call *call, struct slice request)
 {
-    change_password(call, AUTH_USER_CHANGE_PASSWORD, request, CHANGE_HASHED_PASSWORD);
+    change_password(call, request, CHANGE_HASHED_PASSWORD);
 }
 
 static void on_grant_permission(struct etcd_call *call, struct slice request)
 {
     const struct slice permission = protobuf_bytes(request, ASKED_ARGUMENT);
     if (!etcd_fail(call, permission.size == 0 ? ETCD_ERR_PERMISSION_NOT_GIVEN : ETCD_OK)) {
-        change_with(call, AUTH_ROLE_GRANT_PERMISSION, request, permission);
+        change(call, request, permission);
     }
 }
 
 /* The request has its key and end where a Permission has them. */
 static void on_revoke_permission(struct etcd_call *call, struct slice request)
 {
-    change_with(call, AUTH_ROLE_REVOKE_PERMISSION, request, request);
+    change(call, request, request);
 }
 
 /* ---- questions ---- */
@@ -191,7 +154,8 @@ static enum etcd_error status(struct etcd_call *call, const struct items *auth, 
     return ETCD_OK;
 }
 
-/* Root may see everything, and other users themselves and their roles. No name asks for all. */
+/* Root may see all users and roles. Another user may see only itself and its own roles. An empty
+ * name stands for the whole list. */
 static enum etcd_error may_see(struct etcd_call *call, enum auth_kind kind, struct slice name)
 {
     struct etcd_client client;
@@ -357,9 +321,10 @@ static void on_authenticate(struct etcd_call *call, struct slice request)
     ask(call, request, log_in, begin_login);
 }
 
-#define CHANGE(name, function)                                                                     \
+#define CHANGE(name, auth_operation, function)                                                     \
     {                                                                                              \
-        .path = "/etcdserverpb.Auth/" name, .on_message = (function)                               \
+        .path = "/etcdserverpb.Auth/" name, .operation = (auth_operation),                         \
+        .on_message = (function)                                                                   \
     }
 #define QUESTION(name, function)                                                                   \
     {                                                                                              \
@@ -374,17 +339,17 @@ static const struct etcd_method methods[] = {
     QUESTION("UserList", on_user_list),
     QUESTION("RoleGet", on_role_get),
     QUESTION("RoleList", on_role_list),
-    CHANGE("AuthEnable", on_enable),
-    CHANGE("AuthDisable", on_disable),
-    CHANGE("UserAdd", on_user_add),
-    CHANGE("UserDelete", on_user_delete),
-    CHANGE("UserChangePassword", on_change_password),
-    CHANGE("UserGrantRole", on_grant_role),
-    CHANGE("UserRevokeRole", on_revoke_role),
-    CHANGE("RoleAdd", on_role_add),
-    CHANGE("RoleDelete", on_role_delete),
-    CHANGE("RoleGrantPermission", on_grant_permission),
-    CHANGE("RoleRevokePermission", on_revoke_permission),
+    CHANGE("AuthEnable", AUTH_ENABLE, on_change),
+    CHANGE("AuthDisable", AUTH_DISABLE, on_change),
+    CHANGE("UserAdd", AUTH_USER_ADD, on_user_add),
+    CHANGE("UserDelete", AUTH_USER_DELETE, on_change),
+    CHANGE("UserChangePassword", AUTH_USER_CHANGE_PASSWORD, on_change_password),
+    CHANGE("UserGrantRole", AUTH_USER_GRANT_ROLE, on_change),
+    CHANGE("UserRevokeRole", AUTH_USER_REVOKE_ROLE, on_change),
+    CHANGE("RoleAdd", AUTH_ROLE_ADD, on_change),
+    CHANGE("RoleDelete", AUTH_ROLE_DELETE, on_change),
+    CHANGE("RoleGrantPermission", AUTH_ROLE_GRANT_PERMISSION, on_grant_permission),
+    CHANGE("RoleRevokePermission", AUTH_ROLE_REVOKE_PERMISSION, on_revoke_permission),
 };
 
 const struct etcd_service etcd_auth_service = {methods, sizeof methods / sizeof methods[0]};

@@ -17,7 +17,9 @@ struct response {
     struct client_connection *connection;
     const struct schema_field *fields; /* of its messages */
     bool is_stream;
-    bool is_last;      /* The connection is closed behind it. This may also be set here. */
+    /* The connection is closed after this response. response.c sets it, too, if only closing can
+     * tell the client that the body has ended or failed. */
+    bool is_last;
     bool lacks_chunks; /* The client speaks HTTP/1.0. */
     bool lacks_body;   /* The request is HEAD. */
 
