@@ -20,6 +20,7 @@
 #include "base/limits.h"
 #include "commands/fork_notes.h"
 #include "commands/operations.h"
+#include "commands/string/bitmap.h"
 #include "commands/string/uploads.h"
 
 /* bytes of an encoded reply without data, and of the u32 size before it */
@@ -131,12 +132,13 @@ void batch_execute(struct store *store, const struct command *batch, struct repl
     struct tally tally = {0};
     struct buf *replies = batch->session == 0 ? &store->replies : NULL;
     const bool is_alone = left == 1;
-    const bool has_no_budget = (is_alone && store->notes == NULL) || store->is_joined;
-    store->work.shared = has_no_budget ? UINT64_MAX : WORK_SHARED_MAX;
+    store->work.shared = is_alone && store->notes == NULL ? UINT64_MAX : WORK_SHARED_MAX;
     for (const uint8_t *from = commands.at; command_next(&commands, &command); from = commands.at) {
         struct reply one = {0};
         store->room = room - store->replies.size - left * EMPTY_REPLY_SIZE;
-        store->work.own = WORK_OWN_MAX;
+        /* In a JOIN only BITOP has a budget, which keeps its results from filling the memory. */
+        store->work.own =
+            store->is_joined && !command_is_bitop(&command) ? UINT64_MAX : WORK_OWN_MAX;
         execute(store, &command, slice_of(from, (size_t)(commands.at - from)), &one);
         if (ends_early(batch, &one, is_alone)) {
             break;

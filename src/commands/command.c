@@ -298,7 +298,7 @@ static int check_meaning(const struct operation_row *row, const struct command *
     case OPERATION_READ_CALL:
         return call_check(command, is_large);
     case OPERATION_PART:
-        return command->number < 0 ||
+        return command->limit >= UPLOADS_MAX || command->number < 0 ||
                        command->number > STRING_SIZE_MAX - (int64_t)command->value.size
                    ? KV_ERR_INVALID
                    : 0;

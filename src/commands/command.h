@@ -114,6 +114,8 @@ enum command_option {
     /* PUT, APPEND, SET_RANGE, CALL: the value refers to an upload, whose bytes stand for it. BATCH:
      * nothing is executed unless the uploads of all its commands are complete. */
     OPTION_UPLOADED = 1 << 13,
+    /* PART, JOIN: The upload has commands that may run with full memory, such as deletes. */
+    OPTION_MAY_FREE = 1 << 14,
 };
 
 /* When a key expires, in cluster time. */
@@ -170,10 +172,11 @@ struct expiry {
  *                number, for commands that choose elements]. See commands/call.h
  * GUARD          key, number: how many of the next commands are skipped if the key's modify
  *                revision is not the expected one, or if the key is not PRESENT as required
- * PART           value: bytes; last: the upload's id; limit: its number; number: the offset
+ * PART           value: bytes; last: the upload's id; limit: its number; number: the offset;
+ *                [MAY_FREE], [expect: the size of the whole upload]
  * DROP_PARTS     last: the id of the uploads
  * JOIN           value: refers to an upload; limit: the commands in it before the last one;
- *                number: the feature level that they need
+ *                number: the feature level that they need; [MAY_FREE], [expect: their bitop_growth]
  *
  * Patterns consist of * ? [a-z] [^a-z], and \ before a character that stands for itself.
  *

@@ -81,11 +81,14 @@ static const struct operation_row operations[] = {
                              COMMAND_LAST, 0, NULL},
     [OPERATION_PART] = {"part", upload_add_part, IS_WRITE | NEEDS_SPACE,
                         COMMAND_VALUE | COMMAND_LAST,
-                        COMMAND_SESSION | COMMAND_LIMIT | COMMAND_NUMBER, 0, "set"},
+                        COMMAND_SESSION | COMMAND_EXPECT | COMMAND_LIMIT | COMMAND_OPTIONS |
+                            COMMAND_NUMBER,
+                        OPTION_MAY_FREE, "set"},
     [OPERATION_DROP_PARTS] = {"drop-parts", upload_drop_parts, IS_WRITE, COMMAND_LAST,
                               COMMAND_SESSION, 0, "set"},
     [OPERATION_JOIN] = {"join", NULL, IS_WRITE | NEEDS_SPACE | MAY_WAKE, COMMAND_VALUE,
-                        COMMAND_LIMIT | COMMAND_NUMBER, 0, NULL},
+                        COMMAND_EXPECT | COMMAND_LIMIT | COMMAND_OPTIONS | COMMAND_NUMBER,
+                        OPTION_MAY_FREE, NULL},
 };
 
 const struct operation_row *operation_row(unsigned operation)

@@ -4,6 +4,7 @@
 #include "commands/reply_value.h"
 #include "etcd/auth.h"
 #include "etcd/execute.h"
+#include "etcd/messages.h"
 
 enum {
     LEVEL_ETCD = 7,
@@ -36,7 +37,6 @@ static void execute_call(struct store *store, struct reader *arguments, struct r
 
 enum { GROWS = ROW_WRITES | ROW_DENYOOM };
 
-/* The leader's own requests are one number, as that of a Compact is. */
 static const struct call calls[ETCD_CALL_END - ETCD_CALL_FIRST] = {
     CALL(ETCD_CALL_PUT, "put", GROWS, ETCD_PUT, etcd_execute_put),
     CALL(ETCD_CALL_DELETE_RANGE, "delete", ROW_WRITES, ETCD_DELETE_RANGE,
@@ -49,10 +49,10 @@ static const struct call calls[ETCD_CALL_END - ETCD_CALL_FIRST] = {
     CALL(ETCD_CALL_LEASE_REVOKE, "revoke", ROW_WRITES, ETCD_LEASE_REVOKE, etcd_execute_revoke),
     CALL(ETCD_CALL_LEASE_KEEP_ALIVE, "keep-alive", ROW_WRITES, ETCD_LEASE_KEEP_ALIVE,
          etcd_execute_keep_alive),
-    CALL(ETCD_CALL_END_LEASES, "end-leases", ROW_WRITES, ETCD_COMPACT, etcd_execute_end_leases),
-    CALL(ETCD_CALL_SWEEP, "sweep", ROW_WRITES, ETCD_COMPACT, etcd_execute_sweep),
-    /* Like a Compact, it needs the role root. A full cluster can still take rights away. */
-    CALL(ETCD_CALL_AUTH, "auth", ROW_WRITES, ETCD_COMPACT, etcd_execute_auth),
+    CALL(ETCD_CALL_END_LEASES, "end-leases", ROW_WRITES, ETCD_INTERNAL, etcd_execute_end_leases),
+    CALL(ETCD_CALL_SWEEP, "sweep", ROW_WRITES, ETCD_INTERNAL, etcd_execute_sweep),
+    /* A full cluster can still take rights away. */
+    CALL(ETCD_CALL_AUTH, "auth", ROW_WRITES, ETCD_INTERNAL, etcd_execute_auth),
 };
 
 const struct command_row *etcd_call_row(int64_t number)
@@ -66,7 +66,7 @@ enum etcd_call_number etcd_call_for(enum etcd_kind kind, const struct etcd_summa
     if (kind == ETCD_TXN && !summary->needs_space) {
         return summary->writes ? ETCD_CALL_TXN_WITHOUT_PUTS : ETCD_CALL_TXN_READ;
     }
-    CHECK(kind != ETCD_RANGE);
+    CHECK(kind != ETCD_RANGE && kind != ETCD_INTERNAL);
     size_t first = 0;
     while (calls[first].kind != kind) {
         first++;
@@ -100,6 +100,43 @@ struct etcd_reply etcd_reply_decode(struct slice data)
         .revision = (int64_t)get_u64(data.data + AT_REVISION),
         .fields = slice_of(data.data + AT_FIELDS, data.size - AT_FIELDS),
     };
+}
+
+/* ---- values that are kept ---- */
+
+static uint64_t kept_by_put(const struct map *map, struct slice request)
+{
+    const struct put_request put = put_request_of(request);
+    if (!put.ignore_value || map == NULL) {
+        return put.ignore_value ? ETCD_REQUEST_SIZE_MAX : 0;
+    }
+    struct item room;
+    const struct item *item = items_get(layout_items(map, ETCD_KEYS_DATABASE), put.key, &room);
+    return item == NULL ? 0 : item->value.size;
+}
+
+/* Both branches count. The request may be any bytes, so the walk ends before it gets too deep. */
+static uint64_t kept_by_txn(const struct map *map, struct slice request)
+{
+    struct txn_walk walk;
+    uint64_t size = 0;
+    txn_walk_begin(&walk, request);
+    for (struct txn_step step; walk.count < TXN_DEPTH_MAX && txn_walk_next(&walk, &step);) {
+        if (step.kind == TXN_OPERATION && step.operation == ETCD_PUT) {
+            size += kept_by_put(map, step.request);
+        }
+    }
+    return size;
+}
+
+uint64_t etcd_call_kept_size(const struct map *map, const struct command *call)
+{
+    if (call->number != ETCD_CALL_PUT && call->number != ETCD_CALL_TXN) {
+        return 0;
+    }
+    struct reader arguments = reader_of(call->arguments);
+    const struct slice request = reader_sized(&arguments);
+    return call->number == ETCD_CALL_PUT ? kept_by_put(map, request) : kept_by_txn(map, request);
 }
 
 /* ---- executing ---- */

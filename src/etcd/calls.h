@@ -17,6 +17,7 @@
 #include "etcd/request.h"
 
 struct command_row;
+struct map;
 
 /* The numbers of the calls. */
 enum etcd_call_number {
@@ -57,6 +58,10 @@ enum etcd_call_number etcd_call_for(enum etcd_kind kind, const struct etcd_summa
  */
 struct command etcd_call_make(enum etcd_call_number number, struct slice request, uint64_t random,
                               struct buf *arguments);
+
+/* Returns the bytes of the values that the puts of a CALL keep (`ignore_value`), and so store once
+ * more; 0 for any other call. If `map` is NULL, returns the most that they can have. */
+uint64_t etcd_call_kept_size(const struct map *map, const struct command *call);
 
 struct etcd_reply {
     enum etcd_error error; /* With an error, nothing has changed, and there are no fields. */

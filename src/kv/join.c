@@ -3,8 +3,8 @@
  * are a client's request or transaction, or the effects of a script. Either all are executed, or
  * none.
  *
- * Unlike a batch, they have no budget for their work: a large transaction must not be cut short for
- * its size. It takes as many turns as it needs.
+ * Except for BITOP, they have no budget for their work: a large transaction must not be cut short
+ * for its size. It takes as many turns as it needs.
  */
 #include "commands/string/uploads.h"
 #include "kv/state.h"

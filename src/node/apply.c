@@ -155,8 +155,8 @@ static void end_entry(struct kvapp_node *node, struct reply reply)
     if (kv_has_written(node->machine.kv, WRITES_FOR_COPIES)) {
         node->shared.callbacks->on_written(node, entry.index, writer); /* after the replies */
     }
-    if (request_queue_size(&node->proposer.scripts) > 0) {
-        node->shared.more_work = true; /* Scripts wait until everything is applied. */
+    if (request_queue_size(&node->proposer.scripts) > 0 || node->proposer.waits_for_sizes) {
+        node->shared.more_work = true; /* These wait until everything is applied. */
     }
     skip_applied(&node->apply, node->apply.entry_size);
 }

@@ -263,6 +263,9 @@ bool disk_full_rejects(struct disk_full *full, const struct request *request, st
         return false;
     }
     if (!is_full) {
+        if (memory_limit_spares(full->memory, bytes)) {
+            return false;
+        }
         memory_limit_refuse(full->memory, request);
         return true;
     }

@@ -11,6 +11,7 @@
 
 #include "base/mutation.h"
 #include "commands/call.h"
+#include "commands/string/bitmap.h"
 
 /* A batch begins at once when this many bytes are queued: a larger batch would not cost less for
  * each write. */
@@ -167,18 +168,45 @@ static uint64_t stage_purge(struct proposer *proposer, uint64_t first, uint64_t 
     return 1;
 }
 
+/*
+ * A put of etcd with `ignore_value` stores a value again that is not in the request. Its size is
+ * only known when the writes before it are applied. So it counts with the largest size, `kept_max`,
+ * and waits for those writes if that might not fit into the memory. `index` would be its entry.
+ */
+static bool waits_for_sizes(struct kvapp_node *node, uint64_t kept_max, uint64_t index)
+{
+    struct proposer *proposer = &node->proposer;
+    const uint64_t applied = kv_applied_index(node->machine.kv);
+    const bool are_known = !kv_is_suspended(node->machine.kv) &&
+                           (applied >= proposer->write_index || applied + 1 == index);
+    proposer->kept_size = are_known ? 0 : proposer->kept_size;
+    proposer->waits_for_sizes =
+        !are_known && proposer->kept_size + kept_max > memory_limit_left(&node->memory);
+    return proposer->waits_for_sizes;
+}
+
+/* Returns the size of a write's result, if that may be much more than one value. */
+static uint64_t growth_of(const struct kvapp_node *node, struct slice command, uint64_t kept_max)
+{
+    const struct map *map = kv_map(node->machine.kv);
+    return kept_max > ETCD_REQUEST_SIZE_MAX ? memory_limit_kept_size(map, command)
+                                            : bitop_growth(map, command);
+}
+
 /* Leader: whether the first request of the queue needs no log entry. This function passes a read on
  * to reads.c, because every write before the read is staged or was rejected, and it rejects writes
  * on a full disk. */
 static bool needs_no_entry(struct kvapp_node *node, const struct request *request,
-                           struct slice command)
+                           struct slice command, uint64_t kept_max)
 {
     if (request->is_read) {
         reads_queue(&node->reads, request, command);
         return true;
     }
     return disk_full_rejects(&node->disk_full, request, command) ||
-           memory_limit_rejects_growth(&node->memory, request, command) ||
+           memory_limit_rejects_growth(&node->memory, request,
+                                       growth_of(node, command, kept_max)) ||
+           eviction_rejects_upload(node, request, command) ||
            wait_queue_answers(&node->waits.queue, request, command);
 }
 
@@ -235,7 +263,11 @@ static uint64_t stage_writes(struct kvapp_node *node, uint64_t room)
     struct buf scratch = {0};
     while (request_queue_peek(&node->proposer.writes, &request, &command) &&
            (!node->eviction.is_active || request.is_read || eviction_admits_write(node, command))) {
-        if (!needs_no_entry(node, &request, command)) {
+        const uint64_t kept_max = request.is_read ? 0 : memory_limit_kept_size(NULL, command);
+        if (kept_max > 0 && waits_for_sizes(node, kept_max, first + count)) {
+            break;
+        }
+        if (!needs_no_entry(node, &request, command, kept_max)) {
             if (!level_allows(&node->level, command)) {
                 node->shared.more_work = true; /* The next turn begins with prepare_level. */
                 break;
@@ -246,6 +278,8 @@ static uint64_t stage_writes(struct kvapp_node *node, uint64_t room)
             command = held_replies_cut(&node->waits.queue, command, &scratch);
             propose_stage(&node->proposer, first + count, time_ms, command, slice_of(NULL, 0),
                           &request);
+            node->proposer.write_index = first + count;
+            node->proposer.kept_size += kept_max;
             count++;
         }
         take_first(&node->proposer);
@@ -320,6 +354,7 @@ static bool is_all_applied(const struct proposer *proposer)
 void propose_batch(struct kvapp_node *node)
 {
     node->proposer.delay.until_us = 0;
+    node->proposer.waits_for_sizes = false;
     if (other_cluster_refuses_writes(&node->other_cluster)) {
         char sentence[HEALTH_SENTENCE_SIZE];
         CHECK(other_cluster_explain(&node->other_cluster, sentence));

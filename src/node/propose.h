@@ -30,6 +30,9 @@ struct proposer {
      * cluster has this level. 0: no script waits for a level. */
     uint32_t script_level;
     bool is_script_running; /* A script has paused; no write may be proposed until it ends. */
+    uint64_t write_index;   /* of the newest entry from `writes` */
+    uint64_t kept_size;     /* the most that etcd's puts on their way add beyond their own bytes */
+    bool waits_for_sizes;   /* The first write waits until those before it are applied. */
     struct write_delay delay;
     uint64_t submitted_us; /* when the oldest write of the batch that is being staged was submitted;
                               UINT64_MAX: the batch has no client's write */

@@ -1,6 +1,7 @@
 """etcd's API with full memory, full disks and too much work, and after a lost majority."""
 
 import os
+import signal
 import sys
 import time
 
@@ -59,6 +60,32 @@ def history_fills_the_memory_and_a_compact_frees_it(env):
                "a refused put")
     check_without_space(client, lease)
     wait_until(lambda: error_of(client.put, b"new", b"") is None, 15, "a put")
+
+
+@case(timeout=60)
+def a_txn_is_refused_if_the_values_that_it_keeps_do_not_fit(env):
+    cluster = env.cluster(size=1, arguments=["--memory-max", "64M"], binary=release_of(env))
+    client = Client(cluster.wait_leader())
+    keep = [{1: b"%d" % number, IGNORE_VALUE: True} for number in range(30)]
+    for put in keep:
+        client.put(put[1], VALUE * 16)
+    expect_equal(error_of(client.call, "KV/Txn", {2: [{2: put} for put in keep]}), NO_SPACE, "Txn")
+    wait_until(lambda: error_of(client.put, b"small", b"") is None, 15, "a put")
+
+
+@case(timeout=60)
+def pipelined_puts_that_keep_a_value_end_at_the_memory_limit(env):
+    cluster = env.cluster(size=1, arguments=["--memory-max", "40M"], binary=release_of(env))
+    server = cluster.wait_leader()
+    client = Client(server)
+    client.put(b"large", VALUE * 16)
+    server.process.send_signal(signal.SIGSTOP)  # So all puts arrive at once.
+    calls = [client.begin("KV/Put", {1: b"large", IGNORE_VALUE: True}) for _ in range(100)]
+    time.sleep(0.2)
+    server.process.send_signal(signal.SIGCONT)
+    errors = [error_of(call.result) for call in calls]
+    expect_equal(set(errors), {None, NO_SPACE}, "outcomes")
+    expect(errors.count(None) < 40, "the history fits", errors.count(None))
 
 
 def start_on_small_disks(cluster):

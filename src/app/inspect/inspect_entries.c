@@ -143,7 +143,10 @@ static void describe_conditions(const struct command *command, struct buf *out)
         {OPTION_LATER, " if that is later"}, {OPTION_EARLIER, " if that is earlier"},
     };
     if (command->has_expected) {
-        buf_print(out, " if at revision %" PRIu64, command->expected_revision);
+        const bool is_size =
+            command->operation == OPERATION_PART || command->operation == OPERATION_JOIN;
+        buf_print(out, is_size ? " with room for %" PRIu64 " bytes" : " if at revision %" PRIu64,
+                  command->expected_revision);
     }
     for (size_t i = 0; i < sizeof clauses / sizeof clauses[0]; i++) {
         buf_print(out, "%s", (command->options & clauses[i].option) != 0 ? clauses[i].clause : "");

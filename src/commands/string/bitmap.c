@@ -330,8 +330,6 @@ static void execute_bitpos(struct store *store, struct reader *arguments, struct
 
 /* ---- BITOP ---- */
 
-enum { BITOP_NUMBER = 2002 };
-
 enum bit_operation {
     BITS_AND,
     BITS_OR,
@@ -475,7 +473,7 @@ static uint64_t growth_of_command(const struct map *map, struct slice bytes)
 {
     struct command call;
     if (bytes.data[0] != OPERATION_CALL || command_decode(bytes, &call) != 0 ||
-        call.number != BITOP_NUMBER) {
+        !command_is_bitop(&call)) {
         return 0;
     }
     if (map == NULL || call.database >= map->database_count) {
@@ -510,6 +508,10 @@ static bool has_large_strings(const struct map *map)
 uint64_t bitop_growth(const struct map *map, struct slice write)
 {
     const unsigned operation = write.data[0];
+    if (operation == OPERATION_JOIN) {
+        struct command join;
+        return command_decode(write, &join) == 0 ? join.expected_revision : 0;
+    }
     if ((operation != OPERATION_CALL && operation != OPERATION_BATCH) ||
         (map != NULL && !has_large_strings(map))) {
         return 0;

@@ -22,7 +22,11 @@ struct upload upload_decode(struct slice reference)
 
 struct command upload_part(const struct upload *upload, size_t offset, struct slice bytes)
 {
+    const bool tells_size = offset == 0 && upload->size > VALUE_SIZE_MAX;
     return (struct command){.operation = OPERATION_PART,
+                            .has_expected = tells_size,
+                            .expected_revision = tells_size ? upload->size : 0,
+                            .options = upload->may_free ? OPTION_MAY_FREE : 0,
                             .last = (int64_t)upload->id,
                             .limit = upload->number,
                             .number = (int64_t)offset,
@@ -35,6 +39,9 @@ void upload_encode_join(const struct upload *upload, uint32_t count, uint32_t le
     struct buf reference = {0};
     upload_encode(upload, &reference);
     const struct command join = {.operation = OPERATION_JOIN,
+                                 .has_expected = upload->growth > 0,
+                                 .expected_revision = upload->growth,
+                                 .options = upload->may_free ? OPTION_MAY_FREE : 0,
                                  .value = buf_slice(&reference),
                                  .limit = count - 1,
                                  .number = level};
@@ -84,6 +91,12 @@ bool uploads_are_complete(struct map *map, struct slice commands)
     return true;
 }
 
+uint64_t uploads_memory(const struct map *map)
+{
+    const bool exists = map->database_count > UPLOADS_DATABASE;
+    return exists ? items_memory(&map->databases[UPLOADS_DATABASE].items) : 0;
+}
+
 bool upload_read(struct map *map, const struct upload *upload, struct buf *out)
 {
     struct stored_upload stored;
@@ -107,15 +120,17 @@ bool upload_remove(struct map *map, const struct upload *upload)
 
 /* ---- parts ---- */
 
-/* Lets an upload expire a minute from now. Returns false if it does not exist. */
+/* Lets an upload expire a minute from now. Returns false if it does not exist, or expires then
+ * anyway. In that case the uploads before it were renewed with it. */
 static bool renew(struct map *map, const struct upload *upload)
 {
     const uint64_t expires_ms = map->time_ms + UPLOAD_TTL_MS;
     struct stored_upload stored;
-    if (find(map, upload, &stored) && stored.item->facts.expires_ms != expires_ms) {
-        map_put_copy(map, &stored.place, stored.key, stored.item, expires_ms);
+    if (!find(map, upload, &stored) || stored.item->facts.expires_ms == expires_ms) {
+        return false;
     }
-    return stored.item != NULL;
+    map_put_copy(map, &stored.place, stored.key, stored.item, expires_ms);
+    return true;
 }
 
 void upload_add_part(struct store *store, const struct command *command, struct reply *reply)

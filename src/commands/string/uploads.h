@@ -13,6 +13,8 @@
  *   batch.
  * - The uploads of one request or transaction share an id, and have the numbers from 0 on. A part
  *   also renews the uploads before its own, so none expires while the client sends another one.
+ * - `expect` and OPTION_MAY_FREE only tell the leader whether there is memory for an upload. They
+ *   have no effect on the state.
  * - A command whose upload is incomplete or gone fails with KV_ERR_UPLOAD_GONE. So does a whole
  *   batch with OPTION_UPLOADED, before it executes anything.
  */
@@ -23,6 +25,7 @@
 
 enum {
     UPLOAD_TTL_MS = 60 * 1000, /* of cluster time, after the newest part */
+    UPLOADS_MAX = 4096,        /* with one id. That limits the work of a PART and a DROP_PARTS. */
     /* Commands refer to an upload by: id u64 │ number u32 │ size u32 */
     UPLOAD_REFERENCE_SIZE = 16,
 };
@@ -31,6 +34,10 @@ struct upload {
     uint64_t id; /* a random number, so that no other client can use the upload */
     uint32_t number;
     uint32_t size; /* when it is complete; at most STRING_SIZE_MAX */
+
+    /* These are not in a reference: */
+    bool may_free;   /* OPTION_MAY_FREE */
+    uint64_t growth; /* the bitop_growth of its commands */
 };
 
 void upload_encode(const struct upload *upload, struct buf *out);
@@ -55,6 +62,9 @@ void upload_execute(struct store *store, const struct command *command, struct r
 
 /* Whether all uploads are complete to which the commands of a batch refer. */
 bool uploads_are_complete(struct map *map, struct slice commands);
+
+/* Returns the bytes that all uploads take. */
+uint64_t uploads_memory(const struct map *map);
 
 /* Appends the bytes of an upload. Returns false if it is not complete. */
 bool upload_read(struct map *map, const struct upload *upload, struct buf *out);

@@ -230,7 +230,9 @@ static bool takes_credit(struct kvapp_node *node, size_t size)
 bool eviction_admits_write(struct kvapp_node *node, struct slice command)
 {
     struct eviction *eviction = &node->eviction;
-    const uint64_t growth = bitop_growth(kv_map(node->machine.kv), command);
+    const struct map *map = kv_map(node->machine.kv);
+    const uint64_t growth =
+        bitop_growth(map, command) + (map == NULL ? 0 : memory_limit_kept_size(map, command));
     const uint64_t before = eviction->growth;
     eviction->growth = growth < size_to_keep(node) ? growth : 0; /* Else no eviction helps. */
     if (has_room(node) || !disk_full_concerns(command) ||
@@ -240,6 +242,20 @@ bool eviction_admits_write(struct kvapp_node *node, struct slice command)
     }
     node->shared.more_work = node->shared.more_work || eviction->growth != before;
     return false;
+}
+
+bool eviction_rejects_upload(const struct kvapp_node *node, const struct request *request,
+                             struct slice command)
+{
+    struct command part;
+    if (!node->eviction.is_active || command.data[0] != OPERATION_PART ||
+        command_decode(command, &part) != 0 || (part.options & OPTION_MAY_FREE) != 0 ||
+        part.expected_revision <= size_to_keep(node)) {
+        return false;
+    }
+    memory_limit_refuse_size(&node->memory, request, "the write is larger than the whole cache: it",
+                             part.expected_revision);
+    return true;
 }
 
 bool eviction_admits_scripts(struct kvapp_node *node, size_t size)

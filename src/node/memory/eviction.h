@@ -23,6 +23,7 @@
 #include "base/prng.h"
 
 struct kvapp_node;
+struct request;
 
 struct eviction {
     unsigned first_database; /* Keys before it stay. 0, except in the simulator. */
@@ -51,6 +52,11 @@ void eviction_applied(struct kvapp_node *node);
  * logged or refused. Otherwise they wait for room. */
 bool eviction_admits_write(struct kvapp_node *node, struct slice command);
 bool eviction_admits_scripts(struct kvapp_node *node, size_t size);
+
+/* Rejects the first part of an upload that would not fit even if all keys were evicted, and returns
+ * true. */
+bool eviction_rejects_upload(const struct kvapp_node *node, const struct request *request,
+                             struct slice command);
 
 /* Stages the chosen evictions as the entry `index`. Returns the number of staged entries. */
 uint64_t eviction_stage(struct kvapp_node *node, uint64_t index, uint64_t time_ms);

@@ -2,7 +2,8 @@
 
 #include "base/memory.h"
 #include "base/mutation.h"
-#include "commands/string/bitmap.h"
+#include "commands/string/uploads.h"
+#include "etcd/calls.h"
 #include "node/node.h"
 #include "values/victims.h"
 
@@ -16,6 +17,8 @@ enum {
     SHARE_PARTS = 80, /* A request is in several buffers at once, and all of them must fit into the
                          reserve. */
     SHARE_MIN = 256 * 1024,
+    SPARED_PARTS = 40, /* of a full member's limit are for uploads that may free memory, */
+    SPARED_MIN = 4 * 1024 * 1024, /* or at least so many bytes */
     INTERVAL_US = 1000 * 1000,
     HELD_US = 1000 * 1000,
     FORGET_US = 10 * 1000 * 1000,
@@ -473,26 +476,61 @@ void memory_limit_refuse(struct memory_limit *limit, const struct request *reque
     request_finish(request, &result);
 }
 
-bool memory_limit_rejects_growth(struct memory_limit *limit, const struct request *request,
-                                 struct slice write)
+bool memory_limit_spares(const struct memory_limit *limit, struct slice write)
 {
-    const struct kv *kv = limit->machine->kv;
-    const uint64_t growth = bitop_growth(kv_map(kv), write);
-    if (growth == 0 || growth <= minus(limit->nearest.memory.state_max, kv_memory(kv))) {
+    struct command command;
+    CHECK(command_decode(write, &command) == 0);
+    const bool may_free = (command.options & OPTION_MAY_FREE) != 0;
+    if (!may_free || command.operation == OPERATION_JOIN) {
+        return may_free;
+    }
+    const struct peer_memory *nearest = &limit->nearest.memory;
+    const struct map *map = kv_map(limit->machine->kv);
+    const uint64_t part = nearest->size / SPARED_PARTS;
+    /* Only those bytes of uploads count that are above the limit. */
+    const uint64_t above = minus(kv_memory(limit->machine->kv), nearest->state_max);
+    const uint64_t uploads = map == NULL ? 0 : uploads_memory(map);
+    const uint64_t used = uploads < above ? uploads : above;
+    return !memory_limit_is_exhausted(limit) &&
+           used + command.value.size <= (part > SPARED_MIN ? part : SPARED_MIN);
+}
+
+uint64_t memory_limit_kept_size(const struct map *map, struct slice write)
+{
+    struct command call;
+    const bool is_call = write.data[0] == OPERATION_CALL && command_decode(write, &call) == 0;
+    return is_call ? etcd_call_kept_size(map, &call) : 0;
+}
+
+uint64_t memory_limit_left(const struct memory_limit *limit)
+{
+    return minus(limit->nearest.memory.state_max, kv_memory(limit->machine->kv));
+}
+
+void memory_limit_refuse_size(const struct memory_limit *limit, const struct request *request,
+                              const char *what, uint64_t bytes)
+{
+    char cause[120];
+    char size[SIZE_TEXT];
+    char sentence[220];
+    put_cause(limit, cause, sizeof cause);
+    (void)snprintf(sentence, sizeof sentence, "%s needs %s, and %s", what, size_text(bytes, size),
+                   cause);
+    const struct result result = {
+        .reply.status = KV_ERR_FULL, .sentence = sentence, .is_out_of_memory = true};
+    request_finish(request, &result);
+}
+
+bool memory_limit_rejects_growth(const struct memory_limit *limit, const struct request *request,
+                                 uint64_t growth)
+{
+    if (growth == 0 || growth <= memory_limit_left(limit)) {
         return false;
     }
     if (growth == UINT64_MAX) {
         request_fail(request, KV_ERR_BUSY, NULL);
-        return true;
+    } else {
+        memory_limit_refuse_size(limit, request, "the result", growth);
     }
-    char cause[120];
-    char size[SIZE_TEXT];
-    char sentence[200];
-    put_cause(limit, cause, sizeof cause);
-    (void)snprintf(sentence, sizeof sentence, "the result needs %s, and %s",
-                   size_text(growth, size), cause);
-    const struct result result = {
-        .reply.status = KV_ERR_FULL, .sentence = sentence, .is_out_of_memory = true};
-    request_finish(request, &result);
     return true;
 }

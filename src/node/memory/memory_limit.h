@@ -34,6 +34,7 @@
 #include "wire/peer.h"
 
 struct core;
+struct map;
 struct request;
 struct send_buffer;
 struct shared;
@@ -155,10 +156,24 @@ enum memory_left memory_limit_look(const struct memory_limit *limit, uint64_t *r
  * server could otherwise be killed. --memory-max is no such limit. */
 bool memory_limit_is_exhausted(const struct memory_limit *limit);
 
+/* Leader: whether a write that needs space may go on although memory_limit_is_reached. That holds
+ * for the entries of a large delete (OPTION_MAY_FREE), whose parts may use some of the reserve. */
+bool memory_limit_spares(const struct memory_limit *limit, struct slice write);
+
+/* As etcd_call_kept_size, for any encoded write. */
+uint64_t memory_limit_kept_size(const struct map *map, struct slice write);
+
+/* Leader: returns the bytes by which the state may still grow. */
+uint64_t memory_limit_left(const struct memory_limit *limit);
+
 /* Leader: rejects a write whose result is too large for the memory that is left, and returns true.
- */
-bool memory_limit_rejects_growth(struct memory_limit *limit, const struct request *request,
-                                 struct slice write);
+ * `growth` is the size of the result; UINT64_MAX: it cannot be known now. */
+bool memory_limit_rejects_growth(const struct memory_limit *limit, const struct request *request,
+                                 uint64_t growth);
+
+/* Rejects one write for its size, with a sentence that begins with `what`. */
+void memory_limit_refuse_size(const struct memory_limit *limit, const struct request *request,
+                              const char *what, uint64_t bytes);
 
 /* Rejects a put because memory_limit_is_reached. */
 void memory_limit_refuse(struct memory_limit *limit, const struct request *request);

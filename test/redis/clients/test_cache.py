@@ -91,6 +91,16 @@ def a_large_write_gets_room_and_the_stream_of_changes_stays(env):
 
 
 @case(timeout=60)
+def a_value_larger_than_the_cache_is_refused_and_evicts_nothing(env):
+    cluster, limit = make_cache(env, "allkeys-lru")
+    fill(cluster.client_addresses[0], "key", 50)
+    for server in (cluster.wait_leader(), cluster.followers()[0]):
+        answer = resp.ask(server.client_address, "SET", "k", b"v" * limit, timeout=30)
+        expect(answer.startswith(b"OOM") and b"larger than the whole cache" in answer, "", answer)
+        expect_equal(resp.ask(server.client_address, "DBSIZE"), 50, "keys")
+
+
+@case(timeout=60)
 def a_lower_limit_evicts_without_a_write_and_survives_restarts(env):
     cluster, limit = make_cache(env, "allkeys-random")
     address = cluster.client_addresses[0]

@@ -169,6 +169,26 @@ def full_memory_refuses_a_value_in_the_middle_and_is_free_again(env):
 
 
 @case(timeout=90)
+def a_large_delete_works_with_full_memory(env):
+    cluster = env.cluster()
+    leader = cluster.wait_settled()
+    keys = [b"%01000d" % number for number in range(1500)]
+    script = "for _, key in ipairs(KEYS) do redis.call('DEL', key) end return #KEYS"
+    with connect(leader) as first, connect(cluster.followers()[0]) as second:
+        first.pipeline([("MSET", *[word for key in keys for word in (b"%d" % group + key, 1)])
+                        for group in range(3)])
+        first.ask("CONFIG", "SET", "maxmemory", "1mb")
+        wait_until(lambda: first.ask("SET", "small", 1) != b"OK", 10, "writes are refused")
+        expect_error(second.ask("RPUSH", "list", *keys), "OOM")
+        expect_equal(first.ask("DEL", *[b"0" + key for key in keys]), 1500, "DEL")
+        expect_equal(second.ask("UNLINK", *[b"1" + key for key in keys]), 1500, "UNLINK")
+        expect_equal(second.ask("EVAL", script, 1500, *[b"2" + key for key in keys]), 1500, "EVAL")
+        expect_error(second.ask("EVAL", STORE, 1, "k", ONE + ONE[:MIB // 2]), "OOM")
+        expect_error(second.ask("DEL", *keys * 4), "OOM")  # Its parts would take too much.
+        expect_no_parts(first)
+
+
+@case(timeout=90)
 def a_full_disk_refuses_a_value_in_the_middle(env):
     cluster = env.cluster(size=1, start=False)
     with small_disk.small_disks(cluster):

@@ -116,6 +116,24 @@ static void parts_expire_a_minute_after_the_newest_of_their_request(void **state
     assert_true(kv_memory(driver->kv) < SIZE + SIZE / 10);
 }
 
+static void an_abandoned_upload_is_no_expired_key(void **state)
+{
+    struct driver *driver = *state;
+    add_all(driver, &whole);
+    driver->time_ms += 60 * 1000;
+    (void)put(driver, "k", "v");
+    assert_true(kv_memory(driver->kv) < PART_SIZE);
+    assert_int_equal(kv_map(driver->kv)->counts.expired, 0);
+}
+
+static void an_id_cannot_have_so_many_uploads_that_a_part_takes_long(void **state)
+{
+    const struct upload last = {.id = 8, .number = UPLOADS_MAX - 1, .size = SIZE};
+    const struct upload beyond = {.id = 8, .number = UPLOADS_MAX, .size = SIZE};
+    assert_int_equal(add_part(*state, &last, 0), 0);
+    assert_int_equal(add_part(*state, &beyond, 0), KV_ERR_INVALID);
+}
+
 static void dropping_frees_only_the_uploads_with_that_id(void **state)
 {
     struct driver *driver = *state;
@@ -360,6 +378,8 @@ int main(void)
         TEST(only_the_last_entry_makes_the_value_visible),
         TEST(a_part_may_come_twice_but_a_write_counts_once),
         TEST(parts_expire_a_minute_after_the_newest_of_their_request),
+        TEST(an_abandoned_upload_is_no_expired_key),
+        TEST(an_id_cannot_have_so_many_uploads_that_a_part_takes_long),
         TEST(dropping_frees_only_the_uploads_with_that_id),
         TEST(a_batch_that_lacks_an_upload_executes_nothing),
         TEST(an_upload_goes_on_after_a_snapshot),

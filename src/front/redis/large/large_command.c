@@ -5,6 +5,7 @@
 #include "front/redis/large/large.h"
 
 #include "commands/call.h"
+#include "commands/string/bitmap.h"
 #include "front/front.h"
 #include "node/node.h"
 #include "scripts/script.h"
@@ -26,12 +27,14 @@ bool large_command_needs_upload(const struct client_connection *connection)
     return command_needs_parts(command->bytes, command->count);
 }
 
-static void put_join(struct redis_uploads *uploads, struct slice command)
+/* `map` may be NULL. */
+static void put_join(struct redis_uploads *uploads, const struct map *map, struct slice command)
 {
     if (script_is_request(command)) {
         buf_put_u8(&uploads->join, SCRIPT_UPLOADED);
         upload_encode(&uploads->newest, &uploads->join);
     } else {
+        uploads->newest.growth = map == NULL ? 0 : bitop_growth(map, command);
         upload_encode_join(&uploads->newest, 1, level_needed(command), &uploads->join);
     }
 }
@@ -70,7 +73,7 @@ static void on_part(struct client_connection *connection, const struct result *r
         wait_for_room(connection);
         return;
     } else {
-        put_join(redis->uploads, redis->sent.command.bytes);
+        put_join(redis->uploads, kv_map(connection->node->machine.kv), redis->sent.command.bytes);
     }
     redis_mark_ready(connection);
     connection->node->shared.more_work = true;
@@ -83,7 +86,10 @@ struct slice large_command_upload(struct client_connection *connection)
         return buf_slice(&redis->uploads->join);
     }
     redis->batch.is_complete = true;
-    (void)upload_begin(connection, redis->sent.command.bytes.size);
+    const struct slice command = redis->sent.command.bytes;
+    /* A script learns of full memory when it writes. */
+    const bool may_free = script_is_request(command) || !disk_full_concerns(command);
+    upload_begin(connection, command.size)->newest.may_free = may_free;
     wait_for_room(connection);
     return slice_of(NULL, 0);
 }
