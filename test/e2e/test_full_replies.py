@@ -52,6 +52,17 @@ class Writes:
         return [words for words, answer in zip(requests, answers[1:]) if answer == b"QUEUED"]
 
 
+def execute_with_room(one, tight, room):
+    """Returns the replies to writes at the end of a transaction that leaves them so many bytes."""
+    before = [["SET", "small", 1]] + [["GET", "large"]] * LARGE + [["GET", "rest"]]
+    size = REPLY_SIZE_MAX - LARGE * VALUE_SIZE_MAX - room - \
+        EMPTY_REPLY_SIZE * (len(before) + len(tight))
+    one.pipeline([["SET", "rest", b"x" * size], ["MULTI"]] + before + tight)
+    replies = resp.elements(one.ask_raw("EXEC"))
+    expect_equal(len(replies), len(before) + len(tight), "replies")
+    return replies[len(before):]
+
+
 @case()
 def a_write_whose_reply_does_not_fit_is_refused(env):
     address = env.cluster(size=1).wait_leader().client_address
@@ -61,17 +72,20 @@ def a_write_whose_reply_does_not_fit_is_refused(env):
         one.ask("SET", "large", b"x" * VALUE_SIZE_MAX)
         for _ in range(ROUNDS):
             one.pipeline(writes.valid(TIGHT))
-            tight = writes.valid(TIGHT)
-            before = [["SET", "small", 1]] + [["GET", "large"]] * LARGE + [["GET", "rest"]]
-            size = REPLY_SIZE_MAX - LARGE * VALUE_SIZE_MAX - random.randrange(ROOM_MAX) - \
-                EMPTY_REPLY_SIZE * (len(before) + len(tight))
-            one.pipeline([["SET", "rest", b"x" * size], ["MULTI"]] + before + tight)
-            replies = resp.elements(one.ask_raw("EXEC"))
-            expect_equal(len(replies), len(before) + len(tight), "replies")
-            for reply in replies[len(before):]:
+            for reply in execute_with_room(one, writes.valid(TIGHT), random.randrange(ROOM_MAX)):
                 refused += reply.startswith(TOO_LARGE)
                 executed += reply[:1] != b"-"
     expect(refused > ROUNDS and executed > ROUNDS, "both outcomes", refused, executed)
+
+
+@case()
+def an_xautoclaim_that_finds_nothing_needs_room_too(env):
+    with resp.Connection(env.cluster(size=1).wait_leader().client_address) as one:
+        one.ask("SET", "large", b"x" * VALUE_SIZE_MAX)
+        one.ask("XGROUP", "CREATE", "stream", "group", 0, "MKSTREAM")
+        claim = ["XAUTOCLAIM", "stream", "group", "consumer", 0, 0]
+        expect(execute_with_room(one, [claim], 17)[0].startswith(TOO_LARGE), "it is refused")
+        expect(execute_with_room(one, [claim], ROOM_MAX)[0].startswith(b"*3"), "it fits")
 
 
 if __name__ == "__main__":

@@ -85,13 +85,14 @@ static bool parse_min_idle(struct store *store, struct slice argument, const cha
     return true;
 }
 
-/* Keeps the changes. Rejects the command if not even its first entry fits the reply. */
+/* Keeps the changes. Rejects the command if not even its first entry fits the reply, or a reply
+ * without entries does not fit. */
 static void finish(struct store *store, struct claims *claims, struct reply *reply)
 {
     if (claims->has_changed) {
         group_put(&claims->stream, claims->group_name, &claims->group);
         stream_close(&store->map, &claims->stream);
-    } else if (claims->is_full) {
+    } else if (claims->is_full || store->page.size > store->room) {
         reply->status = KV_ERR_REPLY_TOO_LARGE;
     }
 }
