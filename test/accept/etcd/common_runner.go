@@ -16,7 +16,10 @@ import (
 func init() {
 	testRunner = runner{e2e.NewE2eRunner()}
 	clusterTestCases = func() []testCase {
-		return []testCase{{name: "three", config: config.ClusterConfig{ClusterSize: 3}}}
+		return []testCase{
+			{name: "one", config: config.ClusterConfig{ClusterSize: 1}},
+			{name: "three", config: config.ClusterConfig{ClusterSize: 3}},
+		}
 	}
 }
 
