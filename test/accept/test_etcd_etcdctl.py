@@ -160,25 +160,16 @@ def checks(_env, cluster):
 
 @with_both
 def make_mirror_moves_keys_from_etcd(env, cluster):
-    port, peer = env.ports.take(), "http://127.0.0.1:%d" % env.ports.take()
-    source, server = "http://127.0.0.1:%d" % port, cluster.followers()[0]
-    with subprocess.Popen(
-            [programs.newest(env, "server"), "--data-dir", os.path.join(env.folder, "etcd"),
-             "--listen-client-urls", source, "--advertise-client-urls", source,
-             "--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer,
-             "--initial-cluster", "default=" + peer], stderr=subprocess.DEVNULL,
-            preexec_fn=die_with_parent) as real:
-        try:
-            for key in "abc":
-                prints(source, "put %s old" % key)
-            with running(source, "make-mirror " + etcd.address(server)):
-                wait_until(lambda: ctl(server, "get", "c"), 30, "the keys are copied")
-                prints(source, "put a new")
-                prints(source, "del b")
-                wait_until(lambda: ctl(server, "get", "a", "z") == "a\nnew\nc\nold\n", 30,
-                           "the changes are copied")
-        finally:
-            real.kill()
+    server = cluster.followers()[0]
+    with programs.running_etcd(env) as source:
+        for key in "abc":
+            prints(source, "put %s old" % key)
+        with running(source, "make-mirror " + etcd.address(server)):
+            wait_until(lambda: ctl(server, "get", "c"), 30, "the keys are copied")
+            prints(source, "put a new")
+            prints(source, "del b")
+            wait_until(lambda: ctl(server, "get", "a", "z") == "a\nnew\nc\nold\n", 30,
+                       "the changes are copied")
 
 
 run()
