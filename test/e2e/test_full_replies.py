@@ -88,5 +88,25 @@ def an_xautoclaim_that_finds_nothing_needs_room_too(env):
         expect(execute_with_room(one, [claim], ROOM_MAX)[0].startswith(b"*3"), "it fits")
 
 
+@case()
+def an_xautoclaim_with_the_longest_ids_fits_or_is_refused(env):
+    digits = 10 ** 19
+    first, second = (b"%d-%d" % (digits, digits + number) for number in range(2))
+    claim = ["XAUTOCLAIM", "stream", "group", "consumer", 0, 0, "COUNT", 1]
+    with resp.Connection(env.cluster(size=1).wait_leader().client_address) as one:
+        one.ask("SET", "large", b"x" * VALUE_SIZE_MAX)
+        for room, next_id in (100, None), (101, b"%d-0" % digits), (107, second):
+            one.pipeline([["DEL", "stream"], ["XADD", "stream", first, "a", 1],
+                          ["XADD", "stream", second, "a", 2],
+                          ["XGROUP", "CREATE", "stream", "group", 0],
+                          ["XREADGROUP", "GROUP", "group", "other", "STREAMS", "stream", ">"],
+                          ["XDEL", "stream", first]])
+            reply = execute_with_room(one, [claim], room)[0]
+            if next_id is None:
+                expect(reply.startswith(TOO_LARGE), "it is refused", reply)
+            else:
+                expect_equal(reply.split()[2::4], [next_id, first], "the next and the deleted id")
+
+
 if __name__ == "__main__":
     run()

@@ -311,6 +311,23 @@ static struct stream_id claim_from(struct store *store, struct claims *claims,
                                                                            : STREAM_ID_ZERO;
 }
 
+/* `taken` is the array of the entries, as it stands in the reply. */
+static void put_autoclaim_reply(struct store *store, const struct claims *claims,
+                                struct stream_id next, struct slice taken)
+{
+    buf_clear(&store->page);
+    (void)reply_put_many(&store->page, VALUE_ARRAY, 3);
+    put_id(store, next);
+    buf_append_slice(&store->page, taken);
+    const struct buf *removed = &claims->removed;
+    (void)reply_put_many(&store->page, VALUE_ARRAY, removed->size / sizeof(struct stream_id));
+    for (size_t i = 0; i < removed->size; i += sizeof(struct stream_id)) {
+        struct stream_id id;
+        memcpy(&id, removed->data + i, sizeof id);
+        put_id(store, id);
+    }
+}
+
 static void autoclaim(struct store *store, struct claims *claims, struct stream_id from,
                       int64_t count, struct reply *reply)
 {
@@ -321,16 +338,11 @@ static void autoclaim(struct store *store, struct claims *claims, struct stream_
     const struct stream_id next = claim_from(store, claims, from, (uint64_t)count);
     reply_set_count(&store->page, at, claims->count);
     buf_append_slice(&taken, buf_slice(&store->page));
-    buf_clear(&store->page);
-    (void)reply_put_many(&store->page, VALUE_ARRAY, 3);
-    put_id(store, next);
-    buf_append_slice(&store->page, buf_slice(&taken));
-    const struct buf *removed = &claims->removed;
-    (void)reply_put_many(&store->page, VALUE_ARRAY, removed->size / sizeof(struct stream_id));
-    for (size_t i = 0; i < removed->size; i += sizeof(struct stream_id)) {
-        struct stream_id id;
-        memcpy(&id, removed->data + i, sizeof id);
-        put_id(store, id);
+    put_autoclaim_reply(store, claims, next, buf_slice(&taken));
+    if (claims->has_changed && store->page.size > store->room) {
+        /* With the longest ids, has_room counts up to six bytes too few, and old entries of the log
+         * rely on its count. An earlier id is shorter, and lets the client skip nothing. */
+        put_autoclaim_reply(store, claims, (struct stream_id){.ms = next.ms}, buf_slice(&taken));
     }
     buf_done(&taken);
     finish(store, claims, reply);
