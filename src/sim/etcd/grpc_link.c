@@ -134,7 +134,9 @@ static void on_lost(struct redis_link *below)
     nghttp2_session_del(link->session);
     link->session = NULL;
     while (!list_empty(&link->calls)) {
-        end_call(CONTAINER_OF(link->calls.next, struct grpc_call, node));
+        struct grpc_call *call = CONTAINER_OF(link->calls.next, struct grpc_call, node);
+        call->status = GRPC_UNAVAILABLE; /* A part of its last headers may have come. */
+        end_call(call);
     }
 }
 
