@@ -6,6 +6,7 @@ import os
 import re
 import sys
 import urllib.request
+from concurrent.futures import ThreadPoolExecutor
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
@@ -93,6 +94,18 @@ def the_leader_and_the_member_that_is_asked_can_be_removed(env):
         expect(str(gone.id) not in [member["ID"] for member in left], "still a member", left)
         expect_equal(gone.wait(), 0)
     expect_equal(len(members(asked)), 2)
+
+
+@case()
+def a_change_waits_for_the_one_before_it(env):
+    leader = etcd.cluster(env).wait_leader()
+    urls = ["http://127.0.0.1:%d" % env.ports.take() for _ in range(4)]
+    added = [etcd.post(leader, "cluster/member/add", {"peerURLs": [url], "isLearner": True})
+             for url in urls]
+    with ThreadPoolExecutor(len(added)) as pool:
+        list(pool.map(lambda one: etcd.post(leader, "cluster/member/remove",
+                                            {"ID": one["member"]["ID"]}), added))
+    expect_equal(sorted(members(leader)), [1, 2, 3])
 
 
 @case()

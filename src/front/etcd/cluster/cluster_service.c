@@ -26,12 +26,16 @@ enum { RESPONSE_FIRST = 2 }; /* the field behind the header */
 enum {
     URLS_PAUSE_MS = 5,
     URLS_TRIES = 50, /* A member that has stalled keeps a list waiting no longer. */
+    /* A new cluster changes its membership by itself, and etcd's clients do not ask again. */
+    BUSY_PAUSE_MS = 200,
+    BUSY_TRIES = 10,
 };
 
 struct member_call {
     bool is_change;
     struct membership_edit edit;
-    unsigned tries;
+    unsigned url_tries;
+    unsigned busy_tries;
 };
 
 static bool is_addition(const struct member_call *state)
@@ -82,10 +86,14 @@ static void respond(struct etcd_call *call, const struct raft_membership *member
     buf_done(&fields);
 }
 
+static void proceed(struct etcd_call *call, const struct reply *reply);
+
 static void on_changed(struct etcd_call *call, const struct admin_response *response)
 {
-    const struct member_call *state = call->state;
-    if (response->status == KV_ERR_REFUSED && state->edit.operation == EDIT_PROMOTE) {
+    struct member_call *state = call->state;
+    if (response->status == KV_ERR_BUSY && state->busy_tries++ < BUSY_TRIES) {
+        etcd_await_turn(call, BUSY_PAUSE_MS, proceed);
+    } else if (response->status == KV_ERR_REFUSED && state->edit.operation == EDIT_PROMOTE) {
         (void)etcd_fail(call, ETCD_ERR_LEARNER_NOT_READY);
     } else if (!etcd_fail_by_answer(call, response)) {
         respond(call, &response->membership);
@@ -135,7 +143,7 @@ static void proceed(struct etcd_call *call, const struct reply *reply)
 {
     struct member_call *state = call->state;
     (void)reply;
-    if (!client_urls_learn(call) && state->tries++ < URLS_TRIES) {
+    if (!client_urls_learn(call) && state->url_tries++ < URLS_TRIES) {
         etcd_await_turn(call, URLS_PAUSE_MS, proceed);
     } else if (changes_nothing(call)) {
         respond(call, &raft_membership(call->node->core.raft)->membership);
