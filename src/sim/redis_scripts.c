@@ -6,6 +6,7 @@
 #include "sim/redis_pipeline.h"
 #include "sim/reference_log.h"
 #include "sim/script_clients.h"
+#include "sim/uploads/upload_client.h"
 #include "storage/entry.h"
 
 #include <inttypes.h>
@@ -153,7 +154,8 @@ bool redis_scripts_wrote(struct slice encoded)
     /* A script that has changed nothing logs a PURGE. */
     return command_decode(entry_command(entry.kind, entry.payload), &command) == 0 &&
            (command.operation == OPERATION_PURGE || (command.options & OPTION_CONTINUES) != 0 ||
-            read_entry(&command, &number) || script_clients_wrote(&command));
+            read_entry(&command, &number) || script_clients_wrote(&command) ||
+            upload_client_scripted(&command));
 }
 
 bool redis_scripts_applied(struct workload *workload, uint64_t index, const struct command *command)

@@ -225,6 +225,14 @@ static size_t on_received(struct redis_link *link, struct slice bytes)
 
 /* ---- entries ---- */
 
+bool upload_client_scripted(const struct command *command)
+{
+    struct command first;
+    struct reader commands = reader_of(command->commands);
+    return command->operation == OPERATION_BATCH && command_next(&commands, &first) &&
+           slice_has_prefix(first.key, slice_of_string(prefix));
+}
+
 bool upload_client_applied(struct upload_client *client, const struct command *command,
                            const struct model_reply *reply)
 {

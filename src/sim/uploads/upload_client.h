@@ -15,6 +15,9 @@ struct upload_client *upload_client_new(struct workload *workload);
 void upload_client_free(struct upload_client *client);
 void upload_client_begin(struct upload_client *client);
 
+/* Whether the command may have the effects of this client's script. */
+bool upload_client_scripted(const struct command *command);
+
 /* Returns whether the entry that was just committed is this client's. */
 bool upload_client_applied(struct upload_client *client, const struct command *command,
                            const struct model_reply *reply);
