@@ -107,7 +107,9 @@ def a_server_that_hung_during_a_change_executes_nothing_by_old_rights(env):
 
 @case()
 def nor_does_it_for_scripts_waits_logins_and_native_clients(env):
-    cluster = env.cluster()
+    # The follower must keep its leader during the pause: without one, it logs in by its old users.
+    cluster = env.cluster(arguments=["--election-timeout-min", "2000",
+                                     "--election-timeout-max", "2500"])
     leader = cluster.wait_leader()
     follower = cluster.followers()[0]
     resp.ask(leader.client_address, "RPUSH", "jobs", 1)
