@@ -11,15 +11,13 @@ redis_suites = {
     'pubsub': {
         'timeout': 240, 'priority': 14, 'backends': ['uring', 'portable'],
     },
-    'waits': {
-        'timeout': 180, 'priority': 12, 'backends': ['uring', 'portable'], 'quick': 'portable',
-    },
+    'waits': {'timeout': 180, 'priority': 12, 'backends': ['uring', 'portable']},
     'large_strings': {'timeout': 300, 'priority': 10, 'backends': ['uring'], 'folder': 'clients'},
     'restarts': {'timeout': 300, 'priority': 12, 'backends': ['uring']},
     'users': {'timeout': 120, 'priority': 6, 'backends': ['uring'], 'quick': 'uring'},
     'admin': {'timeout': 60, 'priority': 5, 'backends': ['uring']},
     'connections': {'timeout': 60, 'priority': 5, 'backends': ['uring'], 'quick': 'uring'},
-    'tracking': {'timeout': 120, 'priority': 8, 'backends': ['uring'], 'quick': 'uring'},
+    'tracking': {'timeout': 120, 'priority': 8, 'backends': ['uring']},
     'sentinel': {'timeout': 60, 'priority': 5, 'backends': ['uring'], 'folder': 'clients'},
     'events': {'timeout': 60, 'priority': 5, 'backends': ['uring'], 'quick': 'uring'},
     'cache': {'timeout': 180, 'priority': 10, 'backends': ['uring'], 'folder': 'clients'},
