@@ -34,11 +34,12 @@ class Relay:
 
     def accept(self):
         while True:
+            incoming, _ = self.listener.accept()
             try:
-                incoming, _ = self.listener.accept()
                 outgoing = socket.create_connection((HOST, self.target))
             except OSError:
-                return  # The test is over, or the server is.
+                incoming.close()  # The server has not started yet, or has ended.
+                continue
             self.streams += [incoming, outgoing]
             for pair in ((incoming, outgoing), (outgoing, incoming)):
                 threading.Thread(target=self.pass_on, args=pair, daemon=True).start()
