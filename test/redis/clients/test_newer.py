@@ -147,7 +147,7 @@ def ranges_of_members_with_different_scores_are_those_of_redis(env):
         redis.stop()
     cluster = env.cluster(size=1)
     with resp.Connection(cluster.wait_settled().client_address) as connection:
-        connection.ask("XDELEX", "none", "IDS", 1, 1)  # The cluster has the newest level from here.
+        connection.ask("XDELEX", "none", "IDS", 1, 1)  # Raises the cluster to level 7.
         found = connection.pipeline([line.split() for line in lines])
     for line, reply, wanted_reply in zip(lines, found, wanted):
         expect_equal(reply, wanted_reply, line)

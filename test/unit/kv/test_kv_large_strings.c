@@ -46,7 +46,7 @@ static void entries_of_released_versions_still_fail_at_one_mebibyte(void **state
     driver_done(&driver);
 }
 
-static void growth_needs_the_newest_level_also_in_a_batch(void **state)
+static void growth_needs_a_newer_level_also_in_a_batch(void **state)
 {
     (void)state;
     const struct command append = {
@@ -169,7 +169,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(entries_of_released_versions_still_fail_at_one_mebibyte),
-        cmocka_unit_test(growth_needs_the_newest_level_also_in_a_batch),
+        cmocka_unit_test(growth_needs_a_newer_level_also_in_a_batch),
         cmocka_unit_test(a_string_ends_at_512_mebibytes),
         cmocka_unit_test(a_snapshot_has_the_string_as_it_was_when_it_began),
         cmocka_unit_test(the_digest_of_blocks_is_that_of_their_bytes),
