@@ -2,38 +2,67 @@
  * Limits of formats and protocols. They are in one file so that checks at compile time can relate
  * them to each other. Sizes that an operator can change are options
  * (src/cli/options/options_table.c).
+ *
+ * Tests also compile the code with tiny limits (-DKVAPP_TINY=1), which ordinary commands reach all
+ * the time. Write every limit that can change a command's outcome as LIMIT(real, tiny), here or in
+ * the module that owns it. A tiny build has its own formats, so it only runs in tests.
  */
 #ifndef BASE_LIMITS_H
 #define BASE_LIMITS_H
 
 #include "base/assert.h"
 
+#ifndef KVAPP_TINY
+#define KVAPP_TINY 0
+#endif
+
+/* A limit, and its value in a tiny build. */
+#define LIMIT(real, tiny) (KVAPP_TINY ? (tiny) : (real))
+
 enum {
-    KEY_SIZE_MAX = 4096,          /* bytes; at least 1 */
-    VALUE_SIZE_MAX = 1024 * 1024, /* bytes of an element, or of a string in one piece; may be 0 */
-    STRING_SIZE_MAX = 512 * 1024 * 1024, /* bytes of a string in blocks: values/string_value.h */
-    COMMAND_SIZE_MAX =
-        1280 * 1024, /* bytes of one encoded command, which is the payload of a log entry */
-    FRAME_SIZE_MAX = 4 * 1024 * 1024,            /* bytes of one frame's payload on either port */
-    REPLY_SIZE_MAX = FRAME_SIZE_MAX - 64 * 1024, /* bytes of one reply's data */
-    LOCAL_REPLY_SIZE_MAX =
-        64 * 1024 * 1024, /* bytes of one reply's data, if it does not have to fit in a frame */
-    APPEND_SIZE_MAX = 2 * 1024 * 1024,   /* bytes of entries in one AppendEntries */
-    ETCD_REQUEST_SIZE_MAX = 1536 * 1024, /* bytes of a request to etcd's keyspace */
-    LIST_LIMIT_MAX = 10000,              /* keys in one page of a listing */
-    DELETE_LIMIT_MAX = 10000,            /* keys that one delete-range command removes */
-    DATABASES = 16,                      /* databases that Redis's clients can select */
-    BATCH_COUNT_MAX = 16384,             /* commands in one command batch */
-    LARGE_BATCH_COUNT_MAX = 1024 * 1024, /* the same if it is logged in parts */
-    SERIES_SIZE_MAX = 16 * 1024 * 1024,  /* bytes of the command batches that are applied as one */
-    SERIES_COUNT_MAX = 64,               /* their number */
-    PATTERN_SIZE_MAX = 4096,             /* bytes of a pattern for keys */
-    SESSION_WINDOW_MAX = 4096,   /* writes of one session, from its oldest unanswered one to its
-                                    newest; servers keep the replies to this number of writes */
-    ANSWER_SIZE_MAX = 64 * 1024, /* bytes of a script's answer in the log: storage/entry.h */
-    LOGGED_MESSAGES_SIZE_MAX = 512 * 1024, /* bytes of a script's messages in the log */
-    MEMBERS_MAX = 9,                       /* servers in one cluster */
-    ADDRESS_SIZE_MAX = 264,                /* "host:port" with its NUL: 255 + 1 + 5, rounded up */
+    /* bytes of a key; at least 1 */
+    KEY_SIZE_MAX = LIMIT(4096, 512),
+    /* bytes of an element, or of a string in one piece; may be 0 */
+    VALUE_SIZE_MAX = LIMIT(1024 * 1024, 5 * 1024),
+    /* bytes of a string in blocks: values/string_value.h */
+    STRING_SIZE_MAX = LIMIT(512 * 1024 * 1024, 64 * 1024),
+    /* bytes of one encoded command, which is the payload of a log entry */
+    COMMAND_SIZE_MAX = LIMIT(1280 * 1024, 8 * 1024),
+    /* bytes of one frame's payload on either port */
+    FRAME_SIZE_MAX = 4 * 1024 * 1024,
+    /* bytes of one reply's data */
+    REPLY_SIZE_MAX = LIMIT(FRAME_SIZE_MAX - 64 * 1024, 8 * 1024),
+    /* bytes of one reply's data, if it does not have to fit in a frame */
+    LOCAL_REPLY_SIZE_MAX = LIMIT(64 * 1024 * 1024, 32 * 1024),
+    /* bytes of entries in one AppendEntries */
+    APPEND_SIZE_MAX = 2 * 1024 * 1024,
+    /* bytes of a request to etcd's keyspace */
+    ETCD_REQUEST_SIZE_MAX = LIMIT(1536 * 1024, 9 * 1024),
+    /* keys in one page of a listing */
+    LIST_LIMIT_MAX = LIMIT(10000, 16),
+    /* keys that one delete-range command removes */
+    DELETE_LIMIT_MAX = LIMIT(10000, 16),
+    /* databases that Redis's clients can select */
+    DATABASES = 16,
+    /* commands in one batch, and in a batch that is logged in parts */
+    BATCH_COUNT_MAX = LIMIT(16384, 32),
+    LARGE_BATCH_COUNT_MAX = LIMIT(1024 * 1024, 256),
+    /* bytes and number of the batches that are applied as one step */
+    SERIES_SIZE_MAX = LIMIT(16 * 1024 * 1024, 32 * 1024),
+    SERIES_COUNT_MAX = LIMIT(64, 8),
+    /* bytes of a pattern for keys */
+    PATTERN_SIZE_MAX = LIMIT(4096, 512),
+    /* writes of one session, from its oldest unanswered one to its newest; servers keep the replies
+     * to this number of writes */
+    SESSION_WINDOW_MAX = LIMIT(4096, 64),
+    /* bytes of a script's answer in the log: storage/entry.h */
+    ANSWER_SIZE_MAX = LIMIT(64 * 1024, 512),
+    /* bytes of a script's messages in the log */
+    LOGGED_MESSAGES_SIZE_MAX = LIMIT(512 * 1024, 2048),
+    /* servers in one cluster */
+    MEMBERS_MAX = 9,
+    /* "host:port" with its NUL: 255 + 1 + 5, rounded up */
+    ADDRESS_SIZE_MAX = 264,
 };
 
 STATIC_CHECK(COMMAND_SIZE_MAX > VALUE_SIZE_MAX + 2 * KEY_SIZE_MAX + 256, "a put fits an entry");

@@ -17,15 +17,16 @@
 #define COMMANDS_FUNCTIONS_H
 
 #include "base/bytes.h"
+#include "base/limits.h"
 
 struct map;
 
 enum {
-    LIBRARY_TEXT_MAX = 128 * 1024,    /* bytes */
-    LIBRARY_SIZE_MAX = 256 * 1024,    /* bytes of a record */
-    LIBRARIES_SIZE_MAX = 1024 * 1024, /* bytes of all records: they fit one log entry */
-    LIBRARIES_MAX = 1000,             /* their number */
-    FUNCTION_NAME_SIZE_MAX = 256,     /* bytes; the same for names of libraries */
+    LIBRARY_TEXT_MAX = LIMIT(128 * 1024, 1024),    /* bytes */
+    LIBRARY_SIZE_MAX = LIMIT(256 * 1024, 2048),    /* bytes of a record */
+    LIBRARIES_SIZE_MAX = LIMIT(1024 * 1024, 4096), /* bytes of all records; fits one log entry */
+    LIBRARIES_MAX = LIMIT(1000, 6),                /* their number */
+    FUNCTION_NAME_SIZE_MAX = 256,                  /* bytes; the same for names of libraries */
 };
 
 /* A function's flags; those of scripts have the same names. */

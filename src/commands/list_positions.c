@@ -1,10 +1,11 @@
 /* The commands that look into a list: by position, or for equal elements. */
+#include "base/limits.h"
 #include "commands/arguments.h"
 #include "commands/list_commands.h"
 
 #include <stdlib.h>
 
-enum { RANKS_SIZE = 64 * 1024 }; /* bytes of the ranks that LREM remembers, 8 for each */
+enum { RANKS_SIZE = LIMIT(64 * 1024, 64) }; /* bytes of the ranks that LREM remembers, 8 for each */
 
 /* ---- by position ---- */
 

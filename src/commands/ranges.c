@@ -6,13 +6,11 @@
 #include "commands/operations.h"
 #include "commands/rendering.h"
 
-/* The largest item of a SCAN: key and value with their sizes, and the revision. */
-STATIC_CHECK(FRAME_SIZE_MAX / 2 >= 4 + KEY_SIZE_MAX + 4 + VALUE_SIZE_MAX + 8,
-             "every item fits a page, so that every page goes on");
+enum { PAGE_SIZE_MAX = LIMIT(FRAME_SIZE_MAX / 2, 6 * 1024) };
 
-enum {
-    PAGE_SIZE_MAX = FRAME_SIZE_MAX / 2,
-};
+/* The largest item of a SCAN: key and value with their sizes, and the revision. */
+STATIC_CHECK(PAGE_SIZE_MAX >= 4 + KEY_SIZE_MAX + 4 + VALUE_SIZE_MAX + 8,
+             "every item fits a page, so that every page goes on");
 
 /* Returns the size limit of a page. It never exceeds the room for the reply, even if that is too
  * small for a single key. */

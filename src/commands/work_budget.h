@@ -14,12 +14,14 @@
 #ifndef COMMANDS_WORK_BUDGET_H
 #define COMMANDS_WORK_BUDGET_H
 
+#include "base/limits.h"
+
 #include <stdbool.h>
 #include <stdint.h>
 
 enum {
     /* the shared budget of a batch, which takes 20 to 100 ms */
-    WORK_SHARED_MAX = 128 * 1024 * 1024,
+    WORK_SHARED_MAX = LIMIT(128 * 1024 * 1024, 64 * 1024),
     WORK_OWN_MAX = 4 * 1024,
     WORK_KEY = 100,          /* the work of looking at a key */
     WORK_KEY_DELETED = 1024, /* the work of deleting a key of a range */

@@ -1,10 +1,12 @@
 /* Executes ETCD_CALL_AUTH: changes users and roles, and turns auth on and off. */
+#include "base/limits.h"
 #include "base/protobuf.h"
 #include "etcd/auth.h"
 #include "etcd/execute.h"
 #include "etcd/messages.h"
 
-enum { ITEM_SIZE_MAX = 256 * 1024 }; /* bytes of a user's roles, or of a role's permissions */
+/* bytes of a user's roles, or of a role's permissions */
+enum { ITEM_SIZE_MAX = LIMIT(256 * 1024, 2048) };
 
 /* A change that is being executed. Its function returns an error before it changes anything. */
 struct edit {

@@ -1,14 +1,15 @@
 #include "etcd/listing.h"
 
+#include "base/limits.h"
 #include "base/protobuf.h"
 #include "etcd/view.h"
 
 /* A Txn fails if it has too much work (txn.c), so old entries depend on how work is counted. */
 enum {
-    STEP_WORK = 16 * 1024, /* A unit is a key of a walk, which takes about 50 ns. */
-    WORK_OF_SORTING = 16,  /* for each time that a key is offered, sorted or taken */
+    STEP_WORK = LIMIT(16 * 1024, 16), /* A unit is a key of a walk, which takes about 50 ns. */
+    WORK_OF_SORTING = 16,             /* for each time that a key is offered, sorted or taken */
     BYTES_PER_WORK = 256,
-    SELECTION_SIZE_MAX = 8 * 1024 * 1024,
+    SELECTION_SIZE_MAX = LIMIT(8 * 1024 * 1024, 16 * 1024),
 };
 
 /* The fields of a RangeResponse. */

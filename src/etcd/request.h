@@ -10,9 +10,9 @@
 #include "etcd/errors.h"
 
 enum {
-    ETCD_KEY_SIZE_MAX = 4000,   /* bytes of a key that is put; each zero byte counts twice */
-    ETCD_OPERATIONS_MAX = 128,  /* compares, and operations of each branch of a Txn */
-    ETCD_TXN_WRITES_MAX = 4096, /* puts and deletes of a Txn with all nested ones */
+    ETCD_KEY_SIZE_MAX = LIMIT(4000, 500),  /* bytes of a key to put; a zero byte counts twice */
+    ETCD_OPERATIONS_MAX = LIMIT(128, 8),   /* compares, and operations of each branch of a Txn */
+    ETCD_TXN_WRITES_MAX = LIMIT(4096, 16), /* puts and deletes of a Txn with all nested ones */
 };
 
 enum etcd_kind {

@@ -2,6 +2,7 @@
  * Put, DeleteRange and Txn. A Txn runs in a single pass. The compares of a nested Txn read the
  * revision before the first operation, which the history still has.
  */
+#include "base/limits.h"
 #include "base/pause.h"
 #include "base/protobuf.h"
 #include "etcd/execute.h"
@@ -20,11 +21,11 @@ enum {
 };
 
 enum {
-    RANGE_PIECE_SIZE = 1024 * 1024,
+    RANGE_PIECE_SIZE = LIMIT(1024 * 1024, 1024),
     /* Nested Txns can have a hundred thousand compares and Ranges that each walk through all keys,
      * and no server applies another entry meanwhile. This much work takes a few seconds. Old
      * entries depend on these two numbers. */
-    TXN_WORK_MAX = 1 << 26,
+    TXN_WORK_MAX = LIMIT(1 << 26, 1 << 8),
     COMPARED_BYTES_PER_WORK = 256,
 };
 

@@ -30,7 +30,7 @@ enum {
      * creates fewer keys than that. PURGE removes expired keys that accumulate. */
     EXPIRED_PER_ENTRY = 16,
     /* Expired keys that one PURGE removes, which takes two or three milliseconds. */
-    PURGE_LIMIT_MAX = 1000,
+    PURGE_LIMIT_MAX = LIMIT(1000, 24),
 };
 
 /* The seeds differ, so that a state and an item with the same bytes have different digests. */

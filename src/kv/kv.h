@@ -279,7 +279,7 @@ struct kv_snapshot;
 
 enum {
     /* usual size of a chunk in bytes; a chunk with a single large item may have more */
-    KV_CHUNK_SIZE = 64 * 1024,
+    KV_CHUNK_SIZE = LIMIT(64 * 1024, 1024),
     KV_CHUNK_SIZE_MAX = KEY_SIZE_MAX + ETCD_REQUEST_SIZE_MAX + 64,
 };
 

@@ -37,6 +37,7 @@
 #ifndef KV_SESSION_H
 #define KV_SESSION_H
 
+#include "base/limits.h"
 #include "base/list.h"
 #include "kv/kv.h"
 
@@ -44,8 +45,8 @@ struct session;
 struct sessions_frozen;
 
 enum {
-    REPLY_DATA_MAX = 1024,         /* bytes of data that a session stores with one reply */
-    SESSION_DATA_MAX = 256 * 1024, /* the same for all replies of a session */
+    REPLY_DATA_MAX = LIMIT(1024, 256), /* bytes of data that a session stores with one reply */
+    SESSION_DATA_MAX = LIMIT(256 * 1024, 2048), /* the same for all replies of a session */
     REPLIES_SIZE_PER_DATA = 4, /* all sessions: one byte of data for so many of replies_size_max */
 };
 

@@ -22,12 +22,13 @@
 #ifndef VALUES_STREAM_H
 #define VALUES_STREAM_H
 
+#include "base/limits.h"
 #include "values/collection.h"
 
 enum {
     STREAM_ID_SIZE = 16,
-    BLOCK_ENTRIES_MAX = 100, /* removed ones included */
-    BLOCK_SIZE_MAX = 4096,   /* bytes, unless the block has only one entry */
+    BLOCK_ENTRIES_MAX = LIMIT(100, 8), /* removed ones included */
+    BLOCK_SIZE_MAX = LIMIT(4096, 512), /* bytes, unless the block has only one entry */
 };
 
 struct stream_id {

@@ -14,9 +14,10 @@
 #ifndef VALUES_STRING_VALUE_H
 #define VALUES_STRING_VALUE_H
 
+#include "base/limits.h"
 #include "values/map.h"
 
-enum { STRING_BLOCK_SIZE = 16 * 1024 };
+enum { STRING_BLOCK_SIZE = LIMIT(16 * 1024, 512) };
 
 /* A string in either form. A zeroed struct is the empty string. */
 struct string_value {

@@ -16,6 +16,7 @@
 #ifndef COMMANDS_DUMP_LOAD_H
 #define COMMANDS_DUMP_LOAD_H
 
+#include "base/limits.h"
 #include "commands/arguments.h"
 #include "rdb/value.h"
 
@@ -39,7 +40,7 @@ extern const char load_busy_error[];
 /* ---- load_arguments.c: the arguments of such calls, from a serialised value ---- */
 
 /* Bytes of the arguments of one call. A single element may have as many, too. */
-enum { LOAD_PART_SIZE = 1152 * 1024 };
+enum { LOAD_PART_SIZE = LIMIT(1152 * 1024, 6 * 1024) };
 
 /* The first words of a call. */
 struct load_words {

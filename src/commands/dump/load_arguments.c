@@ -5,7 +5,7 @@
 #include "commands/dump/dump.h"
 
 enum {
-    GROUP_SIZE_MAX = 32 * 1024
+    GROUP_SIZE_MAX = LIMIT(32 * 1024, 256)
 }; /* of the names of groups and consumers, which may come again */
 
 STATIC_CHECK((int)COMMAND_SIZE_MAX > (int)LOAD_PART_SIZE + 2 * GROUP_SIZE_MAX + 2 * KEY_SIZE_MAX,

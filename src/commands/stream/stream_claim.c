@@ -5,6 +5,7 @@
  */
 #include "commands/stream/stream_commands.h"
 
+#include "base/limits.h"
 #include "base/memory.h"
 #include "base/number.h"
 
@@ -233,8 +234,8 @@ void execute_xclaim(struct store *store, struct reader *arguments, struct reply 
 /* ---- XAUTOCLAIM ---- */
 
 enum {
-    LOOKED_AT_PER_ENTRY = 10, /* pending entries to look at for each one to return */
-    CLAIMED_MAX = 10000,      /* entries of one call; the next one goes on */
+    LOOKED_AT_PER_ENTRY = 10,        /* pending entries to look at for each one to return */
+    CLAIMED_MAX = LIMIT(10000, 200), /* entries of one call; the next one goes on */
 };
 
 /* Reads the arguments behind the consumer. */

@@ -9,6 +9,7 @@
 
 #include "base/assert.h"
 #include "base/hash.h"
+#include "base/limits.h"
 #include "commands/call.h"
 #include "commands/fork_notes.h"
 #include "commands/waits.h"
@@ -16,8 +17,8 @@
 #include <stdlib.h>
 
 enum {
-    DELIVERIES_MAX = 10000, /* entries of a stream that XREADGROUP delivers at once */
-    CLAIM_PAUSE_MS = 20,    /* A client that waits with CLAIM is not looked at more often. */
+    DELIVERIES_MAX = LIMIT(10000, 200), /* entries of a stream that XREADGROUP delivers at once */
+    CLAIM_PAUSE_MS = 20, /* A client that waits with CLAIM is not looked at more often. */
 };
 
 /* What the arguments say. */

@@ -14,8 +14,7 @@ enum {
     SPARSE = 1,
     REGISTER_BITS = 6,
     DENSE_SIZE = HEADER_SIZE + HYPERLOGLOG_REGISTERS * REGISTER_BITS / 8,
-    INDEX_BITS = 14,
-    RANK_MAX = 64 - INDEX_BITS + 1,
+    RANK_MAX = 64 - HYPERLOGLOG_INDEX_BITS + 1,
     SHORT_ZEROS_MAX = 64, /* registers of a run with one byte */
     VALUE_RUN_MAX = 4,
     SPARSE_RANK_MAX = 32,
@@ -293,7 +292,7 @@ enum hyperloglog_change hyperloglog_add(struct buf *value, struct slice element)
 {
     const uint64_t hash = hash_element(element);
     const unsigned index = (unsigned)(hash & (HYPERLOGLOG_REGISTERS - 1));
-    const uint64_t rest = hash >> INDEX_BITS | 1ULL << (64 - INDEX_BITS);
+    const uint64_t rest = hash >> HYPERLOGLOG_INDEX_BITS | 1ULL << (64 - HYPERLOGLOG_INDEX_BITS);
     struct run_place place = first_run;
     return raise_register(value, index, (uint8_t)(__builtin_ctzll(rest) + 1), &place);
 }

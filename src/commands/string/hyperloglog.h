@@ -18,10 +18,12 @@
 #define COMMANDS_STRING_HYPERLOGLOG_H
 
 #include "base/bytes.h"
+#include "base/limits.h"
 
 enum {
-    HYPERLOGLOG_REGISTERS = 16384,
-    HYPERLOGLOG_SPARSE_SIZE_MAX = 3000, /* a larger one becomes dense */
+    HYPERLOGLOG_INDEX_BITS = LIMIT(14, 12), /* A dense counter must fit VALUE_SIZE_MAX. */
+    HYPERLOGLOG_REGISTERS = 1 << HYPERLOGLOG_INDEX_BITS,
+    HYPERLOGLOG_SPARSE_SIZE_MAX = LIMIT(3000, 100), /* a larger one becomes dense */
 };
 
 enum hyperloglog_change {

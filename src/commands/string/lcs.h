@@ -6,17 +6,18 @@
 #define COMMANDS_LCS_H
 
 #include "base/bytes.h"
+#include "base/limits.h"
 
 /*
  * The limit of (a.size + 1) * (b.size + 1), for example for two values of 11 KiB. Redis has the
  * same limit by default. A search within it takes 5 to 30 ms and at most 32 MiB. In a batch the
  * cells also count as work (commands/work_budget.h).
  */
-enum { LCS_CELLS_MAX = 128 * 1024 * 1024 };
+enum { LCS_CELLS_MAX = LIMIT(128 * 1024 * 1024, 64 * 1024) };
 
 /* The limit of either size. Each byte needs a word of the table, however short the other string is.
  */
-enum { LCS_SIZE_MAX = 4 * 1024 * 1024 };
+enum { LCS_SIZE_MAX = LIMIT(4 * 1024 * 1024, 16 * 1024) };
 
 /*
  * Returns the size of the subsequence. Appends its bytes to ret_bytes, unless that is NULL. Appends

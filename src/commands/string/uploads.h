@@ -21,11 +21,12 @@
 #ifndef COMMANDS_STRING_UPLOADS_H
 #define COMMANDS_STRING_UPLOADS_H
 
+#include "base/limits.h"
 #include "commands/operations.h"
 
 enum {
-    UPLOAD_TTL_MS = 60 * 1000, /* of cluster time, after the newest part */
-    UPLOADS_MAX = 4096,        /* with one id. That limits the work of a PART and a DROP_PARTS. */
+    UPLOAD_TTL_MS = 60 * 1000,    /* of cluster time, after the newest part */
+    UPLOADS_MAX = LIMIT(4096, 8), /* with one id; limits the work of PART and DROP_PARTS */
     /* Commands refer to an upload by: id u64 │ number u32 │ size u32 */
     UPLOAD_REFERENCE_SIZE = 16,
 };
