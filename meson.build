@@ -1,7 +1,7 @@
 project(
     'kvapp',
     'c',
-    version: '0.4.0',
+    version: '0.5.0',
     license: 'Apache-2.0',
     meson_version: '>=1.0.0',
     default_options: ['c_std=gnu11', 'warning_level=2', 'buildtype=release', 'b_lto=false'],
@@ -16,7 +16,6 @@ add_project_arguments(
     # All processors must compute the same. ARM64 would round a * b + c only once, and its plain char has no sign.
     '-ffp-contract=off', '-fsigned-char',
     '-D_GNU_SOURCE',
-    '-DKVAPP_VERSION="@0@"'.format(meson.project_version()),
     language: 'c',
 )
 

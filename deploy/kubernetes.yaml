@@ -1,5 +1,5 @@
 # Made from deploy/chart by ./dev manifests. docs/KUBERNETES.md explains both.
-# Checksum of the chart: 7aca4d9e8b0f0eb1b8682ff1a7e9ecf55f4191427f7352e9a66c75b00261ce9a
+# Checksum of the chart: ef7bacffd971fc13eaa41b8d844f29fef900120d0ededf795aa6f357e7376a4b
 ---
 # Source: kvapp/templates/servers.yaml
 apiVersion: policy/v1
@@ -9,7 +9,7 @@ metadata:
   labels:
     app.kubernetes.io/instance: kvapp
     app.kubernetes.io/name: kvapp
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
 spec:
   maxUnavailable: 1
   selector:
@@ -17,7 +17,6 @@ spec:
       app.kubernetes.io/name: kvapp
       app.kubernetes.io/instance: "kvapp"
       app.kubernetes.io/component: server
-
 ---
 # Source: kvapp/templates/services.yaml
 # Gives each server its name, also before it is ready: servers need each other to become ready.
@@ -29,7 +28,7 @@ metadata:
     app.kubernetes.io/component: members
     app.kubernetes.io/instance: kvapp
     app.kubernetes.io/name: kvapp
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -53,7 +52,7 @@ metadata:
     app.kubernetes.io/component: clients
     app.kubernetes.io/instance: kvapp
     app.kubernetes.io/name: kvapp
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
 spec:
   ports:
   - appProtocol: tcp
@@ -69,7 +68,6 @@ spec:
     app.kubernetes.io/instance: kvapp
     app.kubernetes.io/name: kvapp
   type: ClusterIP
-
 ---
 # Source: kvapp/templates/servers.yaml
 apiVersion: apps/v1
@@ -79,7 +77,7 @@ metadata:
   labels:
     app.kubernetes.io/instance: kvapp
     app.kubernetes.io/name: kvapp
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
 spec:
   serviceName: kvapp-members
   replicas: 3
@@ -96,7 +94,7 @@ spec:
         app.kubernetes.io/component: server
         app.kubernetes.io/instance: kvapp
         app.kubernetes.io/name: kvapp
-        app.kubernetes.io/version: 0.4.0
+        app.kubernetes.io/version: 0.5.0
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
@@ -130,7 +128,7 @@ spec:
       terminationGracePeriodSeconds: 30
       containers:
         - name: kvapp
-          image: "kvapp:0.4.0"
+          image: "kvapp:0.5.0"
           imagePullPolicy: IfNotPresent
           args:
           - server

@@ -9,6 +9,7 @@
 #include "app/static_program.h"
 #include "app/storage_blocking.h"
 #include "app/transfer/transfer.h"
+#include "base/version.h"
 #include "cli/cli.h"
 #include "cli/command_help.h"
 

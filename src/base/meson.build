@@ -1,3 +1,8 @@
+configure_file(
+    input: 'version.h.in',
+    output: 'version.h',
+    configuration: {'VERSION': meson.project_version()},
+)
 base_lib = static_library(
     'base',
     'address_list.c', 'assert.c', 'base64.c', 'bytes.c', 'edit_distance.c', 'err.c', 'extended.c',

@@ -1,5 +1,6 @@
 #include "manual/pages.h"
 
+#include "base/version.h"
 #include "cli/commands.h"
 #include "cli/commands_member.h"
 #include "cli/options/config_file.h"

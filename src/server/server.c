@@ -1,6 +1,7 @@
 #include "server/server.h"
 
 #include "base/memory.h"
+#include "base/version.h"
 #include "front/etcd/etcd_front.h"
 #include "front/front.h"
 #include "front/http/http_cluster.h"

@@ -1,5 +1,6 @@
 #include "app/transfer/export_file.h"
 
+#include "base/version.h"
 #include "cli/destination.h"
 #include "commands/dump/dump.h"
 #include "commands/functions.h"

@@ -6,6 +6,7 @@
 #include "cli/s3/request.h"
 
 #include "base/memory.h"
+#include "base/version.h"
 #include "cli/destination.h"
 #include "io/tls.h"
 

@@ -1,5 +1,6 @@
 #include "front/http/http_pages.h"
 
+#include "base/version.h"
 #include "front/http/http_activity.h"
 #include "front/http/http_cluster.h"
 #include "front/http/http_status.h"

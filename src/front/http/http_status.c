@@ -1,6 +1,7 @@
 #include "front/http/http_status.h"
 
 #include "base/json.h"
+#include "base/version.h"
 #include "node/health.h"
 #include "node/node.h"
 

@@ -5,6 +5,7 @@
  */
 #include "front/http/metrics.h"
 
+#include "base/version.h"
 #include "front/front.h"
 #include "front/http/metrics_text.h"
 #include "io/process.h"

@@ -5,6 +5,7 @@
 #include "front/native/native.h"
 
 #include "base/memory.h"
+#include "base/version.h"
 #include "commands/call.h"
 #include "front/activity.h"
 #include "front/front.h"

@@ -1,5 +1,6 @@
 #include "front/redis/info.h"
 
+#include "base/version.h"
 #include "front/front.h"
 #include "front/redis/execute.h"
 #include "front/redis/members.h"
