@@ -14,6 +14,8 @@ import time
 import released
 import samples  # puts test/lib into the path
 
+import etcd_sample
+import limits_sample
 import native
 import resp
 from tap import expect, expect_equal
@@ -86,6 +88,44 @@ def serve_a_waiting_client(server):
         expect_equal(waiting.receive(), [b"awaited list", b"taken"], "BLPOP")
 
 
+def evict_one(server):
+    """Logs what the leader logs when the cache is full."""
+    with resp.Connection(server.client_address) as connection:
+        connection.ask("SET", "evicted", "1", "EX", 100000)
+        revision = connection.ask("KV.REVISION", "evicted")
+        expect_equal(connection.ask("KV.EVICT", "evicted", revision), 1, "KV.EVICT")
+
+
+def write_large(server):
+    """Logs a value in parts, a transaction as a JOIN, and an upload that its client gives up."""
+    value = b"uploaded " * 150000
+    with resp.Connection(server.client_address) as connection:
+        expect_equal(connection.ask("SET", "uploaded", value), b"OK", "SET")
+        replies = connection.pipeline([["MULTI"]] + [["RPUSH", "joined", value[:700000]]] * 2 +
+                                      [["LTRIM", "joined", 1, 1], ["EXEC"]])
+        expect_equal(replies[-1], [1, 2, b"OK"], "EXEC")
+        expect_equal(connection.ask("DEL", "joined"), 1, "DEL")
+
+
+def begin_upload(cluster, upload_id):
+    """Leaves an unfinished upload in the state, and drops another one."""
+    with cluster.client() as client:
+        for some_id in (upload_id, -upload_id):
+            client.call(native.PART, value=b"unfinished " * 2000, last=some_id)
+        client.call(native.DROP_PARTS, last=-upload_id)
+
+
+def write_generated(cluster, server):
+    """Writes what writes.txt cannot express. It precedes the snapshot."""
+    write_binary(server)
+    restore_some(server)
+    serve_a_waiting_client(server)
+    evict_one(server)
+    write_large(server)
+    etcd_sample.write_before_snapshot(server)
+    begin_upload(cluster, 1)
+
+
 def write_natively(cluster, prefix):
     """Leaves a session open; gives it with the number of its last write, an addition."""
     with cluster.client() as client:
@@ -125,9 +165,7 @@ def make_alone(env):
     server = made.servers[0]
     before, behind = requests()
     write(server, before + large_collections())
-    write_binary(server)
-    restore_some(server)
-    serve_a_waiting_client(server)
+    write_generated(made, server)
     write_natively(made, b"old")
     add_and_remove_a_learner(env, made)
     output(env, "client", "--cluster", made.text, "snapshot")
@@ -137,6 +175,8 @@ def make_alone(env):
            os.path.join(env.folder, "alone", "backup"))
     output(env, "export", "--cluster", made.text, os.path.join(env.folder, "alone", "export.rdb"))
     write(server, behind)
+    etcd_sample.write_after_snapshot(server)
+    begin_upload(made, 2)
     session = write_natively(made, b"new")
     add_and_remove_a_learner(env, made)
     expected = {"backup": backed_up, "contents": samples.contents(made), "session": session}
@@ -149,7 +189,7 @@ def make_three(env):
     made.start()
     before, behind = requests()
     digests = write(made.wait_leader(), before + large_collections())
-    restore_some(made.wait_leader())
+    write_generated(made, made.wait_leader())
     write_natively(made, b"first")
     joined.start()
     output(env, "client", "--cluster", made.text, "member", "replace", "3",
@@ -161,7 +201,11 @@ def make_three(env):
     made.server(2).kill()
     follower, = made.followers()
     digests.update(write(follower, behind))
+    etcd_sample.write_after_snapshot(follower)
+    expect_equal(resp.ask(follower.client_address, "KV.BACKUP", "DONE", "folder", 0, "program", 1,
+                          "a test"), b"OK", "KV.BACKUP")
     session = write_natively(made, b"second")
+    digests.update(write(follower, [[["INCR", "counter"]]]))
     log = {"data": "three/data1", "level": env.json(made, "upgrade")["level"], "digests": digests,
            "missing": []}
     expected = {"contents": samples.contents(made), "session": session}
@@ -172,6 +216,14 @@ def make_three(env):
     return expected, log
 
 
+def make_limits(env):
+    made = samples.limits(env).start()
+    digests = limits_sample.write(made)
+    level = env.json(made, "upgrade")["level"]
+    expect_equal(made.servers[0].terminate(), 0, "exit status")
+    return {"data": "limits/data1", "level": level, "digests": digests}
+
+
 def pack(env, path, expected):
     def nobodys(member):
         member.uid = member.gid = 0
@@ -180,7 +232,7 @@ def pack(env, path, expected):
 
     with tarfile.open(path, "w:xz", preset=9) as tar:
         for name in ("alone/backup", "alone/export.rdb", "alone/data1", "three/data1",
-                     "three/data2", "three/data4"):
+                     "three/data2", "three/data4", "limits/data1"):
             tar.add(os.path.join(env.folder, name), name, filter=nobodys)
         text = json.dumps(expected, sort_keys=True).encode()
         entry = tarfile.TarInfo("expected.json")
@@ -202,4 +254,5 @@ def write_samples(env, build, release):
     alone = make_alone(env)
     three, log = make_three(env)
     check_complete(env, build, log)
-    pack(env, samples.archive(release), {"alone": alone, "three": three, "log": log})
+    pack(env, samples.archive(release),
+         {"alone": alone, "three": three, "log": log, "limits": make_limits(env)})

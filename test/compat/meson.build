@@ -5,6 +5,7 @@ compat_program = executable(
     'program.c',
     'program_bd824df.c',
     'program_4b95f18.c',
+    'program_732657f8.c',
     # Fields that came later are left out of its initialisers.
     c_args: '-Wno-missing-field-initializers',
     include_directories: include_directories('../../include'),

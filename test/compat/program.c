@@ -539,6 +539,7 @@ int main(int argc, char **argv)
     check_places_of_node();
     check_places_bd824df();
     check_places_4b95f18();
+    check_places_732657f8();
 
     struct server server = {.ends = false};
     struct kvapp_node_options options;
@@ -550,6 +551,7 @@ int main(int argc, char **argv)
     options.log_level = KVAPP_LOG_INFO;
     set_options_bd824df(&options);
     set_options_4b95f18(&options);
+    set_options_732657f8(&options);
     char error[512];
     pthread_t thread;
     if (kvapp_node_new(&options, error, sizeof error, &server.node) != 0 ||
@@ -560,6 +562,7 @@ int main(int argc, char **argv)
     use_client(argv[1]);
     use_client_bd824df(argv[1]);
     use_client_4b95f18(argv[1]);
+    use_client_732657f8(argv[1]);
     server.ends = true;
     (void)pthread_join(thread, NULL);
     EXPECT(server.lines > 0);

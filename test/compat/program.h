@@ -20,4 +20,9 @@ void check_places_4b95f18(void);
 void set_options_4b95f18(struct kvapp_node_options *options);
 void use_client_4b95f18(const char *address);
 
+/* program_732657f8.c */
+void check_places_732657f8(void);
+void set_options_732657f8(struct kvapp_node_options *options);
+void use_client_732657f8(const char *address);
+
 #endif

@@ -14,12 +14,12 @@ import sys
 import tarfile
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path.insert(0, os.path.join(HERE, "..", "lib"))
+sys.path[:0] = [os.path.join(HERE, "..", "lib"), os.path.join(HERE, "..", "etcd")]
 
 from tap import case
 
 # The commits, oldest first. README.md says how to add one.
-RELEASES = ("d64cdcb", "bd824df", "4b95f18")
+RELEASES = ("d64cdcb", "bd824df", "4b95f18", "732657f8")
 ROOT = os.path.dirname(os.path.dirname(HERE))
 OUTPUT_TAIL_LINES = 30
 

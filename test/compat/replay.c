@@ -10,6 +10,7 @@
  */
 #include "base/assert.h"
 #include "commands/call.h"
+#include "etcd/calls.h"
 #include "kv/kv.h"
 #include "storage/storage.h"
 
@@ -19,7 +20,7 @@
 
 enum {
     SEGMENT_SIZE = 4 * 1024 * 1024,
-    CACHE_SIZE = 16 * 1024 * 1024, /* all entries of a small log */
+    CACHE_SIZE = 64 * 1024 * 1024, /* all entries of a small log */
     NUMBERS_MAX = 10000,           /* of calls */
 };
 
@@ -68,7 +69,7 @@ static const struct storage_handler handler = {
 /* ---- which commands occur ---- */
 
 struct occurrences {
-    bool operations[OPERATION_READ_CALL + 1];
+    bool operations[OPERATION_JOIN + 1];
     bool calls[NUMBERS_MAX];
 };
 
@@ -96,7 +97,8 @@ static void note_all(struct occurrences *seen, struct slice bytes)
 
 static void print_missing(const struct occurrences *seen, uint32_t level)
 {
-    for (enum operation i = 0; i <= OPERATION_READ_CALL; i++) {
+    const enum operation last = level >= LEVEL_UPLOADS ? OPERATION_JOIN : OPERATION_READ_CALL;
+    for (enum operation i = 0; i <= last; i++) {
         const bool is_logged = i != OPERATION_OUTCOME && i != OPERATION_READ_BATCH;
         if (is_logged && !seen->operations[i]) {
             printf("missing %s\n", operation_name(i));
@@ -104,7 +106,13 @@ static void print_missing(const struct occurrences *seen, uint32_t level)
     }
     const struct command_row *row;
     for (size_t i = 0; (row = call_at(i)) != NULL; i++) {
-        if (row->level <= level && !seen->calls[row->number]) {
+        const bool is_newer = row->newer.number != 0 && row->newer.level <= level;
+        if (row->level <= level && !seen->calls[is_newer ? row->newer.number : row->number]) {
+            printf("missing %s\n", row->name);
+        }
+    }
+    for (int64_t number = ETCD_CALL_FIRST; (row = etcd_call_row(number)) != NULL; number++) {
+        if (row->level <= level && number != ETCD_CALL_TXN_READ && !seen->calls[number]) {
             printf("missing %s\n", row->name);
         }
     }

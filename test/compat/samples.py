@@ -8,6 +8,8 @@ directories, a backup, and what was in them.
     alone/export.rdb  the keys of the backup as a file of Redis; since 4b95f18
     three/data1..4  a cluster of 1, 2 and 4, in which 4 replaced 3; all ended by SIGKILL, 2 while
                     it lagged behind the others
+    limits/data1    a cluster of one server, whose log has entries that exceed the limits of the
+                    release (limits_sample.py); since 732657f8
     expected.json   what the released version said of them, and which of these directories has a
                     log from its first entry on
 
@@ -16,6 +18,7 @@ too. Only one test at a time can.
 """
 
 import fcntl
+import hashlib
 import json
 import os
 import subprocess
@@ -24,13 +27,21 @@ import tarfile
 import released  # puts test/lib into the path
 
 import cluster as library
+import etcd_sample
 import native
 import resp
+
+import etcd
 
 ALONE_PORTS = [27301]
 THREE_PORTS = [27311, 27312, 27313]
 JOINED_PORT = 27314
+LIMITS_PORTS = [27321]
 DATABASES = 16
+PLAIN_SIZE_MAX = 1024 * 1024  # expected.json has only the hash of a larger string.
+# What CONFIG SET changes for the whole cluster.
+SETTINGS = """changes-stream changes-stream-length lfu-decay-time lfu-log-factor maxmemory
+    maxmemory-policy maxmemory-samples""".split()
 # How everything in a key is read, by its type.
 READS = {
     "string": [("GET",)],
@@ -60,10 +71,12 @@ def archive(release):
     return os.path.join(released.HERE, "samples", release + ".tar.xz")
 
 
-def unpack(release, folder):
-    """Gives expected.json."""
+def unpack(release, folder, *clusters):
+    """Unpacks the files of some clusters, such as "alone". Returns expected.json."""
     with tarfile.open(archive(release)) as tar:
-        tar.extractall(folder)
+        for member in tar:
+            if member.name.split("/")[0] in (*clusters, "expected.json"):
+                tar.extract(member, folder)
     with open(os.path.join(folder, "expected.json"), encoding="utf-8") as file:
         return json.load(file)
 
@@ -78,8 +91,14 @@ def three(env, binary=None):
     made = make(env, "three", THREE_PORTS + [JOINED_PORT], binary)
     joined = library.Server(made.binary, 4, JOINED_PORT, os.path.join(env.folder, "three"), [])
     joined.arguments = env.joining(joined, made.server(1)) + SERVER_OPTIONS
+    etcd.open_port(env, joined)
     env.servers.append(joined)
     return made, joined
+
+
+def limits(env, binary=None):
+    """The cluster whose entries exceed limits, not started."""
+    return make(env, "limits", LIMITS_PORTS, binary)
 
 
 SERVER_OPTIONS = ["--segment-size", "4M"]
@@ -91,6 +110,8 @@ def make(env, name, ports, binary):
     made = library.Cluster(binary or env.binary, folder, FixedPorts(env.ports, ports),
                            min(len(ports), 3), None,
                            ["--io", env.io] + library.ELECTIONS + SERVER_OPTIONS)
+    for server in made.servers:
+        etcd.open_port(env, server)
     env.servers += made.servers
     return made
 
@@ -104,6 +125,8 @@ def plain(value):
                 if not name.startswith(b"radix-tree")}  # about memory
     if isinstance(value, list):
         return [plain(item) for item in value]
+    if isinstance(value, bytes) and len(value) > PLAIN_SIZE_MAX:
+        return "SHA-256 " + hashlib.sha256(value).hexdigest()
     return value.decode("latin-1") if isinstance(value, bytes) else value
 
 
@@ -131,7 +154,7 @@ def strings(cluster):
 
 
 def contents(cluster):
-    """All that clients can read: with the native protocol, and with that of Redis."""
+    """All that clients can read with the native protocol, and with those of Redis and etcd."""
     databases = {}
     with resp.Connection(cluster.wait_leader().client_address, protocol=3) as connection:
         for number in range(DATABASES):
@@ -141,8 +164,10 @@ def contents(cluster):
         users = plain(connection.ask("ACL", "LIST"))
         events = plain(connection.ask("CONFIG", "GET", "notify-keyspace-events"))
         functions = plain(connection.ask("FUNCTION", "LIST", "WITHCODE"))
+        settings = plain(connection.ask("CONFIG", "GET", *SETTINGS))
     return {"strings": strings(cluster), "databases": databases, "users": users, "events": events,
-            "functions": functions}
+            "functions": functions, "settings": settings,
+            "etcd": etcd_sample.contents(cluster.wait_leader())}
 
 
 def replay(build, data, level):

@@ -133,6 +133,19 @@ delete bits
 delete visitors
 delete places
 """,
+    "732657f8": """
+xadd stream 1-1 f v
+xadd stream 1-2 f v
+xgroup create stream group 0
+xackdel stream group acked ids 1 1-1
+xdelex stream keepref ids 2 1-2 1-3
+zadd zset 1 a
+zrank zset a withscore
+kv.changes
+help watch
+delete stream
+delete zset
+""",
 }
 # Pages of the HTTP port.
 PAGES = ["/", "/metrics", "/health/live", "/health/ready", "/health/leader", "/status", "/none",

@@ -1,5 +1,6 @@
 """What each released version wrote (samples.py) is opened, read and judged right by this one."""
 
+import copy
 import json
 import os
 import time
@@ -10,6 +11,8 @@ import samples
 import native
 from surface import check_holds
 from tap import expect_equal, run, wait_until
+
+import etcd
 
 
 def check_keys(found, wanted, where):
@@ -22,14 +25,29 @@ def check_keys(found, wanted, where):
         check_holds(item, wanted[key], "%s: %s" % (where, key))
 
 
+def check_change_stream(found, wanted):
+    """Keys expire after a sample was recorded, and a restore adds an entry, so the stream grows."""
+    (entries, info), (old_entries, old_info) = found["value"], wanted["value"]
+    expect_equal(entries[:len(old_entries)], old_entries, "the change stream")
+    for group, old_group in zip(info["groups"], old_info["groups"], strict=True):
+        check_holds(group, {name: value for name, value in old_group.items() if name != "lag"},
+                    "a group of the change stream")
+
+
 def check_contents(cluster, wanted):
-    found = samples.contents(cluster)
+    found, wanted = samples.contents(cluster), copy.deepcopy(wanted)
+    stream = wanted.get("settings", {}).get("changes-stream")
+    if stream:
+        check_change_stream(found["databases"]["0"].pop(stream),
+                            wanted["databases"]["0"].pop(stream))
     if "strings" in wanted:
         check_keys(found["strings"], wanted["strings"], "the strings")
     for number, database in wanted.get("databases", {}).items():
         check_keys(found["databases"][number], database, "database " + number)
-    for name in {"users", "events", "functions"} & set(wanted):
+    for name in {"users", "events", "functions", "settings"} & set(wanted):
         expect_equal(found[name], wanted[name], name)
+    for name, value in wanted.get("etcd", {}).items():
+        expect_equal(found["etcd"][name], value, "etcd's " + name)
 
 
 def check_session(cluster, session):
@@ -49,6 +67,15 @@ def check_directory(env, data, wanted):
     check_holds(found, dict(wanted, directory=data), "inspect")
 
 
+def check_replay(env, log):
+    """Returns the commands of the log's feature level that do not occur in it."""
+    digests, missing = samples.replay(os.path.dirname(env.binary),
+                                      os.path.join(env.folder, log["data"]), log["level"])
+    for index in sorted(log["digests"], key=int):
+        expect_equal(digests[index], log["digests"][index], "the digest at entry " + index)
+    return missing
+
+
 def finish_the_upgrade(env, cluster):
     """From here on the servers write what only this version can read."""
     wait_until(lambda: env.client(cluster, "upgrade", "finish").returncode == 0, 15,
@@ -57,7 +84,7 @@ def finish_the_upgrade(env, cluster):
 
 @released.case_for_each()
 def a_directory_is_served_with_all_that_was_in_it(env, release):
-    expected = samples.unpack(release, env.folder)["alone"]
+    expected = samples.unpack(release, env.folder, "alone")["alone"]
     cluster = samples.alone(env)
     check_directory(env, cluster.servers[0].data, expected["inspect"])
     cluster.start()
@@ -72,7 +99,7 @@ def a_directory_is_served_with_all_that_was_in_it(env, release):
 
 @released.case_for_each()
 def a_cluster_goes_on_from_its_directories(env, release):
-    expected = samples.unpack(release, env.folder)["three"]
+    expected = samples.unpack(release, env.folder, "three")["three"]
     cluster, joined = samples.three(env)
     cluster.servers[2] = joined
     for server in cluster.servers:
@@ -90,8 +117,10 @@ def a_cluster_goes_on_from_its_directories(env, release):
 
 @released.case_for_each()
 def a_backup_is_restored(env, release):
-    expected = samples.unpack(release, env.folder)["alone"]
-    cluster = env.cluster(size=1, start=False)
+    expected = samples.unpack(release, env.folder, "alone")["alone"]
+    # A restore compacts etcd's history.
+    expected["backup"].get("etcd", {}).pop("history", None)
+    cluster = etcd.cluster(env, size=1, start=False)
     server = cluster.servers[0]
     done = env.run("restore", os.path.join(env.folder, "alone", "backup"), "--node-id", "1",
                    "--cluster", cluster.text, "--data-dir", server.data)
@@ -103,10 +132,10 @@ def a_backup_is_restored(env, release):
 @released.case_for_each(since="4b95f18")
 def an_export_is_imported(env, release):
     """An export has no revisions, no users, and no expiries of fields."""
-    expected = samples.unpack(release, env.folder)["alone"]["backup"]
+    expected = samples.unpack(release, env.folder, "alone")["alone"]["backup"]
     for item in expected["databases"]["0"].values():
         item.pop("fields expire", None)
-    cluster = env.cluster(size=1)
+    cluster = etcd.cluster(env, size=1)
     done = env.run("import", "--cluster", cluster.text,
                    os.path.join(env.folder, "alone", "export.rdb"))
     expect_equal(done.returncode, 0, "exit status of import: %r" % done.stderr)
@@ -115,13 +144,14 @@ def an_export_is_imported(env, release):
 
 @released.case_for_each()
 def a_log_leads_to_the_same_state_entry_by_entry(env, release):
-    log = samples.unpack(release, env.folder)["log"]
-    digests, missing = samples.replay(os.path.dirname(env.binary),
-                                      os.path.join(env.folder, log["data"]), log["level"])
-    for index, digest in sorted(log["digests"].items()):
-        expect_equal(digests[index], digest, "the digest at entry %s" % index)
-    expect_equal(missing, log["missing"], "commands that the release does not know, or this "
-                 "version no longer; those that are new need a higher level")
+    log = samples.unpack(release, env.folder, "alone", "three")["log"]
+    expect_equal(check_replay(env, log), log["missing"], "commands that the release does not know, "
+                 "or this version no longer; those that are new need a higher level")
+
+
+@released.case_for_each(timeout=90, since="732657f8")
+def entries_that_exceeded_limits_have_the_same_effect(env, release):
+    check_replay(env, samples.unpack(release, env.folder, "limits")["limits"])
 
 
 run()

@@ -9,6 +9,7 @@ import copy
 import itertools
 import json
 import os
+import struct
 import subprocess
 import threading
 import time
@@ -16,11 +17,14 @@ import time
 import released  # puts test/lib into the path
 from released import case_for_each
 
+import native
 import resp
 from surface import check_holds, use_client
 from cluster import check_all_there, die_with_parent, environment_of, fill, members
 from regular_backups import RegularBackups
 from tap import Skip, case, expect, expect_equal, run, wait_until
+
+import etcd
 
 # Much longer than a leader's handover takes, and shorter than a client's patience.
 WAIT_MAX_S = 3.0
@@ -429,6 +433,30 @@ def new_options_of_old_commands_wait_until_all_members_know_them(env):
     cluster.wait_equal()
     exchange(cluster, last, env.binary, [])
     wait_until(lambda: resp.ask(second.client_address, *newer[0].split()) == 0, 20, newer[0])
+    cluster.wait_equal()
+
+
+@case_for_each(timeout=90, since="732657f8")
+def an_upload_and_a_lease_outlast_the_upgrade(env, release):
+    """Both begin in the released version, and end in this one after the feature level has risen."""
+    cluster = etcd.cluster(of_version(env, old_binary(env, release)))
+    first, second = b"a" * 1000000, b"b" * 500000
+    lease = etcd.post(cluster.wait_settled(), "lease/grant", {"TTL": 600})["ID"]
+    etcd.post(cluster.servers[0], "kv/put", {"key": b"leased", "lease": lease})
+    with cluster.client() as client:
+        client.call(native.PART, value=first, last=7)
+    for server in cluster.servers:
+        exchange(cluster, server, env.binary, [])
+        for other in cluster.servers:
+            expect_equal(etcd.post(other, "lease/keepalive", {"ID": lease})["result"]["TTL"], "600")
+    expect_equal(finish(env, cluster).returncode, 0, "exit status of upgrade finish")
+    with cluster.client() as client:
+        client.call(native.PART, value=second, last=7, number=len(first))
+        client.call(native.PUT, key=b"uploaded", options=native.UPLOADED,
+                    value=struct.pack("<QII", 7, 0, len(first + second)))
+    expect(ask(cluster.servers[1], "GET", "uploaded") == first + second, "the uploaded value")
+    revoked = etcd.post(cluster.servers[2], "lease/revoke", {"ID": lease})
+    expect_equal(revoked["header"]["revision"], "3", "the revision that deletes the lease's key")
     cluster.wait_equal()
 
 
