@@ -1,7 +1,10 @@
-access_lib = static_library(
-    'access',
+access_sources = files(
     'check.c', 'command_set.c', 'describe.c', 'guesses.c', 'prepare.c',
     'redis_commands.c', 'selector.c', 'user.c',
+)
+access_lib = static_library(
+    'access',
+    access_sources,
     include_directories: inc,
     dependencies: [base, md],
 )

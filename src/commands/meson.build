@@ -1,5 +1,4 @@
-commands_lib = static_library(
-    'commands',
+commands_sources = files(
     'arguments.c', 'batch.c', 'blocking.c', 'call.c', 'collection_scan.c', 'command.c', 'expiry.c',
     'fork_notes.c', 'function_commands.c', 'functions.c', 'hash.c', 'hash_expiry.c', 'keys.c',
     'keyspace.c', 'largest_keys.c', 'list.c', 'list_positions.c', 'member_heap.c', 'operations.c',
@@ -16,6 +15,10 @@ commands_lib = static_library(
     'string/bitmap.c', 'string/hyperloglog.c', 'string/hyperloglog_commands.c',
     'string/string_compare.c', 'string/string_lcs.c', 'string/string_numbers.c',
     'string/string_parts.c', 'string/uploads.c', 'string/loans.c',
+)
+commands_lib = static_library(
+    'commands',
+    commands_sources,
     include_directories: inc,
     c_args: mutation,
     dependencies: [base, access, values, rdb, etcd, math],

@@ -1,8 +1,11 @@
-etcd_lib = static_library(
-    'etcd',
+etcd_sources = files(
     'auth.c', 'auth_changes.c',
     'calls.c', 'compact.c', 'describe.c', 'errors.c', 'keyspace.c', 'layout.c', 'leases.c',
     'listing.c', 'messages.c', 'range.c', 'request.c', 'selection.c', 'txn.c', 'view.c', 'writer.c',
+)
+etcd_lib = static_library(
+    'etcd',
+    etcd_sources,
     include_directories: inc,
     dependencies: [base, values],
 )

@@ -1,7 +1,10 @@
-kv_lib = static_library(
-    'kv',
+kv_sources = files(
     'figures.c', 'fork.c', 'join.c', 'kv.c', 'series.c', 'session.c', 'session_snapshot.c', 'snapshot.c',
     'snapshot_load.c',
+)
+kv_lib = static_library(
+    'kv',
+    kv_sources,
     include_directories: inc,
     c_args: mutation,
     dependencies: [base, access, commands],

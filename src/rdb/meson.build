@@ -1,6 +1,9 @@
+rdb_sources = files(
+    'crc64.c', 'file.c', 'foreign.c', 'input.c', 'lzf.c', 'packed.c', 'stream.c', 'value.c', 'write.c',
+)
 rdb_lib = static_library(
     'rdb',
-    'crc64.c', 'file.c', 'foreign.c', 'input.c', 'lzf.c', 'packed.c', 'stream.c', 'value.c', 'write.c',
+    rdb_sources,
     include_directories: inc,
     dependencies: base,
 )

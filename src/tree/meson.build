@@ -1,7 +1,10 @@
-tree_lib = static_library(
-    'tree',
+tree_sources = files(
     'elements.c', 'elements_check.c', 'elements_digest.c', 'elements_node.c', 'elements_write.c',
     'elements_pack.c', 'item_record.c', 'items.c', 'tree_memory.c',
+)
+tree_lib = static_library(
+    'tree',
+    tree_sources,
     include_directories: inc,
     dependencies: [base],
 )
