@@ -106,8 +106,9 @@ static void on_loaded(struct kvapp_node *node)
     node->cluster_id = restored.cluster_id;
     node->config.id = restored.node_id;
     node->incarnation = restored.incarnation;
-    node->level.founding =
-        restored.initial_members.size > 0 && restored.term == 0 && restored.last_index == 0;
+    /* A cluster is new until it logs its first membership, even if its servers restart before. */
+    node->level.founding = restored.initial_members.size > 0 && restored.membership_count == 0 &&
+                           restored.snapshot_index == 0 && restored.lost_until == 0;
     char error[sizeof node->error] = "";
     int err = membership_restore(&node->config, &restored, &memberships, error, sizeof error);
     if (err == 0) {
