@@ -242,16 +242,27 @@ static uint64_t state_size(const struct memory_limit *limit)
     return kv_memory(limit->machine->kv) + snapshot_load_memory(limit->load);
 }
 
+static void count_as_used(struct io_memory *memory, uint64_t bytes)
+{
+    memory->used += bytes;
+    for (size_t i = 0; i < memory->limit_count; i++) {
+        memory->limits[i].available = minus(memory->limits[i].available, bytes);
+    }
+}
+
 /* The log's cache will soon use all of its memory, so that memory counts as used. */
 static void expect_full_cache(const struct memory_limit *limit, struct io_memory *memory)
 {
     struct storage_stats stats;
     storage_stats(limit->core->storage, &stats);
-    const uint64_t missing = minus(limit->shared->options->cache_size, stats.cache_bytes);
-    memory->used += missing;
-    for (size_t i = 0; i < memory->limit_count; i++) {
-        memory->limits[i].available = minus(memory->limits[i].available, missing);
-    }
+    count_as_used(memory, minus(limit->shared->options->cache_size, stats.cache_bytes));
+}
+
+/* Copies share their memory until one of them changes or a snapshot is loaded. So they count as if
+ * they did not. */
+static void expect_unshared_copies(const struct memory_limit *limit, struct io_memory *memory)
+{
+    count_as_used(memory, minus(state_size(limit), limit->trees));
 }
 
 static void compare(struct memory_limit *limit)
@@ -306,6 +317,7 @@ static void read_memory(struct memory_limit *limit, uint64_t now_us, uint64_t st
     limit->max_read = memory_limit_max(limit);
     io_memory(limit->shared->io, &memory);
     expect_full_cache(limit, &memory);
+    expect_unshared_copies(limit, &memory);
     if (memory_limit_judge(limit, &memory, limit->max_read, state, &report)) {
         /* What does not pass soon, such as a large answer to a slow client, costs keys. */
         report.state_max = minus(report.state_max, limit->beside_state - limit->held);
