@@ -43,6 +43,11 @@ void replace_collection(struct store *store, struct collection *collection)
     reply_put_integer(&store->page, (int64_t)collection_replace(&store->map, collection));
 }
 
+bool collection_fits(struct store *store, const struct collection *collection, struct reply *reply)
+{
+    return growth_fits(store, collection_weight(collection), reply);
+}
+
 bool check_stored_key(struct slice key, struct reply *reply)
 {
     if (key.data != NULL && key.size == 0) {

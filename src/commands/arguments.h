@@ -45,6 +45,9 @@ bool open_collection(struct store *store, struct slice key, enum value_type type
 /* Stores a new collection in place of the key's value, and puts how many elements it has. */
 void replace_collection(struct store *store, struct collection *collection);
 
+/* As growth_fits, for a new collection that a command is filling. */
+bool collection_fits(struct store *store, const struct collection *collection, struct reply *reply);
+
 /* Whether the key that an option names as the destination has a valid size, or there is none. If
  * not, sets the status. */
 bool check_stored_key(struct slice key, struct reply *reply);

@@ -412,6 +412,9 @@ static bool needs_databases(const struct command *command)
 
 uint32_t command_level(const struct command *command)
 {
+    if (command->budget.weight_max != 0 || (command->options & OPTION_EFFECTS) != 0) {
+        return LEVEL_BUDGETS;
+    }
     if (command->operation == OPERATION_JOIN && command->number > LEVEL_UPLOADS) {
         return (uint32_t)command->number;
     }

@@ -52,6 +52,19 @@ static void read_expiry(struct reader *reader, struct expiry *expiry)
     expiry->ms = (int64_t)reader_u64(reader);
 }
 
+static void put_budget(const struct memory_budget *budget, struct buf *out)
+{
+    buf_put_u64(out, budget->weight_max);
+    buf_put_u64(out, budget->evictable);
+}
+
+static void read_budget(struct reader *reader, struct memory_budget *budget)
+{
+    budget->weight_max = reader_u64(reader);
+    budget->evictable = reader_u64(reader);
+    reader->failed = reader->failed || budget->weight_max == 0;
+}
+
 /*
  * The parts in the order of their bytes, for the encoder and the decoder:
  *
@@ -87,7 +100,9 @@ static void read_expiry(struct reader *reader, struct expiry *expiry)
     SLICE_PART(PART, COMMAND_TARGET, target)                                                       \
     SLICE_PART(PART, COMMAND_PATTERN, pattern)                                                     \
     SLICE_PART(PART, COMMAND_COMMANDS, commands)                                                   \
-    SLICE_PART(PART, COMMAND_ARGUMENTS, arguments)
+    SLICE_PART(PART, COMMAND_ARGUMENTS, arguments)                                                 \
+    PART(COMMAND_BUDGET, command->budget.weight_max != 0, put_budget(&command->budget, out),       \
+         read_budget(reader, &command->budget))
 
 #define PART_FLAG(flag, is_set, put, read) parts |= (is_set) ? (unsigned)(flag) : 0;
 #define PART_PUT(flag, is_set, put, read)                                                          \
@@ -131,6 +146,22 @@ void command_encode(const struct command *command, struct buf *out)
     buf_put_u16(out, (uint16_t)parts);
     buf_put_u8(out, command->database);
     put_parts(command, parts, out);
+}
+
+bool command_takes_budget(struct slice bytes)
+{
+    const unsigned parts = get_u16(bytes.data + 1);
+    return (operation_row(bytes.data[0])->optional & ~parts & COMMAND_BUDGET) != 0;
+}
+
+void command_encode_with_budget(struct slice bytes, const struct memory_budget *budget,
+                                struct buf *out)
+{
+    CHECK(command_takes_budget(bytes) && budget->weight_max != 0);
+    const size_t at = out->size;
+    buf_append_slice(out, bytes);
+    put_u16(out->data + at + 1, get_u16(bytes.data + 1) | COMMAND_BUDGET);
+    put_budget(budget, out);
 }
 
 /* Whether a batch may have the operation. */
@@ -353,7 +384,8 @@ static int check_commands(const struct command *batch, bool is_large)
         }
         const struct operation_row *row = operation_row(command.operation);
         bool allowed = is_batched(row) && command.session == 0 && !etcd_is_call(&command) &&
-                       !changes_uploads(&command) && (may_write || (row->traits & IS_WRITE) == 0);
+                       !changes_uploads(&command) && command.budget.weight_max == 0 &&
+                       (may_write || (row->traits & IS_WRITE) == 0);
         err = allowed ? check_alone(row, &command, is_large) : KV_ERR_INVALID;
         if (err != 0) {
             return err;
@@ -384,7 +416,7 @@ static int check(const struct command *command, bool is_large)
  * rights. */
 static bool is_only_for_log(const struct command *command)
 {
-    return command->operation == OPERATION_JOIN ||
+    return command->operation == OPERATION_JOIN || command->budget.weight_max != 0 ||
            (command->operation == OPERATION_BATCH && (command->options & OPTIONS_OF_SERIES) != 0);
 }
 

@@ -12,7 +12,7 @@
  *     │ [KEY: size u32, bytes] │ [VALUE: size u32, bytes] │ [END: size u32, bytes] │ [PREFIX: ...]
  *     │ [OPTIONS: options u32] │ [EXPIRY: kind u8, ms i64] │ [NUMBER: i64] │ [LAST: i64]
  *     │ [TARGET: size u32, bytes] │ [PATTERN: size u32, bytes] │ [COMMANDS: size u32, bytes]
- *     │ [ARGUMENTS: size u32, bytes]
+ *     │ [ARGUMENTS: size u32, bytes] │ [BUDGET: weight_max u64, evictable u64]
  *
  * A table in command.c says which parts an operation needs and which ones it may have.
  */
@@ -77,6 +77,7 @@ enum command_flag {
     COMMAND_PATTERN = 1 << 12,
     COMMAND_COMMANDS = 1 << 13,
     COMMAND_ARGUMENTS = 1 << 14,
+    COMMAND_BUDGET = 1 << 15, /* only in log entries: the leader appends it */
 
     COMMAND_RANGE = COMMAND_KEY | COMMAND_END | COMMAND_PREFIX,
 };
@@ -116,6 +117,9 @@ enum command_option {
     OPTION_UPLOADED = 1 << 13,
     /* PART, JOIN: The upload has commands that may run with full memory, such as deletes. */
     OPTION_MAY_FREE = 1 << 14,
+    /* JOIN: The commands are the effects of a script. Each gets the room for its reply that it had
+     * on the fork, so that it does the same again. Needs LEVEL_BUDGETS. */
+    OPTION_EFFECTS = 1 << 15,
 };
 
 /* When a key expires, in cluster time. */
@@ -130,6 +134,15 @@ enum expiry_kind {
 struct expiry {
     enum expiry_kind kind;
     int64_t ms; /* for EXPIRY_AFTER and EXPIRY_AT; otherwise 0 */
+};
+
+/* The feature level at which entries have budgets. */
+enum { LEVEL_BUDGETS = 8 };
+
+/* How far an entry may grow the state: executor.h. */
+struct memory_budget {
+    uint64_t weight_max; /* the largest map_weight; 0: the entry has no budget */
+    uint64_t evictable;  /* by how much the leader of a cache could raise it */
 };
 
 /*
@@ -176,7 +189,8 @@ struct expiry {
  *                [MAY_FREE], [expect: the size of the whole upload]
  * DROP_PARTS     last: the id of the uploads
  * JOIN           value: refers to an upload; limit: the commands in it before the last one;
- *                number: the feature level that they need; [MAY_FREE], [expect: their bitop_growth]
+ *                number: the feature level that they need; [MAY_FREE], [EFFECTS],
+ *                [expect: their predicted growth]
  *
  * Patterns consist of * ? [a-z] [^a-z], and \ before a character that stands for itself.
  *
@@ -212,6 +226,7 @@ struct command {
     struct slice pattern;
     struct slice commands;
     struct slice arguments;
+    struct memory_budget budget;
 };
 
 /* Whether the operation has the number of a row: commands/call.h. */
@@ -229,6 +244,14 @@ const char *operation_name(enum operation operation);
 
 /* Appends the encoded command, which must have passed command_check. */
 void command_encode(const struct command *command, struct buf *out);
+
+/* Whether an encoded write takes a budget. The others cannot grow or work out of proportion to
+ * their size. */
+bool command_takes_budget(struct slice bytes);
+
+/* Appends an encoded write that takes a budget, with this budget. */
+void command_encode_with_budget(struct slice bytes, const struct memory_budget *budget,
+                                struct buf *out);
 
 /* Appends a command to the encoded commands of a batch. */
 void command_encode_into_batch(const struct command *command, struct buf *commands);
@@ -322,10 +345,12 @@ bool command_needs_parts(struct slice bytes, size_t count);
  *
  * BATCH, READ_BATCH: count = commands, data = a reply for each: u32 size + bytes. A command that a
  * guard skipped has the status CONDITION. If a reply does not fit any more, its status is
- * REPLY_TOO_LARGE and the command has no effect. The same goes for TOO_MUCH_WORK: work_budget.h.
+ * REPLY_TOO_LARGE and the command has no effect. executor.h says what happens at other limits.
  * BATCH with a session: revision = this write's, count = the commands that succeeded, including
  * guards that held. CONDITION: a guard failed, and nothing but guards was executed. Then revision =
  * the present modify revision of the key of the first guard that failed, or 0.
+ *
+ * FULL, BUSY: the entry has exceeded its memory budget. count = the bytes that it needs at least.
  *
  * With any other status, all other fields are 0.
  */

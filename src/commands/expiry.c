@@ -35,7 +35,7 @@ void key_expire(struct store *store, const struct command *command, struct reply
     uint64_t after_ms = expiry_time_ms(store, &command->expiry, item);
     bool changes = before_ms != EXPIRES_NEVER || after_ms != EXPIRES_NEVER;
     if (changes && expiry_options_allow(command->options, before_ms, after_ms) &&
-        spend_work(store, item->value.size, reply)) {
+        spend_work(store, item_copy_size(item), reply)) {
         if (after_ms <= store->map.time_ms) {
             map_delete(&store->map, item);
         } else {

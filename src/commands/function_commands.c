@@ -1,6 +1,6 @@
 /*
  * FUNCTION: the commands that change and show libraries (functions.h). Those that may fail half way
- * begin with a copy of both databases, which takes constant time, and return to it after an error.
+ * begin with a savepoint, and roll back to it after an error.
  */
 #include "commands/functions.h"
 
@@ -8,42 +8,13 @@
 #include "commands/arguments.h"
 #include "commands/call.h"
 #include "rdb/write.h"
+#include "values/savepoint.h"
 
 /* ---- changing several libraries at once ---- */
 
-struct libraries_before {
-    struct database libraries;
-    struct database functions;
-};
-
-static struct libraries_before begin_change(struct store *store)
+static void end_change(struct store *store, struct savepoint *savepoint, bool is_kept)
 {
-    map_select(&store->map, LIBRARIES_DATABASE);
-    const struct libraries_before before = {
-        .libraries = store->map.databases[LIBRARIES_DATABASE],
-        .functions = store->map.databases[FUNCTIONS_DATABASE],
-    };
-    elements_share(before.libraries.items.elements.root);
-    elements_share(before.functions.items.elements.root);
-    return before;
-}
-
-static void end_database(struct map *map, unsigned number, const struct database *before,
-                         bool is_kept)
-{
-    struct database *present = &map->databases[number];
-    elements_drop(is_kept ? before->items.elements.root : present->items.elements.root,
-                  &map->garbage);
-    if (!is_kept) {
-        *present = *before;
-    }
-}
-
-/* Forgets the copy, or returns to it. */
-static void end_change(struct store *store, const struct libraries_before *before, bool is_kept)
-{
-    end_database(&store->map, LIBRARIES_DATABASE, &before->libraries, is_kept);
-    end_database(&store->map, FUNCTIONS_DATABASE, &before->functions, is_kept);
+    (is_kept ? savepoint_release : savepoint_rollback)(savepoint, &store->map);
 }
 
 static void clear_all(struct store *store)
@@ -176,7 +147,8 @@ static void execute_load(struct store *store, struct reader *arguments, struct r
     if (replaces) {
         library = reader_sized(arguments);
     }
-    const struct libraries_before before = begin_change(store);
+    struct savepoint before;
+    savepoint_begin(&before, &store->map);
     const bool is_added = add_library(store, library, replaces) && fits_limits(store);
     if (is_added) {
         struct reader reader = reader_of(library);
@@ -236,7 +208,8 @@ static void execute_restore(struct store *store, struct reader *arguments, struc
                           "FUNCTION RESTORE");
         return;
     }
-    const struct libraries_before before = begin_change(store);
+    struct savepoint before;
+    savepoint_begin(&before, &store->map);
     const bool is_restored = restore(store, (enum restore_policy)policy, *arguments);
     if (is_restored) {
         reply_put_ok(&store->page);

@@ -79,8 +79,10 @@ static bool copy_value(struct store *store, const struct command *command, bool 
     if (target == NULL || target->key.data != item->key.data) {
         /* RENAME frees the value that it copies, so it needs less new memory. */
         const struct item *given_back = command->operation == OPERATION_RENAME ? item : target;
-        size_t before = given_back == NULL ? 0 : given_back->value.size;
-        if (!spend_work(store, value_rewrite_work(before, item->value.size), reply)) {
+        const size_t before = given_back == NULL ? 0 : item_copy_size(given_back);
+        const uint64_t freed = given_back == NULL ? 0 : item_weight(given_back);
+        if (!spend_work(store, value_rewrite_work(before, item_copy_size(item)), reply) ||
+            (item_weight(item) > freed && !growth_fits(store, item_weight(item) - freed, reply))) {
             return false;
         }
         map_put_copy(&store->map, &place, command->target, item, item->facts.expires_ms);

@@ -1,6 +1,7 @@
 commands_sources = files(
-    'arguments.c', 'batch.c', 'blocking.c', 'call.c', 'collection_scan.c', 'command.c', 'expiry.c',
-    'fork_notes.c', 'function_commands.c', 'functions.c', 'hash.c', 'hash_expiry.c', 'keys.c',
+    'arguments.c', 'blocking.c', 'call.c', 'collection_scan.c', 'command.c', 'expiry.c',
+    'executor/batch.c', 'executor/executor.c', 'executor/fork_notes.c',
+    'function_commands.c', 'functions.c', 'hash.c', 'hash_expiry.c', 'keys.c',
     'keyspace.c', 'largest_keys.c', 'list.c', 'list_positions.c', 'member_heap.c', 'operations.c',
     'ranges.c', 'rendering.c', 'scan.c', 'set.c', 'set_algebra.c', 'sort.c', 'translation.c',
     'dump/backups.c',
@@ -14,7 +15,7 @@ commands_sources = files(
     'stream/stream_rows.c', 'string/lcs.c', 'string/string.c', 'string/bitfield.c',
     'string/bitmap.c', 'string/hyperloglog.c', 'string/hyperloglog_commands.c',
     'string/string_compare.c', 'string/string_lcs.c', 'string/string_numbers.c',
-    'string/string_parts.c', 'string/uploads.c', 'string/loans.c',
+    'string/string_parts.c', 'string/uploads.c', 'string/loans.c', 'string/growth.c',
 )
 commands_lib = static_library(
     'commands',

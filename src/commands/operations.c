@@ -9,42 +9,45 @@
 #include "commands/operations.h"
 
 #include "base/limits.h"
-#include "commands/fork_notes.h"
+#include "commands/executor/fork_notes.h"
 #include "commands/reply_value.h"
 #include "commands/string/uploads.h"
 
 /* Name, function, traits, the parts of a command (those that it needs, those that it may have, and
  * its options), and the command of Redis that does the same. */
 static const struct operation_row operations[] = {
-    [OPERATION_GET] = {"get", string_get, 0, COMMAND_KEY, 0, 0, "get"},
-    [OPERATION_PUT] = {"put", string_put, IS_WRITE | NEEDS_SPACE, COMMAND_KEY | COMMAND_VALUE,
+    [OPERATION_GET] = {"get", string_get, IS_TRIVIAL, COMMAND_KEY, 0, 0, "get"},
+    [OPERATION_PUT] = {"put", string_put, IS_WRITE | NEEDS_SPACE | IS_TRIVIAL,
+                       COMMAND_KEY | COMMAND_VALUE,
                        COMMAND_SESSION | COMMAND_EXPECT | COMMAND_OPTIONS | COMMAND_EXPIRY,
                        OPTION_ABSENT | OPTION_PRESENT | OPTION_RETURN | OPTION_LARGE |
                            OPTION_UPLOADED,
                        "set"},
-    [OPERATION_DELETE] = {"delete", key_delete, IS_WRITE, COMMAND_KEY,
+    [OPERATION_DELETE] = {"delete", key_delete, IS_WRITE | IS_TRIVIAL, COMMAND_KEY,
                           COMMAND_SESSION | COMMAND_EXPECT | COMMAND_OPTIONS,
                           OPTION_RETURN | OPTION_LARGE, "del"},
     [OPERATION_LIST] = {"list", range_list, IS_RANGE | HAS_POSITION, 0,
                         COMMAND_LIMIT | COMMAND_RANGE, 0, "scan"},
     [OPERATION_SCAN] = {"scan", range_list, IS_RANGE | HAS_POSITION, 0,
                         COMMAND_LIMIT | COMMAND_RANGE, 0, "scan"},
-    [OPERATION_DELETE_RANGE] = {"delete-range", range_delete, IS_WRITE | IS_RANGE | HAS_POSITION, 0,
+    [OPERATION_DELETE_RANGE] = {"delete-range", range_delete,
+                                IS_WRITE | IS_RANGE | HAS_POSITION | IS_HEAVY, 0,
                                 COMMAND_SESSION | COMMAND_RANGE, 0, "del"},
     [OPERATION_OPEN_SESSION] = {"open-session", NULL, IS_WRITE | IS_OF_SESSION, 0, 0, 0, NULL},
     [OPERATION_CLOSE_SESSION] = {"close-session", NULL, IS_WRITE | IS_OF_SESSION, COMMAND_SESSION,
                                  0, 0, NULL},
     [OPERATION_OUTCOME] = {"outcome", NULL, IS_OF_SESSION, COMMAND_SESSION, 0, 0, NULL},
-    [OPERATION_ADD] = {"add", string_add, IS_WRITE | NEEDS_SPACE, COMMAND_KEY | COMMAND_NUMBER,
-                       COMMAND_SESSION, 0, "incrby"},
+    [OPERATION_ADD] = {"add", string_add, IS_WRITE | NEEDS_SPACE | IS_TRIVIAL,
+                       COMMAND_KEY | COMMAND_NUMBER, COMMAND_SESSION, 0, "incrby"},
     [OPERATION_ADD_FLOAT] = {"add-float", string_add_float, IS_WRITE | NEEDS_SPACE,
                              COMMAND_KEY | COMMAND_VALUE, 0, 0, "incrbyfloat"},
     [OPERATION_APPEND] = {"append", string_append, IS_WRITE | NEEDS_SPACE,
                           COMMAND_KEY | COMMAND_VALUE, COMMAND_SESSION | COMMAND_OPTIONS,
                           OPTION_LARGE | OPTION_UPLOADED, "append"},
-    [OPERATION_SET_RANGE] = {"set-range", string_set_range, IS_WRITE | NEEDS_SPACE,
-                             COMMAND_KEY | COMMAND_VALUE | COMMAND_NUMBER, COMMAND_OPTIONS,
-                             OPTION_LARGE | OPTION_UPLOADED, "setrange"},
+    [OPERATION_SET_RANGE] = {"set-range", string_set_range, IS_WRITE | NEEDS_SPACE | IS_HEAVY,
+                             COMMAND_KEY | COMMAND_VALUE | COMMAND_NUMBER,
+                             COMMAND_OPTIONS | COMMAND_BUDGET, OPTION_LARGE | OPTION_UPLOADED,
+                             "setrange"},
     [OPERATION_EXPIRE] = {"expire", key_expire, IS_WRITE, COMMAND_KEY | COMMAND_EXPIRY,
                           COMMAND_SESSION | COMMAND_OPTIONS,
                           OPTION_UNLIMITED | OPTION_LIMITED | OPTION_LATER | OPTION_EARLIER |
@@ -52,30 +55,31 @@ static const struct operation_row operations[] = {
                           "pexpire"},
     [OPERATION_RENAME] = {"rename", key_rename, IS_WRITE | MAY_WAKE, COMMAND_KEY | COMMAND_TARGET,
                           COMMAND_OPTIONS | COMMAND_NUMBER, OPTION_ABSENT, "rename"},
-    [OPERATION_COPY] = {"copy", key_copy, IS_WRITE | NEEDS_SPACE | MAY_WAKE,
-                        COMMAND_KEY | COMMAND_TARGET, COMMAND_OPTIONS | COMMAND_NUMBER,
-                        OPTION_REPLACE, "copy"},
+    [OPERATION_COPY] = {"copy", key_copy, IS_WRITE | NEEDS_SPACE | MAY_WAKE | IS_HEAVY,
+                        COMMAND_KEY | COMMAND_TARGET,
+                        COMMAND_OPTIONS | COMMAND_NUMBER | COMMAND_BUDGET, OPTION_REPLACE, "copy"},
     [OPERATION_CLEAR] = {"clear", keyspace_clear, IS_WRITE, 0, 0, 0, "flushdb"},
     [OPERATION_PURGE] = {"purge", NULL, IS_WRITE, 0, 0, 0, NULL},
     [OPERATION_BATCH] = {"batch", NULL, IS_WRITE, COMMAND_COMMANDS,
-                         COMMAND_SESSION | COMMAND_OPTIONS,
+                         COMMAND_SESSION | COMMAND_OPTIONS | COMMAND_BUDGET,
                          OPTION_PARTLY | OPTIONS_OF_SERIES | OPTION_LARGE | OPTION_UPLOADED, NULL},
-    [OPERATION_GUARD] = {"guard", NULL, 0, COMMAND_KEY | COMMAND_NUMBER,
+    [OPERATION_GUARD] = {"guard", NULL, IS_TRIVIAL, COMMAND_KEY | COMMAND_NUMBER,
                          COMMAND_EXPECT | COMMAND_OPTIONS, OPTION_PRESENT, "watch"},
-    [OPERATION_STAT] = {"stat", key_stat_read, 0, COMMAND_KEY, 0, 0, "exists"},
+    [OPERATION_STAT] = {"stat", key_stat_read, IS_TRIVIAL, COMMAND_KEY, 0, 0, "exists"},
     [OPERATION_GET_RANGE] = {"get-range", string_get_range, 0,
                              COMMAND_KEY | COMMAND_NUMBER | COMMAND_LAST, 0, 0, "getrange"},
     [OPERATION_COUNT] = {"count", keyspace_count, 0, 0, 0, 0, "dbsize"},
     [OPERATION_RANDOM] = {"random", keyspace_random, 0, COMMAND_NUMBER, 0, 0, "randomkey"},
-    [OPERATION_MATCH] = {"match", range_match, HAS_POSITION, COMMAND_PATTERN,
+    [OPERATION_MATCH] = {"match", range_match, HAS_POSITION | IS_HEAVY, COMMAND_PATTERN,
                          COMMAND_KEY | COMMAND_LIMIT | COMMAND_NUMBER | COMMAND_TARGET, 0, "scan"},
-    [OPERATION_LCS] = {"lcs", string_lcs, 0, COMMAND_KEY | COMMAND_TARGET,
+    [OPERATION_LCS] = {"lcs", string_lcs, IS_HEAVY, COMMAND_KEY | COMMAND_TARGET,
                        COMMAND_OPTIONS | COMMAND_NUMBER, OPTION_MATCHES, "lcs"},
     [OPERATION_READ_BATCH] = {"read-batch", NULL, 0, COMMAND_COMMANDS, COMMAND_OPTIONS,
                               OPTION_PARTLY, NULL},
     [OPERATION_CALL] = {"call", call_execute, IS_WRITE | MAY_WAKE,
                         COMMAND_NUMBER | COMMAND_ARGUMENTS,
-                        COMMAND_SESSION | COMMAND_LAST | COMMAND_OPTIONS | COMMAND_VALUE,
+                        COMMAND_SESSION | COMMAND_LAST | COMMAND_OPTIONS | COMMAND_VALUE |
+                            COMMAND_BUDGET,
                         OPTION_UPLOADED, NULL},
     [OPERATION_READ_CALL] = {"read-call", call_execute, 0, COMMAND_NUMBER | COMMAND_ARGUMENTS,
                              COMMAND_LAST, 0, NULL},
@@ -87,8 +91,9 @@ static const struct operation_row operations[] = {
     [OPERATION_DROP_PARTS] = {"drop-parts", upload_drop_parts, IS_WRITE, COMMAND_LAST,
                               COMMAND_SESSION, 0, "set"},
     [OPERATION_JOIN] = {"join", NULL, IS_WRITE | NEEDS_SPACE | MAY_WAKE, COMMAND_VALUE,
-                        COMMAND_EXPECT | COMMAND_LIMIT | COMMAND_OPTIONS | COMMAND_NUMBER,
-                        OPTION_MAY_FREE, NULL},
+                        COMMAND_EXPECT | COMMAND_LIMIT | COMMAND_OPTIONS | COMMAND_NUMBER |
+                            COMMAND_BUDGET,
+                        OPTION_MAY_FREE | OPTION_EFFECTS, NULL},
 };
 
 const struct operation_row *operation_row(unsigned operation)
@@ -252,6 +257,12 @@ bool spend_work(struct store *store, uint64_t work, struct reply *reply)
         *reply = (struct reply){.status = KV_ERR_TOO_MUCH_WORK};
     }
     return affords;
+}
+
+size_t item_copy_size(const struct item *item)
+{
+    enum { TREES_SIZE = 56 }; /* Released log entries depend on this number. */
+    return item_has_trees(item) ? TREES_SIZE : item->value.size;
 }
 
 uint64_t value_rewrite_work(size_t before, size_t after)

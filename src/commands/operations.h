@@ -10,6 +10,7 @@
 #define COMMANDS_OPERATIONS_H
 
 #include "commands/command.h"
+#include "commands/executor/executor.h"
 #include "commands/store.h"
 #include "commands/string/loans.h"
 
@@ -25,6 +26,8 @@ enum operation_trait {
     MAY_WAKE = 1 << 3,      /* It may store something for which clients wait. Strings never do. */
     IS_OF_SESSION = 1 << 4, /* It is about a session, and not about keys. */
     HAS_POSITION = 1 << 5,  /* Its key only says where among the keys it begins. */
+    IS_TRIVIAL = 1 << 6,    /* It spends no work, and grows the state by no more than its size. */
+    IS_HEAVY = 1 << 7,      /* Its work or growth may be out of all proportion to its size. */
 };
 
 /* What is known of an operation. */
@@ -47,7 +50,7 @@ static inline bool operation_has(unsigned operation, enum operation_trait trait)
     return row != NULL && (row->traits & trait) != 0;
 }
 
-/* Executes a write that is no batch and not about sessions. A rejected write has no effect. */
+/* Executes a write that is no batch and not about sessions. Only executor.c calls this. */
 void operation_write(struct store *store, const struct command *command, struct reply *reply);
 
 /* Executes a read that is no batch and not about sessions. */
@@ -196,6 +199,9 @@ bool spend_work(struct store *store, uint64_t work, struct reply *reply);
 
 /* Inserts the last key that a page has looked at, with its size, at the beginning of the page. */
 void put_last_key(struct buf *page, struct slice key);
+
+/* Returns the bytes that map_put_copy looks at: trees are shared, not copied. */
+size_t item_copy_size(const struct item *item);
 
 /* Returns the work of replacing a value of `before` bytes by one of `after` bytes. */
 uint64_t value_rewrite_work(size_t before, size_t after);

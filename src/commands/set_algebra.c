@@ -301,7 +301,7 @@ static void append_member(struct collection *set, struct slice member)
     elements_insert(&set->elements, &place, &(struct element){.key = member});
 }
 
-/* Adds the result to a new set. Returns false if the work budget is too small. */
+/* Adds the result to a new set. Returns false if a budget is too small. */
 static bool collect(struct store *store, struct set_algebra *algebra, struct collection *set,
                     struct reply *reply)
 {
@@ -311,6 +311,9 @@ static bool collect(struct store *store, struct set_algebra *algebra, struct col
             return false;
         }
         append_member(set, member);
+        if (!collection_fits(store, set, reply)) {
+            return false;
+        }
     }
     return true;
 }

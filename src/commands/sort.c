@@ -360,7 +360,9 @@ static bool add(struct store *store, struct collection *list, const struct strin
         value == NULL ? slice_of(NULL, 0) : slice_of(value->bytes, value->size);
     if (list != NULL) {
         push_at(list, RIGHT, bytes);
-    } else if (value != NULL) {
+        return collection_fits(store, list, reply);
+    }
+    if (value != NULL) {
         reply_put_bytes(&store->page, bytes);
     } else {
         reply_put_null(&store->page);

@@ -5,7 +5,8 @@
 #ifndef COMMANDS_STORE_H
 #define COMMANDS_STORE_H
 
-#include "commands/work_budget.h"
+#include "commands/command.h"
+#include "commands/executor/work_budget.h"
 #include "values/collection.h"
 #include "values/map.h"
 #include "values/string_value.h"
@@ -17,6 +18,8 @@ struct store {
     struct map map;
     size_t room;                   /* bytes that the data of the reply may have */
     struct work_budget work;       /* work that the command may still cause */
+    struct memory_budget budget;   /* of the entry: executor.h */
+    uint64_t weight_before;        /* map_weight when map.allocated was 0 */
     const struct command_row *row; /* of the call that is being executed */
     bool is_newer;                 /* The call has its row's second number. */
     uint64_t random;               /* the random number that the server has chosen for a call */

@@ -167,9 +167,6 @@ static void execute_call(struct store *store, struct reader *arguments, struct r
     const struct call *call = &calls[store->row->number - ETCD_CALL_FIRST];
     struct buf *page = &store->page;
     (void)reply;
-    if ((call->row.flags & ROW_WRITES) != 0) {
-        store->room = LOCAL_REPLY_SIZE_MAX; /* No such reply has to fit a frame. */
-    }
     buf_shrink(page, FRAME_SIZE_MAX);
     (void)buf_extend(page, AT_FIELDS);
     struct writer writer = writer_begin(store);

@@ -26,6 +26,7 @@ enum {
      * and no server applies another entry meanwhile. This much work takes a few seconds. Old
      * entries depend on these two numbers. */
     TXN_WORK_MAX = LIMIT(1 << 26, 1 << 8),
+    SMALL_DELETION_MAX = LIMIT(1000, 4), /* keys */
     COMPARED_BYTES_PER_WORK = 256,
 };
 
@@ -37,6 +38,14 @@ static bool has_too_much_work(const struct writer *writer)
 static bool is_too_large(const struct store *store)
 {
     return store->page.size > store->room;
+}
+
+/* A deletion adds to the history, so a large one may not fit. A small one always works. */
+static bool lacks_memory(const struct writer *writer)
+{
+    const uint64_t weight_max = writer->store->budget.weight_max;
+    return writer->changes > SMALL_DELETION_MAX && weight_max != 0 &&
+           map_weight(&writer->store->map) > weight_max;
 }
 
 enum etcd_error etcd_execute_put(struct writer *writer, struct slice request)
@@ -90,6 +99,9 @@ enum etcd_error etcd_execute_delete_range(struct writer *writer, struct slice re
                    slice_of(NULL, 0));
         CHECK(view_next(&view, &pair) == VIEW_PAIR);
         writer_delete(writer, layout_copy_key(pair.key, &room));
+        if (lacks_memory(writer)) {
+            return ETCD_ERR_NO_SPACE;
+        }
     }
     return ETCD_OK;
 }

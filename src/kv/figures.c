@@ -23,6 +23,7 @@ void kv_keep_figures(struct kv *kv)
     const bool knows_users = before.knows_users && before.users_digest == digest;
     kv->figures = (struct kv_figures){
         .memory = kv_memory(kv),
+        .weight = kv_weight(kv),
         .sessions = kv->sessions.count,
         .needs_no_password = knows_users ? before.needs_no_password : kv_needs_no_password(kv),
         .knows_users = true,
@@ -127,6 +128,11 @@ uint64_t kv_memory(const struct kv *kv)
         memory += items_memory(&kv->store.map.databases[i].items);
     }
     return memory;
+}
+
+uint64_t kv_weight(const struct kv *kv)
+{
+    return kv->is_suspended ? kv->figures.weight : map_weight(&kv->store.map);
 }
 
 bool kv_needs_no_password(const struct kv *kv)

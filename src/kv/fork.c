@@ -1,5 +1,5 @@
 /* Forks: what scripts run on. */
-#include "commands/fork_notes.h"
+#include "commands/executor/fork_notes.h"
 #include "kv/state.h"
 
 #include "base/memory.h"
@@ -42,6 +42,25 @@ void kv_fork_begin(struct kv *fork, uint64_t time_ms)
     buf_clear(&fork->store.notes->batches);
     fork->store.notes->count = 0;
     fork->store.notes->all_count = 0;
+    fork->store.notes->may_be_cut = false;
+    fork->store.notes->refusal = (struct reply){0};
+}
+
+void kv_fork_limit(struct kv *fork, const struct memory_budget *budget)
+{
+    fork->store.budget = *budget;
+    fork->store.weight_before = map_weight(&fork->store.map);
+    fork->store.map.counts_allocated = true;
+}
+
+const struct reply *kv_fork_refusal(const struct kv *fork)
+{
+    return fork->store.notes->refusal.status != 0 ? &fork->store.notes->refusal : NULL;
+}
+
+bool kv_fork_effects_need_room(const struct kv *fork)
+{
+    return fork->store.notes->may_be_cut;
 }
 
 static bool only_reads(struct slice commands)

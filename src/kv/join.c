@@ -2,9 +2,6 @@
  * JOIN: executes commands that were logged in parts (commands/string/uploads.h) as one step. They
  * are a client's request or transaction, or the effects of a script. Either all are executed, or
  * none.
- *
- * Except for BITOP, they have no budget for their work: a large transaction must not be cut short
- * for its size. It takes as many turns as it needs.
  */
 #include "commands/string/uploads.h"
 #include "kv/state.h"
@@ -40,18 +37,15 @@ static int check_one(struct map *map, struct slice bytes)
     return uploads_are_complete(map, command.commands) ? 0 : KV_ERR_UPLOAD_GONE;
 }
 
-static void execute_one(struct store *store, struct slice bytes, struct reply *ret_reply)
+static void execute_one(struct store *store, struct slice bytes, size_t room,
+                        struct reply *ret_reply)
 {
     struct command command;
     CHECK(command_decode(bytes, &command) == 0);
     *ret_reply = (struct reply){0};
-    store->room = LOCAL_REPLY_SIZE_MAX;
+    store->room = room;
     store->reads_may_lend = (command.options & OPTION_LARGE) != 0;
-    if (command.operation == OPERATION_BATCH) {
-        batch_execute(store, &command, ret_reply);
-    } else {
-        operation_write(store, &command, ret_reply);
-    }
+    executor_run(store, &command, ret_reply);
 }
 
 void join_execute(struct store *store, const struct command *join, struct reply *reply)
@@ -59,16 +53,28 @@ void join_execute(struct store *store, const struct command *join, struct reply 
     const struct upload upload = upload_decode(join->value);
     struct buf bytes = {0};
     int err = upload_read(&store->map, &upload, &bytes) ? 0 : KV_ERR_UPLOAD_GONE;
-    (void)upload_remove(&store->map, &upload);
+    /* A cache keeps the upload for a retry, but the commands may count on its memory. */
+    const bool may_retry = store->budget.evictable > 0;
+    if (may_retry) {
+        store->budget.weight_max += upload.size;
+    } else {
+        (void)upload_remove(&store->map, &upload);
+    }
     struct joined all = {.bytes = reader_of(buf_slice(&bytes)), .left = (uint64_t)join->limit + 1};
     for (struct joined unchecked = all; err == 0 && unchecked.left > 0;) {
         err = check_one(&store->map, next_of(&unchecked));
     }
     reply->status = err;
+    const size_t room = (join->options & OPTION_EFFECTS) != 0
+                            ? REPLY_SIZE_MAX
+                            : executor_large_room(store, upload.size);
     store->is_joined = true;
     while (err == 0 && all.left > 0) {
-        execute_one(store, next_of(&all), reply);
+        execute_one(store, next_of(&all), room, reply);
     }
     store->is_joined = false;
+    if (may_retry && reply->status != KV_ERR_BUSY) {
+        (void)upload_remove(&store->map, &upload);
+    }
     buf_done(&bytes);
 }

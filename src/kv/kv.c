@@ -5,7 +5,7 @@
  *                                                                │
  *         reply ◄── stored in the session ◄── session: new? ◄────┘
  *             ▲                                     │
- *             └── operations.c, batch.c: the map ◄──┘
+ *             └── commands/executor/executor.h: the map ◄────┘
  *
  *     kv_query ──► check ──► operations.c, batch.c ──► reply
  *
@@ -19,7 +19,7 @@
 #include "base/limits.h"
 #include "base/memory.h"
 #include "commands/call.h"
-#include "commands/fork_notes.h"
+#include "commands/executor/fork_notes.h"
 #include "commands/operations.h"
 #include "kv/state.h"
 
@@ -123,16 +123,16 @@ static void apply_to_map(struct kv *kv, const struct command *command, struct re
 {
     kv->store.room = REPLY_SIZE_MAX;
     kv->store.reads_may_lend = (command->options & OPTION_LARGE) != 0;
-    kv->store.work = (struct work_budget){.shared = UINT64_MAX};
+    kv->store.work = (struct work_budget){0};
+    kv->store.budget = command->budget;
     if ((command->options & OPTIONS_OF_SERIES) != 0) {
         series_execute(kv, command, reply);
-    } else if (command->operation == OPERATION_BATCH) {
-        batch_execute(&kv->store, command, reply);
     } else if (command->operation == OPERATION_JOIN) {
         join_execute(&kv->store, command, reply);
     } else {
-        operation_write(&kv->store, command, reply);
+        executor_run(&kv->store, command, reply);
     }
+    kv->store.budget.weight_max = 0;
 }
 
 static void apply_write(struct kv *kv, const struct command *command, struct reply *reply)
@@ -146,7 +146,9 @@ static void apply_write(struct kv *kv, const struct command *command, struct rep
         apply_to_map(kv, command, reply);
     } else if (sessions_admit(&kv->sessions, command, kv->store.map.applied, reply)) {
         apply_to_map(kv, command, reply);
-        sessions_store(&kv->sessions, command, reply);
+        if (reply->status != KV_ERR_BUSY) { /* The client retries with the same sequence number. */
+            sessions_store(&kv->sessions, command, reply);
+        }
     }
 }
 
@@ -323,7 +325,7 @@ void kv_query_lending(struct kv *kv, const struct command *command, size_t reply
     if (reply.status == 0) {
         kv->store.room = reply_size_max;
         kv->store.reads_may_lend = may_lend;
-        kv->store.work = (struct work_budget){.shared = UINT64_MAX};
+        kv->store.work = (struct work_budget){0};
         switch (command->operation) {
         case OPERATION_OUTCOME:
             query_outcome(kv, command, &reply);
@@ -332,6 +334,7 @@ void kv_query_lending(struct kv *kv, const struct command *command, size_t reply
             batch_execute(&kv->store, command, &reply);
             break;
         default:
+            kv->store.work.shared = executor_single_work(&kv->store);
             operation_read(&kv->store, command, &reply);
             break;
         }

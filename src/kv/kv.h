@@ -226,6 +226,9 @@ void kv_check(const struct kv *kv);
  * overhead. Deleted data that await their lazy free are not included. */
 uint64_t kv_memory(const struct kv *kv);
 
+/* Returns map_weight: an estimate of kv_memory that is equal on all servers. */
+uint64_t kv_weight(const struct kv *kv);
+
 /*
  * A fork is a state machine that begins with the databases of another one, and may be changed
  * without changing that one. It copies only the nodes on the path of its writes, and has no
@@ -238,6 +241,13 @@ uint64_t kv_memory(const struct kv *kv);
 
 /* Takes constant time. The caller frees the fork with kv_free. */
 struct kv *kv_fork(const struct kv *kv);
+
+/* Gives a new fork a memory budget for all of its entries. */
+void kv_fork_limit(struct kv *fork, const struct memory_budget *budget);
+
+/* Returns the reply to the write that has exceeded this budget since kv_fork_begin, or NULL. That
+ * write may have had its effect, so the fork must be discarded. */
+const struct reply *kv_fork_refusal(const struct kv *fork);
 
 /* Begins the entry behind the last one, with its time, and forgets the effects so far. */
 void kv_fork_begin(struct kv *fork, uint64_t time_ms);
@@ -261,6 +271,10 @@ struct slice kv_fork_effects(const struct kv *fork);
 /* A fork adds nothing to the stream of changes. Returns whether its present entry has written that
  * stream, as XREADGROUP does, behind other entries. Then the store could get another result. */
 bool kv_fork_lacks_changes(const struct kv *fork);
+
+/* Whether these writes would do more if their replies had more room, as in a JOIN without
+ * OPTION_EFFECTS: XREADGROUP and its relatives take as many entries as fit. */
+bool kv_fork_effects_need_room(const struct kv *fork);
 
 /* Returns the number of these writes. */
 uint64_t kv_fork_effects_count(const struct kv *fork);

@@ -15,6 +15,7 @@ struct kv_figures {
     uint64_t digest;
     uint64_t next_expiry_ms;
     uint64_t memory;
+    uint64_t weight;
     uint64_t sessions;
     unsigned database_count;
     struct kv_key_counts databases[STORED_DATABASES];

@@ -27,8 +27,8 @@
  */
 #include "node/disk_full.h"
 
-#include "commands/call.h"
 #include "commands/dump/backups.h"
+#include "commands/executor/executor.h"
 #include "commands/operations.h"
 #include "node/node.h"
 
@@ -181,33 +181,6 @@ void disk_full_step(struct kvapp_node *node)
 
 /* ---- writes ---- */
 
-static bool needs_space(const struct command *command);
-
-/* Whether one of a batch's commands needs space. */
-static bool batch_needs_space(const struct command *batch)
-{
-    struct reader commands = reader_of(batch->commands);
-    struct command command;
-    while (command_next(&commands, &command)) {
-        if (needs_space(&command)) {
-            return true;
-        }
-    }
-    return false;
-}
-
-static bool needs_space(const struct command *command)
-{
-    switch (command->operation) {
-    case OPERATION_CALL:
-        return (call_row(command->number)->flags & ROW_DENYOOM) != 0;
-    case OPERATION_BATCH:
-        return batch_needs_space(command);
-    default:
-        return operation_has(command->operation, NEEDS_SPACE);
-    }
-}
-
 /* Whether the log has no room even for a write that needs no space, such as a delete. */
 static bool takes_nothing(const struct disk_full *full, size_t size)
 {
@@ -228,7 +201,7 @@ bool disk_full_concerns(struct slice bytes)
 {
     struct command command;
     CHECK(command_decode(bytes, &command) == 0);
-    return needs_space(&command);
+    return command_needs_space(&command);
 }
 
 static bool disk_is_full(const struct disk_full *full)

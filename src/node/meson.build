@@ -8,7 +8,7 @@ node_lib = static_library(
     'state_machine.c', 'state_digest.c', 'step.c', 'tls.c', 'write_delay.c',
     'write_phases.c', 'etcd_duties.c',
     'members/membership.c', 'members/membership_plan.c', 'members/other_cluster.c',
-    'memory/eviction.c', 'memory/key_uses.c', 'memory/memory_limit.c',
+    'memory/entry_budget.c', 'memory/eviction.c', 'memory/key_uses.c', 'memory/memory_limit.c',
     'waits/held_replies.c', 'waits/queued_wait.c', 'waits/served_waits.c', 'waits/stream_ends.c',
     'waits/stream_waits.c',
     'waits/wait_command.c', 'waits/wait_messages.c', 'waits/wait_queue.c', 'waits/wait_serve.c',

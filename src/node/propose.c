@@ -11,7 +11,8 @@
 
 #include "base/mutation.h"
 #include "commands/call.h"
-#include "commands/string/bitmap.h"
+#include "commands/string/growth.h"
+#include "node/memory/entry_budget.h"
 
 /* A batch begins at once when this many bytes are queued: a larger batch would not cost less for
  * each write. */
@@ -261,6 +262,7 @@ static uint64_t stage_writes(struct kvapp_node *node, uint64_t room)
     struct request request;
     struct slice command;
     struct buf scratch = {0};
+    struct buf with_budget = {0};
     while (request_queue_peek(&node->proposer.writes, &request, &command) &&
            (!node->eviction.is_active || request.is_read || eviction_admits_write(node, command))) {
         const uint64_t kept_max = request.is_read ? 0 : memory_limit_kept_size(NULL, command);
@@ -276,6 +278,7 @@ static uint64_t stage_writes(struct kvapp_node *node, uint64_t room)
                 break;
             }
             command = held_replies_cut(&node->waits.queue, command, &scratch);
+            command = entry_budget_add(node, command, &with_budget);
             propose_stage(&node->proposer, first + count, time_ms, command, slice_of(NULL, 0),
                           &request);
             node->proposer.write_index = first + count;
@@ -285,6 +288,7 @@ static uint64_t stage_writes(struct kvapp_node *node, uint64_t room)
         take_first(&node->proposer);
     }
     buf_done(&scratch);
+    buf_done(&with_budget);
     /* Behind the writes, so that the keys which they write stay. */
     count += count < room ? eviction_stage(node, first + count, time_ms) : 0;
     return count < room ? count + stage_purge(&node->proposer, first, count, time_ms) : count;

@@ -1,6 +1,8 @@
 #include "node/request.h"
 
 #include "base/assert.h"
+#include "commands/executor/executor.h"
+#include "node/memory/entry_budget.h"
 #include "node/node.h"
 
 #include <stdlib.h>
@@ -33,6 +35,12 @@ void request_release(const struct request *request)
 
 void request_finish(const struct request *request, const struct result *result)
 {
+    char sentence[ENTRY_BUDGET_SENTENCE_SIZE];
+    struct result explained;
+    if (result->reply.status != 0 && reply_lacks_memory(&result->reply)) {
+        explained = entry_budget_exceeded(request->caller->node, &result->reply, sentence);
+        result = &explained;
+    }
     request_release(request);
     struct buf *prepared = request->prepared;
     if (prepared == NULL) {

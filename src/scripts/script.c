@@ -210,6 +210,7 @@ static void put_upload(struct script_state *state, struct slice effects, struct 
     }
     struct buf join = {0};
     state->upload.size = (uint32_t)state->upload_bytes.size;
+    state->upload.has_effects = state->level >= LEVEL_BUDGETS;
     upload_encode_join(&state->upload, count, level, &join);
     buf_put_sized(entries, buf_slice(&join));
     buf_done(&join);
@@ -224,18 +225,24 @@ static size_t effects_size_max(const struct script_state *state)
     return size > SERIES_SIZE_MAX ? size : SERIES_SIZE_MAX;
 }
 
-/* Appends the entries with all effects. Returns false if there are too many. Every server applies
- * them in one step, and does nothing else meanwhile. */
-static bool put_effects(struct script_state *state, struct buf *entries)
+enum effects_result { EFFECTS_LOGGED, EFFECTS_TOO_LARGE, EFFECTS_NEED_UPGRADE };
+
+/* Appends the entries with all effects. Every server applies them in one step, and does nothing
+ * else meanwhile. */
+static enum effects_result put_effects(struct script_state *state, struct buf *entries)
 {
     const struct slice effects = kv_fork_effects(state->kv);
     if (effects.size > effects_size_max(state) || kv_fork_effects_count(state->kv) > EFFECTS_MAX) {
-        return false;
+        return EFFECTS_TOO_LARGE;
     }
-    if (!put_series(effects, entries)) {
-        put_upload(state, effects, entries);
+    if (put_series(effects, entries)) {
+        return EFFECTS_LOGGED;
     }
-    return true;
+    if (state->level < LEVEL_BUDGETS && kv_fork_effects_need_room(state->kv)) {
+        return EFFECTS_NEED_UPGRADE;
+    }
+    put_upload(state, effects, entries);
+    return EFFECTS_LOGGED;
 }
 
 /* Finds the function that the request calls, and puts it into the script. Returns false if it
@@ -319,7 +326,7 @@ bool script_answer(struct lua_interpreter *interpreter, struct script_state *sta
     state->running = slice_of(NULL, 0);
     state->steps += STEPS_PER_SCRIPT;
     free(strings);
-    return done;
+    return done && kv_fork_refusal(state->kv) == NULL;
 }
 
 bool script_is_function(struct slice request)
@@ -362,15 +369,20 @@ bool script_run(struct lua_interpreter *interpreter, struct script_state *state,
     const bool done = is_transaction
                           ? script_transaction_run(interpreter, state, request, seed, answer)
                           : script_answer(interpreter, state, request, seed, answer);
-    if (!done || put_effects(state, entries)) {
+    const enum effects_result result = done ? put_effects(state, entries) : EFFECTS_LOGGED;
+    if (result == EFFECTS_LOGGED) {
         return done;
     }
+    const struct resp_writer writer = {.out = answer, .version = 2};
     answer->size = before;
     buf_clear(entries);
     if (is_transaction) {
         script_transaction_refuse(request, KV_ERR_TOO_MUCH_WORK, answer);
+    } else if (result == EFFECTS_NEED_UPGRADE) {
+        resp_error(&writer,
+                   "ERR the script's changes were discarded: read fewer stream entries with "
+                   "COUNT, or run `kvapp client upgrade finish`");
     } else {
-        const struct resp_writer writer = {.out = answer, .version = 2};
         resp_error(
             &writer,
             "ERR the script's changes were discarded: it has made more than %d, or they have "

@@ -5,7 +5,7 @@
 #include "kv/kv.h"
 #include "redis/command_table.h"
 
-/* Work is counted as in commands/work_budget.h. */
+/* Work is counted as in commands/executor/work_budget.h. */
 enum {
     WORK_PER_REQUEST = 512,   /* work of a request that does nothing */
     REPLY_BYTES_PER_WORK = 2, /* bytes of a reply that count as one unit of work, because replies

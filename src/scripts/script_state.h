@@ -22,12 +22,13 @@
 
 struct script_state {
     const struct redis_index *index;
-    struct kv *kv;    /* the fork */
-    uint64_t work;    /* work that the last request caused, counted as in commands/work_budget.h */
-    uint64_t now_ms;  /* cluster time */
-    uint32_t level;   /* the feature level that the cluster uses */
-    uint8_t database; /* the one that the script uses */
-    uint64_t steps;   /* steps (lua_interpreter.c) of all scripts and commands so far */
+    struct kv *kv; /* the fork */
+    uint64_t
+        work; /* work that the last request caused, counted as in commands/executor/work_budget.h */
+    uint64_t now_ms;    /* cluster time */
+    uint32_t level;     /* the feature level that the cluster uses */
+    uint8_t database;   /* the one that the script uses */
+    uint64_t steps;     /* steps (lua_interpreter.c) of all scripts and commands so far */
     struct prng random; /* for commands with ROW_USES_RANDOM */
     /* Answers INFO; NULL: scripts cannot use it. */
     void (*info)(struct script_state *state, const struct resp_request *request,
@@ -72,7 +73,9 @@ struct script_state {
     struct buf messages;
 };
 
-enum { WORK_PER_STEP = 80 }; /* units of work (commands/work_budget.h) that count as one step */
+enum {
+    WORK_PER_STEP = 80
+}; /* units of work (commands/executor/work_budget.h) that count as one step */
 
 void script_state_begin(struct script_state *state, const struct redis_index *index,
                         const struct kv *store, uint64_t now_ms);

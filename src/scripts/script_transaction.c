@@ -161,8 +161,8 @@ static bool execute(struct execution *execution, struct reader *parts)
     }
     struct reader reader = reader_of(reply.data);
     CHECK(reply_decode(reader_sized(&reader), &reply) == 0);
-    execution->is_cramped |=
-        reply.status == KV_ERR_REPLY_TOO_LARGE || reply.status == KV_ERR_TOO_MUCH_WORK;
+    execution->is_cramped |= reply.status == KV_ERR_REPLY_TOO_LARGE ||
+                             reply.status == KV_ERR_TOO_MUCH_WORK || reply_lacks_memory(&reply);
     execution->lacks_upload = reply.status == KV_ERR_UPLOAD_GONE;
     if (part.data[0] == OPERATION_GUARD && reply.status != 0) {
         struct command guard;
@@ -191,6 +191,8 @@ static bool run_transaction(struct execution *execution, struct slice request)
             status = KV_ERR_REFUSED;
         } else if (execution->lacks_upload) {
             status = KV_ERR_UPLOAD_GONE;
+        } else if (kv_fork_refusal(state->kv) != NULL) {
+            status = KV_ERR_FULL;
         } else if (!script_state_pause(state, 0) || state->steps > steps_max) {
             status = KV_ERR_TOO_MUCH_WORK;
         } else if (replies->size - before > REPLY_SIZE_MAX) {

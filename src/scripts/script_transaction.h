@@ -7,8 +7,9 @@
  *     SET x ...  │ INCR b               what is logged
  *
  * A transaction is executed completely or not at all, and begins with the guards of WATCH. Of a
- * pipeline, the leader may execute only the first requests. The store's executor (commands/batch.c)
- * executes each command, skips what a guard covers, and writes the replies.
+ * pipeline, the leader may execute only the first requests. The store's executor
+ * (commands/executor/batch.c) executes each command, skips what a guard covers, and writes the
+ * replies.
  *
  * The reply has the form of a reply to a batch, with one reply for each command and script. That to
  * a script has its answer as data.

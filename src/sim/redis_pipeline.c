@@ -523,7 +523,9 @@ bool redis_pipeline_applied(struct workload *workload, uint64_t index,
     } else if (note != NULL) {
         const struct reply alone = {.status = reply->status, .count = reply->count};
         struct buf bytes = {0};
-        command_encode(command, &bytes);
+        struct command sent = *command;
+        sent.budget = (struct memory_budget){0}; /* The leader has added it. */
+        command_encode(&sent, &bytes);
         matching.pipeline = note->pipeline;
         matching.place = place_of(note->pipeline, note, command);
         matched = match(&matching, buf_slice(&bytes), &alone);

@@ -50,6 +50,7 @@ struct elements {
     struct slice run;           /* borrowed */
     uint64_t count;             /* only with a root; elements_count() also counts a run */
     uint64_t memory;            /* of all nodes, with the overhead of the allocator */
+    uint64_t bytes;             /* of all packed elements; only with a root */
     uint64_t digest;
     struct elements_share known_share; /* of a list: those before its last change */
 };
@@ -64,6 +65,14 @@ struct elements_place {
 };
 
 uint64_t elements_count(const struct elements *elements);
+
+/* Estimates the memory of a tree from its content: `count` elements with `bytes` in all. Unlike
+ * `memory`, the result does not depend on the tree's shape, so it is equal on all servers. */
+static inline uint64_t elements_weight(uint64_t count, uint64_t bytes)
+{
+    enum { LEAF_OVERHEAD = 128 }; /* header, rounding, and a slot in the parent */
+    return bytes + (bytes / 4 < count * LEAF_OVERHEAD ? bytes / 4 : count * LEAF_OVERHEAD);
+}
 
 /* Finds a key among sorted elements. If it does not exist, the place is that of the first larger
  * key, which is also where elements_insert must insert the key. */

@@ -32,6 +32,7 @@ void elements_check(const struct elements *elements)
     }
     uint64_t count = 0;
     uint64_t memory = 0;
+    uint64_t bytes = 0;
     elements_seek(elements, 0, &place);
     unsigned entered = 0; /* the first depth whose node has not been checked */
     do {
@@ -50,6 +51,7 @@ void elements_check(const struct elements *elements)
             }
         }
         count += check_leaf(elements, leaf_of(place.nodes[place.leaf]), &last, &has_last);
+        bytes += leaf_of(place.nodes[place.leaf])->size;
         entered = place.leaf;
         while (entered > 0 && place.slots[entered - 1] + 1u == place.nodes[entered - 1]->count) {
             entered--;
@@ -57,5 +59,6 @@ void elements_check(const struct elements *elements)
     } while (elements_next_leaf(&place));
     CHECK(count == elements->count);
     CHECK(memory == elements->memory);
+    CHECK(bytes == elements->bytes);
     CHECK(!elements->has_digest || elements->digest == elements_digest(elements));
 }

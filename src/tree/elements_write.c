@@ -46,6 +46,7 @@ void elements_own(struct elements *elements, struct elements_place *path)
                                   (elements->has_items ? HOLDS_ITEMS : 0) |
                                       (elements->has_expiries ? HOLDS_EXPIRIES : 0));
         elements->memory = elements_node_footprint(elements->root);
+        elements->bytes = elements->run.size;
         path->nodes[0] = elements->root;
         return;
     }
@@ -297,6 +298,7 @@ void elements_insert(struct elements *elements, struct elements_place *place,
     elements_digest_insert(elements, place, element);
     struct elements_node *leaf = place->nodes[place->leaf];
     const size_t size = element_size(element, elements->has_values);
+    elements->bytes += size;
     if (leaf->count > 0 && leaf_of(leaf)->size + size > RUN_SIZE_MAX) {
         const bool is_alone = size > LARGE_SIZE || leaf_of(leaf)->size > RUN_SIZE_MAX ||
                               is_at_edge(place, true) || is_at_edge(place, false);
@@ -326,6 +328,7 @@ void elements_append_leaf(struct elements *elements, struct slice bytes, size_t 
         replace_leaf(elements, &place, &parts);
     }
     elements->count += count;
+    elements->bytes += bytes.size;
 }
 
 /* ---- removing ---- */
@@ -432,6 +435,7 @@ static uint64_t remove_from_leaf(struct elements *elements, struct elements_plac
     elements_digest_remove(elements, place, removed);
     const size_t size = (size_t)(end - bytes.data) - place->offset;
     (void)splice(elements, place, place->offset, size, 0);
+    elements->bytes -= size;
     place->nodes[place->leaf]->count = (uint16_t)(place->nodes[place->leaf]->count - removed);
     add_count(elements, place, -(int64_t)removed);
     note_earliest(place);
@@ -498,6 +502,7 @@ void elements_set_value_until(struct elements *elements, struct elements_place *
         return;
     }
     elements_digest_exchange(elements, place, &before, &after);
+    elements->bytes += size - old_size;
     /* Only the last part of the element changes: the value, or in a list the whole element. */
     const size_t last_size = element_last_size(&after, elements->has_values);
     const size_t kept = size - last_size;

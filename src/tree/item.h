@@ -66,6 +66,8 @@ struct item_trees {
     uint64_t members_count;
     uint64_t memory;
     uint64_t members_memory;
+    uint64_t bytes;
+    uint64_t members_bytes;
     uint64_t digest;
 };
 
@@ -93,6 +95,24 @@ static inline struct item_trees item_trees(const struct item *item)
     struct item_trees trees;
     memcpy(&trees, item->value.data, sizeof trees);
     return trees;
+}
+
+static inline uint64_t item_trees_weight(const struct item_trees *trees)
+{
+    return elements_weight(trees->count, trees->bytes) +
+           elements_weight(trees->members_count, trees->members_bytes);
+}
+
+/* Estimates the memory of an item from its content, so the result is equal on all servers. */
+static inline uint64_t item_weight(const struct item *item)
+{
+    enum { ITEM_WEIGHT = 40 }; /* its record, and its share of the nodes */
+    const uint64_t weight = ITEM_WEIGHT + item->key.size + item->value.size;
+    if (!item_has_trees(item)) {
+        return weight;
+    }
+    const struct item_trees trees = item_trees(item);
+    return weight + item_trees_weight(&trees);
 }
 
 /* Returns the memory that an allocation of `size` bytes takes from the heap of the C library. */

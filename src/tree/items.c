@@ -104,6 +104,7 @@ static bool can_reuse(const struct item *before, struct slice value)
 /* Subtracts an item, which is about to be overwritten or removed. */
 static void subtract(struct items *items, const struct item *item)
 {
+    items->weight -= item_weight(item);
     items->expiring -= item->facts.expires_ms != 0;
     items->of_fields -= item->fields_ms != 0;
     items->outside -= item->outside == NULL ? 0 : item_value_memory(item);
@@ -111,6 +112,7 @@ static void subtract(struct items *items, const struct item *item)
 
 static void add(struct items *items, const struct item *item)
 {
+    items->weight += item_weight(item);
     items->expiring += item->facts.expires_ms != 0;
     items->of_fields += item->fields_ms != 0;
     items->outside += item->outside == NULL ? 0 : item_value_memory(item);
@@ -286,6 +288,7 @@ void items_check(const struct items *items)
     }
     CHECK(count == items_count(items));
     CHECK(sums.outside == items->outside);
+    CHECK(sums.weight == items->weight);
     CHECK(sums.expiring == items->expiring);
     CHECK(sums.of_fields == items->of_fields);
 }

@@ -22,6 +22,7 @@ struct item_place {
 struct items {
     struct elements elements;
     uint64_t outside;        /* memory of the values outside the nodes */
+    uint64_t weight;         /* sum of item_weight */
     uint64_t expiring;       /* number of items that have an expiry */
     uint64_t of_fields;      /* number of hashes with fields that expire */
     struct item_place known; /* as items_find_known has returned it; still valid if `is_found` */

@@ -133,7 +133,12 @@ static void append_to(struct map *map, struct stream *stream)
         append_notes(stream, buf_slice(&reset), map->applied, &changes->scratch);
         buf_done(&reset);
     }
-    append_notes(stream, buf_slice(&changes->notes), map->applied, &changes->scratch);
+    const struct slice notes = buf_slice(&changes->notes);
+    if (notes.size > changes->appended) {
+        append_notes(stream,
+                     slice_of(notes.data + changes->appended, notes.size - changes->appended),
+                     map->applied, &changes->scratch);
+    }
     const struct stream_trim trim = {
         .by = TRIM_LENGTH, .length = (uint64_t)map->settings[SETTING_CHANGES_STREAM_LENGTH].number};
     (void)stream_trim(stream, &trim, &changes->scratch);
@@ -143,11 +148,11 @@ static void append_to(struct map *map, struct stream *stream)
     map->notify = notify;
 }
 
-bool changes_append(struct map *map)
+/* Keeps the notes, because a rollback to a savepoint needs them again. */
+static bool append_new(struct map *map)
 {
-    enum { KEPT_SIZE = 64 * 1024 };
     struct change_notes *changes = &map->changes;
-    if (changes->notes.size == 0 && !changes->needs_reset) {
+    if (changes->notes.size == changes->appended && !changes->needs_reset) {
         return false;
     }
     struct stream stream;
@@ -157,9 +162,22 @@ bool changes_append(struct map *map)
         append_to(map, &stream);
     }
     changes->needs_reset = false;
+    changes->appended = changes->notes.size;
+    return is_stream;
+}
+
+bool changes_append(struct map *map)
+{
+    enum { KEPT_SIZE = 64 * 1024 };
+    struct change_notes *changes = &map->changes;
+    if (changes->notes.size == 0 && !changes->needs_reset) {
+        return false;
+    }
+    const bool has_appended = append_new(map);
+    changes->appended = 0;
     buf_clear(&changes->notes);
     buf_shrink(&changes->notes, KEPT_SIZE);
-    return is_stream;
+    return has_appended;
 }
 
 /* ---- the name ---- */
@@ -186,7 +204,7 @@ void changes_will_rename(struct map *map, struct slice name)
 {
     if (!slice_equal(name, changes_name(map)) && !map->changes.is_fork) {
         note(map, &(struct change){.database = NO_DATABASE, .event = "stop"});
-        (void)changes_append(map);
+        (void)append_new(map);
         map->changes.needs_reset = name.size > 0;
     }
 }

@@ -26,6 +26,7 @@ struct map;
 /* The stream's name and length are settings (settings.h). */
 struct change_notes {
     struct buf notes; /* the fields of each new entry, with their size */
+    size_t appended;  /* bytes of the notes that are in the stream already */
     struct buf scratch;
     bool needs_reset; /* The stream was turned on, deleted or replaced. */
     bool is_fork;     /* Nothing is noted: the store does that when it applies the effects. */

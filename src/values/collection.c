@@ -51,11 +51,13 @@ static struct collection collection_of(unsigned type, struct slice value)
     collection.elements.root = trees.elements;
     collection.elements.count = trees.count;
     collection.elements.memory = trees.memory;
+    collection.elements.bytes = trees.bytes;
     collection.elements.digest = trees.digest;
     collection.elements.has_digest = true;
     collection.members.root = trees.members;
     collection.members.count = trees.members_count;
     collection.members.memory = trees.members_memory;
+    collection.members.bytes = trees.members_bytes;
     return collection;
 }
 
@@ -211,8 +213,16 @@ static struct item_trees trees_of(const struct collection *collection)
         .members_count = collection->members.count,
         .memory = collection->elements.memory,
         .members_memory = collection->members.memory,
+        .bytes = collection->elements.bytes,
+        .members_bytes = collection->members.bytes,
         .digest = digest_of(collection),
     };
+}
+
+uint64_t collection_weight(const struct collection *collection)
+{
+    const struct item_trees trees = trees_of(collection);
+    return item_trees_weight(&trees);
 }
 
 /* Drops the trees of a collection that is stored as a run, or is gone. */

@@ -70,6 +70,9 @@ void collection_close(struct map *map, struct collection *collection);
 /* The same for a new collection, whose key does not exist and is to expire. 0: never. */
 void collection_create(struct map *map, struct collection *collection, uint64_t expires_ms);
 
+/* Returns what the elements of a new collection add to item_weight. */
+uint64_t collection_weight(const struct collection *collection);
+
 /* Frees a new collection (collection_new) that is not stored after all. */
 void collection_discard(struct map *map, struct collection *collection);
 

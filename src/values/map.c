@@ -129,6 +129,15 @@ uint64_t map_count(const struct map *map)
     return count;
 }
 
+uint64_t map_weight(const struct map *map)
+{
+    uint64_t weight = 0;
+    for (unsigned i = 0; i < map->database_count; i++) {
+        weight += map->databases[i].items.weight;
+    }
+    return weight;
+}
+
 const struct item *map_find(const struct map *map, struct slice key, struct item *room)
 {
     const struct item *item = items_get(&map->database->items, key, room);
@@ -233,6 +242,19 @@ static void store(struct map *map, struct item_place *place, struct item *item)
     }
 }
 
+/* Counts a new value. It takes the place of the previous one only if this entry has allocated that
+ * one, and if that one is freed immediately. */
+static void count_allocated(struct map *map, const struct item_place *place,
+                            const struct item *item)
+{
+    const struct item *before = &place->item;
+    const bool replaces =
+        place->is_found && before->facts.modify == map->applied && !item_has_trees(before);
+    const uint64_t freed = replaces ? item_weight(before) : 0;
+    const uint64_t weight = item_weight(item);
+    map->allocated += weight > freed ? weight - freed : 0;
+}
+
 /* Writes the key with the value and type of `item`, as map_put says. */
 static void put(struct map *map, struct item_place *place, struct item *item, uint64_t expires_ms)
 {
@@ -268,6 +290,9 @@ void map_put_typed(struct map *map, struct item_place *place, struct slice key, 
                    unsigned type, uint64_t expires_ms, uint64_t fields_ms)
 {
     struct item item = {.key = key, .value = value, .fields_ms = fields_ms, .type = (uint8_t)type};
+    if (map->counts_allocated) {
+        count_allocated(map, place, &item);
+    }
     put(map, place, &item, expires_ms);
 }
 
@@ -304,6 +329,9 @@ void map_update_trees(struct map *map, struct item_place *place, const struct it
     note_use(map, &item);
     item.fields_ms = fields_ms;
     item.value = slice_of(trees, sizeof *trees);
+    if (map->counts_allocated && item_weight(&item) > item_weight(&place->item)) {
+        map->allocated += item_weight(&item) - item_weight(&place->item);
+    }
     item.digest = compute_digest(&item, false);
     map->database->items_digest += item.digest;
     items_set_trees(&map->database->items, place, &item);
@@ -313,6 +341,9 @@ void map_change_byte(struct map *map, struct item_place *place, size_t at, uint8
 {
     struct item item = *items_own_value(&map->database->items, place, &map->garbage);
     CHECK(item.type == TYPE_STRING && at < item.value.size);
+    if (map->counts_allocated) {
+        count_allocated(map, place, &item);
+    }
     map->database->items_digest -= digest_of(&item);
     ((uint8_t *)(uintptr_t)item.value.data)[at] = byte;
     item.facts.modify = map->applied;

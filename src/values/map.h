@@ -74,6 +74,10 @@ struct map {
     uint64_t applied; /* index of the log entry that is being applied: the revision of its writes */
     uint64_t time_ms; /* cluster time */
     struct setting settings[SETTINGS];
+    /* While previous roots are kept, as by a savepoint or a fork, overwriting a value frees
+     * nothing. `allocated` is then the weight of what writes have allocated. */
+    bool counts_allocated;
+    uint64_t allocated;
     struct usage *usage; /* when keys were used, which is no part of the state; or NULL */
     bool notes_usage;    /* Writes are noted there. Those of a fork are not. */
 
@@ -167,6 +171,12 @@ void map_put(struct map *map, struct item_place *place, struct slice key, struct
 void map_put_typed(struct map *map, struct item_place *place, struct slice key, struct slice value,
                    unsigned type, uint64_t expires_ms, uint64_t fields_ms);
 
+/* Corrects map->allocated after a put: `weight` of the new value was in memory before. */
+static inline void map_count_shared(struct map *map, uint64_t weight)
+{
+    map->allocated -= weight < map->allocated ? weight : map->allocated;
+}
+
 /* As map_put, with the value of an item of the map, whatever its type. */
 void map_put_copy(struct map *map, struct item_place *place, struct slice key,
                   const struct item *source, uint64_t expires_ms);
@@ -192,6 +202,10 @@ void map_delete(struct map *map, const struct item *item);
 
 /* Returns the number of items in all databases, users included. */
 uint64_t map_count(const struct map *map);
+
+/* Returns the weight of all items (item_weight): an estimate of their memory that is equal on all
+ * servers. Copies that share memory count in full. */
+uint64_t map_weight(const struct map *map);
 
 /* Deletes all keys of the database and returns how many there were. map_lazy_free_step frees their
  * memory. */

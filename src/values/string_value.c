@@ -162,6 +162,7 @@ static struct item_trees trees_of(const struct string_value *string)
     return (struct item_trees){.elements = string->blocks.root,
                                .count = string->blocks.count,
                                .memory = string->blocks.memory,
+                               .bytes = string->blocks.bytes,
                                .digest = string->blocks.digest};
 }
 

@@ -42,6 +42,12 @@ static inline bool string_value_has_blocks(const struct string_value *string)
     return string->blocks.root != NULL;
 }
 
+/* Returns what the blocks add to item_weight. */
+static inline uint64_t string_value_weight(const struct string_value *string)
+{
+    return elements_weight(string->blocks.count, string->blocks.bytes);
+}
+
 /* Returns the bytes from `from` on that are adjacent in memory: at least one, and none from `end`
  * on. Requires from < end <= size. They are valid until the next write to the string. */
 struct slice string_value_piece(const struct string_value *string, size_t from, size_t end);

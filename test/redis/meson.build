@@ -21,6 +21,9 @@ redis_suites = {
     'sentinel': {'timeout': 60, 'priority': 5, 'backends': ['uring'], 'folder': 'clients'},
     'events': {'timeout': 60, 'priority': 5, 'backends': ['uring'], 'quick': 'uring'},
     'cache': {'timeout': 180, 'priority': 10, 'backends': ['uring'], 'folder': 'clients'},
+    'budgets': {
+        'timeout': 180, 'priority': 10, 'backends': ['uring'], 'quick': 'uring', 'folder': 'clients',
+    },
     'change_stream': {'timeout': 120, 'priority': 5, 'backends': ['uring'], 'folder': 'clients'},
     'newer': {
         'timeout': 60, 'priority': 5, 'backends': ['uring'], 'quick': 'uring',

@@ -41,7 +41,9 @@ unit_tests = {
     'tree': {'tests': ['elements', 'items'], 'dependencies': tree},
     'rdb': {'tests': ['rdb_values'], 'dependencies': rdb},
     'values': {'tests': ['sorted_set', 'string_value'], 'dependencies': values},
-    'commands': {'tests': ['geo', 'kv_command', 'kv_pure', 'kv_reply'], 'dependencies': commands},
+    'commands': {
+        'tests': ['executor', 'geo', 'kv_command', 'kv_pure', 'kv_reply'], 'dependencies': kv,
+    },
     'etcd': {'tests': ['etcd_keyspace', 'etcd_model', 'etcd_sizes'], 'dependencies': kv},
     'kv': {
         'tests': [

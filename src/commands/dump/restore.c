@@ -37,7 +37,8 @@ static void execute_dump(struct store *store, struct reader *arguments, struct r
         return;
     }
     /* Compressed strings may be much smaller, but nobody can send such a value back. */
-    if ((is_large ? string_value_of(item).size : item_value_memory(item) / 4) > store->room) {
+    const uint64_t weight = item_has_trees(item) ? item_weight(item) : item->value.size;
+    if ((is_large ? string_value_of(item).size : weight / 4) > store->room) {
         reply->status = KV_ERR_REPLY_TOO_LARGE;
         return;
     }

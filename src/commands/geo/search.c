@@ -322,7 +322,7 @@ static bool add_found(struct store *store, const struct search *search, struct c
     }
     sorted_set_add(set, member.member,
                    search->stores_distances ? found->distance / search->unit : member.score);
-    return true;
+    return collection_fits(store, set, reply);
 }
 
 /* Adds the members in the order in which they are found, and returns how many there are. */

@@ -144,10 +144,12 @@ static void store_result(struct store *store, struct slice destination,
     struct collection result = collection_new(TYPE_SORTED_SET);
     struct scored_member member;
     uint64_t count = 0;
-    for (; combination_next(combination, &member); count++) {
+    bool fits = true;
+    for (; fits && combination_next(combination, &member); count++) {
         sorted_set_add(&result, member.member, member.score);
+        fits = collection_fits(store, &result, reply);
     }
-    if (spend_work(store, count * WORK_ELEMENT, reply)) {
+    if (fits && spend_work(store, count * WORK_ELEMENT, reply)) {
         store_sorted_set(store, destination, &result);
     } else {
         collection_discard(&store->map, &result);

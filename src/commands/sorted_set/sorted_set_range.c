@@ -327,6 +327,10 @@ static void execute_zrangestore(struct store *store, struct reader *arguments, s
         CHECK(elements_next(&set.elements, &place, &element));
         const struct scored_member member = sorted_set_decode(&element);
         sorted_set_add(&result, member.member, member.score);
+        if (!collection_fits(store, &result, reply)) {
+            collection_discard(&store->map, &result);
+            return;
+        }
     }
     store_sorted_set(store, destination, &result);
 }

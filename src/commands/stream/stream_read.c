@@ -11,7 +11,7 @@
 #include "base/hash.h"
 #include "base/limits.h"
 #include "commands/call.h"
-#include "commands/fork_notes.h"
+#include "commands/executor/fork_notes.h"
 #include "commands/waits.h"
 
 #include <stdlib.h>

@@ -247,8 +247,10 @@ static void end_copy(struct store *store, struct slice key, struct item_place *p
     if (!has_changed) {
         string_value_drop(value, &store->map.garbage);
     } else if (string_value_has_blocks(value)) {
+        const struct string_value before = string_value_of(item);
         string_value_store(&store->map, place, key, value,
                            item == NULL ? 0 : item->facts.expires_ms);
+        map_count_shared(&store->map, string_value_weight(&before));
     } else {
         put_new_value(store, key, place, item, reply);
     }
@@ -285,15 +287,19 @@ static void execute_fields(struct store *store, struct reader *arguments, bool m
     }
     struct field_request request = {0};
     (void)reply_put_many(&store->page, VALUE_ARRAY, count);
-    while (next_request(store, arguments, &request)) {
+    const uint64_t weight_before = string_value_weight(&value);
+    bool fits = true;
+    while (fits && next_request(store, arguments, &request)) {
         if (request.verb != FIELD_GET) {
             changes = change_field(store, &value, &request) || changes;
+            const uint64_t weight = string_value_weight(&value);
+            fits = weight <= weight_before || growth_fits(store, weight - weight_before, reply);
         } else {
             reply_put_integer(&store->page, (int64_t)read_field(&value, &request));
         }
     }
     if (size > 0) {
-        end_copy(store, key, &place, item, &value, changes, reply);
+        end_copy(store, key, &place, item, &value, changes && fits, reply);
     }
 }
 

@@ -430,8 +430,9 @@ static void store_small(struct store *store, const struct sources *sources,
     }
 }
 
+/* Only sets the status if the result exceeds the memory budget. */
 static void store_large(struct store *store, const struct sources *sources,
-                        struct slice destination)
+                        struct slice destination, struct reply *reply)
 {
     uint64_t block[BLOCK_WORDS];
     struct string_value result = {0};
@@ -439,11 +440,31 @@ static void store_large(struct store *store, const struct sources *sources,
     for (size_t from = 0; from < sources->size; from += STRING_BLOCK_SIZE) {
         if (sources->operation == BITS_NOT || !is_gap(sources, from)) {
             string_value_write(&result, from, combine(sources, from, block));
+            if (!growth_fits(store, string_value_weight(&result), reply)) {
+                string_value_drop(&result, &store->map.garbage);
+                return;
+            }
         }
     }
     struct item_place place;
     (void)map_locate(&store->map, destination, &place);
     string_value_store(&store->map, &place, destination, &result, 0);
+}
+
+/* Released versions and forks count gaps like stored bytes, although BITOP skips them. */
+static uint64_t bitop_work(const struct store *store, const struct sources *sources)
+{
+    uint64_t size = sources->size;
+    uint64_t gaps_work = 0;
+    if (executor_has_budget(store) && store->notes == NULL && sources->operation != BITS_NOT) {
+        uint64_t stored = 0;
+        for (size_t i = 0; i < sources->count; i++) {
+            stored += string_read_size(&sources->strings[i], sources->strings[i].size);
+        }
+        gaps_work = size / STRING_BLOCK_SIZE * WORK_ELEMENT_READ * sources->count;
+        size = stored < size ? stored : size;
+    }
+    return value_rewrite_work(0, size) + size * sources->count + gaps_work;
 }
 
 static void execute_bitop(struct store *store, struct reader *arguments, struct reply *reply)
@@ -460,73 +481,15 @@ static void execute_bitop(struct store *store, struct reader *arguments, struct 
     }
     sources.strings = memory_new(sources.count, sizeof *sources.strings);
     if (read_sources(store, *arguments, &sources) &&
-        spend_work(store,
-                   value_rewrite_work(0, sources.size) + (uint64_t)sources.size * sources.count,
-                   reply)) {
-        (sources.size > VALUE_SIZE_MAX ? store_large : store_small)(store, &sources, destination);
+        spend_work(store, bitop_work(store, &sources), reply)) {
+        if (sources.size > VALUE_SIZE_MAX) {
+            store_large(store, &sources, destination, reply);
+        } else {
+            store_small(store, &sources, destination);
+        }
         reply_put_integer(&store->page, (int64_t)sources.size);
     }
     free(sources.strings);
-}
-
-static uint64_t growth_of_command(const struct map *map, struct slice bytes)
-{
-    struct command call;
-    if (bytes.data[0] != OPERATION_CALL || command_decode(bytes, &call) != 0 ||
-        !command_is_bitop(&call)) {
-        return 0;
-    }
-    if (map == NULL || call.database >= map->database_count) {
-        return map == NULL ? UINT64_MAX : 0;
-    }
-    struct reader arguments = reader_of(call.arguments);
-    const bool fills_gaps = slice_is_word(reader_sized(&arguments), "not");
-    uint64_t size = 0;
-    uint64_t stored = 0;
-    for ((void)reader_sized(&arguments); arguments.left > 0;) {
-        struct item room;
-        const struct item *item =
-            items_get(&map->databases[call.database].items, reader_sized(&arguments), &room);
-        if (item != NULL && item->type == TYPE_LARGE_STRING) {
-            const struct string_value string = string_value_of(item);
-            size = string.size > size ? string.size : size;
-            stored += string.blocks.memory;
-        }
-    }
-    return fills_gaps || size < stored ? size : stored;
-}
-
-static bool has_large_strings(const struct map *map)
-{
-    uint64_t count = 0;
-    for (unsigned i = 0; i < map->database_count; i++) {
-        count += map->databases[i].large_strings;
-    }
-    return count > 0;
-}
-
-uint64_t bitop_growth(const struct map *map, struct slice write)
-{
-    const unsigned operation = write.data[0];
-    if (operation == OPERATION_JOIN) {
-        struct command join;
-        return command_decode(write, &join) == 0 ? join.expected_revision : 0;
-    }
-    if ((operation != OPERATION_CALL && operation != OPERATION_BATCH) ||
-        (map != NULL && !has_large_strings(map))) {
-        return 0;
-    }
-    struct command batch;
-    if (operation == OPERATION_CALL || command_decode(write, &batch) != 0) {
-        return growth_of_command(map, write);
-    }
-    /* The work budget lets a batch make no more than its largest result, and a few megabytes. */
-    uint64_t most = 0;
-    for (struct reader commands = reader_of(batch.commands); commands.left > 0;) {
-        const uint64_t growth = growth_of_command(map, reader_sized(&commands));
-        most = growth > most ? growth : most;
-    }
-    return most;
 }
 
 /* ---- rows ---- */

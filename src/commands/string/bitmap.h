@@ -20,12 +20,4 @@ static inline bool command_is_bitop(const struct command *command)
     return command->operation == OPERATION_CALL && command->number == BITOP_NUMBER;
 }
 
-/*
- * BITOP is the one write that a few bytes let allocate hundreds of megabytes. Returns how much
- * memory the large results of an encoded write or batch will take. `map` is NULL while the keys
- * cannot be read; then the result is UINT64_MAX if there is any BITOP. A JOIN has the number from
- * the server that has uploaded its commands.
- */
-uint64_t bitop_growth(const struct map *map, struct slice write);
-
 #endif

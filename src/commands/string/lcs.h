@@ -11,7 +11,7 @@
 /*
  * The limit of (a.size + 1) * (b.size + 1), for example for two values of 11 KiB. Redis has the
  * same limit by default. A search within it takes 5 to 30 ms and at most 32 MiB. In a batch the
- * cells also count as work (commands/work_budget.h).
+ * cells also count as work (commands/executor/work_budget.h).
  */
 enum { LCS_CELLS_MAX = LIMIT(128 * 1024 * 1024, 64 * 1024) };
 

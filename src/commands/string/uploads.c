@@ -41,7 +41,8 @@ void upload_encode_join(const struct upload *upload, uint32_t count, uint32_t le
     const struct command join = {.operation = OPERATION_JOIN,
                                  .has_expected = upload->growth > 0,
                                  .expected_revision = upload->growth,
-                                 .options = upload->may_free ? OPTION_MAY_FREE : 0,
+                                 .options = (upload->may_free ? OPTION_MAY_FREE : 0) |
+                                            (upload->has_effects ? OPTION_EFFECTS : 0),
                                  .value = buf_slice(&reference),
                                  .limit = count - 1,
                                  .number = level};
@@ -199,6 +200,7 @@ static void overlay(struct store *store, const struct command *command, struct r
     event_rename(&store->map, appends ? "append" : "setrange");
     string_value_store(&store->map, &place, command->key, &after,
                        item == NULL ? 0 : item->facts.expires_ms);
+    map_count_shared(&store->map, string_value_weight(&before));
 }
 
 void upload_execute(struct store *store, const struct command *command, struct reply *reply)
@@ -220,5 +222,7 @@ void upload_execute(struct store *store, const struct command *command, struct r
     }
     if (string_value_has_blocks(&store->uploaded)) {
         string_value_drop(&store->uploaded, &store->map.garbage);
+    } else {
+        map_count_shared(&store->map, string_value_weight(&string)); /* A key has the blocks. */
     }
 }

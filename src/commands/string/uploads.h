@@ -37,8 +37,9 @@ struct upload {
     uint32_t size; /* when it is complete; at most STRING_SIZE_MAX */
 
     /* These are not in a reference: */
-    bool may_free;   /* OPTION_MAY_FREE */
-    uint64_t growth; /* the bitop_growth of its commands */
+    bool may_free;    /* OPTION_MAY_FREE */
+    bool has_effects; /* OPTION_EFFECTS */
+    uint64_t growth;  /* what its commands will need: growth.h */
 };
 
 void upload_encode(const struct upload *upload, struct buf *out);

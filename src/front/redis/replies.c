@@ -129,7 +129,7 @@ static void put_exec_error(const struct writing *writing, const struct resp_writ
     const struct resp_writer inner = {.out = &error, .version = writer->version};
     redis_error_of(writing->status, writing->sentence, &inner);
     if (writing->status == KV_ERR_FULL || writing->status == KV_ERR_REFUSED ||
-        writing->status == KV_ERR_UPLOAD_GONE) {
+        writing->status == KV_ERR_UPLOAD_GONE || writing->status == KV_ERR_TOO_MUCH_WORK) {
         transaction_put_aborted(buf_slice(&error), writer);
     } else {
         buf_append_slice(writer->out, buf_slice(&error));
@@ -264,8 +264,11 @@ void redis_reply(struct client_connection *connection, const struct request *req
     if (redis_sent_write(redis) && reply->revision > redis->write_index) {
         redis->write_index = reply->revision;
     }
+    /* A batch that has failed as a whole has no replies to its commands. */
+    const bool is_undone = redis->sent.command.is_list && (reply->status == KV_ERR_TOO_MUCH_WORK ||
+                                                           reply->status == KV_ERR_REPLY_TOO_LARGE);
     struct writing writing = {
-        .answered = {.reply = redis_is_from_store(reply->status) ? reply : NULL,
+        .answered = {.reply = redis_is_from_store(reply->status) && !is_undone ? reply : NULL,
                      .request = request},
         .replies = {.reader = reader_of(reply->data),
                     .alone = redis->sent.command.is_list ? NULL : reply},

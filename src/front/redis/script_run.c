@@ -22,6 +22,7 @@
 #include "front/redis/info.h"
 #include "front/redis/large/large.h"
 #include "front/redis/login.h"
+#include "node/memory/entry_budget.h"
 #include "node/node.h"
 
 #include "base/memory.h"
@@ -206,8 +207,13 @@ static bool run(struct script_runner *runner, struct request request)
     if (!is_usable) {
         buf_clear(&runner->state.messages); /* The script was ended, or its changes discarded. */
     }
+    /* The scripts of a batch share a memory budget, so one that exceeds it gets a batch of its own.
+     */
+    const struct reply *refusal = is_usable ? NULL : kv_fork_refusal(runner->state.kv);
+    const bool is_first =
+        kv_applied_index(runner->state.kv) == kv_applied_index(node->machine.kv) + 1;
     const bool must_wait = runner->state.is_cancelled || kv_fork_lacks_changes(runner->state.kv) ||
-                           needs_level(node, buf_slice(entries));
+                           (refusal != NULL && !is_first) || needs_level(node, buf_slice(entries));
     const bool has_parts = !must_wait && log_upload(runner);
     if (must_wait || runner->state.is_cancelled) {
         /* It stays in the queue. */
@@ -221,6 +227,10 @@ static bool run(struct script_runner *runner, struct request request)
     node->apply.keys.hits += runner->state.reads.hits;
     node->apply.keys.misses += runner->state.reads.misses;
     FEATURES_CALL(script_ended, node, true)
+    if (refusal != NULL) {
+        request_finish(&request, &(struct result){.reply = *refusal});
+        return false;
+    }
     if (!has_parts) {
         request_fail(&request, KV_ERR_FULL,
                      "the disk is full, so the script's changes were discarded: free some space");
@@ -336,6 +346,8 @@ static void begin(struct script_runner *runner, uint64_t time_ms)
     script_state_begin(state, redis_index_of(node), node->machine.kv, time_ms);
     login_update(node); /* The state has every change of a user. */
     state->level = node->level.used;
+    const struct memory_budget budget = entry_budget_choose(node);
+    kv_fork_limit(state->kv, &budget);
     kv_store(state->kv)->loans = &node->machine.loans;
     state->upload.id = io_random(node->io);
     state->info = info;

@@ -2,7 +2,7 @@
 
 #include "base/number.h"
 #include "commands/call.h"
-#include "commands/string/bitmap.h"
+#include "commands/string/growth.h"
 #include "node/node.h"
 #include "values/victims.h"
 
@@ -16,6 +16,7 @@ enum {
     AHEAD_PARTS = 500,
     COMMANDS_SIZE_MAX = 128 * 1024,
     SNAPSHOT_WAIT_MS = 1000,
+    RESERVED_MS = 1000,      /* how long room is kept for the retry of a write */
     WAIT_MS_MAX = 10 * 1000, /* Then writes are refused, so that their clients learn the cause. */
 };
 
@@ -29,7 +30,8 @@ static uint64_t minus(uint64_t from, uint64_t what)
 /* Open requests will soon be part of the state. */
 static uint64_t size_now(const struct kvapp_node *node)
 {
-    return kv_memory(node->machine.kv) + node->shared.waiting_bytes + node->eviction.growth;
+    return kv_memory(node->machine.kv) + node->shared.waiting_bytes + node->eviction.growth +
+           node->eviction.reserved;
 }
 
 static uint64_t state_max(const struct kvapp_node *node)
@@ -185,6 +187,10 @@ void eviction_step(struct kvapp_node *node)
     if (size_now(node) < size_to_wait(node)) {
         eviction->waits_since_ms = 0;
     }
+    if (eviction->waits_since_ms == 0 &&
+        shared_now_ms(&node->shared) >= eviction->reserved_until_ms) {
+        eviction->reserved = 0;
+    }
     eviction->unheld_index = is_held(node) ? eviction->unheld_index : eviction->seen_index;
     eviction->takes_new_keys =
         is_held(node) && (eviction->takes_new_keys || waited_ms(node) >= SNAPSHOT_WAIT_MS);
@@ -256,6 +262,22 @@ bool eviction_rejects_upload(const struct kvapp_node *node, const struct request
     memory_limit_refuse_size(&node->memory, request, "the write is larger than the whole cache: it",
                              part.expected_revision);
     return true;
+}
+
+uint64_t eviction_room_max(const struct kvapp_node *node)
+{
+    const bool can_evict = node->memory.makes_room && !node->eviction.found_nothing;
+    return can_evict ? size_to_keep(node) / 2 : 0;
+}
+
+void eviction_make_room(struct kvapp_node *node, uint64_t bytes)
+{
+    struct eviction *eviction = &node->eviction;
+    const uint64_t most = eviction_room_max(node);
+    const uint64_t wanted = bytes < most / 2 ? 2 * bytes : most;
+    eviction->reserved = wanted > eviction->reserved ? wanted : eviction->reserved;
+    eviction->reserved_until_ms = shared_now_ms(&node->shared) + RESERVED_MS;
+    node->shared.more_work = true;
 }
 
 bool eviction_admits_scripts(struct kvapp_node *node, size_t size)

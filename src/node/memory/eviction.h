@@ -38,6 +38,8 @@ struct eviction {
     uint64_t unheld_index;   /* and when last no snapshot held memory */
     bool takes_new_keys;     /* Writes have waited too long for a snapshot. */
     uint64_t growth;         /* what the waiting write needs beyond its own bytes */
+    uint64_t reserved;       /* bytes for the retry of a write that has exceeded its budget */
+    uint64_t reserved_until_ms;
     uint64_t credit;         /* bytes that may be written while a lowered limit is still exceeded */
     uint64_t waits_since_ms; /* state_machine_request_ms; 0: no write waits */
 };
@@ -57,6 +59,13 @@ bool eviction_admits_scripts(struct kvapp_node *node, size_t size);
  * true. */
 bool eviction_rejects_upload(const struct kvapp_node *node, const struct request *request,
                              struct slice command);
+
+/* Returns the most memory that evictions may free for one write: half of the cache, so that a write
+ * which can never fit does not empty it. 0: this server does not evict. */
+uint64_t eviction_room_max(const struct kvapp_node *node);
+
+/* A write needs at least `bytes`, and will be retried: evicts for it, and keeps that room free. */
+void eviction_make_room(struct kvapp_node *node, uint64_t bytes);
 
 /* Stages the chosen evictions as the entry `index`. Returns the number of staged entries. */
 uint64_t eviction_stage(struct kvapp_node *node, uint64_t index, uint64_t time_ms);

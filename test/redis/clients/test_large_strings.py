@@ -229,7 +229,8 @@ def gaps_need_no_memory_and_a_result_that_does_not_fit_is_refused(env):
         expect(b"the result needs 512" in answer, "in a large transaction", answer)
         answer = connection.pipeline([*large, ("SETBIT", "new", 2 ** 32 - 1, 1),
                                       ("BITOP", "NOT", "n", "new"), ("EXEC",)])[-1]
-        expect(isinstance(answer[-1], resp.Error), "with a source from the transaction", answer)
+        expect(b"OOM" in answer, "with a source from the transaction", answer)
+        expect_equal(connection.ask("EXISTS", "padding", "new", "n"), 0, "keys of the transaction")
 
 
 @case(timeout=120)

@@ -5,7 +5,7 @@
 #include "front/redis/large/large.h"
 
 #include "commands/call.h"
-#include "commands/string/bitmap.h"
+#include "commands/string/growth.h"
 #include "front/front.h"
 #include "node/node.h"
 #include "scripts/script.h"
@@ -27,14 +27,18 @@ bool large_command_needs_upload(const struct client_connection *connection)
     return command_needs_parts(command->bytes, command->count);
 }
 
-/* `map` may be NULL. */
-static void put_join(struct redis_uploads *uploads, const struct map *map, struct slice command)
+static void put_join(struct redis_uploads *uploads, const struct kvapp_node *node,
+                     struct slice command)
 {
+    const struct map *map = kv_map(node->machine.kv);
     if (script_is_request(command)) {
         buf_put_u8(&uploads->join, SCRIPT_UPLOADED);
         upload_encode(&uploads->newest, &uploads->join);
     } else {
         uploads->newest.growth = map == NULL ? 0 : bitop_growth(map, command);
+        if (node->level.used < LEVEL_BUDGETS) {
+            uploads->newest.growth += transaction_growth(map, command);
+        }
         upload_encode_join(&uploads->newest, 1, level_needed(command), &uploads->join);
     }
 }
@@ -73,7 +77,7 @@ static void on_part(struct client_connection *connection, const struct result *r
         wait_for_room(connection);
         return;
     } else {
-        put_join(redis->uploads, kv_map(connection->node->machine.kv), redis->sent.command.bytes);
+        put_join(redis->uploads, connection->node, redis->sent.command.bytes);
     }
     redis_mark_ready(connection);
     connection->node->shared.more_work = true;

@@ -6,7 +6,7 @@
  *
  * The whole reply may have store->room bytes. A command whose reply does not fit must not be
  * executed. So each one gets its own room first: what is left, minus the empty replies of the
- * commands behind it. The work of a batch is limited too: see work_budget.h.
+ * commands behind it. Work and memory are limited too: see executor.h.
  *
  * A client that pipelines single commands does not know that they share a batch. It must not see
  * errors that occur only because the commands share a batch. So a batch can end early
@@ -18,7 +18,7 @@
  * was executed, the status is KV_ERR_CONDITION.
  */
 #include "base/limits.h"
-#include "commands/fork_notes.h"
+#include "commands/executor/fork_notes.h"
 #include "commands/operations.h"
 #include "commands/string/bitmap.h"
 #include "commands/string/uploads.h"
@@ -47,11 +47,10 @@ static void execute(struct store *store, const struct command *command, struct s
     if (command->operation == OPERATION_GUARD) {
         check_guard(store, command, reply);
     } else if (operation_is_write(command->operation)) {
-        operation_write(store, command, reply);
+        executor_write(store, command, reply);
     } else {
         operation_read(store, command, reply);
     }
-    CHECK(reply->data.size <= store->room);
     fork_note(store, &before, bytes, reply);
 }
 
@@ -104,13 +103,59 @@ static void tally_reply(const struct tally *tally, uint64_t applied, struct repl
     };
 }
 
+/* ---- limits ---- */
+
+/* Bytes of replies that the calls of a batch may build only to find that they do not fit. */
+enum { WASTED_SIZE_MAX = LIMIT(1024 * 1024 * 1024, 64 * 1024) };
+
+/* Released versions have limited the batches of their entries less, and a fork must limit its
+ * commands as the entry with its effects will. */
+static bool has_released_limits(const struct store *store, const struct command *batch)
+{
+    return batch->operation == OPERATION_BATCH &&
+           (!executor_has_budget(store) || store->notes != NULL);
+}
+
+static uint64_t shared_work(const struct store *store, const struct command *batch, bool is_alone)
+{
+    if (has_released_limits(store, batch)) {
+        return is_alone && store->notes == NULL ? UINT64_MAX : WORK_SHARED_MAX;
+    }
+    if (is_alone) {
+        return executor_single_work(store);
+    }
+    const bool is_transaction =
+        batch->operation == OPERATION_BATCH && (batch->options & OPTION_PARTLY) == 0;
+    return is_transaction ? WORK_TRANSACTION_MAX : WORK_SHARED_MAX;
+}
+
+/* In a JOIN without a budget, only the work of BITOP is limited. */
+static uint64_t own_work(const struct store *store, const struct command *command)
+{
+    const bool is_unlimited =
+        store->is_joined && !executor_has_budget(store) && !command_is_bitop(command);
+    return is_unlimited ? UINT64_MAX : WORK_OWN_MAX;
+}
+
 /* Whether the batch ends before this command, because the command was rejected only for sharing the
- * reply or the work budget with others. `one` is its reply. */
+ * reply or a budget with others. `one` is its reply. */
 static bool ends_early(const struct command *batch, const struct reply *one, bool is_alone)
 {
-    bool is_full = one->status == KV_ERR_REPLY_TOO_LARGE || one->status == KV_ERR_TOO_MUCH_WORK;
-    return (batch->options & OPTION_PARTLY) != 0 && is_full && !is_alone;
+    return (batch->options & OPTION_PARTLY) != 0 && !is_alone &&
+           (one->status == KV_ERR_REPLY_TOO_LARGE || one->status == KV_ERR_TOO_MUCH_WORK ||
+            reply_lacks_memory(one));
 }
+
+/* Whether the reply to this command becomes that of the whole batch. Either nothing was executed
+ * before it, or the caller undoes that. */
+static bool fails_batch(const struct store *store, const struct reply *one)
+{
+    const bool has_savepoint = store->map.counts_allocated;
+    return store->notes == NULL &&
+           (reply_lacks_memory(one) || (one->status == KV_ERR_TOO_MUCH_WORK && has_savepoint));
+}
+
+/* ---- the batch ---- */
 
 void batch_execute(struct store *store, const struct command *batch, struct reply *reply)
 {
@@ -132,16 +177,29 @@ void batch_execute(struct store *store, const struct command *batch, struct repl
     struct tally tally = {0};
     struct buf *replies = batch->session == 0 ? &store->replies : NULL;
     const bool is_alone = left == 1;
-    store->work.shared = is_alone && store->notes == NULL ? UINT64_MAX : WORK_SHARED_MAX;
+    uint64_t wasted_size = 0;
+    store->work.shared = shared_work(store, batch, is_alone);
     for (const uint8_t *from = commands.at; command_next(&commands, &command); from = commands.at) {
         struct reply one = {0};
         store->room = room - store->replies.size - left * EMPTY_REPLY_SIZE;
-        /* In a JOIN only BITOP has a budget, which keeps its results from filling the memory. */
-        store->work.own =
-            store->is_joined && !command_is_bitop(&command) ? UINT64_MAX : WORK_OWN_MAX;
-        execute(store, &command, slice_of(from, (size_t)(commands.at - from)), &one);
-        if (ends_early(batch, &one, is_alone)) {
-            break;
+        store->work.own = own_work(store, &command);
+        if (wasted_size > WASTED_SIZE_MAX && command_is_call(command.operation)) {
+            one.status = KV_ERR_TOO_MUCH_WORK;
+        } else {
+            execute(store, &command, slice_of(from, (size_t)(commands.at - from)), &one);
+        }
+        if (one.status != 0) {
+            if (ends_early(batch, &one, is_alone)) {
+                break;
+            }
+            if (fails_batch(store, &one)) {
+                *reply = one;
+                return;
+            }
+            const bool has_wasted = one.status == KV_ERR_REPLY_TOO_LARGE &&
+                                    command_is_call(command.operation) &&
+                                    !has_released_limits(store, batch);
+            wasted_size += has_wasted ? store->room : 0;
         }
         tally_add(&tally, command.operation, &one);
         if (replies != NULL) {

@@ -5,7 +5,7 @@
  * budget first, and are rejected if it is not enough:
  *
  *     own       for each command, so that small values and a few keys always fit
- *     shared    for all commands of a batch. A command outside a batch has no limit here
+ *     shared    for all commands of the entry: executor.h says how much that is
  *
  * Work is counted from sizes, never measured as time, so all servers reject the same commands. A
  * unit takes up to half a nanosecond. It is a byte of a value that is written again, a cell of an
@@ -20,7 +20,7 @@
 #include <stdint.h>
 
 enum {
-    /* the shared budget of a batch, which takes 20 to 100 ms */
+    /* the shared budget of a pipeline, which takes 20 to 100 ms */
     WORK_SHARED_MAX = LIMIT(128 * 1024 * 1024, 64 * 1024),
     WORK_OWN_MAX = 4 * 1024,
     WORK_KEY = 100,          /* the work of looking at a key */
@@ -30,6 +30,13 @@ enum {
     WORK_NEW_BYTE =
         3, /* added for each byte that a value grows: its memory may be used for the first time */
 };
+
+/* The shared budget of a transaction, which takes 1 to 3 s. */
+static const uint64_t WORK_TRANSACTION_MAX = LIMIT(UINT64_C(1) << 32, 256 * 1024);
+
+/* A single command may visit all data, so it gets more for each byte of the state, up to 16 times
+ * the work of a transaction. */
+enum { WORK_PER_STORED_BYTE = LIMIT(256, 1), WORK_SINGLE_FACTOR = 16 };
 
 struct work_budget {
     uint64_t own;

@@ -12,6 +12,8 @@ struct fork_notes {
     bool is_for_script; /* A script calls the present command, so it cannot wait. */
     struct buf batches; /* what kv_fork_effects returns */
     uint64_t all_count;
+    bool may_be_cut;      /* A noted command may have done less because its reply was full. */
+    struct reply refusal; /* of the write that has exceeded the memory budget; status 0: none has */
     /* the last batch */
     size_t at; /* where it begins, with its size */
     uint32_t count;

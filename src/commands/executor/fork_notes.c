@@ -4,10 +4,11 @@
  * sharing a batch with others. So a new batch begins where a command would not fit into the last
  * one: its bytes, its reply, or its work.
  */
-#include "commands/fork_notes.h"
+#include "commands/executor/fork_notes.h"
 
 #include "base/limits.h"
 #include "base/memory.h"
+#include "commands/command_row.h"
 #include "commands/reply_value.h"
 
 #include <stdlib.h>
@@ -46,6 +47,9 @@ void fork_note_change(struct store *store, const struct fork_mark *before, struc
     buf_append_slice(&notes->batches, command);
     put_u32(notes->batches.data + notes->at,
             (uint32_t)(notes->batches.size - notes->at - sizeof(uint32_t)));
+    notes->may_be_cut = notes->may_be_cut || (reply_size > REPLY_SIZE_MAX / 2 &&
+                                              command.data[sizeof(uint32_t)] == OPERATION_CALL &&
+                                              strcmp(store->row->group, "stream") == 0);
     notes->count++;
     notes->all_count++;
     notes->work += work;

@@ -1,0 +1,232 @@
+#include "commands/executor/executor.h"
+
+#include "base/pause.h"
+#include "commands/call.h"
+#include "commands/executor/fork_notes.h"
+#include "commands/operations.h"
+#include "etcd/calls.h"
+#include "values/savepoint.h"
+
+enum {
+    /* Far from these limits a write needs no savepoint: commands whose reply or growth can be
+     * larger than a value or two check that themselves, as they could not stop in time otherwise.
+     */
+    SHORT_ROOM = REPLY_SIZE_MAX / 2,
+    SHORT_GROWTH = 2 * COMMAND_SIZE_MAX,
+    /* So many commands that are not heavy cannot use up the work of a transaction. */
+    LIGHT_COUNT_MAX = LIMIT(256, 0),
+    FREED_NODES = 64,       /* between two pause points, */
+    FREED_WORK = 20 * 1000, /* and how long that takes */
+};
+
+static uint64_t minus(uint64_t from, uint64_t what)
+{
+    return from > what ? from - what : 0;
+}
+
+/* ---- kinds of commands ---- */
+
+static bool one_needs_space(const struct command *command)
+{
+    return command->operation == OPERATION_CALL
+               ? (call_row(command->number)->flags & ROW_DENYOOM) != 0
+               : operation_has(command->operation, NEEDS_SPACE);
+}
+
+bool command_needs_space(const struct command *command)
+{
+    struct reader commands = reader_of(command->commands);
+    for (struct command one; command_next(&commands, &one);) {
+        if (one_needs_space(&one)) {
+            return true;
+        }
+    }
+    return one_needs_space(command);
+}
+
+/* Whether the work or growth of a command may be out of proportion to its size. That is assumed for
+ * every call whose row does not say otherwise. Calls that wait only move an element. */
+static bool is_heavy(const struct command *command)
+{
+    return command_is_call(command->operation)
+               ? (call_row(command->number)->flags & (ROW_FAST | ROW_BLOCKING)) == 0
+               : operation_has(command->operation, IS_HEAVY);
+}
+
+/* Deletes do not count: a savepoint takes memory, and they must work when it is full. */
+static bool may_exceed_budget(const struct command *transaction)
+{
+    struct reader commands = reader_of(transaction->commands);
+    size_t light_count = 0;
+    for (struct command one; command_next(&commands, &one);) {
+        if (operation_has(one.operation, IS_TRIVIAL)) {
+            continue;
+        }
+        light_count += one_needs_space(&one) || !operation_is_write(one.operation);
+        if (is_heavy(&one) || light_count > LIGHT_COUNT_MAX) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* ---- memory ---- */
+
+/* Returns the weight of the state, with what it has replaced but cannot free yet. */
+static uint64_t weight_in_use(const struct store *store)
+{
+    const uint64_t weight = map_weight(&store->map);
+    const uint64_t with_kept =
+        store->map.counts_allocated ? store->weight_before + store->map.allocated : 0;
+    return weight > with_kept ? weight : with_kept;
+}
+
+uint64_t growth_left(const struct store *store)
+{
+    return executor_has_budget(store) ? minus(store->budget.weight_max, weight_in_use(store))
+                                      : UINT64_MAX;
+}
+
+/* Refuses a command that would raise the weight in use to `weight`. */
+static void refuse_growth(const struct store *store, uint64_t weight, uint64_t weight_before,
+                          struct reply *reply)
+{
+    const bool can_evict = weight - store->budget.weight_max <= store->budget.evictable;
+    *reply = (struct reply){.status = can_evict ? KV_ERR_BUSY : KV_ERR_FULL,
+                            .count = weight > weight_before ? weight - weight_before : 1};
+}
+
+bool growth_fits(struct store *store, uint64_t weight, struct reply *reply)
+{
+    if (weight <= growth_left(store)) {
+        return true;
+    }
+    const uint64_t in_use = weight_in_use(store);
+    refuse_growth(store, in_use + weight,
+                  store->map.counts_allocated ? store->weight_before : in_use, reply);
+    return false;
+}
+
+size_t executor_large_room(const struct store *store, size_t request_size)
+{
+    /* A reply is in several buffers at once. */
+    const uint64_t room = REPLY_SIZE_MAX + 2 * (uint64_t)request_size + growth_left(store) / 4;
+    return room < LOCAL_REPLY_SIZE_MAX ? (size_t)room : LOCAL_REPLY_SIZE_MAX;
+}
+
+/* Frees what a refused entry has built, because the next one may use the same budget again. */
+static void free_garbage(struct map *map)
+{
+    while (!map_lazy_free_step(map, FREED_NODES)) {
+        pause_point(FREED_WORK);
+    }
+}
+
+/* ---- one write ---- */
+
+static __attribute__((noinline)) void write_with_savepoint(struct store *store,
+                                                           const struct command *command,
+                                                           bool limits_growth, struct reply *reply)
+{
+    struct savepoint savepoint;
+    const uint64_t before = map_weight(&store->map);
+    savepoint_begin(&savepoint, &store->map);
+    operation_write(store, command, reply);
+    const uint64_t after = map_weight(&store->map);
+    if (reply->data.size > store->room) {
+        *reply = (struct reply){.status = KV_ERR_REPLY_TOO_LARGE};
+    } else if (limits_growth && after > before && after > store->budget.weight_max) {
+        refuse_growth(store, after, before, reply);
+    } else {
+        savepoint_release(&savepoint, &store->map);
+        return;
+    }
+    savepoint_rollback(&savepoint, &store->map);
+}
+
+/* A transaction with a savepoint and a fork check their growth after the command, since they are
+ * undone as a whole. */
+static void write_and_check(struct store *store, const struct command *command, struct reply *reply)
+{
+    if (store->notes != NULL && store->notes->refusal.status != 0) {
+        *reply = store->notes->refusal; /* A script may ignore errors. */
+        return;
+    }
+    const bool may_grow = executor_has_budget(store) && one_needs_space(command);
+    const bool is_undone_whole = store->map.counts_allocated;
+    const bool is_near_ceiling =
+        may_grow && !is_undone_whole && is_heavy(command) && growth_left(store) < SHORT_GROWTH;
+    if (is_near_ceiling || (command->operation == OPERATION_CALL && store->room < SHORT_ROOM)) {
+        write_with_savepoint(store, command, is_near_ceiling, reply);
+    } else {
+        operation_write(store, command, reply);
+    }
+    if (may_grow && is_undone_whole && !reply_lacks_memory(reply)) {
+        const uint64_t weight = weight_in_use(store);
+        if (weight > store->budget.weight_max && weight > store->weight_before) {
+            refuse_growth(store, weight, store->weight_before, reply);
+        }
+    }
+    if (store->notes != NULL && reply_lacks_memory(reply)) {
+        store->notes->refusal = *reply;
+    }
+}
+
+void executor_write(struct store *store, const struct command *command, struct reply *reply)
+{
+    if (command->operation == OPERATION_PUT && !store->map.counts_allocated) {
+        operation_write(store, command, reply); /* the shortest path for the commonest write */
+    } else {
+        write_and_check(store, command, reply);
+    }
+    if (reply->data.size > store->room) {
+        /* A command has ignored a large limit. Its effect stays, but its result is lost. */
+        *reply = (struct reply){.status = KV_ERR_OUTCOME_UNKNOWN};
+    }
+}
+
+/* ---- entries ---- */
+
+uint64_t executor_single_work(const struct store *store)
+{
+    const uint64_t work = WORK_TRANSACTION_MAX + map_weight(&store->map) * WORK_PER_STORED_BYTE;
+    const uint64_t most = WORK_TRANSACTION_MAX * WORK_SINGLE_FACTOR;
+    return work < most ? work : most;
+}
+
+static __attribute__((noinline)) void
+run_transaction(struct store *store, const struct command *batch, struct reply *reply)
+{
+    struct savepoint savepoint;
+    store->weight_before = map_weight(&store->map);
+    store->map.allocated = 0;
+    store->map.counts_allocated = true;
+    savepoint_begin(&savepoint, &store->map);
+    batch_execute(store, batch, reply);
+    if (reply_lacks_memory(reply) || reply->status == KV_ERR_TOO_MUCH_WORK) {
+        savepoint_rollback(&savepoint, &store->map);
+    } else {
+        savepoint_release(&savepoint, &store->map);
+    }
+    store->map.counts_allocated = false;
+}
+
+void executor_run(struct store *store, const struct command *command, struct reply *reply)
+{
+    const bool has_budget = executor_has_budget(store);
+    if (command->operation != OPERATION_BATCH) {
+        store->work.shared = has_budget ? executor_single_work(store) : UINT64_MAX;
+        if (etcd_is_call(command)) {
+            store->room = executor_large_room(store, 0);
+        }
+        executor_write(store, command, reply);
+    } else if (has_budget && (command->options & OPTION_PARTLY) == 0 &&
+               may_exceed_budget(command)) {
+        run_transaction(store, command, reply);
+    } else {
+        batch_execute(store, command, reply);
+    }
+    if (reply_lacks_memory(reply) || (has_budget && reply->status == KV_ERR_TOO_MUCH_WORK)) {
+        free_garbage(&store->map);
+    }
+}

@@ -1,0 +1,68 @@
+/*
+ * The executor enforces the limits, so that no command can crash or exhaust a server by forgetting
+ * a check. Every decision depends only on the state and the entry, so all servers agree.
+ *
+ *     limit     amount                               beyond it
+ *     reply     store->room                          KV_ERR_REPLY_TOO_LARGE for that command
+ *     work      work_budget.h                        KV_ERR_TOO_MUCH_WORK
+ *     memory    the entry's struct memory_budget     KV_ERR_FULL; in a cache that can make room,
+ *                                                    KV_ERR_BUSY, and the client's server retries
+ *
+ *     form of the entry    what exceeding the work or memory budget does
+ *     single command       it has no effect
+ *     pipeline             it ends before that command, and the rest is sent again
+ *     transaction          none of its commands has an effect
+ *
+ * The memory budget is a ceiling for the weight of the whole state (map_weight), not an amount for
+ * one entry. So it also covers the entries that were in flight when the leader chose it.
+ *
+ * Changes are undone with a savepoint (values/savepoint.h). That costs a copy of each tree path
+ * that is written, so only these get one: a write near a limit, and a transaction that could reach
+ * one. Commands that build a large result also call growth_fits meanwhile, to stop in time.
+ *
+ * Entries without a budget are those of released feature levels, and the effects of scripts, which
+ * had their budget on the fork. They have no memory limit and the work limits of those releases.
+ */
+#ifndef COMMANDS_EXECUTOR_H
+#define COMMANDS_EXECUTOR_H
+
+#include "commands/command.h"
+#include "commands/store.h"
+
+/* Executes a write that is a whole entry, or the content of a JOIN: a batch or a single command.
+ * The caller has set store->room and store->budget. */
+void executor_run(struct store *store, const struct command *command, struct reply *reply);
+
+/* Executes one write, which is no batch, within the limits that `store` has now. */
+void executor_write(struct store *store, const struct command *command, struct reply *reply);
+
+/* Returns the work that a single command may do on this state. */
+uint64_t executor_single_work(const struct store *store);
+
+static inline bool executor_has_budget(const struct store *store)
+{
+    return store->budget.weight_max != 0;
+}
+
+/* Whether the reply says that the memory budget was exceeded. */
+static inline bool reply_lacks_memory(const struct reply *reply)
+{
+    return (reply->status == KV_ERR_FULL || reply->status == KV_ERR_BUSY) && reply->count > 0;
+}
+
+/* Returns by how many bytes the state may still grow. */
+uint64_t growth_left(const struct store *store);
+
+/* Whether the state may grow by `weight` more. Returns false with the status set: the command must
+ * then change nothing. */
+bool growth_fits(struct store *store, uint64_t weight, struct reply *reply);
+
+/* Returns the room for a write's reply that need not fit a frame. Every server builds that reply,
+ * so it is smaller when memory is short. */
+size_t executor_large_room(const struct store *store, size_t request_size);
+
+/* Whether a command may make the state larger, so that it is refused when memory or disk are full.
+ * A batch does if one of its commands does. */
+bool command_needs_space(const struct command *command);
+
+#endif

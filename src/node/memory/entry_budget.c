@@ -1,0 +1,54 @@
+#include "node/memory/entry_budget.h"
+
+#include "node/node.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+enum { DELETE_SHARES = 3 };
+
+struct memory_budget entry_budget_choose(const struct kvapp_node *node)
+{
+    /* A write that was admitted just below the limit may use a little of the reserve. */
+    const uint64_t unlimited = UINT64_MAX / 4;
+    const uint64_t left = memory_limit_left(&node->memory);
+    const uint64_t growth =
+        (left < unlimited ? left : unlimited) + memory_limit_share(&node->memory, unlimited);
+    const uint64_t most = eviction_room_max(node);
+    return (struct memory_budget){.weight_max = kv_weight(node->machine.kv) + growth,
+                                  .evictable = most > growth ? most - growth : 0};
+}
+
+struct slice entry_budget_add(const struct kvapp_node *node, struct slice command,
+                              struct buf *scratch)
+{
+    if (node->level.used < LEVEL_BUDGETS || !command_takes_budget(command)) {
+        return command;
+    }
+    struct memory_budget budget = entry_budget_choose(node);
+    /* Deleting etcd's keys takes memory before it frees any, so it may use more of the reserve. */
+    const uint64_t for_deletes = DELETE_SHARES * memory_limit_share(&node->memory, UINT32_MAX);
+    if (memory_limit_left(&node->memory) < for_deletes && !disk_full_concerns(command)) {
+        budget.weight_max += for_deletes;
+    }
+    buf_clear(scratch);
+    command_encode_with_budget(command, &budget, scratch);
+    return buf_slice(scratch);
+}
+
+struct result entry_budget_exceeded(struct kvapp_node *node, const struct reply *reply,
+                                    char sentence[ENTRY_BUDGET_SENTENCE_SIZE])
+{
+    const bool is_retried = reply->status == KV_ERR_BUSY;
+    if (is_retried) {
+        eviction_make_room(node, reply->count);
+    }
+    (void)snprintf(sentence, ENTRY_BUDGET_SENTENCE_SIZE,
+                   "the request needs at least %" PRIu64
+                   " KiB, more than is left, and had no effect: %s",
+                   (reply->count + 1023) / 1024,
+                   is_retried ? "the cache is evicting keys, try again"
+                              : "split it, delete keys or give the servers more memory");
+    return (struct result){
+        .reply.status = reply->status, .sentence = sentence, .is_out_of_memory = !is_retried};
+}

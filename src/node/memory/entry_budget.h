@@ -1,0 +1,32 @@
+/*
+ * The leader cannot predict how much memory a write like SORT ... STORE needs, so it logs a memory
+ * budget with the write, and every server enforces that (commands/executor/executor.h).
+ *
+ *     memory that is left ──► budget in the entry ──exceeded──► OOM
+ *                                     ▲                └─in a cache─► evict
+ *                                     └──────── the write is sent again ◄─┘
+ */
+#ifndef NODE_MEMORY_ENTRY_BUDGET_H
+#define NODE_MEMORY_ENTRY_BUDGET_H
+
+#include "commands/command.h"
+
+struct kvapp_node;
+struct request;
+struct result;
+
+/* Leader: returns the budget for the next entries. */
+struct memory_budget entry_budget_choose(const struct kvapp_node *node);
+
+/* Leader: returns the write as it is logged, which may be in `scratch`. */
+struct slice entry_budget_add(const struct kvapp_node *node, struct slice command,
+                              struct buf *scratch);
+
+enum { ENTRY_BUDGET_SENTENCE_SIZE = 200 };
+
+/* Turns the reply to a write that has exceeded its budget into the result for its client. The
+ * leader of a cache also begins to make room for the retry. */
+struct result entry_budget_exceeded(struct kvapp_node *node, const struct reply *reply,
+                                    char sentence[ENTRY_BUDGET_SENTENCE_SIZE]);
+
+#endif

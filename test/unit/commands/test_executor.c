@@ -1,0 +1,288 @@
+/* The limits that the executor enforces: replies, work and memory. */
+#include "../kv/kv_snapshots.h"
+#include "../kv/kv_words.h"
+#include "commands/call.h"
+#include "commands/executor/executor.h"
+#include "commands/string/uploads.h"
+#include "values/savepoint.h"
+
+enum { MB = 1000 * 1000 };
+
+static int begin(void **state)
+{
+    struct driver *driver = memory_new(1, sizeof *driver);
+    *driver = driver_new(10, 10);
+    *state = driver;
+    return 0;
+}
+
+static int end(void **state)
+{
+    driver_done(*state);
+    free(*state);
+    return 0;
+}
+
+static uint64_t keys_digest(const struct driver *driver)
+{
+    return map_digest(kv_map(driver->kv));
+}
+
+static struct memory_budget allowing(const struct driver *driver, uint64_t growth)
+{
+    return (struct memory_budget){.weight_max = kv_weight(driver->kv) + growth};
+}
+
+/* Adds a call, written as one line, to the commands of a batch. */
+static void add_call(struct buf *commands, const char *line)
+{
+    char *copy = memory_copy_string(line);
+    char *rest = NULL;
+    struct words words = words_begin(strtok_r(copy, " ", &rest));
+    for (const char *word; (word = strtok_r(NULL, " ", &rest)) != NULL;) {
+        add_text(&words, word);
+    }
+    const struct command call = {
+        .operation = (words.row->flags & ROW_WRITES) != 0 ? OPERATION_CALL : OPERATION_READ_CALL,
+        .number = words.row->number,
+        .arguments = buf_slice(&words.arguments)};
+    command_encode_into_batch(&call, commands);
+    buf_done(&words.arguments);
+    free(copy);
+}
+
+/* Adds commands that each create a value of 1 MB. */
+static void add_bitmaps(struct buf *commands, int count)
+{
+    for (int i = 0; i < count; i++) {
+        char line[64];
+        (void)snprintf(line, sizeof line, "setbit bitmap:%d %d 1", i, 8 * MB - 1);
+        add_call(commands, line);
+    }
+}
+
+static struct command batch_of(const struct buf *commands, uint32_t options,
+                               struct memory_budget budget)
+{
+    return (struct command){.operation = OPERATION_BATCH,
+                            .options = options,
+                            .commands = buf_slice(commands),
+                            .budget = budget};
+}
+
+static struct command copy_of(const char *key, const char *target, struct memory_budget budget)
+{
+    return (struct command){
+        .operation = OPERATION_COPY, .key = text(key), .target = text(target), .budget = budget};
+}
+
+static void a_refused_transaction_leaves_no_keys_events_or_changes(void **state)
+{
+    struct driver *driver = *state;
+    struct buf commands = {0};
+    struct map *map = &kv_store(driver->kv)->map;
+    map->notify = EVENT_KEYSPACE | EVENT_GENERIC | EVENT_STRING | EVENT_HASH;
+    (void)put(driver, "kept", "value");
+    const uint64_t digest = keys_digest(driver);
+    const struct command clear = {.operation = OPERATION_CLEAR};
+    command_encode_into_batch(&clear, &commands);
+    add_call(&commands, "hset hash field value");
+    add_bitmaps(&commands, 10);
+
+    const struct reply reply = apply(driver, batch_of(&commands, 0, allowing(driver, 5 * MB)));
+    assert_int_equal(reply.status, KV_ERR_FULL);
+    assert_true(reply.count > 5 * MB);
+    assert_int_equal(keys_digest(driver), digest);
+    assert_int_equal(kv_last_events(driver->kv).size, 0);
+    assert_int_equal(map->garbage.count, 0);
+
+    assert_int_equal(apply(driver, batch_of(&commands, 0, allowing(driver, 11 * MB))).status, 0);
+    assert_int_equal(kv_key_count(driver->kv), 11);
+    buf_done(&commands);
+}
+
+static void a_pipeline_ends_before_the_command_that_does_not_fit(void **state)
+{
+    struct driver *driver = *state;
+    struct buf commands = {0};
+    add_bitmaps(&commands, 10);
+    const struct reply reply =
+        apply(driver, batch_of(&commands, OPTION_PARTLY, allowing(driver, 6 * MB + MB / 2)));
+    assert_int_equal(reply.status, 0);
+    assert_int_equal(reply.count, 6);
+    assert_int_equal(kv_key_count(driver->kv), 6);
+    buf_done(&commands);
+}
+
+static void entries_in_flight_share_one_budget(void **state)
+{
+    struct driver *driver = *state;
+    put_sized(driver, text("a"), MB);
+    const struct memory_budget budget = allowing(driver, MB + MB / 2);
+    assert_int_equal(apply(driver, copy_of("a", "b", budget)).status, 0);
+    assert_int_equal(apply(driver, copy_of("a", "c", budget)).status, KV_ERR_FULL);
+    assert_int_equal(kv_key_count(driver->kv), 2);
+}
+
+/* The savepoint keeps the previous values until the transaction ends. */
+static void values_that_a_transaction_overwrites_count_once(void **state)
+{
+    struct driver *driver = *state;
+    struct buf commands = {0};
+    add_bitmaps(&commands, 10);
+    assert_int_equal(apply(driver, batch_of(&commands, 0, allowing(driver, 11 * MB))).status, 0);
+    buf_clear(&commands);
+    for (int i = 0; i < 10; i++) {
+        char line[64];
+        (void)snprintf(line, sizeof line, "setbit bitmap:0 %d 1", i);
+        add_call(&commands, line);
+    }
+    assert_int_equal(apply(driver, batch_of(&commands, 0, allowing(driver, 2 * MB))).status, 0);
+    add_call(&commands, "setbit bitmap:1 0 1");
+    add_call(&commands, "setbit bitmap:2 0 1");
+    add_call(&commands, "setbit bitmap:3 0 1");
+    assert_int_equal(apply(driver, batch_of(&commands, 0, allowing(driver, 2 * MB))).status,
+                     KV_ERR_FULL);
+    buf_done(&commands);
+}
+
+static void writes_that_free_memory_work_above_the_ceiling(void **state)
+{
+    struct driver *driver = *state;
+    struct buf commands = {0};
+    (void)execute_line(driver, "rpush list a b a c");
+    add_call(&commands, "lrem list 0 a");
+    add_call(&commands, "ltrim list 0 0");
+    const struct memory_budget none = {.weight_max = 1};
+    assert_int_equal(apply(driver, batch_of(&commands, 0, none)).status, 0);
+    assert_int_equal(get_u64(execute_line(driver, "llen list").data.data + 1), 1);
+    buf_done(&commands);
+}
+
+static void a_session_can_retry_after_a_cache_has_made_room(void **state)
+{
+    struct driver *driver = *state;
+    struct buf commands = {0};
+    add_bitmaps(&commands, 2);
+    struct command batch = batch_of(&commands, 0, allowing(driver, MB / 2));
+    batch.session = open_session(driver);
+    batch.sequence = 1;
+    batch.budget.evictable = 10 * MB;
+    assert_int_equal(apply(driver, batch).status, KV_ERR_BUSY);
+    batch.budget = allowing(driver, 3 * MB);
+    assert_int_equal(apply(driver, batch).count, 2);
+    assert_int_equal(kv_key_count(driver->kv), 2);
+    buf_done(&commands);
+}
+
+static void a_cache_keeps_the_upload_of_a_join_for_the_retry(void **state)
+{
+    struct driver *driver = *state;
+    struct buf commands = {0};
+    struct buf batch = {0};
+    struct buf bytes = {0};
+    struct command join;
+    add_bitmaps(&commands, 2);
+    const struct command inner = batch_of(&commands, 0, (struct memory_budget){0});
+    command_encode(&inner, &batch);
+    const struct upload upload = {.id = 1, .size = (uint32_t)batch.size};
+    assert_int_equal(apply(driver, upload_part(&upload, 0, buf_slice(&batch))).status, 0);
+    upload_encode_join(&upload, 1, LEVEL_BUDGETS, &bytes);
+    assert_int_equal(command_decode(buf_slice(&bytes), &join), 0);
+
+    join.budget = (struct memory_budget){.weight_max = MB, .evictable = 10 * MB};
+    assert_int_equal(apply(driver, join).status, KV_ERR_BUSY);
+    join.budget.weight_max = 3 * MB;
+    assert_int_equal(apply(driver, join).status, 0);
+    assert_int_equal(kv_key_count(driver->kv), 2);
+    assert_int_equal(uploads_memory(kv_map(driver->kv)), 0);
+    buf_done(&bytes);
+    buf_done(&batch);
+    buf_done(&commands);
+}
+
+static void clients_cannot_choose_a_budget(void **state)
+{
+    struct buf commands = {0};
+    const struct command copy = copy_of("a", "b", allowing(*state, MB));
+    assert_int_equal(command_check(&copy), KV_ERR_INVALID);
+    assert_int_equal(command_check_logged(&copy), 0);
+    command_encode_into_batch(&copy, &commands);
+    const struct command batch = batch_of(&commands, 0, (struct memory_budget){0});
+    assert_int_equal(command_check_logged(&batch), KV_ERR_INVALID);
+    buf_done(&commands);
+}
+
+/* FUNCTION LOAD returns the library's name, and does not check whether that fits. */
+static void a_write_whose_reply_does_not_fit_is_undone(void **state)
+{
+    struct driver *driver = *state;
+    struct buf library = {0};
+    struct words words = {.row = command_row_of(text("function"), text("load"))};
+    buf_put_sized(&library, text("a_name_of_more_than_twenty_bytes"));
+    buf_put_sized(&library, text("the text"));
+    buf_put_u8(&library, 0);
+    buf_put_sized(&library, text("function"));
+    buf_put_sized(&library, text(""));
+    add_text(&words, "load");
+    buf_put_sized(&words.arguments, buf_slice(&library));
+    const struct command load = {.operation = OPERATION_CALL,
+                                 .number = words.row->number,
+                                 .arguments = buf_slice(&words.arguments)};
+    struct store *store = kv_store(driver->kv);
+    struct reply reply = {0};
+    store->room = 20;
+    executor_write(store, &load, &reply);
+    assert_int_equal(reply.status, KV_ERR_REPLY_TOO_LARGE);
+    assert_int_equal(map_count(&store->map), 0);
+
+    assert_int_equal(apply(driver, load).status, 0);
+    assert_int_equal(map_count(&store->map), 2);
+    buf_done(&words.arguments);
+    buf_done(&library);
+}
+
+static void the_weight_is_near_the_memory_and_survives_a_snapshot(void **state)
+{
+    struct driver *driver = *state;
+    for (int i = 0; i < 20000; i++) {
+        char line[64];
+        const int number = i * 7919 % 20000;
+        (void)snprintf(line, sizeof line, "zadd ranks %d member:%d", i % 97, number);
+        (void)execute_line(driver, line);
+        (void)snprintf(line, sizeof line, "hset user:%d name value", number % 5000);
+        (void)execute_line(driver, line);
+    }
+    const uint64_t weight = kv_weight(driver->kv);
+    assert_in_range(weight, kv_memory(driver->kv) * 4 / 5, kv_memory(driver->kv) * 3 / 2);
+    struct buf bytes = {0};
+    struct kv_snapshot *snapshot = kv_freeze(driver->kv);
+    int err = 0;
+    read_snapshot(snapshot, &bytes);
+    assert_true(kv_snapshot_free_step(snapshot, SIZE_MAX));
+    struct kv *loaded = restore_bytes(&kv_options_default, buf_slice(&bytes),
+                                      kv_applied_index(driver->kv), kv_digest(driver->kv), &err);
+    assert_int_equal(err, 0);
+    buf_done(&bytes);
+    assert_int_equal(kv_weight(loaded), weight);
+    kv_free(loaded);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, begin, end)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(a_refused_transaction_leaves_no_keys_events_or_changes),
+        TEST(a_pipeline_ends_before_the_command_that_does_not_fit),
+        TEST(entries_in_flight_share_one_budget),
+        TEST(values_that_a_transaction_overwrites_count_once),
+        TEST(writes_that_free_memory_work_above_the_ceiling),
+        TEST(a_session_can_retry_after_a_cache_has_made_room),
+        TEST(a_cache_keeps_the_upload_of_a_join_for_the_retry),
+        TEST(clients_cannot_choose_a_budget),
+        TEST(a_write_whose_reply_does_not_fit_is_undone),
+        TEST(the_weight_is_near_the_memory_and_survives_a_snapshot),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
