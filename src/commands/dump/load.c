@@ -173,9 +173,10 @@ static void add_elements(struct collection *collection, struct reader *reader)
         } else if (collection->type == TYPE_LIST) {
             elements_seek(elements, elements_count(elements), &place);
             elements_insert(elements, &place, &(const struct element){.key = first});
-        } else {
-            const bool is_hash = collection->type == TYPE_HASH;
-            (void)elements_put(elements, first, is_hash ? reader_sized(reader) : slice_of(NULL, 0));
+        } else if (collection->type == TYPE_HASH) {
+            (void)elements_put(elements, first, reader_sized(reader));
+        } else if (!elements_find(elements, first, &place)) {
+            elements_insert(elements, &place, &(const struct element){.key = first});
         }
     }
 }

@@ -196,6 +196,17 @@ static void wrong_elements_change_nothing(void **state)
     driver_done(&driver);
 }
 
+static void a_repeated_member_is_added_once(void **state)
+{
+    (void)state;
+    struct driver driver = driver_new(10, 10);
+    assert_int_equal(value_of(execute_line(&driver, "kv.load k NEW set 0 a b c b")).kind, VALUE_OK);
+    assert_int_equal(value_of(execute_line(&driver, "scard k")).integer, 3);
+    assert_int_equal(value_of(execute_line(&driver, "sismember k b")).integer, 1);
+    kv_check(driver.kv);
+    driver_done(&driver);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -204,6 +215,7 @@ int main(void)
         cmocka_unit_test(an_existing_key_is_only_replaced_if_asked),
         cmocka_unit_test(an_expiry_is_absolute_or_counted_from_now),
         cmocka_unit_test(wrong_elements_change_nothing),
+        cmocka_unit_test(a_repeated_member_is_added_once),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
