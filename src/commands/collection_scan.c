@@ -79,7 +79,9 @@ void collection_match(struct store *store, const struct command *command, struct
     const struct item *item = map_read(&store->map, command->target, &room);
     struct slice last = {0};
     reply->revision = store->map.applied;
-    if (item != NULL && command->number - 1 != (item->type & ITEM_TYPE)) {
+    const unsigned type = item == NULL ? TYPE_STRING : item->type & ITEM_TYPE;
+    const bool can_be_scanned = type == TYPE_HASH || type == TYPE_SET || type == TYPE_SORTED_SET;
+    if (item != NULL && (!can_be_scanned || command->number != type + 1)) {
         reply->status = KV_ERR_WRONG_TYPE;
         return;
     }

@@ -109,7 +109,7 @@ static bool has_wanted_type(const struct store *store, const struct command *mat
                             const struct item *item)
 {
     return !map_is_expired(&store->map, item) &&
-           (match->number == 0 || match->number - 1 == (item->type & ITEM_TYPE));
+           (match->number == 0 || match->number == (item->type & ITEM_TYPE) + 1);
 }
 
 /* Looks only at keys that begin with the pattern's literal prefix. Expired keys count towards the

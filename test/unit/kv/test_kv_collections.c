@@ -4,6 +4,7 @@
  */
 #include "kv_random.h"
 #include "kv_snapshots.h"
+#include "kv_words.h"
 
 enum {
     STEPS = 12000,
@@ -74,10 +75,32 @@ static void a_snapshot_restores_collections(void **state)
     driver_done(&other);
 }
 
+static void only_hashes_sets_and_sorted_sets_can_be_scanned(void **state)
+{
+    (void)state;
+    struct driver driver = driver_new(10, 10);
+    (void)put(&driver, "string", "bytes that are no elements");
+    (void)execute_line(&driver, "rpush list a b");
+    (void)execute_line(&driver, "xadd stream 1-1 a b");
+    const char *const keys[] = {
+        [TYPE_STRING] = "string", [TYPE_LIST] = "list", [TYPE_STREAM] = "stream"};
+    for (unsigned type = 0; type < sizeof keys / sizeof keys[0]; type++) {
+        if (keys[type] != NULL) {
+            const struct command match = {.operation = OPERATION_MATCH,
+                                          .pattern = text("*"),
+                                          .target = text(keys[type]),
+                                          .number = type + 1};
+            assert_int_equal(query(&driver, match).status, KV_ERR_WRONG_TYPE);
+        }
+    }
+    driver_done(&driver);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_snapshot_restores_collections),
+        cmocka_unit_test(only_hashes_sets_and_sorted_sets_can_be_scanned),
     };
     cmocka_set_message_output(CM_OUTPUT_TAP);
     return cmocka_run_group_tests(tests, NULL, NULL);
