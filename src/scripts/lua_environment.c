@@ -147,6 +147,7 @@ static void open_libraries(lua_State *lua)
     open_library(lua, luaopen_bit, "bit");
     luaL_register(lua, LUA_OSLIBNAME, os);
     lua_pop(lua, 1);
+    open_patterns(lua);
     open_msgpack(lua);
     open_struct(lua);
     open_redis(lua);

@@ -152,6 +152,9 @@ void count_error_once(lua_State *lua, const char *error);
 
 /* ---- lua_limits.c, lua_json.c ---- */
 
+/* Replaces the functions of the library `string` that search. */
+void open_patterns(lua_State *lua);
+
 /* Limits the functions of libraries that could run too long, or take too much memory. */
 void bound_libraries(lua_State *lua);
 void bound_json(lua_State *lua);

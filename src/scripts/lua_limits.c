@@ -13,8 +13,6 @@ enum {
     MOVES_PER_STEP = 4, /* values that are moved in a table for one step */
     BYTES_PER_STEP = 16,
     COMPARED_PER_STEP = 1024, /* bytes of two strings that are compared for one step */
-    /* Lua uses 100 bytes of C's stack for each repetition in a pattern: at most 1 MiB. */
-    PATTERN_SIZE = 16 * 1024,
 };
 
 /* The new function has the same first upvalue as the library's own, which is the second one. */
@@ -42,16 +40,6 @@ static int read_text(lua_State *lua)
         run_spend(lua, lua_objlen(lua, 1) / BYTES_PER_STEP);
     }
     return call_original(lua);
-}
-
-/* Counts a search that goes through the string once. A pattern with several repetitions can take
- * much longer, and nothing can stop it. */
-static int match(lua_State *lua)
-{
-    if (lua_type(lua, 2) == LUA_TSTRING && lua_objlen(lua, 2) > PATTERN_SIZE) {
-        return luaL_error(lua, "a pattern can have at most %d bytes", PATTERN_SIZE);
-    }
-    return read_text(lua);
 }
 
 /* Replaces string.rep, which copies byte by byte, and loops even over an empty string. */
@@ -209,8 +197,6 @@ void bound_libraries(lua_State *lua)
     } rows[] = {
         {"_G", "collectgarbage", collect},       {"_G", "loadstring", read_text},
         {"_G", "tonumber", read_text},           {"_G", "unpack", unpack},
-        {LUA_STRLIBNAME, "find", match},         {LUA_STRLIBNAME, "gmatch", match},
-        {LUA_STRLIBNAME, "gsub", match},         {LUA_STRLIBNAME, "match", match},
         {LUA_STRLIBNAME, "rep", repeat},         {LUA_TABLIBNAME, "concat", visit_all},
         {LUA_TABLIBNAME, "foreachi", visit_all}, {LUA_TABLIBNAME, "insert", insert},
         {LUA_TABLIBNAME, "maxn", visit_all},     {LUA_TABLIBNAME, "remove", remove_one},

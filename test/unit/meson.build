@@ -66,7 +66,10 @@ unit_tests = {
         'helpers': [io_scenes, certificates],
     },
     'redis': {'tests': ['access'], 'dependencies': [redis, front_redis]},
-    'scripts': {'tests': ['library', 'script', 'script_libraries'], 'dependencies': [scripts, front_redis]},
+    'scripts': {
+        'tests': ['library', 'script', 'script_libraries', 'script_patterns'],
+        'dependencies': [scripts, front_redis, lua],
+    },
     'node': {
         'tests': ['node_cache', 'node_clock', 'node_delays', 'node_memory', 'node_plan', 'node_waits'],
         'dependencies': node,
