@@ -48,6 +48,25 @@ bool collection_fits(struct store *store, const struct collection *collection, s
     return growth_fits(store, collection_weight(collection), reply);
 }
 
+void note_expired_fields(struct store *store, const struct collection *hash)
+{
+    if (hash->expired_ms != 0) {
+        work_budget_note(&store->work, elements_count(&hash->elements) * WORK_ELEMENT_READ);
+    }
+}
+
+void set_field_expiry(struct store *store, struct collection *hash, const struct element *field,
+                      struct slice name, uint64_t expires_ms)
+{
+    if (field->expires_ms == expires_ms) {
+        return; /* A request may name a large field many times. */
+    }
+    work_budget_note(&store->work, field->value.size);
+    buf_clear(&store->value);
+    buf_append_slice(&store->value, field->value);
+    (void)hash_put(hash, name, buf_slice(&store->value), expires_ms);
+}
+
 bool check_stored_key(struct slice key, struct reply *reply)
 {
     if (key.data != NULL && key.size == 0) {
@@ -277,6 +296,7 @@ void put_random_of_key(struct store *store, struct reader *arguments, enum value
     }
     /* Ranks count the fields that have expired, so these must go first. */
     const bool is_copy = collection.expired_ms != 0;
+    note_expired_fields(store, &collection);
     if (is_copy) {
         collection = hash_without_expired(&collection);
     }

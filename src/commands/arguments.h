@@ -48,6 +48,13 @@ void replace_collection(struct store *store, struct collection *collection);
 /* As growth_fits, for a new collection that a command is filling. */
 bool collection_fits(struct store *store, const struct collection *collection, struct reply *reply);
 
+/* Notes the work of looking at all fields of a hash, if some have expired and must be skipped. */
+void note_expired_fields(struct store *store, const struct collection *hash);
+
+/* Lets a field of a hash expire at another time, or never (0). */
+void set_field_expiry(struct store *store, struct collection *hash, const struct element *field,
+                      struct slice name, uint64_t expires_ms);
+
 /* Whether the key that an option names as the destination has a valid size, or there is none. If
  * not, sets the status. */
 bool check_stored_key(struct slice key, struct reply *reply);

@@ -214,6 +214,7 @@ static void execute_hlen(struct store *store, struct reader *arguments, struct r
     struct collection hash;
     (void)reply;
     if (read_hash(store, arguments, &hash)) {
+        note_expired_fields(store, &hash);
         reply_put_integer(&store->page, (int64_t)hash_count(&hash));
     }
 }
@@ -247,6 +248,7 @@ static void put_all(struct store *store, struct reader *arguments, enum reply_va
     }
     const size_t at = reply_put_many(&store->page, kind, 0);
     size_t count = 0;
+    note_expired_fields(store, &hash);
     elements_seek(&hash.elements, 0, &place);
     while (elements_next(&hash.elements, &place, &element) && !reply_is_too_large(store)) {
         if (hash_has(&hash, &element)) {

@@ -175,15 +175,6 @@ static bool parse_request(struct store *store, struct reader *arguments, unsigne
 
 /* ---- writing ---- */
 
-/* Lets a field expire at another time, or never (0). */
-static void set_expiry(struct store *store, struct collection *hash, const struct element *field,
-                       struct slice name, uint64_t expires_ms)
-{
-    buf_clear(&store->value);
-    buf_append_slice(&store->value, field->value);
-    (void)hash_put(hash, name, buf_slice(&store->value), expires_ms);
-}
-
 /* Stores the hash if it has changed. Clients hear of the event. */
 static void close_changed(struct store *store, struct collection *hash, bool has_changed,
                           const char *event)
@@ -253,7 +244,7 @@ static void execute_hexpire(struct store *store, struct reader *arguments, struc
             result = !allows(&request, field.expires_ms) ? REFUSED : deletes ? DELETED : SET;
         }
         if (result == SET) {
-            set_expiry(store, &hash, &field, name, expires_ms);
+            set_field_expiry(store, &hash, &field, name, expires_ms);
         } else if (result == DELETED) {
             (void)hash_delete(&hash, name);
         }
@@ -281,7 +272,7 @@ static void execute_hpersist(struct store *store, struct reader *arguments, stru
         const bool exists = hash_get(&hash, name, &field);
         const bool changes = exists && field.expires_ms != 0;
         if (changes) {
-            set_expiry(store, &hash, &field, name, 0);
+            set_field_expiry(store, &hash, &field, name, 0);
         }
         has_changed = has_changed || changes;
         reply_put_integer(&store->page, changes ? 1 : exists ? -1 : -2);
@@ -313,7 +304,7 @@ static void get_and_change(struct store *store, struct slice key, struct request
             (void)hash_delete(&hash, name);
             has_changed = true;
         } else if (request->given != 0 && field.expires_ms != request->expires_ms) {
-            set_expiry(store, &hash, &field, name, request->expires_ms);
+            set_field_expiry(store, &hash, &field, name, request->expires_ms);
             has_changed = true;
         }
     }

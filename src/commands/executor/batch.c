@@ -105,8 +105,7 @@ static void tally_reply(const struct tally *tally, uint64_t applied, struct repl
 
 /* ---- limits ---- */
 
-/* Bytes of replies that the calls of a batch may build only to find that they do not fit. */
-enum { WASTED_SIZE_MAX = LIMIT(1024 * 1024 * 1024, 64 * 1024) };
+enum { WORK_REPLY_BYTE = 4 }; /* of a reply that was built in vain */
 
 /* Released versions have limited the batches of their entries less, and a fork must limit its
  * commands as the entry with its effects will. */
@@ -127,6 +126,14 @@ static uint64_t shared_work(const struct store *store, const struct command *bat
     const bool is_transaction =
         batch->operation == OPERATION_BATCH && (batch->options & OPTION_PARTLY) == 0;
     return is_transaction ? WORK_TRANSACTION_MAX : WORK_SHARED_MAX;
+}
+
+static uint64_t noted_work_max(const struct store *store, const struct command *batch)
+{
+    if (has_released_limits(store, batch)) {
+        return UINT64_MAX;
+    }
+    return (batch->options & OPTION_PARTLY) != 0 ? WORK_SHARED_MAX : WORK_TRANSACTION_MAX;
 }
 
 /* In a JOIN without a budget, only the work of BITOP is limited. */
@@ -177,13 +184,14 @@ void batch_execute(struct store *store, const struct command *batch, struct repl
     struct tally tally = {0};
     struct buf *replies = batch->session == 0 ? &store->replies : NULL;
     const bool is_alone = left == 1;
-    uint64_t wasted_size = 0;
+    const uint64_t noted_max = noted_work_max(store, batch);
+    store->work.noted = 0;
     store->work.shared = shared_work(store, batch, is_alone);
     for (const uint8_t *from = commands.at; command_next(&commands, &command); from = commands.at) {
         struct reply one = {0};
         store->room = room - store->replies.size - left * EMPTY_REPLY_SIZE;
         store->work.own = own_work(store, &command);
-        if (wasted_size > WASTED_SIZE_MAX && command_is_call(command.operation)) {
+        if (store->work.noted > noted_max && command_is_call(command.operation)) {
             one.status = KV_ERR_TOO_MUCH_WORK;
         } else {
             execute(store, &command, slice_of(from, (size_t)(commands.at - from)), &one);
@@ -196,10 +204,9 @@ void batch_execute(struct store *store, const struct command *batch, struct repl
                 *reply = one;
                 return;
             }
-            const bool has_wasted = one.status == KV_ERR_REPLY_TOO_LARGE &&
-                                    command_is_call(command.operation) &&
-                                    !has_released_limits(store, batch);
-            wasted_size += has_wasted ? store->room : 0;
+            if (one.status == KV_ERR_REPLY_TOO_LARGE && command_is_call(command.operation)) {
+                work_budget_note(&store->work, store->room * WORK_REPLY_BYTE);
+            }
         }
         tally_add(&tally, command.operation, &one);
         if (replies != NULL) {

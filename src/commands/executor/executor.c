@@ -53,16 +53,19 @@ static bool is_heavy(const struct command *command)
                : operation_has(command->operation, IS_HEAVY);
 }
 
-/* Deletes do not count: a savepoint takes memory, and they must work when it is full. */
-static bool may_exceed_budget(const struct command *transaction)
+/* A savepoint may take as much memory as the state, and deletes must work when it is full. So they
+ * count only if there is so much. */
+static bool may_exceed_budget(const struct store *store, const struct command *transaction)
 {
+    const bool counts_deletes = growth_left(store) > map_weight(&store->map);
     struct reader commands = reader_of(transaction->commands);
     size_t light_count = 0;
     for (struct command one; command_next(&commands, &one);) {
         if (operation_has(one.operation, IS_TRIVIAL)) {
             continue;
         }
-        light_count += one_needs_space(&one) || !operation_is_write(one.operation);
+        light_count +=
+            counts_deletes || one_needs_space(&one) || !operation_is_write(one.operation);
         if (is_heavy(&one) || light_count > LIGHT_COUNT_MAX) {
             return true;
         }
@@ -221,7 +224,7 @@ void executor_run(struct store *store, const struct command *command, struct rep
         }
         executor_write(store, command, reply);
     } else if (has_budget && (command->options & OPTION_PARTLY) == 0 &&
-               may_exceed_budget(command)) {
+               may_exceed_budget(store, command)) {
         run_transaction(store, command, reply);
     } else {
         batch_execute(store, command, reply);

@@ -42,7 +42,15 @@ struct work_budget {
     uint64_t own;
     uint64_t shared;
     uint64_t spent; /* work that was spent from `own` and `shared` together */
+    uint64_t noted; /* work_budget_note */
 };
+
+/* Counts work that a command has done without asking first, since released versions did not limit
+ * it. The command finishes, but a batch that has noted too much executes no further call. */
+static inline void work_budget_note(struct work_budget *work, uint64_t units)
+{
+    work->noted += units;
+}
 
 /* Spends work from the budget. Returns false, and spends nothing, if the budget is too small. */
 static inline bool work_budget_spend(struct work_budget *work, uint64_t units)

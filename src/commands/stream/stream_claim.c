@@ -296,6 +296,7 @@ static struct stream_id claim_from(struct store *store, struct claims *claims,
     while (attempts > 0 && count > 0 &&
            next_pending(&claims->stream, &claims->group, &range, &pending)) {
         attempts--;
+        work_budget_note(&store->work, WORK_ELEMENT);
         const bool has_changed = claim_idle(store, claims, &pending);
         if (claims->is_full) {
             return pending.id;

@@ -297,6 +297,7 @@ static void put_pending(struct store *store, const struct stream *stream,
            stream_id_compare(pending.id, filter->to) <= 0) {
         const uint64_t idle = idle_ms(read_time_ms(store), pending.delivered_ms);
         if (idle < filter->min_idle_ms) {
+            work_budget_note(&store->work, WORK_ELEMENT_READ);
             continue;
         }
         (void)reply_put_many(&store->page, VALUE_ARRAY, 4);
@@ -338,6 +339,7 @@ static void put_summary(struct store *store, const struct stream *stream,
     const size_t at = reply_put_many(&store->page, VALUE_ARRAY, 0);
     while (!reply_is_too_large(store) && next_consumer(&consumers, &name, &consumer)) {
         const uint64_t own = pending_of(stream, group, consumer.number, STREAM_ID_ZERO).count;
+        work_budget_note(&store->work, WORK_ELEMENT);
         if (own > 0) {
             (void)reply_put_many(&store->page, VALUE_ARRAY, 2);
             reply_put_bytes(&store->page, name);

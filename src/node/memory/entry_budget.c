@@ -5,15 +5,16 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-enum { DELETE_SHARES = 3 };
+enum { LARGEST_WRITE = ETCD_REQUEST_SIZE_MAX + 4 * KEY_SIZE_MAX, DELETE_SHARES = 3 };
 
 struct memory_budget entry_budget_choose(const struct kvapp_node *node)
 {
-    /* A write that was admitted just below the limit may use a little of the reserve. */
+    /* Until memory is full, any one value fits. That takes a little of the reserve. */
     const uint64_t unlimited = UINT64_MAX / 4;
     const uint64_t left = memory_limit_left(&node->memory);
+    const uint64_t share = memory_limit_share(&node->memory, unlimited);
     const uint64_t growth =
-        (left < unlimited ? left : unlimited) + memory_limit_share(&node->memory, unlimited);
+        (left < unlimited ? left : unlimited) + (share > LARGEST_WRITE ? share : LARGEST_WRITE);
     const uint64_t most = eviction_room_max(node);
     return (struct memory_budget){.weight_max = kv_weight(node->machine.kv) + growth,
                                   .evictable = most > growth ? most - growth : 0};
@@ -42,6 +43,8 @@ struct result entry_budget_exceeded(struct kvapp_node *node, const struct reply 
     const bool is_retried = reply->status == KV_ERR_BUSY;
     if (is_retried) {
         eviction_make_room(node, reply->count);
+    } else {
+        TRACE(&node->trace, TRACE_WARN, "a request was refused: it needs more memory than is left");
     }
     (void)snprintf(sentence, ENTRY_BUDGET_SENTENCE_SIZE,
                    "the request needs at least %" PRIu64

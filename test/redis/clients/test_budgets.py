@@ -168,6 +168,18 @@ def a_request_with_too_much_work_has_no_effect(env: Environment) -> None:
         expect_equal(one.ask("DBSIZE"), 1, "keys")
 
 
+@case(timeout=60)
+def a_transaction_of_commands_that_search_in_vain_is_limited(env: Environment) -> None:
+    with connect(env.cluster(size=1, binary=release_of(env)).wait_leader()) as one:
+        one.ask("EVAL", "for i = 1, 20000 do redis.call('XADD', 'jobs', '*', 'f', 'v') end", 0)
+        one.ask("XGROUP", "CREATE", "jobs", "g", 0)
+        one.ask("XREADGROUP", "GROUP", "g", "one", "STREAMS", "jobs", ">")
+        claim = ["XAUTOCLAIM", "jobs", "g", "two", 10 ** 9, 0, "COUNT", 10_000]
+        reply = transaction(one, [["SET", "first", 1]] + [claim] * 20_000)
+        expect_refused(reply, b"too much work", "EXEC")
+        expect_equal(one.ask("EXISTS", "first"), 0, "the first command")
+
+
 @case()
 def a_script_with_large_writes_delivers_only_the_entries_that_it_saw(env: Environment) -> None:
     script = """local jobs = redis.call('XREADGROUP', 'GROUP', 'g', 'one', 'STREAMS', 'jobs', '>')
