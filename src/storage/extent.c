@@ -61,7 +61,7 @@ void extents_batch_begin(struct extents *extents, uint64_t segment, uint64_t off
 void extents_batch_entry(struct extents *extents, size_t size)
 {
     struct extent *last = newest(extents);
-    if (last->end > last->first && extents->position - last->offset >= EXTENT_SIZE) {
+    if (last->end > last->first && extents->position + size - last->offset > EXTENT_SIZE) {
         last->size = (uint32_t)(extents->position - last->offset);
         push(extents, &(struct extent){
                           .first = last->end,

@@ -2,8 +2,9 @@
  * Finds entries on the disk: a table of extents, ordered by index, without overlap.
  *
  * An extent is a range of bytes in one segment that holds the entries first <= index < end in
- * order. Small neighbouring batches share an extent, and a large batch is split into several, so
- * that a read of any entry fetches about EXTENT_SIZE bytes. When later batches replace entries at
+ * order. Small neighbouring batches share an extent, and a large batch is split into several. An
+ * entry above EXTENT_SIZE has an extent of its own, so a read fetches at most about EXTENT_SIZE
+ * bytes before and after the entries that it returns. When later batches replace entries at
  * the end of an extent, `end` is lowered to the first replaced index.
  */
 #ifndef STORAGE_EXTENT_H

@@ -248,6 +248,33 @@ static void fit_never_returns_too_many_entries(void **state)
     assert_true(storage_fit(scene->storage, 1, 1000, 200000) >= 60);
 }
 
+/* Otherwise a leader sends the small entries one by one, and reads the large one for each. */
+static void small_entries_on_the_disk_fit_together_beside_a_large_one(void **state)
+{
+    struct bench *bench = *state;
+    struct scene *scene = &bench->scene;
+    scene_close(scene);
+    scene->options.segment_size = 4 * 1024 * 1024;
+    scene->options.cache_size = 0;
+    assert_int_equal(scene_open(scene), 0);
+    for (int i = 0; i < 100; i++) { /* fills the small segments that exist */
+        scene_append(scene, 1, 2000);
+        scene_flush(scene);
+        scene_settle(scene);
+    }
+    for (int round = 0; round < 4; round++) {
+        for (int i = 0; i < 100; i++) {
+            scene_append(scene, 1, i == 50 ? 700 * 1000 : 20);
+        }
+        scene_flush(scene);
+        scene_settle(scene);
+    }
+    assert_true(storage_cached_from(scene->storage) > 251);
+    assert_int_equal(storage_fit(scene->storage, 101, 500, 500 * 1000), 150);
+    assert_int_equal(storage_fit(scene->storage, 151, 500, 500 * 1000), 151);
+    assert_int_equal(storage_fit(scene->storage, 152, 500, 500 * 1000), 250);
+}
+
 static void a_read_gives_nothing_that_was_truncated_meanwhile(void **state)
 {
     struct bench *bench = *state;
@@ -598,6 +625,7 @@ int main(void)
         CASE(closing_during_the_recovery_ends_it),
         CASE(the_cache_keeps_to_its_size_and_the_rest_is_read_from_the_disk),
         CASE(fit_never_returns_too_many_entries),
+        CASE(small_entries_on_the_disk_fit_together_beside_a_large_one),
         CASE(a_read_gives_nothing_that_was_truncated_meanwhile),
         CASE(a_damaged_entry_is_named_when_it_is_read),
         CASE(a_read_that_fails_at_any_operation_says_where_and_harms_nothing),
