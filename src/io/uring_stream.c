@@ -6,9 +6,12 @@
  * them and starts the next step:
  *
  *     wanted, not in flight    start to receive, unless the stream still keeps bytes
- *     in flight, not wanted    cancel the request, once
- *     closing                  cancel everything on this descriptor, once; when nothing is in
- *                              flight any more, close the descriptor and complete the close
+ *     in flight, not wanted    cancel the request
+ *     closing                  cancel the receive and the send; when nothing is in flight any
+ *                              more, close the descriptor and complete the close
+ *
+ * A cancellation names its request, which the kernel finds in a hash table. One that names the
+ * descriptor searches the requests of all streams, so closing many would take quadratic time.
  *
  * The kernel may deliver bytes until a cancellation takes effect. The stream keeps them, and the
  * end of the stream, for the next io_receive_start. The number of receive buffers limits how much
@@ -46,15 +49,15 @@ struct uring_stream {
 
     struct io_send *send; /* NULL: none in flight */
     struct uring_request sending;
+    struct uring_request send_cancel;
+    bool is_send_cancelled;
     struct msghdr message;
     int64_t sent;
     struct io_ready send_ready;
 
     bool closing;
     bool closed;
-    bool all_cancelled;
     struct io_close *close;
-    struct uring_request close_cancel;
     struct io_ready close_ready;
 };
 
@@ -148,11 +151,21 @@ static void prepare_receiving(struct uring_request *request, struct io_uring_sqe
     sqe->buf_group = URING_BUFFER_GROUP;
 }
 
+/* A cancellation misses a request that the kernel is about to retry. stream_update repeats it. */
 static void on_receive_cancel(struct uring_request *request, int result, unsigned flags)
 {
-    (void)result;
     (void)flags;
-    stream_update(CONTAINER_OF(request, struct uring_stream, receive_cancel));
+    struct uring_stream *stream = CONTAINER_OF(request, struct uring_stream, receive_cancel);
+    stream->cancelled = stream->cancelled && result != -ENOENT;
+    stream_update(stream);
+}
+
+static void cancel_receiving(struct uring_stream *stream)
+{
+    if (stream->receiving.in_flight && !stream->cancelled && !stream->receive_cancel.in_flight) {
+        stream->cancelled = true;
+        uring_start(stream->uring, &stream->receive_cancel);
+    }
 }
 
 void uring_receive_start(struct io *io, struct io_stream *base, struct io_receive *receive)
@@ -226,6 +239,22 @@ static void on_sending(struct uring_request *request, int result, unsigned flags
     stream_update(stream);
 }
 
+static void on_send_cancel(struct uring_request *request, int result, unsigned flags)
+{
+    (void)flags;
+    struct uring_stream *stream = CONTAINER_OF(request, struct uring_stream, send_cancel);
+    stream->is_send_cancelled = result != -ENOENT;
+    stream_update(stream);
+}
+
+static void cancel_sending(struct uring_stream *stream)
+{
+    if (stream->sending.in_flight && !stream->is_send_cancelled) {
+        stream->is_send_cancelled = true;
+        uring_start(stream->uring, &stream->send_cancel);
+    }
+}
+
 bool uring_ends_quiet_send(struct uring_request *request, int result)
 {
     if (request->complete != on_sending) {
@@ -268,13 +297,10 @@ static void finish_close(struct io_ready *ready)
 
 static void update_closing(struct uring_stream *stream)
 {
-    bool working = stream->receiving.in_flight || stream->sending.in_flight;
-    if (working && !stream->all_cancelled) {
-        stream->all_cancelled = true;
-        uring_start(stream->uring, &stream->close_cancel);
-    }
-    if (working || stream->receive_cancel.in_flight || stream->close_cancel.in_flight ||
-        stream->closed) {
+    cancel_receiving(stream);
+    cancel_sending(stream);
+    if (stream->receiving.in_flight || stream->sending.in_flight ||
+        stream->receive_cancel.in_flight || stream->send_cancel.in_flight || stream->closed) {
         return;
     }
     stream->closed = true;
@@ -294,24 +320,9 @@ static void stream_update(struct uring_stream *stream)
     if (wanted && !stream->receiving.in_flight && stream->kept.size == 0) {
         uring_start(stream->uring, &stream->receiving);
     }
-    if (!wanted && stream->receiving.in_flight && !stream->cancelled &&
-        !stream->receive_cancel.in_flight) {
-        stream->cancelled = true;
-        uring_start(stream->uring, &stream->receive_cancel);
+    if (!wanted) {
+        cancel_receiving(stream);
     }
-}
-
-static void prepare_close_cancel(struct uring_request *request, struct io_uring_sqe *sqe)
-{
-    struct uring_stream *stream = CONTAINER_OF(request, struct uring_stream, close_cancel);
-    io_uring_prep_cancel_fd(sqe, stream->fd, IORING_ASYNC_CANCEL_ALL);
-}
-
-static void on_close_cancel(struct uring_request *request, int result, unsigned flags)
-{
-    (void)result;
-    (void)flags;
-    stream_update(CONTAINER_OF(request, struct uring_stream, close_cancel));
 }
 
 struct io_stream *uring_stream_new(struct uring *uring, int fd, const struct io_address *peer)
@@ -327,8 +338,8 @@ struct io_stream *uring_stream_new(struct uring *uring, int fd, const struct io_
                                                     .target = &stream->receiving,
                                                     .complete = on_receive_cancel};
     stream->sending = (struct uring_request){.prepare = prepare_sending, .complete = on_sending};
-    stream->close_cancel =
-        (struct uring_request){.prepare = prepare_close_cancel, .complete = on_close_cancel};
+    stream->send_cancel = (struct uring_request){
+        .prepare = uring_prepare_cancel, .target = &stream->sending, .complete = on_send_cancel};
     return &stream->base;
 }
 
