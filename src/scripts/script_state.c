@@ -134,6 +134,33 @@ static bool is_allowed(const struct command_row *row, const struct resp_request 
     return false;
 }
 
+/* Checks that the servers can store and deliver a message, or appends an error. */
+static bool check_message(const struct script_state *state, enum channel_kind kind,
+                          struct slice channel, size_t size, const struct resp_writer *writer)
+{
+    const size_t all_max =
+        state->upload_size_max > FRAME_SIZE_MAX ? state->upload_size_max : FRAME_SIZE_MAX;
+    if (size > LOCAL_REPLY_SIZE_MAX) {
+        resp_error(writer, "ERR a message with its channel can have at most %d bytes",
+                   LOCAL_REPLY_SIZE_MAX);
+    } else if (state->messages.size + size > all_max) {
+        resp_error(writer,
+                   "ERR the messages of a script can have at most %zu bytes with the memory that "
+                   "is free: publish less at once",
+                   all_max);
+    } else if (size > PUBLICATION_SIZE_MAX && state->level < LEVEL_MESSAGE_PARTS &&
+               state->subscriptions != NULL &&
+               subscriptions_have_remote(state->subscriptions, kind, channel)) {
+        resp_error(writer,
+                   "ERR a message of more than %d bytes reaches the subscribers of other servers "
+                   "only after `kvapp client upgrade finish`",
+                   PUBLICATION_SIZE_MAX);
+    } else {
+        return true;
+    }
+    return false;
+}
+
 /* Notes a message, and returns how many clients would get it now. */
 static void publish(struct script_state *state, const struct resp_request *request,
                     const struct command_row *row, const struct resp_writer *writer)
@@ -141,6 +168,9 @@ static void publish(struct script_state *state, const struct resp_request *reque
     const enum channel_kind kind = redis_id(row) == REDIS_PUBLISH ? CHANNEL_PLAIN : CHANNEL_SHARD;
     const struct slice channel = request->arguments[1];
     const struct slice message = request->arguments[2];
+    if (!check_message(state, kind, channel, channel.size + message.size, writer)) {
+        return;
+    }
     buf_put_u32(&state->messages, kind);
     buf_put_sized(&state->messages, channel);
     buf_put_sized(&state->messages, message);

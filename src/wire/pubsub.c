@@ -7,6 +7,8 @@
  */
 #include "wire/pubsub.h"
 
+enum { KIND_CONTINUED = 0x100, KIND_CONTINUES = 0x200 }; /* flags in the kind of a Publication */
+
 void subscription_change_encode(const struct subscription_change *change, struct buf *out)
 {
     buf_put_u32(out, change->subscribers);
@@ -68,7 +70,9 @@ void publication_encode(const struct publication *publication, struct buf *out)
 {
     size_t mark = frame_begin(out, FRAME_PUBLICATION);
     buf_put_u64(out, publication->position);
-    buf_put_u32(out, publication->kind);
+    buf_put_u32(out, (uint32_t)publication->kind |
+                         (publication->is_continued ? KIND_CONTINUED : 0u) |
+                         (publication->continues ? KIND_CONTINUES : 0u));
     buf_put_sized(out, publication->channel);
     buf_put_sized(out, publication->message);
     if (publication->index != 0) {
@@ -82,8 +86,11 @@ int publication_decode(struct slice payload, struct publication *ret_publication
 {
     struct reader reader = reader_of(payload);
     struct publication publication = {.position = reader_u64(&reader)};
-    const uint32_t kind = reader_u32(&reader);
+    const uint32_t flagged = reader_u32(&reader);
+    const uint32_t kind = flagged & ~(uint32_t)(KIND_CONTINUED | KIND_CONTINUES);
     publication.kind = (enum channel_kind)kind;
+    publication.is_continued = (flagged & KIND_CONTINUED) != 0;
+    publication.continues = (flagged & KIND_CONTINUES) != 0;
     publication.channel = reader_sized(&reader);
     publication.message = reader_sized(&reader);
     const bool is_logged = reader.left > 0;
@@ -97,6 +104,25 @@ int publication_decode(struct slice payload, struct publication *ret_publication
     }
     *ret_publication = publication;
     return 0;
+}
+
+static struct slice take_front(struct slice *bytes, size_t size_max)
+{
+    struct reader reader = reader_of(*bytes);
+    const struct slice front =
+        reader_bytes(&reader, size_max < bytes->size ? size_max : bytes->size);
+    *bytes = reader_bytes(&reader, reader.left);
+    return front;
+}
+
+struct publication publication_split(struct publication *rest, size_t size)
+{
+    struct publication part = *rest;
+    part.channel = take_front(&rest->channel, size);
+    part.message = take_front(&rest->message, size - part.channel.size);
+    part.is_continued = rest->channel.size + rest->message.size > 0;
+    rest->continues = true;
+    return part;
 }
 
 void pubsub_progress_encode(const struct pubsub_progress *progress, struct buf *out)

@@ -36,6 +36,15 @@ struct publication {
     struct slice message;
     uint64_t index;  /* of the log entry that has this message of a script; 0: none has it */
     uint32_t number; /* of the message in that entry, from 0 */
+    /* A message above PUBLICATION_SIZE_MAX is split into parts, which each have a piece of its
+     * channel and text. Since LEVEL_MESSAGE_PARTS. */
+    bool is_continued; /* The next publication has more of the message. */
+    bool continues;    /* The previous publication has the bytes before these. */
+};
+
+enum {
+    PUBLICATION_SIZE_MAX = FRAME_SIZE_MAX - 32, /* bytes of channel and message in one frame */
+    LEVEL_MESSAGE_PARTS = 8,                    /* a feature level: node/level.h */
 };
 
 /* What the sender has processed of what the receiver sent. */
@@ -53,6 +62,9 @@ void subscriptions_message_encode(const struct subscriptions_message *message, s
 int subscriptions_message_decode(struct slice payload, struct subscriptions_message *ret_message);
 void publication_encode(const struct publication *publication, struct buf *out);
 int publication_decode(struct slice payload, struct publication *ret_publication);
+/* Removes the first `size` bytes of channel and message from `rest`, or all if it has fewer, and
+ * returns them as a part. */
+struct publication publication_split(struct publication *rest, size_t size);
 void pubsub_progress_encode(const struct pubsub_progress *progress, struct buf *out);
 int pubsub_progress_decode(struct slice payload, struct pubsub_progress *ret_progress);
 

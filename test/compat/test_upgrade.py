@@ -460,6 +460,18 @@ def an_upload_and_a_lease_outlast_the_upgrade(env, release):
     cluster.wait_equal()
 
 
+@case(timeout=90)
+def a_message_that_an_old_server_cannot_receive_is_refused(env):
+    cluster = mixed(env, env.binary, old_binary(env, "732657f8"))
+    publish = ("EVAL", "return redis.call('PUBLISH', 'c', string.rep('x', 5e6))", 0)
+    leader, follower, _ = cluster.servers
+    expect_equal(ask(leader, *publish), 0, "receivers without a subscriber")
+    with resp.Connection(follower.client_address) as subscriber:
+        subscriber.ask("SUBSCRIBE", "c")
+        refused = ask(leader, *publish)
+    expect("upgrade finish" in str(refused), "the error names the remedy", refused)
+
+
 # ---- each version with the other ----
 
 def mixed(env, leading, following, **how):

@@ -1,6 +1,7 @@
 """Publish/subscribe: a message reaches the subscribers of every server, in order."""
 
 import os
+import random
 import sys
 import threading
 import time
@@ -238,6 +239,50 @@ def a_script_publishes_when_its_changes_are_committed(env):
         expect_equal(answers[-1], [3, b"m"], "in a transaction")
     for subscriber in subscribers:
         expect_equal(subscriber.messages(2), [b"m", b"then m"], "of the transaction")
+
+
+PUBLISH_KEY = "return redis.call(ARGV[1], redis.call('GET', KEYS[1]), redis.call('GET', KEYS[2]))"
+
+
+@case(timeout=90)
+def a_message_of_a_script_that_exceeds_a_frame_reaches_every_server(env):
+    cluster = connected(env)
+    long_text = random.randbytes(5000000)
+    resp.ask(cluster.servers[0].client_address, "SET", "long", long_text)
+    resp.ask(cluster.servers[0].client_address, "SET", "short", "c")
+    for command, pattern, keys, wanted in (
+            ("PUBLISH", "PSUBSCRIBE", ("short", "long"), [b"c", long_text]),
+            ("PUBLISH", "PSUBSCRIBE", ("long", "short"), [long_text, b"c"]),
+            ("SPUBLISH", "SSUBSCRIBE", ("short", "long"), [b"c", long_text])):
+        subscribers = [Subscriber(server, "*" if command == "PUBLISH" else "c", command=pattern)
+                       for server in cluster.servers]
+        answer = resp.ask(cluster.followers()[0].client_address, "EVAL", PUBLISH_KEY, 2, *keys,
+                          command)
+        expect(not isinstance(answer, resp.Error), command, answer)
+        for subscriber in subscribers:
+            expect(subscriber.receive()[-2:] == wanted, "channel and message of", command, keys)
+            subscriber.close()
+
+
+@case(timeout=60)
+def a_script_that_publishes_more_than_the_memory_allows_gets_an_error(env):
+    server = env.cluster(size=1, arguments=["--memory-max", "200M"]).wait_leader()
+    flood = "local m = string.rep('x', 1e6) for i = 1, 100 do redis.call('PUBLISH', 'c', m) end"
+    answer = resp.ask(server.client_address, "EVAL", flood, 0)
+    expect(b"publish less at once" in answer, "the error", answer)
+
+
+@case(timeout=90)
+def a_transaction_with_many_large_messages_loses_none(env):
+    cluster = connected(env)
+    leader, follower = cluster.wait_leader(), cluster.followers()[0]
+    messages = [b"%c" % letter * 1000000 for letter in b"abcdefghijklmn"]
+    requests = [("RPUSH", "list", message) for message in messages]
+    requests += [("PUBLISH", "c", message) for message in messages]
+    with Subscriber(follower, "c") as subscriber, resp.Connection(leader.client_address) as client:
+        replies = client.pipeline([("MULTI",), *requests, ("EXEC",)])[-1]
+        expect_equal(replies[len(messages):], [1] * len(messages), "the numbers of receivers")
+        expect(subscriber.messages(len(messages)) == messages, "all messages arrive in order")
 
 
 @case(timeout=90)

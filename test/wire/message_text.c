@@ -427,7 +427,9 @@ static void forward_answer_text(const struct forward_response *response, struct 
 static void publication_text(const struct publication *publication, struct buf *out)
 {
     NUMBER(publication, position);
-    NUMBER(publication, kind);
+    text_put_number(out, "kind",
+                    (unsigned)publication->kind | (publication->is_continued ? 0x100u : 0) |
+                        (publication->continues ? 0x200u : 0));
     BYTES(publication, channel);
     BYTES(publication, message);
     if (publication->index != 0) {

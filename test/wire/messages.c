@@ -461,6 +461,9 @@ static void any_pubsub(struct prng *prng, struct buf *arena, struct message *mes
         if (any_bool(prng)) {
             message->publication.index = any_id(prng);
             message->publication.number = (uint32_t)any_u64(prng);
+        } else {
+            message->publication.is_continued = any_bool(prng);
+            message->publication.continues = any_bool(prng);
         }
     } else {
         message->progress = (struct pubsub_progress){any_u64(prng), any_u64(prng), any_u64(prng)};

@@ -242,9 +242,22 @@ static bool may_publish(struct client_connection *connection)
     return !pubsub_is_busy(connection->node);
 }
 
+static const struct redis_wait for_messages = {.is_over = may_publish, .end = redis_mark_ready};
+
+/* The messages of a batch are published when it is answered, which cannot wait. So the batch waits
+ * before it is sent. */
+static bool may_use_batch(struct client_connection *connection)
+{
+    const bool waits = (redis_of(connection)->batch.traits & TRAIT_MESSAGE) != 0 &&
+                       pubsub_is_congested(connection->node);
+    if (waits) {
+        redis_wait(connection, &for_messages, 0);
+    }
+    return !waits;
+}
+
 static enum redis_taken take_publish(struct client_connection *connection)
 {
-    static const struct redis_wait for_messages = {.is_over = may_publish, .end = redis_mark_ready};
     struct redis_connection *redis = redis_of(connection);
     if (pubsub_has_subscriptions(redis) && !pipeline_batch_is_empty(&redis->batch)) {
         return REDIS_NEXT_BATCH; /* The client may get the message, after these replies. */
@@ -309,6 +322,7 @@ const struct redis_feature pubsub_feature = {
     .watches = is_subscribed,
     .before = before,
     .taken = taken,
+    .may_use_batch = may_use_batch,
 };
 
 /* ---- PUBSUB ---- */
@@ -322,6 +336,11 @@ static void put_channels(const struct client_connection *connection, enum channe
                    "ERR unknown subcommand or wrong number of arguments for '%.*s'. Try PUBSUB "
                    "HELP.",
                    (int)request->arguments[1].size, (const char *)request->arguments[1].data);
+        return;
+    }
+    if (request->count == 3 && request->arguments[2].size > PATTERN_SIZE_MAX) {
+        resp_error(writer, "ERR the pattern is larger than %d bytes, which kvapp does not allow",
+                   PATTERN_SIZE_MAX);
         return;
     }
     struct glob *glob = request->count == 3 ? glob_new(request->arguments[2]) : NULL;

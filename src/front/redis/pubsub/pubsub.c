@@ -3,6 +3,7 @@
 #include "base/memory.h"
 #include "front/front.h"
 #include "front/redis/connection.h"
+#include "front/redis/large/large.h"
 #include "node/node.h"
 
 #include <stdlib.h>
@@ -377,6 +378,14 @@ static void note_progress(struct pubsub *pubsub, uint64_t id, uint64_t position)
     }
 }
 
+/* Messages for other servers wait in the queue while too many are on their way. If it is full, they
+ * are published anyway, and a server that lags too far misses them. */
+static bool queue_has_room(const struct kvapp_node *node)
+{
+    const struct pubsub *pubsub = pubsub_of(node);
+    return pubsub->queue.size - pubsub->queue_at <= 2 * large_size_max(node);
+}
+
 static void publish_queued(struct kvapp_node *node)
 {
     struct pubsub *pubsub = pubsub_of(node);
@@ -384,7 +393,7 @@ static void publish_queued(struct kvapp_node *node)
         struct queued_message queued;
         struct publication *publication = &queued.publication;
         memcpy(&queued, pubsub->queue.data + pubsub->queue_at, sizeof queued);
-        if (queued.source == FROM_SCRIPT && pubsub_peers_are_full(node)) {
+        if (queued.source == FROM_SCRIPT && pubsub_peers_are_full(node) && queue_has_room(node)) {
             break; /* A turn after their next progress continues. */
         }
         publication->channel.data = pubsub->queue.data + pubsub->queue_at + sizeof queued;
@@ -411,13 +420,22 @@ uint64_t pubsub_publish(struct kvapp_node *node, enum channel_kind kind, struct 
 {
     const struct publication publication = {.kind = kind, .channel = channel, .message = message};
     publish_queued(node); /* A script before the request may have published something. */
-    return publish_everywhere(node, &publication);
+    if (!pubsub_is_congested(node) || !queue_has_room(node)) {
+        return publish_everywhere(node, &publication);
+    }
+    /* Only a request in a transaction or after a write gets here, since it cannot wait. */
+    pubsub_queue(node, FROM_SCRIPT, 0, &publication);
+    return subscriptions_receivers(&pubsub_of(node)->subscriptions, kind, channel);
+}
+
+bool pubsub_is_congested(struct kvapp_node *node)
+{
+    return pubsub_of(node)->queued_scripts > 0 || pubsub_peers_are_full(node);
 }
 
 bool pubsub_is_busy(struct kvapp_node *node)
 {
-    const struct pubsub *pubsub = pubsub_of(node);
-    return pubsub->work >= WORK_MAX || pubsub->queued_scripts > 0 || pubsub_peers_are_full(node);
+    return pubsub_of(node)->work >= WORK_MAX || pubsub_is_congested(node);
 }
 
 /* ---- the turn ---- */

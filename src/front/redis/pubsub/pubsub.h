@@ -50,6 +50,10 @@ struct pubsub_remote {
     uint64_t receivers; /* scratch space: of the message that is being published */
     bool owes_progress;
     struct pubsub_progress progress;
+    /* The parts of a large message that have arrived so far, and the position of the last one. */
+    struct buf channel;
+    struct buf message;
+    uint64_t part_position;
 };
 
 struct pubsub {
@@ -87,13 +91,14 @@ bool pubsub_has_subscriptions(const struct redis_connection *redis);
 /* Sends bytes to a client that has to read them as it reads the messages of subscriptions. */
 void pubsub_send(struct pubsub_client *client, struct slice bytes);
 
-/* Publishes a message at once, and returns how many clients of all servers get it. */
+/* Publishes a message, or queues it while other servers lag. Returns how many clients of all
+ * servers get it. */
 uint64_t pubsub_publish(struct kvapp_node *node, enum channel_kind kind, struct slice channel,
                         struct slice message);
 
 /* Where a queued message comes from. That decides who gets it. */
 enum message_source {
-    FROM_SCRIPT,  /* that has run here: for the subscribers of all servers */
+    FROM_SCRIPT,  /* or a PUBLISH of this server: for the subscribers of all servers */
     FROM_HERE,    /* for those of this server */
     FROM_LOG,     /* for those of this server that had subscribed before the message's entry */
     FROM_NOWHERE, /* for nobody, since subscribers have the message from the log */
@@ -112,6 +117,9 @@ void pubsub_notify(struct kvapp_node *node, struct slice events);
 
 /* Whether a client should wait until the messages so far are on their way. */
 bool pubsub_is_busy(struct kvapp_node *node);
+
+/* Whether a new message would have to wait behind earlier ones. */
+bool pubsub_is_congested(struct kvapp_node *node);
 
 /* ---- pubsub_peers.c: the other servers ---- */
 

@@ -127,6 +127,20 @@ static uint64_t on_way(const struct pubsub_peer *peer)
     return peer->sent_position - peer->known_position;
 }
 
+static uint64_t cost_of(const struct publication *publication)
+{
+    return PUBLICATION_COST + publication->channel.size + publication->message.size;
+}
+
+static void send_one(struct pubsub_peer *peer, struct publication publication,
+                     struct send_buffer *out)
+{
+    peer->sent_position += cost_of(&publication);
+    publication.position = peer->sent_position;
+    publication_encode(&publication, send_buffer_begin(out));
+    send_buffer_end(out);
+}
+
 bool pubsub_peers_send(struct kvapp_node *node, uint64_t id, struct publication publication)
 {
     struct pubsub_peer *peer = find_peer(pubsub_of(node), id);
@@ -134,10 +148,19 @@ bool pubsub_peers_send(struct kvapp_node *node, uint64_t id, struct publication 
     if (out == NULL || on_way(peer) > ON_WAY_MAX) {
         return false;
     }
-    peer->sent_position += PUBLICATION_COST + publication.channel.size + publication.message.size;
-    publication.position = peer->sent_position;
-    publication_encode(&publication, send_buffer_begin(out));
-    send_buffer_end(out);
+    if (publication.channel.size + publication.message.size <= PUBLICATION_SIZE_MAX) {
+        send_one(peer, publication, out);
+        return true;
+    }
+    if (!level_is_spoken_by(&node->shared, id, LEVEL_MESSAGE_PARTS)) {
+        return false; /* Its client subscribed after the script had run. */
+    }
+    if (peer->is_new) { /* The receiver keeps the parts with the subscriptions of this server. */
+        (void)tell_changes(&pubsub_of(node)->subscriptions, peer, out);
+    }
+    while (publication.channel.size + publication.message.size > 0) {
+        send_one(peer, publication_split(&publication, VALUE_SIZE_MAX), out);
+    }
     return true;
 }
 
@@ -206,6 +229,13 @@ static struct pubsub_remote *find_remote(struct pubsub *pubsub, uint64_t id)
     return NULL;
 }
 
+static void drop_parts(struct pubsub_remote *remote)
+{
+    buf_done(&remote->channel);
+    buf_done(&remote->message);
+    remote->part_position = 0;
+}
+
 static void forget(struct pubsub *pubsub, uint64_t id)
 {
     struct pubsub_remote *remote = find_remote(pubsub, id);
@@ -255,11 +285,46 @@ static int take_subscriptions(struct kvapp_node *node, uint64_t from, struct sli
     return 0;
 }
 
+/* Appends a part to those before it. Returns false if they were lost with a connection. */
+static bool add_part(struct pubsub_remote *remote, const struct publication *part)
+{
+    if (!part->continues) {
+        drop_parts(remote);
+    } else if (remote->part_position == 0 ||
+               remote->part_position + cost_of(part) != part->position ||
+               remote->channel.size + remote->message.size > LOCAL_REPLY_SIZE_MAX) {
+        drop_parts(remote);
+        return false;
+    }
+    buf_append_slice(&remote->channel, part->channel);
+    buf_append_slice(&remote->message, part->message);
+    remote->part_position = part->position;
+    return true;
+}
+
+/* Each part counts as progress, or the sender of a long message would consider this server stalled.
+ */
+static void take_part(struct kvapp_node *node, uint64_t from, const struct publication *part)
+{
+    struct pubsub_remote *remote = find_remote(pubsub_of(node), from);
+    struct publication whole = {.position = part->position, .kind = part->kind};
+    if (remote == NULL || !add_part(remote, part) || part->is_continued) {
+        pubsub_queue(node, FROM_NOWHERE, from, &whole);
+        return;
+    }
+    whole.channel = buf_slice(&remote->channel);
+    whole.message = buf_slice(&remote->message);
+    pubsub_queue(node, FROM_HERE, from, &whole);
+    drop_parts(remote);
+}
+
 static int take_publication(struct kvapp_node *node, uint64_t from, struct slice payload)
 {
     struct publication publication;
     int err = publication_decode(payload, &publication);
-    if (err == 0) {
+    if (err == 0 && (publication.is_continued || publication.continues)) {
+        take_part(node, from, &publication);
+    } else if (err == 0) {
         const bool is_new = script_messages_receive(node, &publication);
         pubsub_queue(node, is_new ? FROM_HERE : FROM_NOWHERE, from, &publication);
     }
@@ -300,6 +365,7 @@ static bool forget_lost(struct pubsub *pubsub)
             return false;
         }
         list_remove(&remote->link);
+        drop_parts(remote);
         free(remote);
     }
     return true;
