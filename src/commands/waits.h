@@ -22,12 +22,10 @@ void wait_fix_stream_ids(struct store *store, struct slice command, struct buf *
 
 /* In the following functions, `now_ms` is the cluster time. */
 
-/* Whether this XREADGROUP would now return something: entries or an error. Returns a hash of its
- * group, since one consumer gets all new entries of a group. */
-bool wait_can_read_group(struct store *store, struct slice command, uint64_t now_ms,
-                         uint64_t *ret_group);
+/* Whether this XREADGROUP would now return something: entries or an error. */
+bool wait_can_read_group(struct store *store, struct slice command, uint64_t now_ms);
 
-/* What a waiting XREADGROUP finds at one of its streams. */
+/* What a waiting XREAD or XREADGROUP finds at one of its streams. */
 enum group_state {
     GROUP_HAS_NOTHING,
     GROUP_HAS_ENTRIES,
@@ -35,11 +33,25 @@ enum group_state {
     GROUP_LOST,        /* The stream has no such group any more. */
 };
 
-enum group_state wait_group_state(struct store *store, struct slice command, struct slice key,
-                                  uint64_t now_ms);
+/* Returns the place of the first stream at which a waiting XREAD or XREADGROUP finds something, or
+ * the number of its streams. An XREAD only finds entries. */
+size_t wait_find_stream(struct store *store, struct slice command, uint64_t now_ms,
+                        enum group_state *ret_state);
 
-/* With CLAIM, an XREADGROUP may find something without any write. Returns in how many milliseconds
- * it should look again; 0: it has no CLAIM. */
-uint64_t wait_claim_pause_ms(struct store *store, struct slice command, uint64_t now_ms);
+/* The arguments that decide what a waiting XREADGROUP finds at a stream. */
+struct group_reader {
+    uint8_t database;
+    struct slice group; /* borrowed from the command */
+    bool claims;
+    uint64_t min_idle_ms;
+};
+
+/* Needs no store, so it also works while a long command has paused. */
+struct group_reader wait_group_reader(struct slice command);
+
+/* With CLAIM, the reader may find something without any write. Then *ret_pause_ms says when to look
+ * again; otherwise it is 0. */
+enum group_state wait_group_state(struct store *store, const struct group_reader *reader,
+                                  struct slice key, uint64_t now_ms, uint64_t *ret_pause_ms);
 
 #endif

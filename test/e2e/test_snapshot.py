@@ -222,6 +222,9 @@ def clients_of_a_follower_far_behind_can_wait_for_streams(env):
                                                                 "clients"), 10, "it waits")
             resp.ask(leader, "XADD", key, "2-1", "f", "v")
             expect_equal(connection.receive(), [[key, [[b"2-1", [b"f", b"v"]]]]], key)
+        # Asking the leader for the ends of so many streams would take more than a frame.
+        answer = connection.ask("XREAD", "BLOCK", 200, "STREAMS", *["s"] * 90000, *["$"] * 90000)
+        expect(isinstance(answer, resp.Error), "it has to wait for its own state", answer)
     expect("keys loaded from the snapshot" not in follower.log(), "it is still far behind")
 
 

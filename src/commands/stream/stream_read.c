@@ -8,7 +8,6 @@
 #include "commands/stream/stream_commands.h"
 
 #include "base/assert.h"
-#include "base/hash.h"
 #include "base/limits.h"
 #include "commands/call.h"
 #include "commands/executor/fork_notes.h"
@@ -508,10 +507,10 @@ void wait_fix_stream_ids(struct store *store, struct slice command, struct buf *
     buf_done(&arguments);
 }
 
-/* Selects the database of a logged XREADGROUP and reads its arguments. Returns false if they are
+/* Selects the database of an XREAD or XREADGROUP and reads its arguments. Returns false if they are
  * wrong. */
-static bool open_group_request(struct store *store, struct slice command, uint64_t now_ms,
-                               struct request *ret_request)
+static bool open_request(struct store *store, struct slice command, uint64_t now_ms,
+                         struct request *ret_request)
 {
     struct command call;
     CHECK(command_decode(command, &call) == 0);
@@ -520,20 +519,18 @@ static bool open_group_request(struct store *store, struct slice command, uint64
     store->is_newer = call.number != call_row(call.number)->number;
     buf_clear(&store->page);
     struct reader reader = reader_of(call.arguments);
-    const bool is_valid = parse_request(store, &reader, true, ret_request);
+    const bool is_group = operation_is_write(call.operation);
+    const bool is_valid = parse_request(store, &reader, is_group, ret_request);
     ret_request->now_ms = now_ms;
     return is_valid;
 }
 
-bool wait_can_read_group(struct store *store, struct slice command, uint64_t now_ms,
-                         uint64_t *ret_group)
+bool wait_can_read_group(struct store *store, struct slice command, uint64_t now_ms)
 {
     struct request request;
-    *ret_group = 0;
-    if (!open_group_request(store, command, now_ms, &request)) {
+    if (!open_request(store, command, now_ms, &request)) {
         return true;
     }
-    *ret_group = hash_bytes(request.group.data, request.group.size);
     bool is_ready = false;
     for (size_t i = 0; i < request.streams && !is_ready; i++) {
         struct wanted wanted = {0};
@@ -542,44 +539,56 @@ bool wait_can_read_group(struct store *store, struct slice command, uint64_t now
     return is_ready;
 }
 
-enum group_state wait_group_state(struct store *store, struct slice command, struct slice key,
-                                  uint64_t now_ms)
+/* Opens the stream for a waiting client, which reads after `id`. */
+static enum group_state find_state(struct store *store, const struct request *request,
+                                   struct slice id, struct wanted *wanted)
 {
-    struct request request;
-    if (!open_group_request(store, command, now_ms, &request)) {
-        return GROUP_HAS_NOTHING; /* It was refused when it came. */
+    buf_clear(&store->page);
+    if (!read_stream(store, wanted->key, &wanted->stream) || !wanted->stream.exists) {
+        return request->is_group ? GROUP_LOST_STREAM : GROUP_HAS_NOTHING;
     }
-    struct item room;
-    const struct item *item = map_find(&store->map, key, &room);
-    if (item == NULL || (item->type & ITEM_TYPE) != TYPE_STREAM) {
-        return GROUP_LOST_STREAM;
+    if (request->is_group && !group_find(&wanted->stream, request->group, &wanted->group)) {
+        return GROUP_LOST;
     }
-    for (size_t i = 0; i < request.streams; i++) {
-        struct reader keys = request.keys;
-        struct wanted wanted = {0};
-        if (!slice_equal(reader_sized(&keys), key)) {
-            (void)reader_sized(&request.keys);
-            (void)reader_sized(&request.ids);
-        } else if (!next_wanted(store, &request, &wanted)) {
-            return GROUP_LOST;
-        } else if (has_entries(&request, &wanted)) {
-            return GROUP_HAS_ENTRIES;
-        }
-    }
-    return GROUP_HAS_NOTHING;
+    return parse_after(store, id, request->is_group, wanted) && has_entries(request, wanted)
+               ? GROUP_HAS_ENTRIES
+               : GROUP_HAS_NOTHING;
 }
 
-uint64_t wait_claim_pause_ms(struct store *store, struct slice command, uint64_t now_ms)
+size_t wait_find_stream(struct store *store, struct slice command, uint64_t now_ms,
+                        enum group_state *ret_state)
 {
-    struct request request;
-    struct wanted wanted = {0};
-    if (!open_group_request(store, command, now_ms, &request) || !request.claims) {
-        return 0;
+    struct request request = {0};
+    const bool is_valid = open_request(store, command, now_ms, &request);
+    *ret_state = GROUP_HAS_NOTHING;
+    for (size_t place = 0; is_valid && place < request.streams; place++) {
+        struct wanted wanted = {.key = reader_sized(&request.keys)};
+        *ret_state = find_state(store, &request, reader_sized(&request.ids), &wanted);
+        if (*ret_state != GROUP_HAS_NOTHING) {
+            return place;
+        }
     }
-    uint64_t pause_ms = request.min_idle_ms;
-    for (size_t i = 0; i < request.streams && next_wanted(store, &request, &wanted); i++) {
-        const uint64_t ms = ms_until_claim(&request, &wanted);
-        pause_ms = ms < pause_ms ? ms : pause_ms;
+    return request.streams;
+}
+
+enum group_state wait_group_state(struct store *store, const struct group_reader *reader,
+                                  struct slice key, uint64_t now_ms, uint64_t *ret_pause_ms)
+{
+    const struct request request = {
+        .is_group = true,
+        .group = reader->group,
+        .claims = reader->claims,
+        .min_idle_ms = reader->min_idle_ms,
+        .now_ms = now_ms,
+    };
+    struct wanted wanted = {.key = key};
+    map_select(&store->map, reader->database);
+    const enum group_state state = find_state(store, &request, slice_of_string(">"), &wanted);
+    *ret_pause_ms = 0;
+    if (reader->claims && (state == GROUP_HAS_NOTHING || state == GROUP_HAS_ENTRIES)) {
+        const uint64_t until_ms = ms_until_claim(&request, &wanted);
+        const uint64_t pause_ms = until_ms < reader->min_idle_ms ? until_ms : reader->min_idle_ms;
+        *ret_pause_ms = pause_ms < CLAIM_PAUSE_MS ? CLAIM_PAUSE_MS : pause_ms;
     }
-    return pause_ms < CLAIM_PAUSE_MS ? CLAIM_PAUSE_MS : pause_ms;
+    return state;
 }

@@ -48,6 +48,8 @@ extern const char wait_lost_group_text[];
 /* ---- waits.c ---- */
 
 struct own_wait *own_wait_find(const struct waits *waits, uint64_t id);
+/* Sets `found_nothing`, and counts the waits that have it. */
+void own_wait_set_blocked(struct waits *waits, struct own_wait *wait, bool is_blocked);
 /* Moves the wait to one of the lists for its `link`. */
 void own_wait_move(struct list *list, struct own_wait *wait);
 

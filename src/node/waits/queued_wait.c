@@ -4,27 +4,27 @@
 #include "base/memory.h"
 #include "base/mutation.h"
 #include "commands/call.h"
-#include "commands/waits.h"
 #include "tree/item.h"
 
 #include <stdlib.h>
 
 /* ---- keys ---- */
 
-static uint64_t hash_of(uint8_t database, struct slice key)
+static uint64_t hash_of(uint8_t database, struct slice key, uint64_t reader_hash)
 {
-    return hash_bytes_seeded(key.data, key.size, database);
+    return hash_bytes_seeded(key.data, key.size, database + reader_hash);
 }
 
 /* Clients that wait for a list and clients that wait for a sorted set have entries of their own,
  * even if the key is the same. */
-struct waited_key *waited_key_find(const struct wait_queue *queue, uint8_t database, unsigned type,
-                                   struct slice key)
+static struct waited_key *find_key(const struct wait_queue *queue, uint8_t database, unsigned type,
+                                   struct slice key, uint64_t reader_hash)
 {
-    struct hash_node *at = hash_table_find(&queue->keys, hash_of(database, key));
+    struct hash_node *at = hash_table_find(&queue->keys, hash_of(database, key, reader_hash));
     for (; at != NULL; at = hash_node_next(at)) {
         struct waited_key *found = CONTAINER_OF(at, struct waited_key, node);
         if (found->database == database && found->type == type &&
+            found->reader_hash == reader_hash &&
             slice_equal(slice_of(found->bytes, found->size), key)) {
             return found;
         }
@@ -32,30 +32,70 @@ struct waited_key *waited_key_find(const struct wait_queue *queue, uint8_t datab
     return NULL;
 }
 
-static struct waited_key *add_key(struct wait_queue *queue, uint8_t database, unsigned type,
-                                  struct slice bytes)
+struct waited_key *waited_key_find(const struct wait_queue *queue, uint8_t database, unsigned type,
+                                   struct slice key)
 {
-    struct waited_key *key = waited_key_find(queue, database, type, bytes);
+    return find_key(queue, database, type, key, 0);
+}
+
+static struct waited_key *add_key(struct wait_queue *queue, uint8_t database, unsigned type,
+                                  struct slice bytes, uint64_t reader_hash)
+{
+    struct waited_key *key = find_key(queue, database, type, bytes, reader_hash);
     if (key != NULL) {
         return key;
     }
     key = memory_new(1, sizeof *key + bytes.size);
+    list_init(&key->children);
+    list_init(&key->sibling);
     list_init(&key->waits);
     key->last = &key->waits;
     list_init(&key->ready);
+    key->reader_hash = reader_hash;
     key->database = database;
     key->type = (uint8_t)type;
     key->size = (uint16_t)bytes.size;
     memcpy(key->bytes, bytes.data, bytes.size);
-    hash_table_insert(&queue->keys, &key->node, hash_of(database, bytes));
+    hash_table_insert(&queue->keys, &key->node, hash_of(database, bytes, reader_hash));
     return key;
+}
+
+/* Never 0. Servers of earlier versions are served in another way, so their waits are kept apart. */
+static uint64_t reader_hash_of(const struct queued_wait *wait)
+{
+    const struct group_reader *reader = &wait->reader;
+    const uint64_t seed =
+        reader->min_idle_ms << 2 | (uint64_t)reader->claims << 1 | wait->takes_offers;
+    return hash_bytes_seeded(reader->group.data, reader->group.size, seed) | 1;
+}
+
+static struct waited_key *add_child(struct wait_queue *queue, struct waited_key *stream,
+                                    uint64_t reader_hash)
+{
+    struct waited_key *child = add_key(queue, stream->database, TYPE_STREAM,
+                                       slice_of(stream->bytes, stream->size), reader_hash);
+    if (child->parent == NULL) {
+        child->parent = stream;
+        list_push(&stream->children, &child->sibling);
+    }
+    return child;
+}
+
+static void free_key(struct wait_queue *queue, struct waited_key *key)
+{
+    hash_table_remove(&queue->keys, &key->node);
+    list_remove(&key->sibling);
+    list_remove(&key->ready);
+    free(key);
 }
 
 static void remove_key(struct wait_queue *queue, struct waited_key *key)
 {
-    hash_table_remove(&queue->keys, &key->node);
-    list_remove(&key->ready);
-    free(key);
+    struct waited_key *parent = key->parent;
+    free_key(queue, key);
+    if (parent != NULL && list_empty(&parent->children)) {
+        free_key(queue, parent);
+    }
 }
 
 void waited_key_mark(struct wait_queue *queue, struct waited_key *key, uint64_t cause)
@@ -209,17 +249,19 @@ struct queued_wait *queued_wait_new(struct wait_queue *queue, uint64_t from,
     wait->cause = NO_CAUSE;
     list_init(&wait->serving);
     buf_append_slice(&wait->command, message->command);
-    /* While a long command is being executed, the group cannot be read. Then the wait may also have
-     * to wait for consumers of other groups. */
-    if (row->waits_for == TYPE_STREAM && !kv_is_suspended(queue->machine->kv)) {
-        (void)wait_can_read_group(kv_store(queue->machine->kv), message->command, 0, &wait->group);
+    if (row->waits_for == TYPE_STREAM) {
+        wait->reader = wait_group_reader(buf_slice(&wait->command));
     }
+    const uint64_t reader_hash = reader_hash_of(wait);
     command_keys_begin(&keys, &command);
     while (wait->key_count < count && command_keys_next(&keys, &key)) {
         struct key_link *link = &wait->keys[wait->key_count++];
         list_init(&link->link);
         link->wait = wait;
-        link->key = add_key(queue, keys.database, row->waits_for, key);
+        link->key = add_key(queue, keys.database, row->waits_for, key, 0);
+        if (row->waits_for == TYPE_STREAM) {
+            link->key = add_child(queue, link->key, reader_hash);
+        }
         link_key(link);
         waited_key_mark(queue, link->key, NO_CAUSE);
     }

@@ -4,16 +4,24 @@
 #ifndef NODE_WAITS_QUEUED_WAIT_H
 #define NODE_WAITS_QUEUED_WAIT_H
 
+#include "commands/waits.h"
 #include "node/node.h"
 
 #define NO_CAUSE UINT64_MAX /* No reply is held for the wait (held_replies.h). */
 
-/* A key for which clients wait. */
+/*
+ * A key for which clients wait. A stream has no waits itself, but a child for each kind of reader
+ * (struct group_reader). All waits of a child find the same, so serving it takes constant time.
+ */
 struct waited_key {
     struct hash_node node;
-    struct list waits; /* struct key_link */
-    struct list *last; /* the newest link in `waits`, or the list itself */
-    struct list ready; /* in wait_queue.ready */
+    struct waited_key *parent; /* of a child; else NULL */
+    struct list children;      /* of a stream: waited_key.sibling */
+    struct list sibling;
+    uint64_t reader_hash; /* of a child; else 0 */
+    struct list waits;    /* struct key_link */
+    struct list *last;    /* the newest link in `waits`, or the list itself */
+    struct list ready;    /* in wait_queue.ready */
     uint64_t cause; /* while the key is in wait_queue.ready: the first entry that may have given it
                        elements */
     size_t parked;  /* waits whose commands are parked */
@@ -36,8 +44,7 @@ struct queued_wait {
     uint64_t from; /* the server whose client waits */
     uint64_t since_ms;
     struct buf command;
-    uint64_t group;                /* XREADGROUP: a hash of its group */
-    uint64_t claim_ms;             /* with CLAIM: when an entry may be idle enough; else 0 */
+    struct group_reader reader;    /* of an XREADGROUP */
     struct list serving;           /* in wait_queue.offered or wait_queue.logged */
     uint64_t cause;                /* the entry for which it is being served, or NO_CAUSE */
     uint64_t late_ms;              /* when the offer will be late */

@@ -1,6 +1,7 @@
 #include "node/waits/stream_ends.h"
 
 #include "base/assert.h"
+#include "base/limits.h"
 #include "commands/call.h"
 #include "commands/reply_value.h"
 
@@ -66,6 +67,13 @@ bool stream_ends_ask(struct slice xread, struct buf *ret_read)
     }
     buf_done(&commands);
     return has_end;
+}
+
+bool stream_ends_fit_request(struct slice read)
+{
+    struct command command;
+    return read.size <= COMMAND_SIZE_MAX && command_decode(read, &command) == 0 &&
+           command_check(&command) == 0;
 }
 
 /* Returns the id in the next reply to an XREVRANGE, or `otherwise` if that is an error. */

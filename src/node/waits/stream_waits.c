@@ -23,9 +23,15 @@ enum stream_wait_state {
     STREAM_LAST_READ, /* The client's time is up. */
 };
 
-/* A wait in the table of keys. */
+/* The waits for all streams whose keys have one hash. */
+struct waited_stream {
+    struct hash_node node; /* in stream_waits.keys */
+    struct list links;
+};
+
 struct stream_link {
-    struct hash_node node;
+    struct list link; /* in waited_stream.links */
+    struct waited_stream *stream;
     struct stream_wait *wait;
 };
 
@@ -41,7 +47,7 @@ struct stream_wait {
     struct buf command;
     bool found_nothing;  /* A read has found nothing, so the client is blocked. */
     bool is_forwarded;   /* The last read went to the leader. */
-    bool must_read_here; /* The reply is too large for the leader to send it. */
+    bool must_read_here; /* The request or its reply is too large to be forwarded. */
     bool is_ended;       /* The client is gone, or gets `error`. */
     struct buf error;    /* a text */
     size_t key_count;    /* 0 unless it waits for this server's state */
@@ -68,7 +74,12 @@ static void mark_ready(struct stream_waits *waits, struct stream_wait *wait)
 static void forget_keys(struct stream_waits *waits, struct stream_wait *wait)
 {
     for (size_t i = 0; i < wait->key_count; i++) {
-        hash_table_remove(&waits->keys, &wait->keys[i].node);
+        struct waited_stream *stream = wait->keys[i].stream;
+        list_remove(&wait->keys[i].link);
+        if (list_empty(&stream->links)) {
+            hash_table_remove(&waits->keys, &stream->node);
+            free(stream);
+        }
     }
     free(wait->keys);
     wait->keys = NULL;
@@ -79,6 +90,7 @@ static void finish(struct stream_waits *waits, struct stream_wait *wait,
                    const struct result *result)
 {
     const struct request request = wait->request;
+    waits->blocked_count -= wait->found_nothing;
     hash_table_remove(&waits->waits, &wait->node);
     forget_keys(waits, wait);
     heap_remove(&waits->deadlines, &wait->deadline);
@@ -112,6 +124,24 @@ static uint64_t hash_of(uint8_t database, struct slice key)
     return hash_bytes_seeded(key.data, key.size, database);
 }
 
+static struct waited_stream *find_stream(const struct stream_waits *waits, uint64_t hash)
+{
+    struct hash_node *node = hash_table_find(&waits->keys, hash);
+    return node == NULL ? NULL : CONTAINER_OF(node, struct waited_stream, node);
+}
+
+static void link_stream(struct stream_waits *waits, struct stream_link *link, uint64_t hash)
+{
+    link->stream = find_stream(waits, hash);
+    if (link->stream == NULL) {
+        link->stream = memory_new(1, sizeof *link->stream);
+        list_init(&link->stream->links);
+        hash_table_insert(&waits->keys, &link->stream->node, hash);
+    }
+    list_init(&link->link);
+    list_push(&link->stream->links, &link->link);
+}
+
 /* Begins to wait for the streams of the command. */
 static void begin(struct stream_waits *waits, struct stream_wait *wait)
 {
@@ -131,7 +161,7 @@ static void begin(struct stream_waits *waits, struct stream_wait *wait)
     for (command_keys_begin(&keys, &command); command_keys_next(&keys, &key);) {
         struct stream_link *link = &wait->keys[wait->key_count++];
         link->wait = wait;
-        hash_table_insert(&waits->keys, &link->node, hash_of(keys.database, key));
+        link_stream(waits, link, hash_of(keys.database, key));
     }
     request_note(&wait->request, STEP_FOUND_NOTHING, waits->shared->config->id);
     wait->state = STREAM_WAITS;
@@ -186,6 +216,7 @@ static void read_all(struct stream_waits *waits, struct stream_wait *wait,
                      enum stream_wait_state state)
 {
     wait->state = state;
+    wait->must_read_here |= wait->command.size > COMMAND_SIZE_MAX; /* Ids have replaced "$". */
     send_read(waits, wait, buf_slice(&wait->command));
 }
 
@@ -193,7 +224,10 @@ static void read_first(struct stream_waits *waits, struct stream_wait *wait)
 {
     struct buf ends = {0};
     set_deadline(waits, wait, wait->until_ms == 0 ? 0 : wait->until_ms + LEADER_TIME_MS);
-    if (needs_leader(waits, wait) && stream_ends_ask(buf_slice(&wait->command), &ends)) {
+    const bool asks =
+        needs_leader(waits, wait) && stream_ends_ask(buf_slice(&wait->command), &ends);
+    wait->must_read_here |= asks && !stream_ends_fit_request(buf_slice(&ends));
+    if (asks && !wait->must_read_here) {
         wait->state = STREAM_ENDS;
         send_read(waits, wait, buf_slice(&ends));
     } else {
@@ -248,6 +282,7 @@ static void on_read(struct caller *caller, const struct request *request,
         const struct result nothing = waits_nothing(waits->machine->kv);
         finish(waits, wait, &nothing);
     } else {
+        waits->blocked_count += !wait->found_nothing;
         wait->found_nothing = true;
         (wait->is_forwarded ? pause_wait : begin)(waits, wait);
     }
@@ -328,13 +363,15 @@ static void take_written(struct stream_waits *waits)
     while (reader.left > 0) {
         const uint8_t database = reader_u8(&reader);
         const struct slice key = reader_sized(&reader);
-        const uint64_t hash = hash_of(database, key);
+        const struct waited_stream *stream = find_stream(waits, hash_of(database, key));
         if (key.size == 0) {
             mark_all_ready(waits);
         }
-        for (struct hash_node *at = hash_table_find(&waits->keys, hash); at != NULL;
-             at = hash_node_next(at)) {
-            const struct stream_link *link = CONTAINER_OF(at, struct stream_link, node);
+        if (stream == NULL) {
+            continue;
+        }
+        for (struct list *at = stream->links.next; at != &stream->links; at = at->next) {
+            const struct stream_link *link = CONTAINER_OF(at, struct stream_link, link);
             if (list_empty(&link->wait->ready)) {
                 link->wait->written = (size_t)(link - link->wait->keys);
             }
@@ -387,9 +424,14 @@ static void read_again(struct stream_waits *waits, struct stream_wait *wait)
         fail(waits, wait, KV_ERR_CONNECTION);
     } else if (wait->state == STREAM_WAITS) {
         wait->written = wait->key_count;
-        bool is_done = first < wait->key_count && read_key(waits, wait, first);
-        for (size_t i = 0; !is_done && i < wait->key_count; i++) {
-            is_done = read_key(waits, wait, i);
+        if (first < wait->key_count && read_key(waits, wait, first)) {
+            return;
+        }
+        enum group_state state;
+        const size_t place =
+            wait_find_stream(kv_store(waits->machine->kv), buf_slice(&wait->command), 0, &state);
+        if (state == GROUP_HAS_ENTRIES) {
+            (void)read_key(waits, wait, place);
         }
     }
 }

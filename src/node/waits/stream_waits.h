@@ -26,7 +26,8 @@ struct stream_waits {
     struct state_machine *machine;
     struct caller caller;    /* of the linearizable reads */
     struct hash_table waits; /* struct stream_wait by id */
-    struct hash_table keys;  /* struct stream_link by database and key */
+    size_t blocked_count;    /* waits that have found nothing */
+    struct hash_table keys;  /* struct waited_stream by database and key */
     struct heap deadlines;   /* struct stream_wait: when it goes on, even without an entry */
     struct list all;         /* struct stream_wait */
     struct list ready;       /* the same: to be read again, or to be ended */

@@ -137,7 +137,7 @@ void own_wait_check_at_end(struct waits *waits, struct own_wait *wait)
     if (reads_need_leader(waits->caller.node)) {
         /* This server would not have the present state in time. */
         own_wait_forget(waits, wait);
-        wait->found_nothing = false; /* Any of the keys may have an element by now. */
+        own_wait_set_blocked(waits, wait, false); /* Any of the keys may have an element by now. */
         wait->applied_index = 0;
         send_final(waits, wait);
     } else {
@@ -155,7 +155,7 @@ static void queue(struct waits *waits, struct own_wait *wait, uint64_t index)
     } else {
         request_note(&wait->request, STEP_FOUND_NOTHING, waits->core->leader);
         wait->state = WAIT_QUEUED;
-        wait->found_nothing = true;
+        own_wait_set_blocked(waits, wait, true);
         wait->applied_index = index;
         if (!wait->is_queued) {
             own_wait_move(&waits->untold, wait);
@@ -175,16 +175,16 @@ static uint32_t find_key(struct waits *waits, const struct own_wait *wait, uint3
     bool is_other;
     CHECK(command_decode(buf_slice(&wait->command), &command) == 0);
     const unsigned type = call_row(command.number)->waits_for;
+    if (type == TYPE_STREAM) {
+        return (uint32_t)wait_find_stream(kv_store(waits->machine->kv), buf_slice(&wait->command),
+                                          cluster_clock_now_ms(&waits->caller.node->clock),
+                                          ret_state);
+    }
     for (command_keys_begin(&keys, &command); place < count; place++) {
         CHECK(command_keys_next(&keys, &key));
-        if (type == TYPE_STREAM) {
-            *ret_state = wait_group_state(kv_store(waits->machine->kv), buf_slice(&wait->command),
-                                          key, cluster_clock_now_ms(&waits->caller.node->clock));
-        } else if (wait_element_count(kv_store(waits->machine->kv), keys.database, key, type,
-                                      &is_other) > 0) {
+        if (wait_element_count(kv_store(waits->machine->kv), keys.database, key, type, &is_other) >
+            0) {
             *ret_state = GROUP_HAS_ENTRIES;
-        }
-        if (*ret_state != GROUP_HAS_NOTHING) {
             break;
         }
     }
@@ -204,7 +204,7 @@ static void decide(struct waits *waits, struct own_wait *wait)
     } else if (wait->meets_wrong_type && !wait->has_wrong_source) {
         own_wait_finish_with_error(waits, wait, buf_slice(&wait->error));
     } else if (has_element && wait->is_timed_out) {
-        wait->found_nothing = true;
+        own_wait_set_blocked(waits, wait, true);
         wait->key = place;
         send_final(waits, wait);
     } else if (wait->is_timed_out) {

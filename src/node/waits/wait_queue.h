@@ -39,7 +39,7 @@ struct wait_queue {
     struct list offered;  /* struct queued_wait: offers without an answer, the oldest first */
     struct list logged;   /* the same: its command is on the way to the log, or in it */
     struct buf unsent;    /* struct unsent_end: for servers that cannot get messages now */
-    uint64_t claim_ms;    /* the first claim_ms of all waits; 0: none has one */
+    uint64_t claim_ms;    /* when waits with CLAIM may find an idle entry; 0: there are none */
     uint64_t term;        /* in which this server leads; 0: the queue is closed */
     bool is_local;        /* This server does not lead. The queue has only its own waits, because
                              the leader has an earlier version and cannot offer anything. */

@@ -145,13 +145,11 @@ static uint64_t cluster_ms(const struct wait_queue *queue)
 }
 
 /* Notes when a client of XREADGROUP with CLAIM may find an entry that has become idle. */
-static void plan_claim(struct wait_queue *queue, struct queued_wait *wait)
+static void plan_claim(struct wait_queue *queue, uint64_t pause_ms)
 {
-    const uint64_t pause_ms = wait_claim_pause_ms(kv_store(queue->machine->kv),
-                                                  buf_slice(&wait->command), cluster_ms(queue));
-    wait->claim_ms = pause_ms == 0 ? 0 : shared_now_ms(queue->shared) + pause_ms;
-    if (wait->claim_ms != 0 && (queue->claim_ms == 0 || wait->claim_ms < queue->claim_ms)) {
-        queue->claim_ms = wait->claim_ms;
+    const uint64_t claim_ms = shared_now_ms(queue->shared) + pause_ms;
+    if (queue->claim_ms == 0 || claim_ms < queue->claim_ms) {
+        queue->claim_ms = claim_ms;
     }
 }
 
@@ -163,58 +161,57 @@ static void mark_claims(struct wait_queue *queue)
     queue->claim_ms = 0;
     for (struct list *at = queue->order.next; at != &queue->order; at = at->next) {
         struct queued_wait *wait = CONTAINER_OF(at, struct queued_wait, order);
-        if (wait->claim_ms != 0) {
+        if (wait->reader.claims) {
             queued_wait_mark(queue, wait, NO_CAUSE); /* Serving it plans its next claim. */
         }
     }
 }
 
-/* Serves a client of XREADGROUP if its group has new entries. If the client's server takes offers,
- * also reports that the stream or the group is gone. `is_busy`: another consumer is about to take
- * the group's new entries. */
-static void serve_reader(struct wait_queue *queue, const struct key_link *link, bool is_busy)
+/* Serves the first of these waits from servers of earlier versions that would get a reply. */
+static void serve_older_readers(struct wait_queue *queue, struct waited_key *key)
 {
-    struct waited_key *key = link->key;
-    struct queued_wait *wait = link->wait;
-    uint64_t group;
-    plan_claim(queue, wait);
-    if (!wait->takes_offers) {
-        if (!is_busy && wait_can_read_group(kv_store(queue->machine->kv), buf_slice(&wait->command),
-                                            cluster_ms(queue), &group)) {
+    for (struct list *at = key->waits.next; at != &key->waits; at = at->next) {
+        struct queued_wait *wait = CONTAINER_OF(at, struct key_link, link)->wait;
+        if (!wait->is_served && wait_can_read_group(kv_store(queue->machine->kv),
+                                                    buf_slice(&wait->command), cluster_ms(queue))) {
             serve(queue, wait, key);
         }
-        return;
-    }
-    switch (wait_group_state(kv_store(queue->machine->kv), buf_slice(&wait->command),
-                             slice_of(key->bytes, key->size), cluster_ms(queue))) {
-    case GROUP_HAS_ENTRIES:
-        if (!is_busy) {
-            offer(queue, link, OFFER_ELEMENT);
+        if (is_taking(wait, key)) {
+            return;
         }
-        break;
-    case GROUP_LOST_STREAM:
-        offer(queue, link, OFFER_LOST_STREAM);
-        break;
-    case GROUP_LOST:
-        offer(queue, link, OFFER_LOST_GROUP);
-        break;
-    default:
-        break;
     }
 }
 
-/* One consumer gets all new entries of a group. So of each group one wait is served at a time; two
- * groups may rarely share a bit, and then wait for each other. */
+/* One consumer gets all new entries of a group, so one wait is served at a time. All of them learn
+ * that the stream or the group is gone. `key` is the child of a stream. */
 static void serve_stream(struct wait_queue *queue, struct waited_key *key)
 {
-    uint64_t busy = 0;
-    for (struct list *at = key->waits.next; at != &key->waits; at = at->next) {
+    static const enum wait_offer_reason reasons[] = {
+        [GROUP_HAS_ENTRIES] = OFFER_ELEMENT,
+        [GROUP_LOST_STREAM] = OFFER_LOST_STREAM,
+        [GROUP_LOST] = OFFER_LOST_GROUP,
+    };
+    const struct queued_wait *first = CONTAINER_OF(key->waits.next, struct key_link, link)->wait;
+    if (!first->takes_offers) {
+        serve_older_readers(queue, key);
+        return;
+    }
+    uint64_t pause_ms;
+    const enum group_state state =
+        wait_group_state(kv_store(queue->machine->kv), &first->reader,
+                         slice_of(key->bytes, key->size), cluster_ms(queue), &pause_ms);
+    if (pause_ms != 0) {
+        plan_claim(queue, pause_ms);
+    }
+    for (struct list *at = key->waits.next; state != GROUP_HAS_NOTHING && at != &key->waits;
+         at = at->next) {
         const struct key_link *link = CONTAINER_OF(at, struct key_link, link);
-        const uint64_t bit = UINT64_C(1) << link->wait->group % 64;
         if (!link->wait->is_served) {
-            serve_reader(queue, link, (busy & bit) != 0);
+            offer(queue, link, reasons[state]);
         }
-        busy |= is_taking(link->wait, key) ? bit : 0;
+        if (state == GROUP_HAS_ENTRIES && is_taking(link->wait, key)) {
+            return;
+        }
     }
 }
 
@@ -269,9 +266,8 @@ static bool finds_something(struct wait_queue *queue, const struct command *comm
     const struct command_row *row = call_row(command->number);
     struct command_keys keys;
     struct slice key;
-    uint64_t group;
     if (row->waits_for == TYPE_STREAM) {
-        return wait_can_read_group(kv_store(queue->machine->kv), bytes, cluster_ms(queue), &group);
+        return wait_can_read_group(kv_store(queue->machine->kv), bytes, cluster_ms(queue));
     }
     size_t left = command_waited_keys(command);
     for (command_keys_begin(&keys, command); left > 0 && command_keys_next(&keys, &key); left--) {
@@ -358,21 +354,30 @@ bool wait_queue_answers(struct wait_queue *queue, const struct request *request,
 
 /* ---- entries ---- */
 
+static bool is_stream_lost(struct wait_queue *queue, const struct waited_key *key)
+{
+    return !wait_has_type(kv_store(queue->machine->kv), key->database,
+                          slice_of(key->bytes, key->size), TYPE_STREAM);
+}
+
 /* The next entry may create the stream again, so its consumers must learn now that it was deleted.
  */
-static void check_stream(struct wait_queue *queue, const struct key_link *link)
+static void tell_lost(struct wait_queue *queue, const struct key_link *link)
 {
-    const struct waited_key *key = link->key;
-    if (link->wait->takes_offers && !wait_has_type(kv_store(queue->machine->kv), key->database,
-                                                   slice_of(key->bytes, key->size), TYPE_STREAM)) {
+    if (link->wait->takes_offers) {
         offer(queue, link, OFFER_LOST_STREAM);
     }
 }
 
-static void check_streams(struct wait_queue *queue, const struct waited_key *key)
+static void stream_written(struct wait_queue *queue, struct waited_key *stream, uint64_t cause)
 {
-    for (struct list *at = key->waits.next; at != &key->waits; at = at->next) {
-        check_stream(queue, CONTAINER_OF(at, struct key_link, link));
+    const bool is_lost = is_stream_lost(queue, stream);
+    for (struct list *at = stream->children.next; at != &stream->children; at = at->next) {
+        struct waited_key *key = CONTAINER_OF(at, struct waited_key, sibling);
+        waited_key_mark(queue, key, cause);
+        for (struct list *one = key->waits.next; is_lost && one != &key->waits; one = one->next) {
+            tell_lost(queue, CONTAINER_OF(one, struct key_link, link));
+        }
     }
 }
 
@@ -383,7 +388,9 @@ static void all_written(struct wait_queue *queue, uint64_t cause)
         struct queued_wait *wait = CONTAINER_OF(at, struct queued_wait, order);
         queued_wait_mark(queue, wait, cause);
         for (size_t i = 0; i < wait->key_count && wait->keys[i].key->type == TYPE_STREAM; i++) {
-            check_stream(queue, &wait->keys[i]);
+            if (is_stream_lost(queue, wait->keys[i].key)) {
+                tell_lost(queue, &wait->keys[i]);
+            }
         }
     }
 }
@@ -394,6 +401,11 @@ static bool has_something(struct wait_queue *queue, const struct waited_key *key
     return key->type == TYPE_STREAM ||
            wait_element_count(kv_store(queue->machine->kv), key->database,
                               slice_of(key->bytes, key->size), key->type, &is_other) > 0;
+}
+
+static bool is_served_from(const struct queued_wait *wait, const struct waited_key *key)
+{
+    return wait->served_key != NULL && (wait->served_key == key || wait->served_key->parent == key);
 }
 
 uint64_t wait_queue_written(struct wait_queue *queue, uint64_t index)
@@ -410,13 +422,11 @@ uint64_t wait_queue_written(struct wait_queue *queue, uint64_t index)
         for (size_t i = 0; i < sizeof types / sizeof types[0]; i++) {
             struct waited_key *key = waited_key_find(queue, database, types[i], bytes);
             /* What serves a wait only takes something from its key. */
-            if (key != NULL && (served == NULL || served->served_key != key)) {
-                waited_key_mark(queue, key, cause);
-                is_waited = is_waited || has_something(queue, key);
+            if (key == NULL || (served != NULL && is_served_from(served, key))) {
+                continue;
             }
-            if (key != NULL && types[i] == TYPE_STREAM) {
-                check_streams(queue, key);
-            }
+            (types[i] == TYPE_STREAM ? stream_written : waited_key_mark)(queue, key, cause);
+            is_waited = is_waited || has_something(queue, key);
         }
         if (bytes.size == 0) {
             all_written(queue, cause);

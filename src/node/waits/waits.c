@@ -32,6 +32,12 @@ uint32_t own_wait_keys(const struct own_wait *wait)
     return (uint32_t)command_waited_keys(&command);
 }
 
+void own_wait_set_blocked(struct waits *waits, struct own_wait *wait, bool is_blocked)
+{
+    waits->blocked_count += (size_t)is_blocked - (size_t)wait->found_nothing;
+    wait->found_nothing = is_blocked;
+}
+
 /* ---- the end of a wait ---- */
 
 void own_wait_forget(struct waits *waits, struct own_wait *wait)
@@ -46,6 +52,7 @@ void own_wait_forget(struct waits *waits, struct own_wait *wait)
 void own_wait_finish(struct waits *waits, struct own_wait *wait, const struct result *result)
 {
     const struct request request = wait->request;
+    own_wait_set_blocked(waits, wait, false);
     hash_table_remove(&waits->own, &wait->node);
     heap_remove(&waits->deadlines, &wait->deadline);
     list_remove(&wait->all);
@@ -217,6 +224,11 @@ bool waits_is_blocked(const struct waits *waits, const struct caller *caller)
     }
     const struct own_wait *wait = own_wait_find(waits, caller->wait);
     return wait == NULL ? stream_waits_is_blocked(&waits->streams, caller) : wait->found_nothing;
+}
+
+size_t waits_blocked_count(const struct waits *waits)
+{
+    return waits->blocked_count + waits->streams.blocked_count;
 }
 
 /* ---- entries ---- */

@@ -35,6 +35,7 @@ struct waits {
     const struct core *core;
     struct state_machine *machine;
     struct caller caller;  /* of the commands and reads for waits */
+    size_t blocked_count;  /* of the own waits, those that have found nothing */
     struct hash_table own; /* struct own_wait by id */
     struct list all;       /* the same, in order */
     struct heap deadlines; /* the same: when the client's time is up */
@@ -79,6 +80,8 @@ void waits_time_out(struct waits *waits, const struct caller *caller);
 
 /* Whether the caller's request has found nothing and waits. */
 bool waits_is_blocked(const struct waits *waits, const struct caller *caller);
+/* Returns for how many callers that holds. */
+size_t waits_blocked_count(const struct waits *waits);
 
 /* An entry was applied. Returns what wait_queue_written returns. */
 uint64_t waits_applied(struct waits *waits, uint64_t index, const struct reply *reply);
