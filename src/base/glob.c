@@ -201,6 +201,10 @@ struct slice glob_prefix(struct slice pattern)
 
 bool glob_matches(struct slice pattern, struct slice text)
 {
+    const struct slice prefix = glob_prefix(pattern);
+    if (prefix.size == pattern.size || !slice_has_prefix(text, prefix)) {
+        return prefix.size == pattern.size && slice_equal(pattern, text);
+    }
     struct glob *glob = glob_new(pattern);
     bool matches = glob_fits(glob, text);
     glob_free(glob);

@@ -14,6 +14,7 @@ front = declare_dependency(link_with: front_lib, include_directories: inc)
 # Connections of Redis clients.
 front_redis_lib = static_library(
     'front_redis',
+    'redis/clients/client_kill.c',
     'redis/clients/blocked.c', 'redis/clients/cmd_client.c', 'redis/clients/cmd_tracking.c',
     'redis/clients/key_touches.c',
     'redis/clients/large_replies.c',

@@ -13,6 +13,7 @@
 #include "access/command_set.h"
 #include "base/assert.h"
 #include "base/glob.h"
+#include "base/limits.h"
 
 #include <ctype.h>
 #include <stdio.h>
@@ -462,6 +463,11 @@ static void describe_list(const struct redis_index *index, const struct resp_req
     struct slice argument;
     if (!read_filter(request, &filter, &argument)) {
         resp_error(writer, "ERR syntax error");
+        return;
+    }
+    if (filter == FILTER_PATTERN && argument.size > PATTERN_SIZE_MAX) {
+        resp_error(writer, "ERR the pattern is larger than %d bytes, which kvapp does not allow",
+                   PATTERN_SIZE_MAX);
         return;
     }
     size_t count = 0;

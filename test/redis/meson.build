@@ -24,6 +24,9 @@ redis_suites = {
     'budgets': {
         'timeout': 180, 'priority': 10, 'backends': ['uring'], 'quick': 'uring', 'folder': 'clients',
     },
+    'scaling': {
+        'timeout': 400, 'priority': 10, 'backends': ['uring', 'portable'], 'folder': 'clients',
+    },
     'change_stream': {'timeout': 120, 'priority': 5, 'backends': ['uring'], 'folder': 'clients'},
     'newer': {
         'timeout': 60, 'priority': 5, 'backends': ['uring'], 'quick': 'uring',

@@ -295,6 +295,10 @@ static void cmd_acl_file(struct client_connection *connection, const struct resp
 bool acl_check_rules(const struct client_connection *connection, struct slice name,
                      struct slice rules, char ret_text[ACL_ERROR_SIZE])
 {
+    if (rules.size > USER_RULES_SIZE_MAX) { /* Each rule is compared with all before it. */
+        (void)snprintf(ret_text, ACL_ERROR_SIZE, "The user has too many rules");
+        return false;
+    }
     const struct accounts *accounts = accounts_of(connection);
     const struct account *account = accounts_find(accounts, name);
     struct user *user = account == NULL ? user_new() : user_copy(account->user);

@@ -16,6 +16,7 @@
  */
 #include "front/redis/connection.h"
 
+#include "base/hash.h"
 #include "base/memory.h"
 #include "front/front.h"
 #include "node/node.h"
@@ -26,6 +27,11 @@
 enum {
     RECEIVED_MAX = 1024 * 1024, /* bytes to receive while a batch is executed */
     IDLE_CAPACITY = 16 * 1024,  /* bytes that the receive buffer of an idle connection may keep */
+    /* Each turn checks the newest waits, and all short ones. The others are checked less often, so
+     * that thousands of paused clients do not slow down the rest. */
+    NEWEST_WAITS = 64,
+    SHORT_WAIT_MS = 50,
+    LONG_WAITS_CHECK_MS = 10,
 };
 
 static void open_state(struct client_connection *connection)
@@ -40,6 +46,10 @@ static void open_state(struct client_connection *connection)
     redis->opened_ms = shared_now_ms(&node->shared);
     redis->active_us = io_now_us(node->io);
     hash_table_insert(&node->front->redis->ids, &redis->by_id, redis->id);
+    char address[ADDRESS_SIZE_MAX];
+    io_stream_peer(connection->stream, address);
+    hash_table_insert(&node->front->redis->addresses, &redis->by_address,
+                      hash_bytes(address, strlen(address)));
     connection->state = redis;
     connection->caller.keeps_writes = true; /* in the batch */
     FEATURES_CALL(opened, connection)
@@ -51,6 +61,7 @@ static void close_state(struct client_connection *connection)
     list_remove(&redis->waiting);
     list_remove(&redis->ready);
     hash_table_remove(&connection->node->front->redis->ids, &redis->by_id);
+    hash_table_remove(&connection->node->front->redis->addresses, &redis->by_address);
     FEATURES_CALL(closed, connection)
     redis->wait = NULL;
     redis_update_size(redis);
@@ -73,6 +84,7 @@ void redis_wait(struct client_connection *connection, const struct redis_wait *w
     redis->wait = wait;
     redis->deadline_ms = deadline_ms;
     if (wait->is_over != NULL) {
+        redis->waiting_since_ms = shared_now_ms(&connection->node->shared);
         list_push(&connection->node->front->redis->waiting, &redis->waiting);
     }
 }
@@ -114,11 +126,29 @@ void redis_answer_late(struct client_connection *connection)
     redis_mark_ready(connection);
 }
 
-static void end_waits(struct redis_server *server)
+/* Moves the waits that this turn checks to `checked`, in their order. */
+static void take_due_waits(struct redis_server *server, uint64_t now_ms, struct list *checked)
+{
+    if (now_ms >= server->check_all_ms) {
+        server->check_all_ms = now_ms + LONG_WAITS_CHECK_MS;
+        list_move(checked, &server->waiting);
+    }
+    for (size_t count = 0; !list_empty(&server->waiting); count++) {
+        struct list *last = server->waiting.prev;
+        const struct redis_connection *redis = CONTAINER_OF(last, struct redis_connection, waiting);
+        if (count >= NEWEST_WAITS && redis->waiting_since_ms + SHORT_WAIT_MS <= now_ms) {
+            return;
+        }
+        list_remove(last);
+        list_push(checked->next, last); /* before the first one */
+    }
+}
+
+static void end_waits(struct redis_server *server, uint64_t now_ms)
 {
     struct list checked;
     list_init(&checked);
-    list_move(&checked, &server->waiting);
+    take_due_waits(server, now_ms, &checked);
     for (struct list *at = list_pop(&checked); at != NULL; at = list_pop(&checked)) {
         struct redis_connection *redis = CONTAINER_OF(at, struct redis_connection, waiting);
         const struct redis_wait *wait = redis->wait;
@@ -195,6 +225,18 @@ static size_t execute_bytes(struct client_connection *connection, struct slice b
     return used;
 }
 
+/* Removes decoded bytes from the receive buffer. If the rest is longer, that is postponed while
+ * batches are executed: moving it for each batch of a long pipeline would take quadratic time. */
+static void drop_decoded(struct redis_connection *redis)
+{
+    const bool is_executing = redis->wait != NULL && redis->uploads == NULL;
+    if (!is_executing || redis->decoded_size >= redis->received.size - redis->decoded_size) {
+        buf_consume(&redis->received, redis->decoded_size);
+        buf_shrink(&redis->received, IDLE_CAPACITY);
+        redis->decoded_size = 0;
+    }
+}
+
 /* Takes bytes from the client, or none, to continue with those received earlier. */
 static void take_bytes(struct client_connection *connection, struct slice bytes)
 {
@@ -217,9 +259,10 @@ static void take_bytes(struct client_connection *connection, struct slice bytes)
         }
     } else {
         buf_append_slice(&redis->received, bytes);
-        size_t used = execute_bytes(connection, buf_slice(&redis->received));
-        buf_consume(&redis->received, used);
-        buf_shrink(&redis->received, IDLE_CAPACITY);
+        const size_t from = redis->decoded_size;
+        redis->decoded_size += execute_bytes(
+            connection, slice_of(redis->received.data + from, redis->received.size - from));
+        drop_decoded(redis);
     }
     redis_update_size(redis);
     if (redis->is_ending && redis->wait == NULL) {
@@ -236,7 +279,7 @@ void redis_mark_ready(struct client_connection *connection)
 void redis_resume(struct kvapp_node *node)
 {
     FEATURES_CALL(step, node)
-    end_waits(node->front->redis);
+    end_waits(node->front->redis, shared_now_ms(&node->shared));
     struct list resumed;
     list_init(&resumed);
     list_move(&resumed, &node->front->redis->ready);
@@ -346,5 +389,6 @@ void redis_server_done(struct kvapp_node *node)
     buf_done(&server->prepared_words);
     buf_done(&server->text);
     hash_table_done(&server->ids);
+    hash_table_done(&server->addresses);
     free(server);
 }

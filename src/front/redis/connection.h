@@ -91,16 +91,19 @@ struct replicas_wait {
 
 struct redis_connection {
     struct client_connection *connection;
-    struct hash_node by_id; /* in redis_server.ids */
-    struct list ready;      /* in redis_server.ready, while received bytes can be processed */
+    struct hash_node by_id;      /* in redis_server.ids */
+    struct hash_node by_address; /* in redis_server.addresses */
+    struct list ready;           /* in redis_server.ready, while received bytes can be processed */
     struct resp_decoder decoder;
-    struct buf received; /* bytes that are not decoded yet */
+    struct buf received; /* bytes that are not decoded yet, from `decoded_size` on */
+    size_t decoded_size; /* 0 unless a batch is executed: see drop_decoded */
     size_t counted_size; /* what the connection adds to node->shared.waiting_bytes */
     bool is_ending;      /* after QUIT or malformed bytes: takes no more requests */
 
     const struct redis_wait *wait; /* NULL: it takes requests */
     struct list waiting;           /* in redis_server.waiting, if the wait has `is_over` */
-    uint64_t deadline_ms;          /* of the wait, if it has one */
+    uint64_t waiting_since_ms;
+    uint64_t deadline_ms; /* of the wait, if it has one */
 
     /* The newest request, and while it is taken its bytes. Then the batch gets a copy. */
     struct redis_request request;
@@ -176,9 +179,11 @@ struct config_write {
 
 /* What all Redis connections of a server share: front->redis. */
 struct redis_server {
-    struct hash_table ids; /* struct redis_connection by id */
-    struct list waiting;   /* struct redis_connection */
-    struct list ready;     /* struct redis_connection, with received bytes to process */
+    struct hash_table ids;       /* struct redis_connection by id */
+    struct hash_table addresses; /* the same by the text of the client's address */
+    struct list waiting;         /* struct redis_connection, the longest wait first */
+    uint64_t check_all_ms;       /* when to check the long waits again */
+    struct list ready;           /* struct redis_connection, with received bytes to process */
     struct redis_index index;
     struct buf text;           /* scratch space: a reply that is ready at once */
     uint64_t connection_count; /* all connections so far; the newest one's id */
@@ -269,6 +274,9 @@ struct redis_connection *redis_find_client(const struct kvapp_node *node, uint64
 /* Whether the client waits in a command such as BLPOP, XREAD or WAIT, or for the end of CLIENT
  * PAUSE. */
 bool redis_is_blocked(const struct client_connection *connection);
+/* Returns for how many clients that holds. It does not visit idle clients, since many libraries
+ * send INFO when they connect. */
+size_t redis_blocked_count(const struct kvapp_node *node);
 
 /* Begins to wait. A command that does so gives its reply later, by redis_answer_late. */
 void redis_wait(struct client_connection *connection, const struct redis_wait *wait,

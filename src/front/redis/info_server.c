@@ -69,11 +69,7 @@ void info_server(struct kvapp_node *node, struct buf *out)
 
 void info_clients(struct kvapp_node *node, struct buf *out)
 {
-    size_t blocked = 0;
-    const struct list *clients = &node->front->connections;
-    for (const struct list *at = clients->next; at != clients; at = at->next) {
-        blocked += redis_is_blocked(CONTAINER_OF(at, struct client_connection, link));
-    }
+    const size_t blocked = redis_blocked_count(node);
     buf_print(out,
               "connected_clients:%zu\r\nmaxclients:%zu\r\nblocked_clients:%zu\r\n"
               "tracking_clients:%zu\r\n",

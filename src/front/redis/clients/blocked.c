@@ -12,6 +12,16 @@ bool redis_is_blocked(const struct client_connection *connection)
             waits_is_blocked(&connection->node->waits, &connection->caller));
 }
 
+size_t redis_blocked_count(const struct kvapp_node *node)
+{
+    size_t count = waits_blocked_count(&node->waits);
+    const struct list *waiting = &node->front->redis->waiting;
+    for (const struct list *at = waiting->next; at != waiting; at = at->next) {
+        count += redis_is_blocked(CONTAINER_OF(at, struct redis_connection, waiting)->connection);
+    }
+    return count;
+}
+
 /* ---- CLIENT UNBLOCK ---- */
 
 const char client_unblocked_text[] = "UNBLOCKED client unblocked via CLIENT UNBLOCK";

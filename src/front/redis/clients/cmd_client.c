@@ -2,13 +2,17 @@
  * CLIENT: what a client says of itself, and what operators see of all clients of this server, and
  * do with them. Clients of other servers are theirs to list and to end.
  */
+#include "front/redis/clients/cmd_client.h"
+
 #include "front/front.h"
 #include "front/redis/execute.h"
 #include "node/node.h"
 
+#include "base/memory.h"
 #include "base/number.h"
 
 #include <inttypes.h>
+#include <stdlib.h>
 
 enum { NAME_SIZE_MAX = 256 };
 
@@ -114,7 +118,7 @@ void client_describe(const struct client_connection *connection, struct buf *out
               (shared_now_ms(&connection->node->shared) - redis->opened_ms) / 1000, idle_s(redis),
               flags_of(redis, flags), redis->database, subscription_count(redis, CHANNEL_PLAIN),
               subscription_count(redis, CHANNEL_PATTERN), subscription_count(redis, CHANNEL_SHARD),
-              queued_count(redis), redis->received.size);
+              queued_count(redis), redis->received.size - redis->decoded_size);
     buf_print(out, "qbuf-free=%zu argv-mem=0 multi-mem=%zu rbs=0 rbp=0 obl=0 oll=0 omem=%zu ",
               redis->received.capacity - redis->received.size, queued_size, unsent);
     buf_print(out, "tot-mem=%zu events=r cmd=%s user=%s redir=%" PRId64 " resp=%u lib-name=",
@@ -140,15 +144,7 @@ static void cmd_client_info(struct client_connection *connection,
 
 /* ---- the type of a client ---- */
 
-enum client_type {
-    CLIENT_ANY,
-    CLIENT_NORMAL,
-    CLIENT_PUBSUB,
-    CLIENT_SERVER, /* In Redis, other servers are clients, too. Here there are none. */
-};
-
-/* Returns false if there is no such type; then it has appended an error. */
-static bool read_type(struct slice name, const struct resp_writer *writer,
+bool client_read_type(struct slice name, const struct resp_writer *writer,
                       enum client_type *ret_type)
 {
     static const struct {
@@ -168,10 +164,15 @@ static bool read_type(struct slice name, const struct resp_writer *writer,
     return false;
 }
 
-static bool has_type(const struct redis_connection *redis, enum client_type type)
+bool client_has_type(const struct redis_connection *redis, enum client_type type)
 {
     return type == CLIENT_ANY ||
            type == (pubsub_has_subscriptions(redis) ? CLIENT_PUBSUB : CLIENT_NORMAL);
+}
+
+bool client_is_open(const struct client_connection *client)
+{
+    return client->stream != NULL && !client->closing;
 }
 
 struct redis_connection *redis_find_client(const struct kvapp_node *node, uint64_t id)
@@ -181,16 +182,14 @@ struct redis_connection *redis_find_client(const struct kvapp_node *node, uint64
         return NULL;
     }
     struct redis_connection *redis = CONTAINER_OF(found, struct redis_connection, by_id);
-    const bool has_left = redis->connection->stream == NULL || redis->connection->closing;
-    return has_left ? NULL : redis;
+    return client_is_open(redis->connection) ? redis : NULL;
 }
 
-/* Returns the next Redis client behind `at` in the list of all connections, or NULL. */
-static struct client_connection *next_client(const struct list *all, const struct list **at)
+struct client_connection *client_next(const struct list *all, const struct list **at)
 {
     while ((*at = (*at)->next) != all) {
         struct client_connection *client = CONTAINER_OF(*at, struct client_connection, link);
-        if (client->protocol == &redis_protocol && client->stream != NULL && !client->closing) {
+        if (client->protocol == &redis_protocol && client_is_open(client)) {
             return client;
         }
     }
@@ -199,32 +198,13 @@ static struct client_connection *next_client(const struct list *all, const struc
 
 /* ---- CLIENT LIST ---- */
 
-/* Whether CLIENT LIST's arguments select this connection. */
-static bool is_listed(const struct redis_connection *redis, const struct resp_request *request,
-                      enum client_type type)
-{
-    if (type != CLIENT_ANY) {
-        return has_type(redis, type);
-    }
-    if (request->count == 2) {
-        return true;
-    }
-    for (size_t i = 3; i < request->count; i++) {
-        int64_t id = 0;
-        if (number_parse(request->arguments[i], &id) && id >= 0 && (uint64_t)id == redis->id) {
-            return true;
-        }
-    }
-    return false;
-}
-
 /* Checks CLIENT LIST's arguments. */
 static bool check_list(const struct resp_request *request, const struct resp_writer *writer,
                        enum client_type *ret_type)
 {
     *ret_type = CLIENT_ANY;
     if (argument_is(request, 2, "type") && request->count == 4) {
-        return read_type(request->arguments[3], writer, ret_type);
+        return client_read_type(request->arguments[3], writer, ret_type);
     }
     if (argument_is(request, 2, "id") && request->count >= 4) {
         int64_t id = 0; /* Redis accepts any number, even an id that no client can have. */
@@ -243,6 +223,43 @@ static bool check_list(const struct resp_request *request, const struct resp_wri
     return true;
 }
 
+static void put_line(const struct client_connection *client, struct buf *text)
+{
+    client_describe(client, text);
+    buf_print(text, "\n");
+}
+
+/* As in Redis, the lines have the order of the ids. An id that is repeated is listed only once, so
+ * that the reply is no longer than the list of all clients. */
+static void list_by_id(const struct kvapp_node *node, const struct resp_request *request,
+                       struct buf *text)
+{
+    struct hash_table listed = {0};
+    struct hash_node *nodes = memory_new(node->front->count, sizeof *nodes);
+    for (size_t i = 3; i < request->count; i++) {
+        int64_t id = 0;
+        (void)number_parse(request->arguments[i], &id);
+        const struct redis_connection *found = redis_find_client(node, (uint64_t)id);
+        if (found != NULL && hash_table_find(&listed, found->id) == NULL) {
+            hash_table_insert(&listed, &nodes[listed.count], found->id);
+            put_line(found->connection, text);
+        }
+    }
+    hash_table_done(&listed);
+    free(nodes);
+}
+
+static void list_by_type(const struct kvapp_node *node, enum client_type type, struct buf *text)
+{
+    const struct list *all = &node->front->connections;
+    const struct list *at = all;
+    for (const struct client_connection *client; (client = client_next(all, &at)) != NULL;) {
+        if (client_has_type(redis_of(client), type)) {
+            put_line(client, text);
+        }
+    }
+}
+
 static void cmd_client_list(struct client_connection *connection,
                             const struct resp_request *request, const struct resp_writer *writer)
 {
@@ -251,19 +268,16 @@ static void cmd_client_list(struct client_connection *connection,
         return;
     }
     struct buf text = {0};
-    const struct list *all = &connection->node->front->connections;
-    const struct list *at = all;
-    for (const struct client_connection *client; (client = next_client(all, &at)) != NULL;) {
-        if (is_listed(redis_of(client), request, type)) {
-            client_describe(client, &text);
-            buf_print(&text, "\n");
-        }
+    if (argument_is(request, 2, "id")) {
+        list_by_id(connection->node, request, &text);
+    } else {
+        list_by_type(connection->node, type, &text);
     }
     resp_verbatim(writer, buf_slice(&text));
     buf_done(&text);
 }
 
-/* ---- CLIENT KILL ---- */
+/* ---- other CLIENT subcommands ---- */
 
 void client_refuse_arguments(const struct resp_request *request, const struct resp_writer *writer)
 {
@@ -271,141 +285,6 @@ void client_refuse_arguments(const struct resp_request *request, const struct re
                "ERR unknown subcommand or wrong number of arguments for '%.*s'. Try CLIENT HELP.",
                (int)request->arguments[1].size, (const char *)request->arguments[1].data);
 }
-
-/* Which clients to end. NULL stands for any text. */
-struct filter {
-    uint64_t id; /* 0: any */
-    enum client_type type;
-    const struct slice *address;
-    const struct slice *own_address; /* at which the client has connected */
-    const struct slice *user;
-    int64_t age_s; /* Younger clients stay. */
-    bool skips_caller;
-};
-
-static bool read_id(struct slice text, const struct resp_writer *writer, uint64_t *ret_id)
-{
-    const bool is_id = redis_parse_number(text, ret_id) && *ret_id > 0;
-    if (!is_id) {
-        resp_error(writer, "ERR client-id should be greater than 0");
-    }
-    return is_id;
-}
-
-static bool read_age(struct slice text, const struct resp_writer *writer, int64_t *ret_age_s)
-{
-    if (!number_parse(text, ret_age_s)) {
-        resp_error(writer, "ERR maxage is not an integer or out of range");
-        return false;
-    }
-    if (*ret_age_s <= 0) {
-        resp_error(writer, "ERR maxage should be greater than 0");
-    }
-    return *ret_age_s > 0;
-}
-
-static bool read_user(const struct client_connection *connection, const struct slice *name,
-                      const struct resp_writer *writer, struct filter *filter)
-{
-    filter->user = name;
-    if (accounts_find(&connection->node->front->redis->accounts, *name) == NULL) {
-        resp_error(writer, "ERR No such user '%.*s'", (int)name->size, (const char *)name->data);
-        return false;
-    }
-    return true;
-}
-
-/* Reads the options of CLIENT KILL, or appends an error. */
-static bool read_filter(const struct client_connection *connection,
-                        const struct resp_request *request, const struct resp_writer *writer,
-                        struct filter *filter)
-{
-    for (size_t i = 2; i < request->count; i += 2) {
-        const struct slice *value = &request->arguments[i + 1];
-        bool is_right = true;
-        if (i + 1 == request->count) {
-            resp_error(writer, "ERR syntax error");
-            return false;
-        }
-        if (argument_is(request, i, "id")) {
-            is_right = read_id(*value, writer, &filter->id);
-        } else if (argument_is(request, i, "type")) {
-            is_right = read_type(*value, writer, &filter->type);
-        } else if (argument_is(request, i, "maxage")) {
-            is_right = read_age(*value, writer, &filter->age_s);
-        } else if (argument_is(request, i, "addr")) {
-            filter->address = value;
-        } else if (argument_is(request, i, "laddr")) {
-            filter->own_address = value;
-        } else if (argument_is(request, i, "user")) {
-            is_right = read_user(connection, value, writer, filter);
-        } else if (argument_is(request, i, "skipme") &&
-                   (redis_argument_is(*value, "yes") || redis_argument_is(*value, "no"))) {
-            filter->skips_caller = redis_argument_is(*value, "yes");
-        } else {
-            resp_error(writer, "ERR syntax error");
-            return false;
-        }
-        if (!is_right) {
-            return false;
-        }
-    }
-    return true;
-}
-
-static bool is_text(const struct slice *wanted, const char *text)
-{
-    return wanted == NULL || slice_equal(*wanted, slice_of_string(text));
-}
-
-static bool fits(const struct filter *filter, const struct client_connection *client)
-{
-    char peer[ADDRESS_SIZE_MAX];
-    io_stream_peer(client->stream, peer);
-    const uint64_t age_ms = shared_now_ms(&client->node->shared) - redis_of(client)->opened_ms;
-    return age_ms / 1000 >= (uint64_t)filter->age_s &&
-           (filter->id == 0 || filter->id == redis_of(client)->id) &&
-           has_type(redis_of(client), filter->type) && is_text(filter->address, peer) &&
-           is_text(filter->own_address, client->node->config.client_address) &&
-           is_text(filter->user, client->account->name);
-}
-
-/* A write that is under way may still be applied. Nobody gets its reply. */
-static void cmd_client_kill(struct client_connection *connection,
-                            const struct resp_request *request, const struct resp_writer *writer)
-{
-    const bool is_old_form = request->count == 3; /* It has only an address. */
-    struct filter filter = {.skips_caller = !is_old_form};
-    if (is_old_form) {
-        filter.address = &request->arguments[2];
-    } else if (!read_filter(connection, request, writer, &filter)) {
-        return;
-    }
-    int64_t count = 0;
-    const struct list *all = &connection->node->front->connections;
-    const struct list *at = all;
-    for (struct client_connection *client; (client = next_client(all, &at)) != NULL;) {
-        if (!fits(&filter, client) || (client == connection && filter.skips_caller)) {
-            continue;
-        }
-        count++;
-        if (client == connection) {
-            redis_of(client)->is_ending = true; /* after the reply */
-        } else {
-            at = at->prev; /* Closing may remove the connection from the list. */
-            connection_abort(client);
-        }
-    }
-    if (!is_old_form) {
-        resp_integer(writer, count);
-    } else if (count == 0) {
-        resp_error(writer, "ERR No such client");
-    } else {
-        resp_status(writer, "OK");
-    }
-}
-
-/* ---- other CLIENT subcommands ---- */
 
 static void cmd_client_id(struct client_connection *connection, const struct resp_request *request,
                           const struct resp_writer *writer)

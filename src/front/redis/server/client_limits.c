@@ -9,6 +9,8 @@
 #include "front/redis/execute.h"
 #include "node/node.h"
 
+#include <stdlib.h>
+
 enum { CHECK_MS = 100 };
 
 static bool is_idle(const struct client_connection *connection, uint64_t now_us)
@@ -35,12 +37,42 @@ static void cut(struct client_connection *connection, const char *parameter)
     connection_abort(connection);
 }
 
-/* Checks the limits of each client. Returns the largest one if all together have too much. */
-static struct client_connection *check_all(struct kvapp_node *node)
+/* A client that maxmemory-clients may disconnect. */
+struct candidate {
+    size_t size;
+    struct redis_connection *redis;
+};
+
+static int compare_largest_first(const void *one, const void *other)
+{
+    const struct candidate *a = one;
+    const struct candidate *b = other;
+    if (a->size != b->size) {
+        return a->size > b->size ? -1 : 1;
+    }
+    return a->redis->id < b->redis->id ? -1 : 1;
+}
+
+/* Disconnects the largest clients, until their buffers make up `excess` bytes. */
+static void cut_largest(struct buf *candidates, uint64_t excess)
+{
+    struct candidate *all = (struct candidate *)candidates->data;
+    const size_t count = candidates->size / sizeof *all;
+    qsort(all, count, sizeof *all, compare_largest_first);
+    uint64_t freed = 0;
+    for (size_t i = 0; i < count && freed < excess; i++) {
+        cut(all[i].redis->connection, "maxmemory-clients");
+        freed += all[i].size;
+    }
+}
+
+/* Checks the limits of each client, and that of all together. */
+static void check_all(struct kvapp_node *node)
 {
     const struct kept_parameters *kept = &node->front->redis->kept;
     const struct list *connections = &node->front->connections;
-    struct client_connection *largest = NULL;
+    const uint64_t size_max = kept_clients_memory(kept, memory_limit_max(&node->memory));
+    struct buf candidates = {0};
     uint64_t size = 0;
     for (struct list *at = connections->next; at != connections; at = at->next) {
         struct client_connection *connection = CONTAINER_OF(at, struct client_connection, link);
@@ -55,15 +87,16 @@ static struct client_connection *check_all(struct kvapp_node *node)
             cut(connection, "client-output-buffer-limit");
         } else if (is_idle(connection, io_now_us(node->io))) {
             connection_end(connection);
-        } else if (!redis->is_never_evicted) {
-            size += buffers_size(redis);
-            if (largest == NULL || buffers_size(redis) > buffers_size(redis_of(largest))) {
-                largest = connection;
-            }
+        } else if (size_max != 0 && !redis->is_never_evicted && buffers_size(redis) > 0) {
+            const struct candidate candidate = {.size = buffers_size(redis), .redis = redis};
+            buf_append(&candidates, &candidate, sizeof candidate);
+            size += candidate.size;
         }
     }
-    const uint64_t size_max = kept_clients_memory(kept, memory_limit_max(&node->memory));
-    return size_max != 0 && size > size_max ? largest : NULL;
+    if (size > size_max) {
+        cut_largest(&candidates, size - size_max);
+    }
+    buf_done(&candidates);
 }
 
 static void step(struct kvapp_node *node)
@@ -73,15 +106,9 @@ static void step(struct kvapp_node *node)
     const struct kept_parameters *kept = &server->kept;
     const bool has_limits = node->options.client_timeout_ms != 0 || kept->normal.hard != 0 ||
                             kept->normal.soft != 0 || kept->clients_memory != 0;
-    if (!has_limits || now_ms < server->limits_check_ms) {
-        return;
-    }
-    struct client_connection *largest = check_all(node);
-    if (largest == NULL) {
+    if (has_limits && now_ms >= server->limits_check_ms) {
         server->limits_check_ms = now_ms + CHECK_MS;
-    } else {
-        cut(largest, "maxmemory-clients");
-        node->shared.more_work = true; /* The next turn sees whether that was enough. */
+        check_all(node);
     }
 }
 

@@ -79,6 +79,9 @@ static const char *parameter_value(const struct kvapp_node *node, const struct p
 
 /* ---- CONFIG GET ---- */
 
+/* Each pattern is matched with each parameter. The names of all parameters fit. */
+enum { PATTERNS_SIZE_MAX = 16 * 1024 };
+
 /* The parameters that the patterns of a request select. */
 struct selection {
     struct buf patterns; /* in lower case, each with its size */
@@ -115,6 +118,15 @@ static void cmd_config_get(struct client_connection *connection, const struct re
     const struct kvapp_settings *settings = node->options.settings;
     struct selection selection = {.count = 0};
     selection.writer = (struct resp_writer){.out = &selection.pairs, .version = writer->version};
+    size_t size = 0;
+    for (size_t i = 2; i < request->count; i++) {
+        size += request->arguments[i].size + 1;
+    }
+    if (size > PATTERNS_SIZE_MAX) {
+        resp_error(writer, "ERR the patterns can have at most %d bytes together",
+                   PATTERNS_SIZE_MAX);
+        return;
+    }
     for (size_t i = 2; i < request->count; i++) {
         const struct slice pattern = request->arguments[i];
         buf_put_u32(&selection.patterns, (uint32_t)pattern.size);

@@ -1,0 +1,170 @@
+/* CLIENT KILL. A filter with an id or an address looks up its client instead of visiting all. */
+#include "front/redis/clients/cmd_client.h"
+
+#include "base/hash.h"
+#include "base/number.h"
+#include "front/front.h"
+#include "node/node.h"
+
+/* Which clients to end. NULL stands for any text. */
+struct filter {
+    uint64_t id; /* 0: any */
+    enum client_type type;
+    const struct slice *address;
+    const struct slice *own_address; /* at which the client has connected */
+    const struct slice *user;
+    int64_t age_s; /* Younger clients stay. */
+    bool skips_caller;
+};
+
+static bool read_id(struct slice text, const struct resp_writer *writer, uint64_t *ret_id)
+{
+    const bool is_id = redis_parse_number(text, ret_id) && *ret_id > 0;
+    if (!is_id) {
+        resp_error(writer, "ERR client-id should be greater than 0");
+    }
+    return is_id;
+}
+
+static bool read_age(struct slice text, const struct resp_writer *writer, int64_t *ret_age_s)
+{
+    if (!number_parse(text, ret_age_s)) {
+        resp_error(writer, "ERR maxage is not an integer or out of range");
+        return false;
+    }
+    if (*ret_age_s <= 0) {
+        resp_error(writer, "ERR maxage should be greater than 0");
+    }
+    return *ret_age_s > 0;
+}
+
+static bool read_user(const struct client_connection *connection, const struct slice *name,
+                      const struct resp_writer *writer, struct filter *filter)
+{
+    filter->user = name;
+    if (accounts_find(&connection->node->front->redis->accounts, *name) == NULL) {
+        resp_error(writer, "ERR No such user '%.*s'", (int)name->size, (const char *)name->data);
+        return false;
+    }
+    return true;
+}
+
+/* Reads the options of CLIENT KILL, or appends an error. */
+static bool read_filter(const struct client_connection *connection,
+                        const struct resp_request *request, const struct resp_writer *writer,
+                        struct filter *filter)
+{
+    for (size_t i = 2; i < request->count; i += 2) {
+        const struct slice *value = &request->arguments[i + 1];
+        bool is_right = true;
+        if (i + 1 == request->count) {
+            resp_error(writer, "ERR syntax error");
+            return false;
+        }
+        if (argument_is(request, i, "id")) {
+            is_right = read_id(*value, writer, &filter->id);
+        } else if (argument_is(request, i, "type")) {
+            is_right = client_read_type(*value, writer, &filter->type);
+        } else if (argument_is(request, i, "maxage")) {
+            is_right = read_age(*value, writer, &filter->age_s);
+        } else if (argument_is(request, i, "addr")) {
+            filter->address = value;
+        } else if (argument_is(request, i, "laddr")) {
+            filter->own_address = value;
+        } else if (argument_is(request, i, "user")) {
+            is_right = read_user(connection, value, writer, filter);
+        } else if (argument_is(request, i, "skipme") &&
+                   (redis_argument_is(*value, "yes") || redis_argument_is(*value, "no"))) {
+            filter->skips_caller = redis_argument_is(*value, "yes");
+        } else {
+            resp_error(writer, "ERR syntax error");
+            return false;
+        }
+        if (!is_right) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool is_text(const struct slice *wanted, const char *text)
+{
+    return wanted == NULL || slice_equal(*wanted, slice_of_string(text));
+}
+
+static bool fits(const struct filter *filter, const struct client_connection *client)
+{
+    char peer[ADDRESS_SIZE_MAX] = "";
+    if (filter->address != NULL) {
+        io_stream_peer(client->stream, peer);
+    }
+    const uint64_t age_ms = shared_now_ms(&client->node->shared) - redis_of(client)->opened_ms;
+    return age_ms / 1000 >= (uint64_t)filter->age_s &&
+           (filter->id == 0 || filter->id == redis_of(client)->id) &&
+           client_has_type(redis_of(client), filter->type) && is_text(filter->address, peer) &&
+           is_text(filter->own_address, client->node->config.client_address) &&
+           is_text(filter->user, client->account->name);
+}
+
+/* Closes the connection if it matches, and returns whether it did. A write that is under way may
+ * still be applied. Nobody gets its reply. */
+static bool kill_one(const struct client_connection *caller, const struct filter *filter,
+                     struct client_connection *client)
+{
+    if (!client_is_open(client) || !fits(filter, client) ||
+        (client == caller && filter->skips_caller)) {
+        return false;
+    }
+    if (client == caller) {
+        redis_of(client)->is_ending = true; /* after the reply */
+    } else {
+        connection_abort(client); /* A later turn frees it. */
+    }
+    return true;
+}
+
+/* Returns how many clients it has disconnected. */
+static int64_t kill_matching(const struct client_connection *caller, const struct filter *filter)
+{
+    const struct front *front = caller->node->front;
+    int64_t count = 0;
+    if (filter->id != 0) {
+        const struct redis_connection *found = redis_find_client(caller->node, filter->id);
+        return found != NULL && kill_one(caller, filter, found->connection);
+    }
+    if (filter->address != NULL) {
+        const uint64_t hash = hash_bytes(filter->address->data, filter->address->size);
+        for (struct hash_node *at = hash_table_find(&front->redis->addresses, hash); at != NULL;
+             at = hash_node_next(at)) {
+            count += kill_one(caller, filter,
+                              CONTAINER_OF(at, struct redis_connection, by_address)->connection);
+        }
+        return count;
+    }
+    const struct list *at = &front->connections;
+    for (struct client_connection *client;
+         (client = client_next(&front->connections, &at)) != NULL;) {
+        count += kill_one(caller, filter, client);
+    }
+    return count;
+}
+
+void cmd_client_kill(struct client_connection *connection, const struct resp_request *request,
+                     const struct resp_writer *writer)
+{
+    const bool is_old_form = request->count == 3; /* It has only an address. */
+    struct filter filter = {.skips_caller = !is_old_form};
+    if (is_old_form) {
+        filter.address = &request->arguments[2];
+    } else if (!read_filter(connection, request, writer, &filter)) {
+        return;
+    }
+    const int64_t count = kill_matching(connection, &filter);
+    if (!is_old_form) {
+        resp_integer(writer, count);
+    } else if (count == 0) {
+        resp_error(writer, "ERR No such client");
+    } else {
+        resp_status(writer, "OK");
+    }
+}
