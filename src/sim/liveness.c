@@ -3,7 +3,7 @@
 #include "raft/membership.h"
 #include "sim/clocks.h"
 #include "sim/cluster.h"
-#include "sim/collection_clients.h"
+#include "sim/collections/collection_clients.h"
 #include "sim/etcd/clients.h"
 #include "sim/internals.h"
 #include "sim/memory_faults.h"

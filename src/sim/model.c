@@ -3,7 +3,7 @@
 #include "base/limits.h"
 #include "base/memory.h"
 #include "sim/cache/model_cache.h"
-#include "sim/model_collections.h"
+#include "sim/collections/model_collections.h"
 #include "sim/model_sessions.h"
 #include "sim/uploads/model_uploads.h"
 

@@ -5,7 +5,7 @@
 #include "base/memory.h"
 #include "sim/change_clients.h"
 #include "sim/cluster.h"
-#include "sim/collection_clients.h"
+#include "sim/collections/collection_clients.h"
 #include "sim/etcd/clients.h"
 #include "sim/quorums.h"
 #include "sim/redis_clients.h"

@@ -21,9 +21,34 @@ foreach name : ['fuzz_config', 'fuzz_gateway', 'fuzz_grpc', 'fuzz_http', 'fuzz_n
         dependencies: [wire, redis, kv],
     )
 endforeach
+
+# The state machine, compiled again with tiny limits: see state/README.md.
+tiny_state = static_library(
+    'tiny_state',
+    base_sources, access_sources, tree_sources, values_sources, rdb_sources, etcd_sources,
+    commands_sources, kv_sources,
+    '../../src/redis/resp_write.c', '../../src/redis/syntax.c', '../../src/redis/translate.c',
+    '../../src/sim/generated/arguments.c', '../../src/sim/generated/requests.c',
+    'state/batches.c', 'state/etcd.c', 'state/replicas.c', 'state/replies.c', 'state/scripts.c',
+    'state/squeeze.c', 'state/steps.c',
+    include_directories: inc,
+    # Clang reports NULL + 0, with which loops over empty slices begin.
+    c_args: ['-DKVAPP_TINY=1'] + (get_option('fuzz') ? ['-fno-sanitize=pointer-overflow'] : []),
+    dependencies: [xxhash, openssl, md, math],
+)
+state_target = executable(
+    get_option('fuzz') ? 'fuzz_state' : 'test_state',
+    get_option('fuzz') ? 'fuzz_state.c' : 'state/test_state.c',
+    include_directories: inc,
+    c_args: '-DKVAPP_TINY=1',
+    link_with: tiny_state,
+    link_args: get_option('fuzz') ? ['-fsanitize=fuzzer'] : [],
+)
+
 if get_option('fuzz')
-    alias_target('fuzz', fuzz_targets)
+    alias_target('fuzz', fuzz_targets, state_target)
 else
+    test('fuzz-state', state_target, protocol: 'tap', timeout: 120)
     test(
         'fuzz-seeds',
         python,

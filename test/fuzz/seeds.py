@@ -8,8 +8,10 @@ Usage: seeds.py TARGET FOLDER
 import glob
 import hashlib
 import os
+import random
 import re
 import sys
+from collections.abc import Iterator
 
 TESTS = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 HEADER_SIZE = 24
@@ -89,11 +91,17 @@ def gateway():
     yield b"\1" + b"2;x\r\n{}\r\n0\r\nName: value\r\n\r\n"
 
 
+def state() -> Iterator[bytes]:
+    """Runs of 128 random steps: every 8 bytes seed one step."""
+    for seed in range(64):
+        yield random.Random(seed).randbytes(128 * 8)
+
+
 def write(target, folder):
     """Writes one file for each input."""
     os.makedirs(folder, exist_ok=True)
     seeds = {"fuzz_config": config, "fuzz_http": http, "fuzz_native": native, "fuzz_resp": resp,
-             "fuzz_rdb": rdb, "fuzz_grpc": grpc, "fuzz_gateway": gateway}
+             "fuzz_rdb": rdb, "fuzz_grpc": grpc, "fuzz_gateway": gateway, "fuzz_state": state}
     for seed in seeds[target]():
         with open(os.path.join(folder, hashlib.sha1(seed).hexdigest()), "wb") as file:
             file.write(seed)

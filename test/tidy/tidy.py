@@ -59,7 +59,7 @@ ARROWS = {
             "wire/membership.h", "front/http/http_request.h", "front/http/browser_ports.h",
             "io/io.h", "io/tls.h"],
     "sim": ["server", "front", "peers", "node", "client", "io", "commands", "kv", "storage", "raft",
-            "wire", "redis", "values", "front/redis/connection.h", "etcd/calls.h"],
+            "wire", "redis", "values", "front/redis/connection.h", "etcd/calls.h", "rdb/write.h"],
     "watch": ["sim", "commands", "storage", "wire", "raft", "io/sim.h"],
 }
 PUBLIC = {

@@ -163,6 +163,17 @@ static void a_snapshot_has_the_libraries(void **state)
     driver_done(&driver);
 }
 
+static void functions_work_after_the_first_load_has_failed(void **state)
+{
+    (void)state;
+    struct driver driver = driver_new(10, 10);
+    assert_string_not_equal(load(&driver, false, "one", "a bad-name"), "");
+    assert_string_equal(load(&driver, false, "one", "a b"), "");
+    assert_in(&driver, "b", "one");
+    kv_check(driver.kv);
+    driver_done(&driver);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -171,6 +182,7 @@ int main(void)
         cmocka_unit_test(libraries_have_limits),
         cmocka_unit_test(commands_for_keys_do_not_meet_libraries),
         cmocka_unit_test(a_snapshot_has_the_libraries),
+        cmocka_unit_test(functions_work_after_the_first_load_has_failed),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

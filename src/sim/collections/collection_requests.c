@@ -1,4 +1,4 @@
-#include "sim/collection_requests.h"
+#include "sim/collections/collection_requests.h"
 
 #include "base/assert.h"
 #include "base/memory.h"

@@ -1,4 +1,4 @@
-#include "sim/collection_clients.h"
+#include "sim/collections/collection_clients.h"
 
 #include "base/memory.h"
 #include "sim/cluster.h"

@@ -12,8 +12,8 @@
  * this one. So an element that was taken for one client never reaches another, or none that still
  * waits. A request with an UNKNOWN error or a lost connection may be applied once or not at all.
  */
-#ifndef SIM_COLLECTION_REQUESTS_H
-#define SIM_COLLECTION_REQUESTS_H
+#ifndef SIM_COLLECTIONS_COLLECTION_REQUESTS_H
+#define SIM_COLLECTIONS_COLLECTION_REQUESTS_H
 
 #include "sim/workload.h"
 

@@ -4,10 +4,10 @@
  * one. Each has one request at a time. When the run ends, the first one pushes elements until no
  * client waits.
  */
-#ifndef SIM_COLLECTION_CLIENTS_H
-#define SIM_COLLECTION_CLIENTS_H
+#ifndef SIM_COLLECTIONS_COLLECTION_CLIENTS_H
+#define SIM_COLLECTIONS_COLLECTION_CLIENTS_H
 
-#include "sim/collection_requests.h"
+#include "sim/collections/collection_requests.h"
 
 struct collection_clients;
 

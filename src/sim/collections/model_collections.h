@@ -3,8 +3,8 @@
  * Redis's commands, with plain arrays. It knows the commands that the simulated clients send
  * (collection_requests.c), and no expiry of keys, since these clients set none.
  */
-#ifndef SIM_MODEL_COLLECTIONS_H
-#define SIM_MODEL_COLLECTIONS_H
+#ifndef SIM_COLLECTIONS_MODEL_COLLECTIONS_H
+#define SIM_COLLECTIONS_MODEL_COLLECTIONS_H
 
 #include "commands/command.h"
 

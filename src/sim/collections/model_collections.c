@@ -1,4 +1,4 @@
-#include "sim/model_collections.h"
+#include "sim/collections/model_collections.h"
 
 #include "base/assert.h"
 #include "base/memory.h"

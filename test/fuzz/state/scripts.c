@@ -1,0 +1,197 @@
+/*
+ * Executes requests on a fork as a script does, and logs the fork's effects. Afterwards the store
+ * must have the keys that the script has seen.
+ */
+#include "state.h"
+
+#include "commands/call.h"
+#include "commands/dump/dump.h"
+#include "commands/string/uploads.h"
+#include "values/hash_fields.h"
+
+#include <stdio.h>
+
+/* ---- comparing keys ---- */
+
+static bool has_only_expired_fields(const struct map *map, const struct item *item)
+{
+    if ((item->type & ITEM_TYPE) != TYPE_HASH) {
+        return false;
+    }
+    const struct collection hash = collection_of_item(item, map->time_ms);
+    return hash_count(&hash) == 0;
+}
+
+/* Appends a key's value as clients see it; nothing if it has expired. */
+static void describe(const struct map *map, const struct item *item, struct buf *out)
+{
+    if (item != NULL && !map_is_expired(map, item) && !has_only_expired_fields(map, item)) {
+        buf_put_u8(out, item->type & ITEM_TYPE);
+        buf_put_u64(out, item->facts.expires_ms);
+        dump_value(item, map->time_ms, dump_type(item, map->time_ms), out);
+    }
+}
+
+/* Revisions may differ, since the fork cannot know how many entries its effects will take. */
+static bool has_same_key(const struct map *map, unsigned database, const struct item *item)
+{
+    struct item room;
+    const struct item *other = database < map->database_count
+                                   ? items_get(&map->databases[database].items, item->key, &room)
+                                   : NULL;
+    struct buf expected = {0};
+    struct buf found = {0};
+    describe(map, item, &expected);
+    describe(map, other, &found);
+    const bool is_same = slice_equal(buf_slice(&expected), buf_slice(&found));
+    buf_done(&expected);
+    buf_done(&found);
+    return is_same;
+}
+
+/* Checks that `other` has each key of `map`. A fork does not append to the change stream. */
+static void check_keys(const struct run *run, const struct map *map, const struct map *other)
+{
+    for (unsigned i = 0; i < map->database_count; i++) {
+        const struct items *items = &map->databases[i].items;
+        if (i == UPLOADS_DATABASE ||
+            (i < other->database_count &&
+             map->databases[i].items_digest == other->databases[i].items_digest)) {
+            continue;
+        }
+        struct elements_place place;
+        struct item room;
+        items_seek(items, slice_of(NULL, 0), &place);
+        for (const struct item *item; (item = items_next(items, &place, &room)) != NULL;) {
+            const bool is_stored_as_seen =
+                changes_is_stream(map, i, item->key) || has_same_key(other, i, item);
+            if (!is_stored_as_seen && run->traces) {
+                printf("# differs: db %u, %.*s\n", i, (int)item->key.size, item->key.data);
+            }
+            CHECK(is_stored_as_seen);
+        }
+    }
+}
+
+static uint64_t settings_digest(const struct map *map)
+{
+    return map->databases[SETTINGS_DATABASE].items_digest;
+}
+
+/* ---- logging the effects, as scripts/script.c does ---- */
+
+static bool fits_series(struct slice effects)
+{
+    struct reader batches = reader_of(effects);
+    bool fits = effects.size <= SERIES_SIZE_MAX && reader_count_sized(batches) <= SERIES_COUNT_MAX;
+    while (fits && batches.left > 0) {
+        const struct command batch = {.operation = OPERATION_BATCH,
+                                      .commands = reader_sized(&batches)};
+        fits = batch.commands.size <= COMMAND_SIZE_MAX - BATCH_HEADER_MAX &&
+               command_check_logged(&batch) == 0;
+    }
+    return fits;
+}
+
+static void log_series(struct run *run, struct slice effects)
+{
+    struct reader batches = reader_of(effects);
+    for (size_t count = 0; batches.left > 0; count++) {
+        struct command batch = {.operation = OPERATION_BATCH, .commands = reader_sized(&batches)};
+        batch.options =
+            (batches.left > 0 ? OPTION_CONTINUED : 0) | (count > 0 ? OPTION_CONTINUES : 0);
+        CHECK(apply_effects(run, &batch).status == 0);
+        if (count == 1) {
+            run_reached(run, EVENT_SCRIPT_SERIES);
+        }
+    }
+}
+
+/* Returns false if the effects are too large. */
+static bool log_joined(struct run *run, struct slice effects)
+{
+    struct buf bytes = {0};
+    uint32_t count = 0;
+    for (struct reader batches = reader_of(effects); batches.left > 0; count++) {
+        const struct command batch = {.operation = OPERATION_BATCH,
+                                      .commands = reader_sized(&batches)};
+        (batches.left > 0 ? command_encode_into_batch : command_encode)(&batch, &bytes);
+    }
+    struct upload upload;
+    const bool fits = upload_bytes(run, buf_slice(&bytes), &upload);
+    if (fits) {
+        upload.has_effects = run->level >= LEVEL_BUDGETS;
+        buf_clear(&bytes);
+        upload_encode_join(&upload, count, run->level, &bytes);
+        CHECK(apply_bytes(run, buf_slice(&bytes)).status == 0);
+        run_reached(run, EVENT_SCRIPT_JOINED);
+    }
+    buf_done(&bytes);
+    return fits;
+}
+
+/* Returns false if the effects are discarded. */
+static bool log_effects(struct run *run, const struct kv *fork)
+{
+    const struct slice effects = kv_fork_effects(fork);
+    if (fits_series(effects)) {
+        log_series(run, effects);
+        return effects.size > 0;
+    }
+    return (run->level >= LEVEL_BUDGETS || !kv_fork_effects_need_room(fork)) &&
+           log_joined(run, effects);
+}
+
+/* ---- a script ---- */
+
+static void call(struct run *run, struct kv *fork, enum origin origin)
+{
+    struct batch batch = {0};
+    batch_add_request(run, &batch, fork, origin);
+    if (batch.count > 0) {
+        const struct command command = batch_command(&batch, 0);
+        const uint64_t before = map_digest(kv_map(fork));
+        struct reply reply;
+        kv_fork_execute(fork, command.commands, origin == FROM_SCRIPT, &reply);
+        const bool may_change = check_reply(run, &command, &reply, LOCAL_REPLY_SIZE_MAX);
+        CHECK(may_change || kv_fork_refusal(fork) != NULL || map_digest(kv_map(fork)) == before);
+        batch_render(run, &batch, &command, &reply);
+    }
+    batch_done(&batch);
+}
+
+static void run_script(struct run *run, struct kv *fork)
+{
+    struct generator *generator = &run->generator;
+    /* A transaction that contains a script also runs its other commands on the fork. */
+    const bool is_in_transaction = generate_one_in(generator, 4);
+    const size_t most = generate_one_in(generator, 6) ? 3 * BATCH_COUNT_MAX : 6;
+    for (size_t left = 1 + generate_below(generator, most); left > 0; left--) {
+        const bool is_own = !is_in_transaction || generate_one_in(generator, 2);
+        call(run, fork, is_own ? FROM_SCRIPT : FROM_CLIENT_WITHOUT_UPLOADS);
+    }
+}
+
+void step_script(struct run *run)
+{
+    const uint64_t digest = kv_digest(run->leader);
+    const struct memory_budget budget = choose_budget(run);
+    struct kv *fork = kv_fork(run->leader);
+    kv_fork_limit(fork, &budget);
+    kv_fork_begin(fork, run->time_ms);
+    run_script(run, fork);
+    CHECK(kv_digest(run->leader) == digest);
+    if (kv_fork_refusal(fork) != NULL) {
+        run_reached(run, EVENT_SCRIPT_REFUSED);
+        kv_free(fork);
+        return;
+    }
+    check_growth(&budget, kv_weight(run->leader), kv_weight(fork), kv_fork_effects(fork).size);
+    /* A renamed change stream gets entries that the fork lacks. */
+    const bool may_rename = settings_digest(kv_map(fork)) != settings_digest(kv_map(run->leader));
+    if (log_effects(run, fork) && !may_rename) {
+        check_keys(run, kv_map(fork), kv_map(run->leader));
+        check_keys(run, kv_map(run->leader), kv_map(fork));
+    }
+    kv_free(fork);
+}
