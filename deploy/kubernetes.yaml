@@ -1,5 +1,5 @@
 # Made from deploy/chart by ./dev manifests. docs/KUBERNETES.md explains both.
-# Checksum of the chart: ef7bacffd971fc13eaa41b8d844f29fef900120d0ededf795aa6f357e7376a4b
+# Checksum of the chart: b60ca417564c0d207b3b4a20ef5e22df28e7b3f47f4e2ad0643ee0463361926f
 ---
 # Source: kvapp/templates/servers.yaml
 apiVersion: policy/v1

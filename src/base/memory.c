@@ -13,6 +13,7 @@
 enum { RESERVE_SIZE = 33 * 1024 * 1024 };
 
 static _Thread_local struct memory_reserve *reserve_in_use;
+static _Thread_local uint64_t *counter_in_use;
 
 /* Aborts instead of exiting, because not every service manager restarts a process that exited with
  * a status. */
@@ -48,6 +49,19 @@ void memory_reserve_use(struct memory_reserve *reserve)
     reserve_in_use = reserve;
 }
 
+void memory_count(uint64_t *counter)
+{
+    counter_in_use = counter;
+}
+
+static void *counted(void *memory, size_t size)
+{
+    if (counter_in_use != NULL) {
+        *counter_in_use += size;
+    }
+    return memory;
+}
+
 /* Returns when the allocation should be tried again. */
 static void find_memory(size_t size)
 {
@@ -75,7 +89,7 @@ void *memory_new(size_t count, size_t size)
     for (;;) {
         void *memory = may_allocate() ? calloc(count == 0 ? 1 : count, size == 0 ? 1 : size) : NULL;
         if (memory != NULL) {
-            return memory;
+            return counted(memory, count * size);
         }
         find_memory(count * size);
     }
@@ -86,7 +100,7 @@ void *memory_grow(void *memory, size_t size)
     for (;;) {
         void *grown = may_allocate() ? realloc(memory, size == 0 ? 1 : size) : NULL;
         if (grown != NULL) {
-            return grown;
+            return counted(grown, size);
         }
         find_memory(size);
     }

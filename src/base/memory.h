@@ -10,6 +10,7 @@
 
 #include <stdbool.h>
 #include <stddef.h>
+#include <stdint.h>
 
 /* Returns `count * size` zeroed bytes, checked for overflow. Release them with free(). */
 void *memory_new(size_t count, size_t size);
@@ -35,6 +36,10 @@ void memory_reserve_done(struct memory_reserve *reserve);
 
 /* Sets the reserve that this thread uses from now on; NULL: none. */
 void memory_reserve_use(struct memory_reserve *reserve);
+
+/* From now on, adds the size of each allocation of this thread to `counter`. Nothing is subtracted
+ * when memory is freed. NULL: allocations are not counted. */
+void memory_count(uint64_t *counter);
 
 /* Returns free memory that the C library holds to the system. May take long. */
 void memory_trim(void);

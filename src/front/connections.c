@@ -1,7 +1,6 @@
 #include "front/connections.h"
 
 #include "base/memory.h"
-#include "front/activity.h"
 #include "front/front.h"
 #include "node/node.h"
 #include "wire/frame_reader.h"
@@ -61,8 +60,12 @@ void connection_abort(struct client_connection *connection)
 
 static uint64_t out_max(const struct client_connection *connection)
 {
-    return connection->must_log_in ? STRANGER_OUT_MAX
-                                   : memory_limit_share(&connection->node->memory, CLIENT_OUT_MAX);
+    if (connection->must_log_in) {
+        return STRANGER_OUT_MAX;
+    }
+    return connection->node->clients.pressure != PRESSURE_NONE
+               ? PRESSED_OUT_MAX
+               : memory_limit_share(&connection->node->memory, CLIENT_OUT_MAX);
 }
 
 bool connection_is_clogged(const struct client_connection *connection)
@@ -136,6 +139,14 @@ bool connection_is_full(const struct client_connection *connection)
            node_is_busy(connection->node);
 }
 
+static void start_receiving(struct client_connection *connection)
+{
+    struct kvapp_node *node = connection->node;
+    connection->active_us = io_now_us(node->io);
+    connection->receive.is_frugal = client_memory_is_tight(&node->clients);
+    io_receive_start(node->io, connection->stream, &connection->receive);
+}
+
 static void pause_receiving(struct client_connection *connection)
 {
     if (!connection->paused) {
@@ -157,8 +168,10 @@ void connection_end(struct client_connection *connection)
 
 static void take_bytes(struct client_connection *connection, struct slice bytes)
 {
+    const enum memory_pressure pressure = client_memory_pressure(&connection->node->clients);
     int result = connection->protocol->take(connection, bytes);
-    if (result == 0 && unfinished_waits(connection)) {
+    if (result == 0 && (unfinished_waits(connection) ||
+                        (pressure == PRESSURE_CRITICAL && !connection->front->is_http))) {
         result = FRAME_READER_PAUSE;
     }
     if (result == FRAME_READER_PAUSE) {
@@ -212,6 +225,21 @@ static void refuse(struct client_connection *connection, const char *sentence)
     connection->protocol->refuse(connection, sentence);
 }
 
+/* Whether a new connection of this cost is rejected. The HTTP port has its own small limit. */
+static bool lacks_memory(struct front *front, size_t cost)
+{
+    struct kvapp_node *node = front->node;
+    if (front->is_http || client_memory_admits(&node->clients, cost)) {
+        return false;
+    }
+    TRACE(&node->trace, TRACE_WARN,
+          "rejected a client: there is no memory for more than %zu connections; use fewer, or add "
+          "memory",
+          front->count);
+    front->counts.rejected++;
+    return true;
+}
+
 /* Looks at the first bytes of a client. Returns false if the protocol does not get them. */
 static bool begin(struct client_connection *connection, struct slice bytes)
 {
@@ -219,8 +247,12 @@ static bool begin(struct client_connection *connection, struct slice bytes)
     const bool wants_tls = connection->preface_size == 0 && bytes.data[0] == IO_TLS_FIRST_BYTE;
     const bool is_plain = !io_tls_is_on(connection->stream);
     if (is_plain && wants_tls && tls->tls != NULL) {
+        if (lacks_memory(connection->front, TLS_CONNECTION_COST - CONNECTION_COST)) {
+            connection_abort(connection);
+            return false;
+        }
         io_tls_accept(connection->node->io, connection->stream, tls->tls, tls->clients, bytes);
-        io_receive_start(connection->node->io, connection->stream, &connection->receive);
+        start_receiving(connection);
         return false;
     }
     struct slice earlier = {0};
@@ -267,6 +299,7 @@ static void on_received(struct io_receive *receive, struct slice bytes, int64_t 
         return;
     }
     connection->front->counts.received_bytes += bytes.size;
+    connection->active_us = io_now_us(connection->node->io);
     if (bytes.size == 0) {
         connection->paused = true; /* At the end of the stream, io stops receiving by itself. */
         connection_end(connection);
@@ -304,6 +337,9 @@ static void flush(struct client_connection *connection)
     if (connection->closing || connection->stream == NULL) {
         return;
     }
+    if (connection->unfinished > 0) {
+        unfinished_update(connection);
+    }
     if (connection->caller.held.size > 0) {
         reads_reply_held(&connection->caller);
     }
@@ -338,7 +374,7 @@ static void resume(struct client_connection *connection)
     connection->paused = false;
     take_bytes(connection, slice_of(NULL, 0));
     if (!connection->paused && !connection->ended) {
-        io_receive_start(connection->node->io, connection->stream, &connection->receive);
+        start_receiving(connection);
     }
 }
 
@@ -363,7 +399,8 @@ static void resume_all(struct front *front)
     for (struct list *at = list_pop(&turn); at != NULL; at = list_pop(&turn)) {
         struct client_connection *connection = CONTAINER_OF(at, struct client_connection, stuck);
         list_push(&front->stuck, at);
-        if ((front->is_http || !node_is_busy(node)) && may_resume(connection)) {
+        const bool has_room = !node_is_busy(node) && node->clients.pressure != PRESSURE_CRITICAL;
+        if ((front->is_http || has_room) && may_resume(connection)) {
             resume(connection);
             node->shared.more_work = true;
         }
@@ -418,6 +455,10 @@ static void admit(struct front *front, struct io_stream *stream, int64_t error,
         io_stream_close(node->io, stream, NULL);
         return;
     }
+    if (lacks_memory(front, CONNECTION_COST)) {
+        io_stream_close(node->io, stream, NULL);
+        return;
+    }
     struct client_connection *connection = memory_new(1, sizeof *connection);
     caller_init(&connection->caller, node, on_result);
     connection->caller.takes_replies = takes_replies;
@@ -440,7 +481,7 @@ static void admit(struct front *front, struct io_stream *stream, int64_t error,
         use_protocol(connection, front->protocols[0]);
     }
     if (node->shared.state == NODE_SERVING || front->is_http) {
-        io_receive_start(node->io, stream, &connection->receive);
+        start_receiving(connection);
     } else {
         connection->paused = true;
     }
@@ -471,103 +512,12 @@ struct front *front_new(struct kvapp_node *node)
     return front;
 }
 
-void front_add_protocol(struct front *front, const struct protocol *protocol)
-{
-    size_t count = 0;
-    while (front->protocols[count] != NULL) {
-        count++;
-    }
-    CHECK(count < PROTOCOLS_MAX);
-    front->protocols[count] = protocol;
-}
-
-void front_free(struct front *front)
-{
-    if (front != NULL) {
-        CHECK(list_empty(&front->connections));
-        native_stats_done(&front->native_stats);
-        audit_done(&front->audit);
-        activity_free(front->activity);
-        free(front);
-    }
-}
-
-int front_listen(struct kvapp_node *node, const struct io_addresses *addresses)
-{
-    node->front->accept.uses_threads = true;
-    return io_listen_all(node->io, addresses, &node->front->accept, &node->front->listeners);
-}
-
-int front_listen_for_etcd(struct kvapp_node *node, const struct io_addresses *addresses)
-{
-    struct front *front = node->front;
-    front->etcd_accept.uses_threads = true;
-    return io_listen_all(node->io, addresses, &front->etcd_accept, &front->etcd_listeners);
-}
-
 void front_start(struct kvapp_node *node)
 {
     struct list *all = &node->front->connections;
     for (struct list *at = all->next; at != all; at = at->next) {
         struct client_connection *connection = CONTAINER_OF(at, struct client_connection, link);
         connection->paused = false;
-        io_receive_start(node->io, connection->stream, &connection->receive);
+        start_receiving(connection);
     }
-}
-
-static void close_all(struct front *front)
-{
-    struct list *all = &front->connections;
-    struct list *at = all->next;
-    while (at != all) {
-        struct client_connection *connection = CONTAINER_OF(at, struct client_connection, link);
-        at = at->next;
-        connection_abort(connection);
-    }
-}
-
-void front_close_http(struct kvapp_node *node)
-{
-    if (node->front->http != NULL) {
-        io_listeners_close(node->io, &node->front->http->listeners);
-        io_listeners_close(node->io, &node->front->http->browser_listeners);
-        close_all(node->front->http);
-    }
-}
-
-void front_stop(struct kvapp_node *node)
-{
-    close_all(node->front);
-    front_close_http(node);
-}
-
-bool front_is_closed(const struct kvapp_node *node)
-{
-    const struct front *http = node->front->http;
-    return list_empty(&node->front->connections) &&
-           (http == NULL || list_empty(&http->connections));
-}
-
-bool front_is_drained(const struct kvapp_node *node)
-{
-    const struct list *all = &node->front->connections;
-    for (const struct list *at = all->next; at != all; at = at->next) {
-        const struct client_connection *connection =
-            CONTAINER_OF(at, struct client_connection, link);
-        if (connection->stream != NULL && send_buffer_size(&connection->out) > 0) {
-            return false;
-        }
-    }
-    return true;
-}
-
-uint64_t front_next_us(const struct kvapp_node *node)
-{
-    uint64_t next_us = activity_next_us(node);
-    const struct list *dirty = &node->front->dirty;
-    for (const struct list *at = dirty->next; at != dirty; at = at->next) {
-        uint64_t us = send_buffer_next_us(&CONTAINER_OF(at, struct client_connection, dirty)->out);
-        next_us = us < next_us ? us : next_us;
-    }
-    return next_us;
 }

@@ -55,6 +55,10 @@ struct protocol {
     /* Returns the number of bytes that the protocol keeps of a request which has not arrived
      * completely. */
     size_t (*partial_size)(const struct client_connection *connection);
+    /* Returns the bytes that the protocol has allocated for the connection's requests and replies,
+     * and frees those of them that are not in use (client_buffers.h). Both may be NULL. */
+    size_t (*memory)(const struct client_connection *connection);
+    void (*shrink)(struct client_connection *connection);
     /* Appends the durations of all requests to the page /metrics: metrics_write_requests. The HTTP
      * port has none. */
     void (*write_metrics)(struct kvapp_node *node, struct buf *out);
@@ -86,6 +90,7 @@ struct client_connection {
     bool is_at_etcd_port;
     uint8_t preface_size; /* how many bytes of a preface have arrived, while there is no protocol */
     size_t unfinished;    /* bytes of a request that has not arrived completely (unfinished.h) */
+    uint64_t active_us;   /* when it last received bytes, or was resumed */
 
     /* The user: src/front/redis/login.c. */
     const struct account *limits; /* NULL: the user may do everything, so nothing is checked */
@@ -102,6 +107,7 @@ enum {
     CLIENT_WAITING_MAX = 1024,        /* requests of one client without a reply */
     CLIENT_OUT_MAX = 4 * 1024 * 1024, /* bytes of replies that a client has not read yet */
     STRANGER_OUT_MAX = 16 * 1024,     /* the same for a client that has to log in */
+    PRESSED_OUT_MAX = 16 * 1024,      /* and for all clients while memory is short */
     PROTOCOLS_MAX = 4,
 };
 

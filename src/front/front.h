@@ -5,6 +5,7 @@
 #define FRONT_FRONT_H
 
 #include "front/audit.h"
+#include "front/client_buffers.h"
 #include "front/connections.h"
 #include "front/native/backup.h"
 #include "front/native/native_stats.h"
@@ -76,6 +77,7 @@ struct front {
     struct list dirty;
     struct list stuck;
     struct unfinished unfinished;
+    struct client_buffers buffers;
     struct front_counts counts;
     struct native_stats native_stats;
     struct audit audit;

@@ -1,6 +1,7 @@
 front_lib = static_library(
     'front',
-    'activity.c', 'audit.c', 'connections.c', 'unfinished.c', 'http/http.c', 'http/http_activity.c',
+    'activity.c', 'audit.c', 'client_buffers.c', 'connections.c', 'front.c', 'unfinished.c',
+    'http/http.c', 'http/http_activity.c',
     'http/http_cluster.c', 'http/http_host.c', 'http/http_pages.c', 'http/http_request.c',
     'http/http_status.c', 'http/metrics.c', 'http/metrics_text.c', 'native/backup.c',
     'native/config.c', 'native/native.c', 'native/native_stats.c', 'http/browser_ports.c',

@@ -3,7 +3,7 @@
 #include "front/front.h"
 #include "node/node.h"
 
-enum { SILENCE_US = 1000 * 1000 };
+enum { SILENCE_US = 100 * 1000 };
 
 static void count(struct client_connection *connection, size_t size)
 {
@@ -26,14 +26,27 @@ static void go_first(struct client_connection *connection)
     connection->front->unfinished.first_us = io_now_us(connection->node->io);
 }
 
+/* Whether the client has to take turns with others. */
+static bool is_limited(const struct client_connection *connection, uint64_t bytes_max)
+{
+    return (connection->unfinished > 0 && connection->front->unfinished.bytes > bytes_max) ||
+           (connection->node->clients.pressure != PRESSURE_NONE &&
+            client_buffers_are_too_large(connection));
+}
+
+static bool another_is_first(const struct client_connection *connection)
+{
+    const struct client_connection *first = connection->front->unfinished.first;
+    return first != NULL && first != connection && is_limited(first, 0);
+}
+
 bool unfinished_waits(struct client_connection *connection)
 {
-    const struct unfinished *unfinished = &connection->front->unfinished;
-    count(connection, connection->protocol->partial_size(connection));
-    if (connection->unfinished == 0 || unfinished->bytes <= most(connection)) {
+    unfinished_update(connection);
+    if (!is_limited(connection, most(connection))) {
         return false;
     }
-    if (unfinished->first != NULL && unfinished->first != connection) {
+    if (another_is_first(connection)) {
         return true;
     }
     go_first(connection);
@@ -43,16 +56,20 @@ bool unfinished_waits(struct client_connection *connection)
 bool unfinished_may_go_on(struct client_connection *connection)
 {
     const struct unfinished *unfinished = &connection->front->unfinished;
-    if (connection->unfinished == 0 || unfinished->bytes <= most(connection) / 2 ||
-        unfinished->first == connection) {
+    if (!is_limited(connection, most(connection) / 2) || unfinished->first == connection) {
         return true;
     }
-    if (unfinished->first != NULL &&
+    if (another_is_first(connection) &&
         io_now_us(connection->node->io) < unfinished->first_us + SILENCE_US) {
         return false;
     }
     go_first(connection);
     return true;
+}
+
+void unfinished_update(struct client_connection *connection)
+{
+    count(connection, connection->protocol->partial_size(connection));
 }
 
 void unfinished_lost(struct client_connection *connection)

@@ -311,6 +311,9 @@ struct io_receive {
      * errno. After the end or an error, `on_done` is not called again.
      */
     void (*on_done)(struct io_receive *receive, struct slice bytes, int64_t result);
+    /* Set it before io_receive_start to read at most about 100 KiB ahead of a pause, at some cost
+     * in throughput. Otherwise io_uring and network threads may keep megabytes for each stream. */
+    bool is_frugal;
 };
 
 /* Receives until io_receive_pause, io_stream_close, an error or the end of the stream. */

@@ -260,6 +260,7 @@ void send_buffer_flush(struct send_buffer *buffer)
         return;
     }
     CHECK(buffer->in_flight.size == 0);
+    buffer->send_began_us = io_now_us(buffer->io);
     struct buf empty = buffer->in_flight;
     buffer->in_flight = buffer->ready;
     buffer->ready = empty;
@@ -288,6 +289,22 @@ size_t send_buffer_size(const struct send_buffer *buffer)
 size_t send_buffer_size_ahead(const struct send_buffer *buffer)
 {
     return buffer->ready.size + buffer->delayed.size + buffer->in_flight.size + buffer->shared_size;
+}
+
+size_t send_buffer_memory(const struct send_buffer *buffer)
+{
+    const struct buf *inserts =
+        buffer->in_flight_inserts.size > 0 ? &buffer->in_flight_inserts : &buffer->ready_inserts;
+    const size_t sharers = inserts->size > 0 ? insert_at(inserts, 0).bytes->references : 1;
+    return buffer->in_flight.capacity + buffer->ready.capacity + buffer->delayed.capacity +
+           buffer->held.capacity + buffer->ready_inserts.capacity +
+           buffer->in_flight_inserts.capacity + buffer->shared_size / sharers;
+}
+
+void send_buffer_shrink(struct send_buffer *buffer)
+{
+    buf_shrink(&buffer->in_flight, 0);
+    buf_shrink(&buffer->ready, 0);
 }
 
 uint64_t send_buffer_next_us(const struct send_buffer *buffer)

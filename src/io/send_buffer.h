@@ -51,6 +51,7 @@ struct send_buffer {
 
     uint64_t sent_bytes; /* bytes that were sent; the owner may set it to 0 */
     bool is_sending;
+    uint64_t send_began_us;       /* of the newest send */
     struct buf in_flight;         /* the messages that `send` is sending */
     struct buf ready;             /* the messages for the next send */
     struct buf delayed;           /* messages that may not be sent yet; their ends are in `marks` */
@@ -99,6 +100,10 @@ void send_buffer_flush(struct send_buffer *buffer);
 
 /* Returns the number of bytes that wait or are in flight. */
 size_t send_buffer_size(const struct send_buffer *buffer);
+/* Returns the bytes that the buffer has allocated, and its estimated part of shared bytes. */
+size_t send_buffer_memory(const struct send_buffer *buffer);
+/* Frees the memory that an empty buffer keeps for later messages. */
+void send_buffer_shrink(struct send_buffer *buffer);
 /* Returns the time at which the first delayed message may be sent, or UINT64_MAX if there is none.
  * The owner calls send_buffer_flush then. */
 uint64_t send_buffer_next_us(const struct send_buffer *buffer);

@@ -428,6 +428,7 @@ void tls_receive_start(struct tls_stream *tls, struct io_receive *receive)
         return;
     }
     tls->receive = receive;
+    tls->below.is_frugal = receive->is_frugal;
     if (tls->has_more || tls->has_ended) {
         io_timer_set(tls->io, &tls->later, io_now_us(tls->io));
     } else {
@@ -521,6 +522,7 @@ void tls_stream_start(struct tls_stream *tls, struct io *io, struct io_stream *s
     stream->tls_facts = &tls->facts;
     /* Takes the receiving over from the owner. */
     tls->below_receives = true;
+    tls->below.is_frugal = true; /* until the owner says otherwise; a handshake is small */
     io->calls->receive_start(io, stream, &tls->below);
     take_bytes(tls, received);
 }

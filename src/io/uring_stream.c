@@ -15,7 +15,7 @@
  *
  * The kernel may deliver bytes until a cancellation takes effect. The stream keeps them, and the
  * end of the stream, for the next io_receive_start. The number of receive buffers limits how much
- * that can be.
+ * that can be. A frugal stream receives one buffer for each request instead.
  *
  * The stream waits for every request, also for cancellations. So no request refers to a descriptor
  * when it is closed, or to a record when it is freed.
@@ -39,6 +39,7 @@ struct uring_stream {
     struct io_receive *receive; /* NULL: paused */
     struct uring_request receiving;
     struct uring_request receive_cancel;
+    bool is_frugal; /* see struct io_receive */
     bool cancelled; /* the receive in flight is being cancelled */
     bool ended;     /* the kernel has reported the end or an error */
     bool end_told;
@@ -146,7 +147,11 @@ static void on_receiving(struct uring_request *request, int result, unsigned fla
 static void prepare_receiving(struct uring_request *request, struct io_uring_sqe *sqe)
 {
     struct uring_stream *stream = CONTAINER_OF(request, struct uring_stream, receiving);
-    io_uring_prep_recv_multishot(sqe, stream->fd, NULL, 0, 0);
+    if (stream->is_frugal) {
+        io_uring_prep_recv(sqe, stream->fd, NULL, URING_BUFFER_SIZE, 0);
+    } else {
+        io_uring_prep_recv_multishot(sqe, stream->fd, NULL, 0, 0);
+    }
     sqe->flags |= IOSQE_BUFFER_SELECT;
     sqe->buf_group = URING_BUFFER_GROUP;
 }
@@ -175,6 +180,7 @@ void uring_receive_start(struct io *io, struct io_stream *base, struct io_receiv
     CHECK(!stream->closing);
     if (!stream->end_told) {
         stream->receive = receive;
+        stream->is_frugal = receive->is_frugal;
         queue_kept(stream);
         stream_update(stream);
     }

@@ -80,14 +80,20 @@ void kv_fork_execute(struct kv *fork, struct slice commands, bool is_for_script,
     struct reply reply = {0};
     fork->store.map.counts = (struct map_counts){0};
     /* A write must have the room that it will have when it is applied. */
-    fork->store.room =
-        is_for_script && only_reads(commands) ? LOCAL_REPLY_SIZE_MAX : REPLY_SIZE_MAX;
+    const size_t limited = fork->store.notes->read_room;
+    const size_t read_room = limited != 0 ? limited : LOCAL_REPLY_SIZE_MAX;
+    fork->store.room = is_for_script && only_reads(commands) ? read_room : REPLY_SIZE_MAX;
     fork->store.reads_may_lend = true;
     fork->store.work.spent = 0;
     fork->store.notes->is_for_script = is_for_script;
     batch_execute(&fork->store, &batch, &reply);
     fork->applied_work = fork->store.work.spent;
     *ret_reply = reply;
+}
+
+void kv_fork_limit_reads(struct kv *fork, size_t size)
+{
+    fork->store.notes->read_room = size < LOCAL_REPLY_SIZE_MAX ? size : 0;
 }
 
 bool kv_fork_lacks_changes(const struct kv *fork)

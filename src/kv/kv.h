@@ -276,6 +276,9 @@ bool kv_fork_lacks_changes(const struct kv *fork);
  * OPTION_EFFECTS: XREADGROUP and its relatives take as many entries as fit. */
 bool kv_fork_effects_need_room(const struct kv *fork);
 
+/* Lowers the size that the replies to a script's reads may have. */
+void kv_fork_limit_reads(struct kv *fork, size_t size);
+
 /* Returns the number of these writes. */
 uint64_t kv_fork_effects_count(const struct kv *fork);
 

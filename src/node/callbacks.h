@@ -8,6 +8,7 @@
 #include "commands/command.h"
 #include "io/send_buffer.h"
 #include "kvapp/raft.h"
+#include "node/memory/client_memory.h"
 
 struct caller;
 struct entry;
@@ -60,6 +61,8 @@ struct node_callbacks {
                                                  const struct reply *reply);
 
     /* ---- clients ---- */
+    /* Adds up the memory that clients hold on this server. Changes nothing. */
+    struct client_totals (*measure_clients)(const struct kvapp_node *node);
     /* Tells clients what happened to keys: kv_last_events. */
     void (*notify)(struct kvapp_node *node, struct slice events);
     /* An entry of kind ENTRY_PUBLISHING is applied: hands its messages to subscribers. */

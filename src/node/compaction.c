@@ -99,11 +99,12 @@ static uint64_t unneeded_by_members(struct compaction *compaction, uint64_t inde
     return lowest;
 }
 
-/* Whether the disk is full, and would get a segment back only without the log from before the
- * newest snapshot. */
-static bool needs_space(const struct storage *storage)
+/* Whether the disk is full or too small, and would get a segment back only without the log from
+ * before the newest snapshot. */
+static bool needs_space(const struct kvapp_node *node)
 {
-    return storage_is_full(storage) &&
+    const struct storage *storage = node->core.storage;
+    return (storage_is_full(storage) || node->small_disk.is_short) &&
            !storage_compact_frees(storage, storage_snapshot_oldest(storage)) &&
            storage_compact_frees(storage, storage_snapshot_newest(storage));
 }
@@ -113,8 +114,7 @@ void compaction_run(struct kvapp_node *node)
     /* After a snapshot was received, the log begins after the older snapshot. */
     uint64_t base = raft_base_index(node->core.raft);
     uint64_t newest = storage_snapshot_newest(node->core.storage);
-    uint64_t oldest =
-        needs_space(node->core.storage) ? newest : storage_snapshot_oldest(node->core.storage);
+    uint64_t oldest = needs_space(node) ? newest : storage_snapshot_oldest(node->core.storage);
     uint64_t index = oldest > base ? unneeded_by_members(&node->compaction, oldest) : base;
     if (newest >= node->compaction.unreadable && node->compaction.unreadable > 0) {
         if (index < node->compaction.unreadable) {
@@ -178,7 +178,7 @@ void compaction_step(struct kvapp_node *node)
     if (compaction->withheld &&
         (io_now_us(node->io) >= compaction->retry_us || storage_is_full(node->core.storage))) {
         compaction_run(node);
-    } else if (needs_space(node->core.storage)) {
+    } else if (!compaction->withheld && needs_space(node)) {
         compaction_run(node);
     }
 }

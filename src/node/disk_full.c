@@ -43,9 +43,10 @@ enum {
     RESERVE_SHARE = 8,         /* of a segment */
     ENTRY_OVERHEAD = 4 * 1024, /* bytes that an entry may take besides its command: an entry that is
                                   written alone fills a sector */
-    SMALL_ENTRY = 256,         /* no entry that only lets keys expire is larger */
-    EXPIRY_PAUSE_US = 1000 * 1000, /* the least time between two such entries */
-    FULL_MIN_US = 500 * 1000,      /* how long the disk counts as full at least */
+    UNSYNCED_EXTRA = 2 * 1024 * 1024, /* bytes beyond the log's cache, when memory is short */
+    SMALL_ENTRY = 256,                /* no entry that only lets keys expire is larger */
+    EXPIRY_PAUSE_US = 1000 * 1000,    /* the least time between two such entries */
+    FULL_MIN_US = 500 * 1000,         /* how long the disk counts as full at least */
 };
 
 /* ---- room ---- */
@@ -55,8 +56,26 @@ static uint64_t reserve_of(const struct disk_full *full)
     return full->shared->options->segment_size / RESERVE_SHARE;
 }
 
+/* Whether the log must take no writes for a moment: a snapshot needs the disk's space, or the
+ * entries that a slow disk has not synced yet would use up the memory. */
+static bool must_pause(const struct disk_full *full)
+{
+    const struct client_memory *clients = full->memory->clients;
+    if (full->small_disk->pauses_log) {
+        return true;
+    }
+    if (clients->available >= 2 * clients->kept) {
+        return false;
+    }
+    struct storage_stats stats;
+    storage_stats(full->core->storage, &stats);
+    return stats.cache_bytes > full->shared->options->cache_size + UNSYNCED_EXTRA &&
+           stats.durable_index < storage_last_index(full->core->storage);
+}
+
 static void measure(struct disk_full *full)
 {
+    full->is_paused = !storage_is_full(full->core->storage) && !full->is_full && must_pause(full);
     const uint64_t room = storage_room(full->core->storage);
     const uint64_t reserve = reserve_of(full);
     full->room = room > reserve ? room - reserve : 0;
@@ -66,7 +85,7 @@ static void measure(struct disk_full *full)
 
 bool disk_full_has_room(const struct disk_full *full, size_t size)
 {
-    return full->has_free_segment || full->room >= size + ENTRY_OVERHEAD;
+    return !full->is_paused && (full->has_free_segment || full->room >= size + ENTRY_OVERHEAD);
 }
 
 void disk_full_staged(struct disk_full *full, size_t size)
@@ -91,6 +110,9 @@ void disk_full_note_expiry(struct disk_full *full)
 bool disk_full_ignores(struct disk_full *full, size_t size)
 {
     const uint64_t reserve = size <= SMALL_ENTRY ? reserve_of(full) / 2 : reserve_of(full);
+    if (full->is_paused && size > SMALL_ENTRY) {
+        return true;
+    }
     if (!full->is_full || size == 0 || storage_room(full->core->storage) >= size + reserve) {
         return false;
     }

@@ -10,11 +10,14 @@ struct kvapp_node;
 struct memory_limit;
 struct request;
 struct shared;
+struct small_disk;
 
 struct disk_full {
     const struct shared *shared;
     const struct core *core;
     struct memory_limit *memory;
+    const struct small_disk *small_disk;
+    bool is_paused;           /* The log takes no writes for a moment: see must_pause. */
     bool is_full;             /* The log cannot get its next segment. */
     bool has_ignored_entries; /* This server had to ignore entries of the leader. */
     bool has_free_segment;    /* A whole segment is free. */

@@ -11,6 +11,7 @@
 enum {
     SETTLE_MS = 2000,
     UNWRITTEN_MS = 2000,
+    PRESSED_MS = 1000, /* Shorter memory pressure is ordinary backpressure. */
     /* A server asks the leader every 20 heartbeats how new its state is: reads.c. */
     FRESH_HEARTBEATS = 60,
 };
@@ -183,7 +184,7 @@ static void check_leader(const struct kvapp_node *node, struct health *health)
 
 static void check_memory(const struct kvapp_node *node, struct health *health)
 {
-    char cause[120];
+    char text[HEALTH_SENTENCE_SIZE];
     uint64_t member = 0;
     if (state_machine_lacks_memory(&node->machine)) {
         add(health, HEALTH_MEMORY_FULL, node->config.id,
@@ -192,13 +193,18 @@ static void check_memory(const struct kvapp_node *node, struct health *health)
             node->config.id, kv_applied_index(node->machine.kv) + 1);
         return;
     }
-    const enum memory_left left = memory_limit_look(&node->memory, &member, cause, sizeof cause);
-    if (left == MEMORY_FULL) {
-        add(health, HEALTH_MEMORY_FULL, member,
-            "%s: puts are refused until keys are deleted or it has more", cause);
-    } else if (left == MEMORY_LOW) {
-        add(health, HEALTH_MEMORY_LOW, member,
-            "%s: puts will soon be refused; delete keys or give it more", cause);
+    const enum memory_left left = memory_limit_look(&node->memory, &member, text, sizeof text);
+    const struct client_memory *clients = &node->clients;
+    if (left != MEMORY_ENOUGH) {
+        add(health, left == MEMORY_FULL ? HEALTH_MEMORY_FULL : HEALTH_MEMORY_LOW, member, "%s",
+            text);
+    } else if (clients->pressure != PRESSURE_NONE &&
+               io_now_us(node->io) >= clients->pressed_us + 1000 * PRESSED_MS) {
+        const struct memory_usage usage = {.bytes[MEMORY_CLIENTS] = clients->totals.buffers};
+        memory_usage_advise(&usage, text, sizeof text);
+        add(health, HEALTH_MEMORY_LOW, node->config.id,
+            "node %" PRIu64 " has no memory for large requests and replies, which wait; %s",
+            node->config.id, text);
     }
 }
 

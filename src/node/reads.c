@@ -57,12 +57,14 @@ void reads_done(struct reads *reads)
     }
     buf_done(&reads->answering);
     buf_done(&reads->resumed);
+    buf_done(&reads->starved.records);
 }
 
 /* Whether no client's read is open. Empty batches and questions of followers do not count. */
 bool reads_none(const struct reads *reads)
 {
-    if (reads->answered < reads->answering.size || reads->resumed.size > 0) {
+    if (reads->answered < reads->answering.size || reads->resumed.size > 0 ||
+        !starved_reads_none(&reads->starved)) {
         return false;
     }
     for (size_t kind = 0; kind < READ_REMOTE; kind++) {
@@ -504,6 +506,7 @@ static void stop_answering(struct reads *reads)
     buf_append(&left, reads->answering.data + reads->answered,
                reads->answering.size - reads->answered);
     reads->answered = reads->answering.size;
+    starved_reads_take_all(&reads->starved, &left);
     fail_records(&left, KV_ERR_STOPPED);
     fail_records(&reads->resumed, KV_ERR_STOPPED);
     buf_clear(&reads->resumed);

@@ -4,6 +4,7 @@
 
 #include "base/bytes.h"
 #include "base/list.h"
+#include "node/memory/starved_reads.h"
 #include "node/read_delay.h"
 #include "node/request.h"
 #include "wire/frame.h"
@@ -69,6 +70,7 @@ struct reads {
     uint64_t confirmed_us; /* of the batch that is being answered, 0: there is none; timeline.h */
     enum read_kind confirmed_kind;
     struct buf resumed; /* records that were held back until their callers took replies again */
+    struct starved_reads starved;
     uint64_t first_tag; /* random, so that no answer to an earlier process fits */
     uint64_t next_tag;
     uint64_t core_tag;       /* the newest tag for which the Raft core was asked for a read index */

@@ -5,6 +5,8 @@
  */
 #include "node/node.h"
 
+#include "base/amounts.h"
+
 static uint64_t age_ms(struct reads *reads)
 {
     reads->stale_served = true;
@@ -38,6 +40,13 @@ static void answer(struct reads *reads, const struct request *request, struct re
     request_finish(request, &result);
 }
 
+static size_t reply_size_max(const struct request *request, const struct command *command)
+{
+    /* A batch that may be executed in part gets small replies; the rest follows later. */
+    const bool is_large = request->has_large_reply && (command->options & OPTION_PARTLY) == 0;
+    return is_large ? LOCAL_REPLY_SIZE_MAX : REPLY_SIZE_MAX;
+}
+
 /* Returns false if the read has paused. */
 static bool execute(struct state_machine *machine, const struct request *request,
                     struct slice bytes, struct reply *ret_reply)
@@ -47,10 +56,30 @@ static bool execute(struct state_machine *machine, const struct request *request
     }
     struct command command;
     CHECK(command_decode(bytes, &command) == 0);
-    /* A batch that may be executed in part gets small replies; the rest follows later. */
-    const bool is_large = request->has_large_reply && (command.options & OPTION_PARTLY) == 0;
-    return state_machine_query(machine, &command, is_large ? LOCAL_REPLY_SIZE_MAX : REPLY_SIZE_MAX,
+    const size_t room = client_memory_reply_room(&request->caller->node->clients);
+    return state_machine_query(machine, &command, least(room, reply_size_max(request, &command)),
                                request->takes_loans, ret_reply);
+}
+
+/* Answers an executed read, unless its reply needs more memory than there was. */
+static void end_read(struct reads *reads, const struct request *request, struct slice bytes,
+                     struct reply reply)
+{
+    struct state_machine *machine = reads->machine;
+    struct kvapp_node *node = request->caller->node;
+    const size_t room = machine->reply_size_max;
+    if (room >= reply_size_max(request, &machine->command)) {
+        answer(reads, request, reply);
+        return;
+    }
+    if (starved_reads_lacked_room(&machine->command, &reply, room)) {
+        state_machine_end_loans(machine);
+        client_memory_release_reply(node);
+        starved_reads_add(node, request, bytes, room);
+    } else {
+        answer(reads, request, reply);
+        client_memory_release_reply(node);
+    }
 }
 
 static bool takes_replies(const struct caller *caller)
@@ -73,12 +102,13 @@ bool reads_reply_go_on(struct reads *reads)
         struct caller *caller = request.caller;
         const bool has_begun = reads->machine->present == STATE_CALL_QUERY;
         if (!has_begun && (caller->held.size > 0 || !takes_replies(caller))) {
+            request = request_park(&request);
             request_append(&caller->held, &request, command);
         } else if (can_answer(reads->load, &request)) {
             if (!execute(reads->machine, &request, command, &reply)) {
                 return false;
             }
-            answer(reads, &request, reply);
+            end_read(reads, &request, command, reply);
         }
         reads->answered = reads->answering.size - reader.left;
     }

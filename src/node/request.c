@@ -21,6 +21,13 @@ void caller_done(struct caller *caller)
     buf_done(&caller->held);
 }
 
+void caller_count(struct caller *caller, size_t size)
+{
+    CHECK(caller->node->shared.waiting_bytes >= caller->counted_size);
+    caller->node->shared.waiting_bytes += size - caller->counted_size;
+    caller->counted_size = size;
+}
+
 void request_accept(const struct request *request)
 {
     request->caller->node->shared.waiting_bytes += request_cost(request);
@@ -33,6 +40,16 @@ void request_release(const struct request *request)
     *waiting_bytes -= request_cost(request);
 }
 
+struct request request_park(const struct request *request)
+{
+    struct request parked = *request;
+    request_release(request);
+    parked.is_parked = true;
+    caller_count(request->caller, 0);
+    request->caller->is_parked = true;
+    return parked;
+}
+
 void request_finish(const struct request *request, const struct result *result)
 {
     char sentence[ENTRY_BUDGET_SENTENCE_SIZE];
@@ -43,6 +60,10 @@ void request_finish(const struct request *request, const struct result *result)
     }
     request_release(request);
     struct buf *prepared = request->prepared;
+    if (!request->is_read &&
+        (prepared != NULL ? prepared->size : result->reply.data.size) > LARGE_REPLY_SIZE) {
+        client_memory_note_reply(&request->caller->node->clients);
+    }
     if (prepared == NULL) {
         request->caller->on_done(request->caller, request, result);
         return;

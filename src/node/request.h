@@ -54,6 +54,7 @@ struct request {
                                   behind that the leader should answer it: reads_need_leader */
     bool has_large_reply; /* The reply may be larger than a frame, because it is not sent in one. */
     bool takes_loans;     /* a read whose reply may have loans: commands/string/loans.h */
+    bool is_parked;       /* see request_park */
 };
 
 /* How a request ended. */
@@ -81,6 +82,9 @@ struct caller {
     bool has_many_clients; /* The caller submits writes of many clients, so batch delays do not
                               count it as a client. */
 
+    bool is_parked;      /* request_park sets it, and the caller clears it. */
+    size_t counted_size; /* see caller_count */
+
     /* For the node alone: */
     struct list link;     /* in node->callers */
     uint64_t write_index; /* log index of the caller's newest proposed write, which its later reads
@@ -97,10 +101,13 @@ void caller_init(struct caller *caller, struct kvapp_node *node, request_done *o
 /* Call it when the caller has no open request. */
 void caller_done(struct caller *caller);
 
+/* Sets the bytes that the caller's own buffers count for backpressure, beside its requests. */
+void caller_count(struct caller *caller, size_t size);
+
 /* Bytes that the request counts for backpressure until it is finished. */
 static inline size_t request_cost(const struct request *request)
 {
-    return request->size + REQUEST_COST;
+    return request->is_parked ? 0 : request->size + REQUEST_COST;
 }
 
 /* Counts a request for backpressure, until it is finished or released. */
@@ -108,6 +115,9 @@ void request_accept(const struct request *request);
 /* Stops counting a request for backpressure. request_finish does the same, and calls the caller's
  * `on_done`. */
 void request_release(const struct request *request);
+/* Returns a copy that replaces an accepted request. Neither the copy nor its caller's buffers count
+ * for backpressure: a request that may wait for long must not keep the server from reading. */
+struct request request_park(const struct request *request);
 void request_finish(const struct request *request, const struct result *result);
 /* Ends the request with an error. `sentence` explains it; NULL: kvapp_err_sentence(err). */
 void request_fail(const struct request *request, int err, const char *sentence);

@@ -71,7 +71,8 @@ static bool is_due(const struct kvapp_node *node)
     if (applied <= newest) {
         return false;
     }
-    if (node->disk_full.is_full && storage_compact_frees(node->core.storage, applied)) {
+    if ((node->disk_full.is_full || node->small_disk.needs_snapshot) &&
+        storage_compact_frees(node->core.storage, applied)) {
         return true;
     }
     return snapshot->wanted > newest || applied - newest >= node->options.snapshot_entries ||

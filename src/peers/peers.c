@@ -5,6 +5,7 @@
  */
 #include "peers/peers.h"
 
+#include "base/amounts.h"
 #include "base/memory.h"
 #include "node/node.h"
 
@@ -268,6 +269,17 @@ struct send_buffer *peers_reply_buffer(struct peers *peers, uint64_t to)
 {
     struct outbound *outbound = peers_outbound(peers, to);
     return outbound != NULL && outbound->state == OUTBOUND_UP ? &outbound->out : NULL;
+}
+
+uint64_t peers_response_backlog(const struct peers *peers)
+{
+    const uint64_t usual =
+        memory_limit_share(&peers->node->memory, SEND_BUFFER_MAX) + APPEND_SIZE_MAX;
+    uint64_t size = 0;
+    for (size_t i = 0; i < peers->outbound_count; i++) {
+        size += minus(send_buffer_size(&peers->outbounds[i].out), usual);
+    }
+    return size;
 }
 
 void peers_send(struct kvapp_node *node, const struct raft_message *message)

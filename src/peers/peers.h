@@ -433,6 +433,8 @@ struct send_buffer *peers_send_buffer(struct peers *peers, uint64_t to);
 
 /* The same for a reply. It needs no limit, since the peer limits its requests. */
 struct send_buffer *peers_reply_buffer(struct peers *peers, uint64_t to);
+/* Returns the bytes by which responses to forwarded requests exceed the send buffers' limit. */
+uint64_t peers_response_backlog(const struct peers *peers);
 
 /* Returns the connection for messages to a peer, or NULL. */
 struct outbound *peers_outbound(struct peers *peers, uint64_t id);

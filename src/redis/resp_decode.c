@@ -37,6 +37,28 @@ void resp_decoder_done(struct resp_decoder *decoder)
     *decoder = (struct resp_decoder){0};
 }
 
+size_t resp_decoder_memory(const struct resp_decoder *decoder)
+{
+    return decoder->capacity * (2 * sizeof(size_t) + sizeof(struct slice)) + decoder->text.capacity;
+}
+
+static void free_arguments(struct resp_decoder *decoder)
+{
+    free(decoder->offsets);
+    free(decoder->arguments);
+    decoder->offsets = NULL;
+    decoder->arguments = NULL;
+    decoder->capacity = 0;
+}
+
+void resp_decoder_shrink(struct resp_decoder *decoder)
+{
+    if (decoder->at == 0 && !decoder->discards) {
+        free_arguments(decoder);
+        buf_done(&decoder->text);
+    }
+}
+
 /* ---- arrays and inline requests ---- */
 
 static int malformed(struct resp_decoder *decoder, const char *why)
@@ -140,8 +162,11 @@ static int read_count(struct resp_decoder *decoder, struct slice bytes, bool *re
     if (count > RESP_ARGUMENTS_MAX) {
         return malformed(decoder, "invalid multibulk length");
     }
-    if (decoder->is_stranger && count > RESP_STRANGER_ARGUMENTS_MAX) {
-        return malformed(decoder, "unauthenticated multibulk length");
+    if (count > RESP_STRANGER_ARGUMENTS_MAX) {
+        if (decoder->is_stranger) {
+            return malformed(decoder, "unauthenticated multibulk length");
+        }
+        decoder->discards = decoder->count_max != 0 && (size_t)count > decoder->count_max;
     }
     advance(decoder, 2);
     *ret_is_empty = count <= 0;
@@ -397,11 +422,7 @@ static void begin(struct resp_decoder *decoder)
     buf_clear(&decoder->text);
     buf_shrink(&decoder->text, TEXT_KEPT_MAX);
     if (decoder->capacity > ARGUMENTS_KEPT_MAX) {
-        free(decoder->offsets);
-        free(decoder->arguments);
-        decoder->offsets = NULL;
-        decoder->arguments = NULL;
-        decoder->capacity = 0;
+        free_arguments(decoder);
     }
 }
 

@@ -43,6 +43,7 @@ struct resp_decoder {
     bool is_stranger;
     /* The caller may set these, too: */
     size_t size_max;  /* of a request; 0: RESP_REQUEST_SIZE_MAX */
+    size_t count_max; /* of arguments; a request with more is discarded, too. 0: no limit */
     size_t usual_max; /* of an argument; a larger one is reported. 0: none is */
     bool keeps_large; /* The reported argument is decoded like others. */
 
@@ -61,6 +62,11 @@ struct resp_decoder {
 };
 
 void resp_decoder_done(struct resp_decoder *decoder);
+
+/* Returns the bytes that the decoder has allocated. */
+size_t resp_decoder_memory(const struct resp_decoder *decoder);
+/* Frees them if no request has begun. The arguments of the last request become invalid. */
+void resp_decoder_shrink(struct resp_decoder *decoder);
 
 /*
  * Decodes the request at the front of `bytes`. Returns

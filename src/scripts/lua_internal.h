@@ -28,6 +28,7 @@ struct run {
     uint64_t allocated;     /* bytes, also those that were freed */
     size_t reply_memory;    /* the most bytes that the values of one reply have taken */
     size_t argument_memory; /* bytes of the script's arguments, which it may hold besides */
+    size_t logged_memory;   /* bytes that its changes and messages need until they are logged */
     bool takes_reply;       /* A reply is becoming Lua values, of which none is garbage. */
     uint64_t steps;
     uint64_t looked_steps; /* steps at the last look at the clock */
@@ -57,6 +58,14 @@ uint64_t run_steps_max(const struct run *run);
 /* Adds to the steps of the run, which may pause. Beyond the limit it raises a Lua error and does
  * not return. */
 void run_spend(lua_State *lua, uint64_t steps);
+
+/* Returns how many bytes the answer of a run may have: `most`, or fewer if memory is short. */
+size_t run_answer_room(const struct lua_interpreter *interpreter, size_t most);
+
+/* Call these around a request of the script: they limit its reply to the memory that is left, and
+ * end the run if the reply or the script's changes have not fitted. */
+void run_begin_request(struct run *run);
+void run_end_request(lua_State *lua);
 
 /* Ends the run, as when it has reached a limit. Does not return. */
 void run_end(lua_State *lua);

@@ -261,6 +261,7 @@ void lua_interpreter_done(struct lua_interpreter *interpreter)
     *interpreter = (struct lua_interpreter){
         .busy_us = interpreter->busy_us,
         .steps_max = interpreter->steps_max,
+        .memory_max = interpreter->memory_max,
     };
 }
 
@@ -287,8 +288,9 @@ bool lua_interpreter_run(struct lua_interpreter *interpreter, const struct lua_s
         .script = script,
         .state = state,
         .writer = writer,
-        .answer_end = before + answer_size_max,
+        .answer_end = before + run_answer_room(interpreter, answer_size_max),
     };
+    state->lacks_memory = false;
     for (size_t i = 0; i < script->argument_count; i++) {
         run.argument_memory += script->arguments[i].size;
     }
@@ -297,7 +299,18 @@ bool lua_interpreter_run(struct lua_interpreter *interpreter, const struct lua_s
     if (done) {
         return true;
     }
+    const bool lacks_memory = state->lacks_memory || (writer->out->size > run.answer_end &&
+                                                      run.answer_end < before + answer_size_max);
     writer->out->size = before;
+    if (lacks_memory && !state->is_killed) {
+        resp_error(
+            writer,
+            "OOM the script was stopped and its changes were discarded: it needs more than "
+            "the %zu MiB of memory that the leader has free. Use less data in one script, or "
+            "add memory",
+            interpreter->memory_max / 1024 / 1024);
+        return false;
+    }
     if (state->is_killed) {
         resp_error(writer,
                    "ERR Script killed by user with SCRIPT KILL... Its changes were discarded");

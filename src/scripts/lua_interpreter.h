@@ -12,6 +12,7 @@
 struct lua_interpreter {
     uint64_t (*busy_us)(void); /* processor time; NULL in the simulator: only instructions count */
     uint64_t steps_max;        /* a lower limit for tests; 0: the usual one */
+    size_t memory_max;         /* bytes that a run may use with all its buffers; 0: no limit */
     uint8_t *arena;            /* see lua_memory.h */
     struct buf image;          /* of the arena with a new state; empty: there is none */
     struct lua_State *lua;     /* the state in the image */

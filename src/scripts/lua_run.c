@@ -5,14 +5,22 @@
  * two limits. Between instructions, a run must not hold more than HELD_MAX after a collection.
  * Within an instruction it may have PASSING_MAX more, or the allocation fails: joining two strings
  * needs room for both, for a buffer, and for the result.
+ *
+ * A server with little free memory sets a third limit, lua_interpreter.memory_max. It covers Lua's
+ * values with their garbage, the buffers of replies, the script's changes and its answer.
  */
 #include "scripts/lua_internal.h"
+
+#include "base/amounts.h"
 
 #include <lauxlib.h>
 
 enum {
     PASSING_MAX = 2 * HELD_MAX + GARBAGE_MAX,
     REPLY_MEMORY_MAX = 3 * LOCAL_REPLY_SIZE_MAX, /* of the Lua values that a reply becomes */
+    ANSWER_PARTS = 4,                            /* of memory_max, for the answer */
+    READ_COPIES = 4,   /* a reply is in the page, in the batch's reply, in RESP, and in Lua */
+    CHANGE_COPIES = 3, /* a change is in the fork, in the effects, and in the entries */
     NEVER_PERCENT = 1000 * 1000, /* a growth after which Lua would begin to collect by itself */
 
     /* A step is a tenth of a microsecond: some instructions of the script, or other work that takes
@@ -109,6 +117,54 @@ static bool holds_too_much(const struct run *run)
     return run->memory.used > held_max(run) + GARBAGE_MAX;
 }
 
+size_t run_answer_room(const struct lua_interpreter *interpreter, size_t most)
+{
+    return interpreter->memory_max == 0 ? most
+                                        : least(most, interpreter->memory_max / ANSWER_PARTS);
+}
+
+/* Returns what is left of memory_max. */
+static size_t memory_left(const struct run *run)
+{
+    const struct lua_interpreter *interpreter = run->interpreter;
+    if (interpreter->memory_max == 0) {
+        return SIZE_MAX;
+    }
+    const size_t lua = run->memory.used > run->memory.top ? run->memory.used : run->memory.top;
+    return minus(interpreter->memory_max - interpreter->memory_max / ANSWER_PARTS,
+                 lua + run->logged_memory + interpreter->scratch.size +
+                     (READ_COPIES - 1) * interpreter->reply.size);
+}
+
+/* Ends a script at its next instruction unless `size` more bytes fit. */
+static bool fits_memory(struct run *run, uint64_t size)
+{
+    if (size <= memory_left(run)) {
+        return true;
+    }
+    if (run->state != NULL) {
+        run->state->lacks_memory = true;
+        run->ended = true;
+    }
+    return false;
+}
+
+void run_begin_request(struct run *run)
+{
+    const size_t room = memory_left(run) / READ_COPIES + 1;
+    run->state->read_room = room < LOCAL_REPLY_SIZE_MAX ? room : 0;
+}
+
+void run_end_request(lua_State *lua)
+{
+    struct run *run = run_of(lua);
+    run->logged_memory =
+        CHANGE_COPIES * (kv_fork_effects(run->state->kv).size + run->state->messages.size);
+    if (run->state->lacks_memory || !fits_memory(run, 1)) {
+        run_end(lua);
+    }
+}
+
 static bool has_room(const struct run *run, uint64_t size)
 {
     const size_t max = held_max(run) + (run->takes_reply ? GARBAGE_MAX : PASSING_MAX);
@@ -132,7 +188,7 @@ void *run_allocate(void *context, void *block, size_t old_size, size_t size)
     if (size <= old_size) {
         return lua_memory_resize(&run->memory, block, old_size, size);
     }
-    if (!has_room(run, size - old_size)) {
+    if (!has_room(run, size - old_size) || !fits_memory(run, size - old_size)) {
         return NULL;
     }
     void *resized = lua_memory_resize(&run->memory, block, old_size, size);
@@ -225,7 +281,7 @@ void scratch_begin(lua_State *lua)
 uint8_t *scratch_add(lua_State *lua, uint64_t size)
 {
     struct buf *scratch = &run_of(lua)->interpreter->scratch;
-    if (size > HELD_MAX - scratch->size) {
+    if (size > HELD_MAX - scratch->size || !fits_memory(run_of(lua), size)) {
         run_end(lua);
     }
     run_spend(lua, size / COPIED_PER_STEP);

@@ -2,6 +2,7 @@
 
 #include "base/limits.h"
 #include "commands/store.h"
+#include "commands/string/loans.h"
 #include "kv/kv.h"
 #include "redis/command_table.h"
 
@@ -180,6 +181,21 @@ static void publish(struct script_state *state, const struct resp_request *reque
                                                             state->subscriptions, kind, channel));
 }
 
+/* Whether the replies to a batch, with the strings of their loans, exceed `room`. */
+static bool exceeds(const struct reply *batch, size_t room)
+{
+    size_t size = batch->data.size;
+    bool is_cut_off = batch->status == KV_ERR_REPLY_TOO_LARGE;
+    for (struct reader replies = reader_of(batch->data); replies.left > 0;) {
+        struct reply reply;
+        struct loan loan;
+        CHECK(reply_decode(reader_sized(&replies), &reply) == 0);
+        is_cut_off = is_cut_off || reply.status == KV_ERR_REPLY_TOO_LARGE;
+        size += reply.is_loan && loan_decode(reply.data, &loan) ? loan.size : 0;
+    }
+    return is_cut_off || (size > room && size > batch->data.size);
+}
+
 /* Executes a request with commands of the store. */
 static void execute(struct script_state *state, const struct command_row *row,
                     const struct resp_request *request, const struct resp_writer *writer)
@@ -197,9 +213,15 @@ static void execute(struct script_state *state, const struct command_row *row,
     struct buf notes = {0};
     struct reply_form form;
     const bool is_valid = redis_translate(row, request, &context, writer, &commands, &notes, &form);
+    struct reply reply;
     if (is_valid) {
-        struct reply reply;
+        kv_fork_limit_reads(state->kv, state->read_room);
         script_state_execute(state, buf_slice(&commands), true, &reply);
+        state->lacks_memory = state->read_room != 0 && exceeds(&reply, state->read_room);
+    }
+    if (is_valid && state->lacks_memory) {
+        resp_error(writer, "OOM there is no memory for the reply");
+    } else if (is_valid) {
         struct store_replies replies = {.reader = reader_of(reply.data)};
         const struct rendering_context rendering = {.now_ms = state->now_ms,
                                                     .map = kv_map(state->kv),

@@ -71,6 +71,8 @@ struct script_state {
     /* What scripts have published: records with the kind as u32, channel and message, both sized.
      * The owner of the state publishes it when the changes are committed. */
     struct buf messages;
+    size_t read_room;  /* bytes of the reply to the script's next read; 0: the usual limit */
+    bool lacks_memory; /* The script needs more memory than the server has free, and must end. */
 };
 
 enum {

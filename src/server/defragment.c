@@ -1,5 +1,6 @@
 #include "server/defragment.h"
 
+#include "base/amounts.h"
 #include "base/memory.h"
 #include "node/node.h"
 #include "server/server.h"
@@ -13,11 +14,6 @@ enum {
     HOLES_MAX = 512 * 1024 * 1024,
     FREED_PER_STEP = 512,
 };
-
-static uint64_t least(uint64_t one, uint64_t other)
-{
-    return one < other ? one : other;
-}
 
 /* Waits until writes are calm: otherwise the next snapshot would soon need the memory again, and
  * fresh pages are expensive. Packing needs some free memory, since full leaves fit no small hole.

@@ -165,6 +165,13 @@ static int make_io(struct kvapp_node *node, char *error, size_t error_size)
     return 0;
 }
 
+static struct client_totals measure_clients(const struct kvapp_node *node)
+{
+    struct client_totals totals = client_buffers_measure(node->front);
+    totals.buffers += peers_response_backlog(node->peers) + node->reads.starved.records.size;
+    return totals;
+}
+
 static const struct node_callbacks callbacks = {
     .stop = kvapp_node_stop,
     .close = server_close,
@@ -177,6 +184,7 @@ static const struct node_callbacks callbacks = {
     .is_receiving_snapshot = peers_receive_snapshot,
     .forward = login_forward,
     .on_forwarded_applied = forward_applied,
+    .measure_clients = measure_clients,
     .notify = pubsub_notify,
     .publish = script_messages_applied,
     .on_written = tracking_written,
@@ -196,7 +204,9 @@ static void connect_parts(struct kvapp_node *node)
     node->tls = (struct node_tls){.shared = shared, .core = core};
     node->other_cluster = (struct other_cluster){.shared = shared, .core = core};
     node->transfer = (struct leadership_transfer){.shared = shared, .core = core};
-    node->disk_full = (struct disk_full){.shared = shared, .core = core, .memory = &node->memory};
+    node->disk_full = (struct disk_full){
+        .shared = shared, .core = core, .memory = &node->memory, .small_disk = &node->small_disk};
+    client_memory_init(&node->clients, node);
     node->level = (struct level){
         .shared = shared, .core = core, .understood = LEVEL_NEWEST, .used = LEVEL_FIRST};
     node->snapshot = (struct snapshot){.shared = shared, .core = core, .machine = machine};
@@ -208,7 +218,9 @@ static void connect_parts(struct kvapp_node *node)
                                          .core = core,
                                          .machine = machine,
                                          .load = &node->load,
-                                         .snapshot = &node->snapshot};
+                                         .snapshot = &node->snapshot,
+                                         .clients = &node->clients,
+                                         .small_disk = &node->small_disk};
     node->membership = (struct membership_state){.shared = shared,
                                                  .core = core,
                                                  .level = &node->level,
@@ -282,6 +294,7 @@ static void init_rooms(struct kvapp_node *node)
     node->peers->reports.write_own = http_cluster_write_own;
     if (node->server->owns_io) {
         node->front->process = io_process;
+        node->small_disk.read_space = io_disk_space;
         node->front->process_start_ms = io_process_start_ms();
         node->front->redis->interpreter.busy_us = io_busy_us;
         limit_clients(node);

@@ -162,7 +162,9 @@ static void run_stages(struct kvapp_node *node)
     cluster_clock_step(&node->clock);
     apply_stall_check(node);
     alarm_step(&node->alarms);
+    client_memory_step(&node->clients);
     memory_limit_step(&node->memory);
+    small_disk_step(node);
     admission_step(node);
     admin_step(node);
     replace_lost_step(node);
@@ -195,10 +197,12 @@ static void run_stages(struct kvapp_node *node)
     etcd_duties_step(node);
     activity_step(node);
     free_deleted(node);
+    starved_reads_step(node);
     reads_reply_ready(node);
     pending_writes_expire(node);
     reads_expire(node);
     forward_expire(node);
+    client_buffers_step(node->front);
     redis_resume(node);
     etcd_front_step(node);
     front_resume(node);
@@ -368,7 +372,9 @@ int kvapp_node_step(struct kvapp_node *node, uint32_t wait_ms)
     node->server->in_step = true;
     memory_reserve_use(&node->machine.reserve);
     tree_memory_count(&node->memory.trees);
+    memory_count(&node->clients.allocated);
     step(node, wait_ms);
+    memory_count(NULL);
     tree_memory_count(NULL);
     memory_reserve_use(NULL);
     node->server->in_step = false;

@@ -31,6 +31,12 @@ uint64_t storage_snapshot_newest(const struct storage *storage);
  * there are fewer than two. */
 uint64_t storage_snapshot_oldest(const struct storage *storage);
 
+/* The size of the newest snapshot's file; 0: there is none. */
+uint64_t storage_snapshot_newest_size(const struct storage *storage);
+
+/* While set, the older snapshot is removed before a new one is written, as on a full disk. */
+void storage_snapshot_keep_one(struct storage *storage, bool keeps_one);
+
 /* ---- writing, from the state machine ---- */
 
 struct storage_snapshot_write {

@@ -56,6 +56,16 @@ uint64_t storage_snapshot_oldest(const struct storage *storage)
     return storage->snapshots.older;
 }
 
+uint64_t storage_snapshot_newest_size(const struct storage *storage)
+{
+    return storage->snapshots.newest_size;
+}
+
+void storage_snapshot_keep_one(struct storage *storage, bool keeps_one)
+{
+    storage->snapshots.keeps_one = keeps_one;
+}
+
 void snapshot_work_begin(struct snapshot_work *work, struct storage *storage,
                          void (*free_work)(struct snapshot_work *work))
 {

@@ -24,6 +24,7 @@ struct snapshot_list {
     uint64_t newest_size;          /* size of the newest snapshot's file */
     struct buf membership;         /* the membership in the newest snapshot */
     uint64_t older;                /* index of the second newest snapshot; 0: there is none */
+    bool keeps_one;                /* storage_snapshot_keep_one */
     struct list works;
     struct snapshot_tempfile *renaming; /* the file that is being renamed */
     struct snapshot_tempfile *waiting;  /* the file that is renamed next */

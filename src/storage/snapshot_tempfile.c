@@ -119,7 +119,7 @@ static void removed(struct snapshot_tempfile *tempfile)
         answer(tempfile, tempfile->result);
         return;
     }
-    if (older == 0 || !storage_is_full(storage)) {
+    if (older == 0 || !(storage_is_full(storage) || storage->snapshots.keeps_one)) {
         open_named(tempfile, IO_OPEN_CREATE);
         return;
     }

@@ -23,6 +23,20 @@ bool changes_is_stream(const struct map *map, unsigned database, struct slice ke
     return map_has_change_stream(map) && database == 0 && slice_equal(key, changes_name(map));
 }
 
+struct changes_size changes_size(const struct map *map)
+{
+    struct item room;
+    const struct item *item = map_has_change_stream(map)
+                                  ? items_get(&map->databases[0].items, changes_name(map), &room)
+                                  : NULL;
+    if (item == NULL || (item->type & ITEM_TYPE) != TYPE_STREAM) {
+        return (struct changes_size){0};
+    }
+    const struct collection collection = collection_of_item(item, map->time_ms);
+    return (struct changes_size){.length = stream_of(&collection).length,
+                                 .memory = item_value_memory(item)};
+}
+
 /* ---- noting ---- */
 
 struct change {

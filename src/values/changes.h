@@ -40,6 +40,14 @@ struct slice changes_name(const struct map *map);
 
 bool changes_is_stream(const struct map *map, unsigned database, struct slice key);
 
+struct changes_size {
+    uint64_t length; /* entries */
+    uint64_t memory; /* bytes */
+};
+
+/* Returns zeros if the change stream is off, or its key holds no stream. */
+struct changes_size changes_size(const struct map *map);
+
 /* Returns why the stream cannot get this name, or NULL. Selects the first database. */
 const char *changes_refuse_name(struct map *map, struct slice name);
 

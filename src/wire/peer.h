@@ -160,6 +160,7 @@ enum peer_memory_kind {
     PEER_MEMORY_GROUP = 1,   /* a control group */
     PEER_MEMORY_PROCESS = 2, /* ulimit */
     PEER_MEMORY_OPTION = 3,  /* --memory-max */
+    PEER_MEMORY_DISK = 4,    /* LEVEL_SMALL_DISKS: the disk space for a cache's snapshots */
     PEER_MEMORY_KIND_COUNT,
 };
 

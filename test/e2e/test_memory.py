@@ -1,7 +1,6 @@
 """Memory that runs out: puts are refused in time, so that no server dies of them. Nor does one that
 lacks memory for a command."""
 
-import contextlib
 import os
 import random
 import re
@@ -12,65 +11,14 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 
 import native  # pylint: disable=wrong-import-position
 import resp  # pylint: disable=wrong-import-position
+from control_group import containers  # pylint: disable=wrong-import-position
 from tap import (  # pylint: disable=wrong-import-position
-    Skip, case, expect, expect_equal, release_of, run, wait_until)
+    case, expect, expect_equal, release_of, run, wait_until)
 
 MIB = 1024 * 1024
 GROUP_MIB = 40
 VALUE = b"v" * 100000
 STATUS_FULL = -24
-# Of control groups: where they are, and the name of the limit, in both versions.
-MOUNTS = [("/sys/fs/cgroup", "memory.max"),
-          ("/sys/fs/cgroup/memory", "memory.limit_in_bytes")]
-
-
-def make_group(name):
-    """A control group of GROUP_MIB, or None where none can be made."""
-    for mount, limit in MOUNTS:
-        path = os.path.join(mount, name)
-        try:
-            os.mkdir(path)
-        except OSError:
-            continue
-        try:
-            with open(os.path.join(path, limit), "r+", encoding="ascii") as file:
-                file.write(str(GROUP_MIB * MIB))
-            return path
-        except OSError:
-            os.rmdir(path)
-    return None
-
-
-@contextlib.contextmanager
-def small_machines(cluster):
-    """Each server begins in a control group of its own."""
-    groups = []
-    try:
-        for server in cluster.servers:
-            group = make_group("kvapp-test-%d-%d" % (os.getpid(), server.id))
-            if group is None:
-                raise Skip("no control group with a limit can be made")
-            groups.append(group)
-            starter = server.log_path + ".sh"
-            with open(starter, "w", encoding="utf-8") as file:
-                file.write("#!/bin/sh\necho $$ > '%s/cgroup.procs'\nexec '%s' \"$@\"\n"
-                           % (group, server.binary))
-            os.chmod(starter, 0o755)
-            server.binary = starter
-        yield
-    finally:
-        for server in cluster.running:
-            server.kill()
-        for group in groups:
-            wait_until(lambda path=group: remove(path), 5, "the control group is empty")
-
-
-def remove(group):
-    try:
-        os.rmdir(group)
-        return True
-    except OSError:
-        return False
 
 
 def put(client, key):
@@ -98,7 +46,7 @@ def fill(client, prefix):
 @case(timeout=60)
 def servers_with_little_memory_refuse_puts_and_live(env):
     cluster = env.cluster(start=False, binary=release_of(env))
-    with small_machines(cluster), cluster.client() as client:
+    with containers(cluster, GROUP_MIB), cluster.client() as client:
         cluster.start()
         keys, refused = fill(client, b"a")
         expect("of the %d MiB of its control group" % GROUP_MIB in refused, "the cause", refused)

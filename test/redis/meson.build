@@ -27,6 +27,8 @@ redis_suites = {
     'scaling': {
         'timeout': 400, 'priority': 10, 'backends': ['uring', 'portable'], 'folder': 'clients',
     },
+    'containers': {'timeout': 900, 'priority': 26, 'backends': ['uring'], 'folder': 'clients'},
+    'reclaim': {'timeout': 240, 'priority': 12, 'backends': ['uring'], 'folder': 'clients'},
     'change_stream': {'timeout': 120, 'priority': 5, 'backends': ['uring'], 'folder': 'clients'},
     'newer': {
         'timeout': 60, 'priority': 5, 'backends': ['uring'], 'quick': 'uring',

@@ -40,7 +40,7 @@ ARROWS = {
     "redis": ["access", "tree", "commands", "wire/pubsub.h"],
     "scripts": ["redis", "commands", "kv", "rdb"],
     "node": ["raft", "storage", "tree", "etcd", "commands", "kv", "wire", "io",
-             "values/usage.h", "values/victims.h"],
+             "values/changes.h", "values/usage.h", "values/victims.h"],
     "pages": [],
     "peers": ["node", "scripts/script.h", "etcd/calls.h",
               "storage", "commands", "wire", "io"],
@@ -74,6 +74,7 @@ PUBLIC = {
 # thread: who waits while its work pauses, or lacks memory, and whose trees take memory.
 SHARED_VARIABLES = ("src/io/resolver.c: static _Atomic uint64_t threads",
                     "src/base/memory.c: static _Thread_local struct memory_reserve *reserve_in_use",
+                    "src/base/memory.c: static _Thread_local uint64_t *counter_in_use",
                     "src/tree/tree_memory.c: static _Thread_local uint64_t *counter_in_use",
                     "src/base/pause.c: _Thread_local struct pausing pausing = {}")
 

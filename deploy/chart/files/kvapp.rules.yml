@@ -62,8 +62,8 @@ groups:
         annotations:
           summary: Cluster {{ $labels.cluster }} refuses writes, since a server has no memory left
           description: >-
-            Reads and deletes go on. `kvapp client health` names the server. Delete keys, or give
-            this server more memory: writes go on within seconds.
+            Reads and deletes go on. `kvapp client health` names the server, what fills its memory,
+            and the remedy. Writes then resume within seconds.
           runbook: docs/OPERATING.md#memory-is-full
 
       - alert: KvappMemoryLow
@@ -78,8 +78,8 @@ groups:
         annotations:
           summary: Cluster {{ $labels.cluster }} will soon refuse writes for want of memory
           description: >-
-            The keys take nine tenths of what the server with the least memory can hold. `kvapp
-            client health` names it. Delete keys, or give this server more memory.
+            Data or clients take nine tenths of what the server with the least memory can hold.
+            `kvapp client health` names the server, what fills its memory, and the remedy.
           runbook: docs/OPERATING.md#memory-is-full
 
       - alert: KvappServerDown

@@ -10,6 +10,7 @@
 
 struct fork_notes {
     bool is_for_script; /* A script calls the present command, so it cannot wait. */
+    size_t read_room;   /* bytes of the reply to a script's read; 0: LOCAL_REPLY_SIZE_MAX */
     struct buf batches; /* what kv_fork_effects returns */
     uint64_t all_count;
     bool may_be_cut;      /* A noted command may have done less because its reply was full. */

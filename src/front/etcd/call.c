@@ -191,10 +191,22 @@ void etcd_call_send_more(struct etcd_call *call, struct slice piece)
     }
 }
 
+/* Under memory pressure, services send nothing, since their messages may be large. The client's own
+ * messages are still taken, so that leases stay alive. */
+static bool is_free(struct open_call *open, bool is_for_service)
+{
+    struct kvapp_node *node = open->call.node;
+    if (is_for_service && client_memory_pressure(&node->clients) != PRESSURE_NONE) {
+        calls_of(node)->has_more_room = true; /* Each turn asks again. */
+        return false;
+    }
+    return open->transport->has_room(open->stream);
+}
+
 /* Without room, notes in `waits` who has asked. */
 static bool has_room(struct open_call *open, bool *waits)
 {
-    if (open->transport->has_room(open->stream)) {
+    if (is_free(open, waits == &open->service_waits)) {
         return true;
     }
     *waits = true;
@@ -282,7 +294,7 @@ static void resume_all(struct calls *calls)
     list_move(&turn, &calls->cramped);
     for (struct list *at = list_pop(&turn); at != NULL; at = list_pop(&turn)) {
         struct open_call *open = CONTAINER_OF(at, struct open_call, cramped);
-        if (open->transport->has_room(open->stream)) {
+        if (is_free(open, !open->stream_waits)) {
             resume(open);
         } else {
             list_push(&still, at);

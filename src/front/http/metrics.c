@@ -270,6 +270,21 @@ static void write_state(const struct kvapp_node *node, struct buf *out)
 {
     metric_gauge(out, "kvapp_state_memory_bytes", "Memory of keys and values.",
                  kv_memory(node->machine.kv));
+    const struct memory_usage usage = client_memory_usage(node);
+    metric_gauge(out, "kvapp_etcd_history_memory_bytes",
+                 "The part of the state that is etcd's history.", usage.bytes[MEMORY_ETCD_HISTORY]);
+    metric_gauge(out, "kvapp_change_stream_memory_bytes",
+                 "The part of the state that is the change stream.",
+                 usage.bytes[MEMORY_CHANGE_STREAM]);
+    metric_gauge(out, "kvapp_client_memory_bytes",
+                 "Memory of client connections, with their requests and unread replies.",
+                 usage.bytes[MEMORY_CLIENTS]);
+    metric_counter(out, "kvapp_evicted_clients_total",
+                   "Clients that were disconnected because memory was short.",
+                   node->front->buffers.evicted);
+    metric_counter(out, "kvapp_reads_out_of_memory_total",
+                   "Reads that were refused because there was no memory for their reply.",
+                   node->reads.starved.refused);
     metric_gauge(out, "kvapp_keys", "Stored keys.", kv_key_count(node->machine.kv));
     metric_gauge(out, "kvapp_expiring_keys", "Stored keys that expire.",
                  kv_expiring_count(node->machine.kv));

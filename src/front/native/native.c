@@ -476,6 +476,16 @@ static size_t partial_size(const struct client_connection *connection)
     return ((const struct native_connection *)connection->state)->reader.unread.size;
 }
 
+static size_t memory(const struct client_connection *connection)
+{
+    return ((const struct native_connection *)connection->state)->reader.unread.capacity;
+}
+
+static void shrink(struct client_connection *connection)
+{
+    buf_shrink(&((struct native_connection *)connection->state)->reader.unread, 0);
+}
+
 const struct protocol native_protocol = {
     .begins_with = begins_with,
     .open = open_state,
@@ -485,6 +495,8 @@ const struct protocol native_protocol = {
     .reply = reply,
     .takes_more = takes_more,
     .partial_size = partial_size,
+    .memory = memory,
+    .shrink = shrink,
     .write_metrics = native_stats_write,
     .put_commands = native_stats_put,
     .count_commands = native_stats_count,

@@ -10,6 +10,15 @@
 #include "node/node.h"
 #include "scripts/library.h"
 
+/* Limits the interpreter that loads libraries to the memory that is free. */
+static void limit_compiler(struct kvapp_node *node)
+{
+    enum { MEMORY_MIN = 8 * 1024 * 1024 }; /* for the largest library, with its garbage */
+    struct lua_interpreter *compiler = &node->front->redis->compiler;
+    const uint64_t room = client_memory_request_room(&node->clients);
+    compiler->memory_max = room > MEMORY_MIN ? room : MEMORY_MIN;
+}
+
 /* Makes a request of the subcommand's words and the prepared ones. It is valid until the next one.
  */
 static void put_request(struct redis_server *server, size_t kept, struct resp_request *request)
@@ -84,6 +93,7 @@ static bool prepare_restore(struct redis_server *server, struct resp_request *re
 bool function_prepare(struct client_connection *connection, struct resp_request *request,
                       const struct resp_writer *writer)
 {
+    limit_compiler(connection->node);
     struct redis_server *server = connection->node->front->redis;
     buf_clear(&server->prepared);
     return argument_is(request, 1, "load") ? prepare_load(server, request, writer)

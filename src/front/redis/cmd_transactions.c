@@ -213,6 +213,15 @@ static bool lacks_space(const struct kvapp_node *node)
     return raft_role(node->core.raft) == RAFT_LEADER && disk_full_is_reached(&node->disk_full);
 }
 
+/* Whether the queue must not grow. EXEC copies it, and the store copies its commands once more. */
+static bool lacks_memory(const struct redis_connection *redis)
+{
+    const struct pipeline_batch *queued = &redis->transaction.queued;
+    const size_t size = queued->requests.size + queued->bytes.size + 2 * queued->commands.size;
+    return size > CLIENT_MEMORY_MIN &&
+           size > client_memory_request_room(&redis->connection->node->clients);
+}
+
 static enum redis_taken queue_request(struct client_connection *connection,
                                       const struct resp_request *request,
                                       const struct resp_writer *writer)
@@ -232,6 +241,12 @@ static enum redis_taken queue_request(struct client_connection *connection,
     }
     if ((row->flags & ROW_DENYOOM) != 0 && needs_store && lacks_space(connection->node)) {
         resp_error(writer, "OOM command not allowed when used memory > 'maxmemory'.");
+        return REDIS_REJECTED;
+    }
+    if (lacks_memory(redis)) {
+        resp_error(writer,
+                   "OOM command not allowed when used memory > 'maxmemory'. This server has "
+                   "no memory left for the transaction: split it, or add memory");
         return REDIS_REJECTED;
     }
     if (redis_redirect_write(connection, row, request, writer)) {

@@ -19,6 +19,7 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "front/front.h"
+#include "front/redis/large/large.h"
 #include "node/node.h"
 #include "wire/frame_reader.h"
 
@@ -168,6 +169,7 @@ static void on_result(struct client_connection *connection, const struct request
 {
     const struct redis_wait *wait = redis_of(connection)->wait;
     redis_of(connection)->wait = NULL;
+    connection->caller.is_parked = false;
     wait->on_result(connection, request, result);
 }
 
@@ -295,17 +297,15 @@ void redis_resume(struct kvapp_node *node)
 
 void redis_update_size(struct redis_connection *redis)
 {
-    struct kvapp_node *node = redis->connection->node;
-    /* A large request has its own limit. It must not keep others waiting, nor its own parts. */
+    struct caller *caller = &redis->connection->caller;
+    /* A large request has its own limit. It must not keep others waiting, nor its own parts. Nor
+     * must a client that is blocked, which may last forever. */
     const struct pipeline_batch *batch = &redis->batch;
     const bool is_large = batch->commands.size > COMMAND_SIZE_MAX;
-    const size_t size =
-        redis->wait == NULL || redis->wait->is_uploading
-            ? 0
-            : redis->received.size + (is_large ? 0 : batch->commands.size + batch->bytes.size);
-    CHECK(node->shared.waiting_bytes >= redis->counted_size);
-    node->shared.waiting_bytes += size - redis->counted_size;
-    redis->counted_size = size;
+    const bool counts = redis->wait != NULL && !redis->wait->is_uploading &&
+                        !redis->wait->is_blocked && !caller->is_parked;
+    const size_t batch_size = is_large ? 0 : batch->commands.size + batch->bytes.size;
+    caller_count(caller, counts ? redis->received.size + batch_size : 0);
 }
 
 /* ---- the protocol, for src/front ---- */
@@ -355,6 +355,27 @@ static size_t partial_size(const struct client_connection *connection)
     return redis->wait == NULL || redis->wait->is_uploading ? redis->received.size : 0;
 }
 
+static size_t memory(const struct client_connection *connection)
+{
+    const struct redis_connection *redis = redis_of(connection);
+    const struct redis_uploads *uploads = redis->uploads;
+    return redis->received.capacity + resp_decoder_memory(&redis->decoder) +
+           pipeline_batch_memory(&redis->batch) +
+           pipeline_batch_memory(&redis->transaction.queued) + redis->transaction.watched.capacity +
+           redis->name.capacity + redis->library.capacity + redis->library_version.capacity +
+           (uploads == NULL ? 0 : uploads->part.capacity + uploads->head.capacity) +
+           (redis->pubsub == NULL ? 0 : redis->pubsub->held.capacity);
+}
+
+static void shrink(struct client_connection *connection)
+{
+    struct redis_connection *redis = redis_of(connection);
+    buf_shrink(&redis->received, 0);
+    resp_decoder_shrink(&redis->decoder);
+    pipeline_batch_shrink(&redis->batch);
+    pipeline_batch_shrink(&redis->transaction.queued);
+}
+
 const struct protocol redis_protocol = {
     .begins_with = begins_with,
     .open = open_state,
@@ -365,6 +386,8 @@ const struct protocol redis_protocol = {
     .takes_more = takes_more,
     .is_done = is_done,
     .partial_size = partial_size,
+    .memory = memory,
+    .shrink = shrink,
     .write_metrics = redis_write_metrics,
     .put_commands = redis_put_commands,
     .count_commands = redis_count_commands,

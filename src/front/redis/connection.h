@@ -97,7 +97,6 @@ struct redis_connection {
     struct resp_decoder decoder;
     struct buf received; /* bytes that are not decoded yet, from `decoded_size` on */
     size_t decoded_size; /* 0 unless a batch is executed: see drop_decoded */
-    size_t counted_size; /* what the connection adds to node->shared.waiting_bytes */
     bool is_ending;      /* after QUIT or malformed bytes: takes no more requests */
 
     const struct redis_wait *wait; /* NULL: it takes requests */

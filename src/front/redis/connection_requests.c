@@ -15,6 +15,10 @@
 
 enum {
     STRANGER_BATCH_BYTES_MAX = 4096, /* in a batch of a client that must log in */
+    /* An argument takes up to 128 bytes beside its own: in the decoder, as a command, and as a
+     * reply. All arguments of a request may take half of the free memory. */
+    ARGUMENT_COST = 2 * 128,
+    ARGUMENTS_MIN = 8192,
 };
 
 /* ---- requests for the store ---- */
@@ -320,7 +324,12 @@ static void refuse_request(struct client_connection *connection, const struct re
     begin_request(redis,
                   is_too_large ? redis_find(redis_index_of(connection->node), request) : NULL,
                   slice_of(NULL, 0));
-    if (is_too_large) {
+    if (is_too_large && request->count == 0) {
+        resp_error(&writer,
+                   "ERR the request is larger than %zu bytes or %zu arguments, which is the most "
+                   "that this server holds with its free memory: split it",
+                   redis->decoder.size_max, redis->decoder.count_max);
+    } else if (is_too_large) {
         resp_error(&writer,
                    "ERR the request is larger than %zu bytes, which is the most that this server "
                    "holds with its free memory: split it",
@@ -351,6 +360,7 @@ size_t redis_fill_batch(struct client_connection *connection, struct slice bytes
     redis->active_us = io_now_us(connection->node->io);
     timeline_begin(&redis->timeline, redis->active_us);
     redis->decoder.size_max = large_size_max(connection->node);
+    redis->decoder.count_max = connection->node->clients.available / ARGUMENT_COST + ARGUMENTS_MIN;
     redis->decoder.usual_max = redis->part_size != 0 ? redis->part_size : VALUE_SIZE_MAX;
     while (used < bytes.size && !is_batch_complete(redis)) {
         const struct slice rest = slice_of(bytes.data + used, bytes.size - used);

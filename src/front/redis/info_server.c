@@ -124,6 +124,12 @@ void info_memory(struct kvapp_node *node, struct buf *out)
     put_size(out, "used_memory_peak", use.peak);
     buf_print(out, "used_memory_overhead:%" PRIu64 "\r\nused_memory_dataset:%" PRIu64 "\r\n",
               use.used - use.dataset, use.dataset);
+    const struct memory_usage usage = client_memory_usage(node);
+    buf_print(out,
+              "used_memory_keys:%" PRIu64 "\r\nused_memory_etcd_history:%" PRIu64
+              "\r\nused_memory_change_stream:%" PRIu64 "\r\nmem_clients_normal:%" PRIu64 "\r\n",
+              usage.bytes[MEMORY_KEYS], usage.bytes[MEMORY_ETCD_HISTORY],
+              usage.bytes[MEMORY_CHANGE_STREAM], usage.bytes[MEMORY_CLIENTS]);
     if (use.machine != 0) {
         put_size(out, "total_system_memory", use.machine);
     }

@@ -204,6 +204,20 @@ void pipeline_batch_clear(struct pipeline_batch *batch)
                                      .nested = batch->nested};
 }
 
+size_t pipeline_batch_memory(const struct pipeline_batch *batch)
+{
+    return batch->requests.capacity + batch->bytes.capacity + batch->commands.capacity +
+           batch->nested.capacity;
+}
+
+void pipeline_batch_shrink(struct pipeline_batch *batch)
+{
+    buf_shrink(&batch->requests, 0);
+    buf_shrink(&batch->bytes, 0);
+    buf_shrink(&batch->commands, 0);
+    buf_shrink(&batch->nested, 0);
+}
+
 void pipeline_batch_done(struct pipeline_batch *batch)
 {
     buf_done(&batch->requests);

@@ -148,6 +148,11 @@ struct batch_command pipeline_batch_command(struct pipeline_batch *batch, bool i
 /* Notes that the requests before this one have their replies. Clears the batch after the last. */
 void pipeline_batch_advance(struct pipeline_batch *batch, size_t end);
 
+/* Returns the bytes that the batch has allocated. */
+size_t pipeline_batch_memory(const struct pipeline_batch *batch);
+/* Frees its empty buffers. */
+void pipeline_batch_shrink(struct pipeline_batch *batch);
+
 void pipeline_batch_clear(struct pipeline_batch *batch);
 void pipeline_batch_done(struct pipeline_batch *batch);
 

@@ -37,6 +37,7 @@
 enum {
     BATCH_STEPS_MAX = 500 * 1000, /* after that, the next scripts are for the next write batch */
     KEPT_SIZE = 64 * 1024,        /* bytes that empty buffers may keep */
+    MEMORY_MIN = 4 * 1024 * 1024, /* bytes that a script may use however short memory is */
     PARTS_PER_BATCH = 2,          /* of a script's changes */
 };
 
@@ -50,6 +51,7 @@ struct script_runner {
     struct buf script;   /* the script that runs; its record in the queue may move */
     struct buf entries;  /* the commands that it logs, each with its size */
     uint64_t next_index; /* of the next entry */
+    size_t answers_size; /* of the batch; the answers wait until their entries are applied */
     uint64_t end_index;  /* the first index for which there is no room */
 };
 
@@ -200,6 +202,8 @@ static bool run(struct script_runner *runner, struct request request)
     runner->state.is_exhausted = runner->state.is_full && memory_limit_is_exhausted(&node->memory);
     runner->state.answer_must_fit_frame = !request.has_large_reply;
     runner->state.upload_size_max = large_size_max(node);
+    const uint64_t room = client_memory_request_room(&node->clients);
+    node->front->redis->interpreter.memory_max = room > MEMORY_MIN ? room : MEMORY_MIN;
     request.prepared = memory_new(1, sizeof *request.prepared);
     const bool is_usable =
         script_run(&node->front->redis->interpreter, &runner->state, buf_slice(&runner->script),
@@ -246,6 +250,7 @@ static bool run(struct script_runner *runner, struct request request)
             request.tag = 0; /* If the leader dies, it can run again, so the log needs no answer. */
         }
     }
+    runner->answers_size += request.prepared->size;
     stage(runner, request);
     return is_usable && !runner->state.is_spent;
 }
@@ -256,7 +261,10 @@ static void run_all(void *context)
     struct request request;
     struct slice script;
     bool is_usable = true;
-    while (is_usable && runner->end_index - runner->next_index >= SERIES_COUNT_MAX &&
+    runner->answers_size = 0;
+    while (is_usable &&
+           runner->answers_size < client_memory_reply_room(&runner->node->clients) / 4 &&
+           runner->end_index - runner->next_index >= SERIES_COUNT_MAX &&
            runner->state.steps < BATCH_STEPS_MAX &&
            request_queue_peek(&runner->node->proposer.scripts, &request, &script)) {
         is_usable = read_script(runner, &request, script) && run(runner, request);
@@ -365,7 +373,8 @@ static void begin(struct script_runner *runner, uint64_t time_ms)
 uint64_t script_run_batch(struct kvapp_node *node, uint64_t first, uint64_t time_ms, uint64_t room)
 {
     struct script_runner *runner = node->front->redis->scripts;
-    if (room < SERIES_COUNT_MAX) {
+    if (room < SERIES_COUNT_MAX ||
+        (!node->proposer.is_script_running && client_memory_holds_writes(&node->clients))) {
         return 0;
     }
     if (runner == NULL) {

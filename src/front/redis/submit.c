@@ -202,6 +202,7 @@ static void send_command(struct client_connection *connection, struct slice comm
         first->form.number != WAITS_NOT) {
         redis->sent.deadline_ms = 0; /* The wait itself looks for a leader. */
         accept_request(connection, &request);
+        request = request_park(&request);
         waits_add(&node->waits, &request, command, (uint64_t)first->form.number);
         if (connection->ended) { /* The client had left before the command began. */
             waits_give_up(&node->waits, &connection->caller);

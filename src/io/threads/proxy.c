@@ -71,7 +71,10 @@ static void update_receiving(struct proxy *proxy)
     const bool wants_bytes = proxy->receive != NULL && !has_kept;
     if (wants_bytes != proxy->wants_bytes && !proxy->has_ended) {
         proxy->wants_bytes = wants_bytes;
-        order(proxy, thread_stream_want_bytes, wants_bytes, slice_of(NULL, 0));
+        const int wish = !wants_bytes                ? WANTS_NOTHING
+                         : proxy->receive->is_frugal ? WANTS_LITTLE
+                                                     : WANTS_BYTES;
+        order(proxy, thread_stream_want_bytes, wish, slice_of(NULL, 0));
     }
 }
 
@@ -130,6 +133,14 @@ void proxy_on_received(void *subject, int64_t result, struct slice bytes)
         buf_append_slice(&proxy->kept, bytes);
     }
     update_receiving(proxy);
+}
+
+void proxy_on_window_used(void *subject, int64_t unused, struct slice nothing)
+{
+    struct proxy *proxy = subject;
+    if (!proxy->is_closing) {
+        order(proxy, thread_stream_open_window, unused, nothing);
+    }
 }
 
 void proxy_receive_start(struct io_stream *stream, struct io_receive *receive)

@@ -6,12 +6,15 @@
  * pile up there: the thread puts a mark behind every MARK_SIZE bytes, which the main thread
  * returns. While MARKS_MAX are out, each stream that receives something is paused. The bytes of a
  * send are not copied, since they stay in place until the main thread has the report.
+ *
+ * What is on its way when the owner pauses stays with the proxy. So a frugal stream (io_receive)
+ * also stops after each WINDOW_SIZE bytes, until the proxy has seen them.
  */
 #include "io/threads/thread_stream.h"
 
 #include "io/tls_stream.h"
 
-enum { MARK_SIZE = 256 * 1024, MARKS_MAX = 4 };
+enum { MARK_SIZE = 256 * 1024, MARKS_MAX = 4, WINDOW_SIZE = 64 * 1024 };
 
 /* Tells the proxy first what has changed about TLS, since its owner may ask in `on_done`. */
 static void report(struct thread_stream *stream, call_fn function, int64_t number,
@@ -33,7 +36,8 @@ static void report(struct thread_stream *stream, call_fn function, int64_t numbe
 
 static void update_receiving(struct thread_stream *stream)
 {
-    const bool is_wanted = stream->is_wanted && list_empty(&stream->starved);
+    const bool is_wanted =
+        stream->is_wanted && list_empty(&stream->starved) && stream->window_used < WINDOW_SIZE;
     if (stream->has_ended || is_wanted == stream->is_receiving) {
         return;
     }
@@ -72,6 +76,13 @@ static void on_received(struct io_receive *receive, struct slice bytes, int64_t 
         stream->end_result = result;
         return;
     }
+    if (stream->receive.is_frugal && stream->window_used < WINDOW_SIZE) {
+        stream->window_used += bytes.size;
+        if (stream->window_used >= WINDOW_SIZE) {
+            report(stream, proxy_on_window_used, 0, slice_of(NULL, 0));
+            update_receiving(stream);
+        }
+    }
     thread->received_count++;
     thread->unmarked_size += bytes.size;
     if (thread->unmarked_size >= MARK_SIZE) {
@@ -85,11 +96,22 @@ static void on_received(struct io_receive *receive, struct slice bytes, int64_t 
     }
 }
 
-void thread_stream_want_bytes(void *subject, int64_t is_wanted, struct slice nothing)
+void thread_stream_want_bytes(void *subject, int64_t wish, struct slice nothing)
 {
     (void)nothing;
     struct thread_stream *stream = subject;
-    stream->is_wanted = is_wanted != 0;
+    stream->is_wanted = wish != WANTS_NOTHING;
+    stream->receive.is_frugal =
+        stream->is_wanted ? wish == WANTS_LITTLE : stream->receive.is_frugal;
+    update_receiving(stream);
+}
+
+void thread_stream_open_window(void *subject, int64_t unused, struct slice nothing)
+{
+    (void)unused;
+    (void)nothing;
+    struct thread_stream *stream = subject;
+    stream->window_used = 0;
     update_receiving(stream);
 }
 
@@ -118,7 +140,7 @@ void thread_stream_send(void *subject, int64_t unused, struct slice parts)
 
 void thread_stream_stop(void *subject, int64_t unused, struct slice nothing)
 {
-    thread_stream_want_bytes(subject, false, nothing);
+    thread_stream_want_bytes(subject, WANTS_NOTHING, nothing);
     report(subject, proxy_on_stopped, unused, nothing);
 }
 

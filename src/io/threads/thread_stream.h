@@ -19,6 +19,7 @@ struct thread_stream {
     bool is_wanted;      /* The proxy wants bytes. */
     bool is_receiving;   /* `below` receives. */
     struct list starved; /* in network_thread.starved */
+    size_t window_used;  /* of a frugal stream: bytes that the proxy may not have seen yet */
     bool has_ended;
     int64_t end_result;
 
@@ -33,7 +34,10 @@ struct thread_stream {
 
 /* `fd` is the socket, unless `below` is set. */
 void thread_stream_open(void *subject, int64_t fd, struct slice nothing);
-void thread_stream_want_bytes(void *subject, int64_t is_wanted, struct slice nothing);
+enum { WANTS_NOTHING, WANTS_BYTES, WANTS_LITTLE /* io_receive.is_frugal */ };
+void thread_stream_want_bytes(void *subject, int64_t wish, struct slice nothing);
+/* The reply to proxy_on_window_used. */
+void thread_stream_open_window(void *subject, int64_t unused, struct slice nothing);
 /* `parts` is an array of struct iovec. */
 void thread_stream_send(void *subject, int64_t unused, struct slice parts);
 /* Pauses, and reports that with proxy_on_stopped. */
@@ -46,6 +50,7 @@ void thread_stream_close(void *subject, int64_t unused, struct slice nothing);
 
 /* The arguments are those of io_receive's `on_done`. */
 void proxy_on_received(void *subject, int64_t result, struct slice bytes);
+void proxy_on_window_used(void *subject, int64_t unused, struct slice nothing);
 void proxy_on_sent(void *subject, int64_t result, struct slice nothing);
 void proxy_on_stopped(void *subject, int64_t unused, struct slice nothing);
 /* `facts` is a struct tls_facts. */

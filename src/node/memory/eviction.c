@@ -1,9 +1,11 @@
 #include "node/memory/eviction.h"
 
+#include "base/amounts.h"
 #include "base/number.h"
 #include "commands/call.h"
 #include "commands/string/growth.h"
 #include "node/node.h"
+#include "values/changes.h"
 #include "values/victims.h"
 
 #include <stdlib.h>
@@ -15,15 +17,14 @@ enum {
     /* Each search frees this part more than is needed, so that not every write causes one. */
     AHEAD_PARTS = 500,
     COMMANDS_SIZE_MAX = 128 * 1024,
+    STREAM_PARTS = 4,          /* The change stream may crowd out this part of the cache, */
+    STREAM_KEPT = 1024 * 1024, /* and keeps these bytes even if no key can be evicted. */
+    TRIMMED_MAX = 64 * 1024,   /* entries that one command removes from it */
+    XTRIM_NUMBER = 1021,
     SNAPSHOT_WAIT_MS = 1000,
     RESERVED_MS = 1000,      /* how long room is kept for the retry of a write */
     WAIT_MS_MAX = 10 * 1000, /* Then writes are refused, so that their clients learn the cause. */
 };
-
-static uint64_t minus(uint64_t from, uint64_t what)
-{
-    return from > what ? from - what : 0;
-}
 
 /* ---- sizes ---- */
 
@@ -42,8 +43,8 @@ static uint64_t state_max(const struct kvapp_node *node)
 /* Returns the room for what other members have taken since they last told the leader. */
 static uint64_t margin(const struct kvapp_node *node)
 {
-    const uint64_t least = state_max(node) / 8 < MARGIN_MIN ? state_max(node) / 8 : MARGIN_MIN;
-    return state_max(node) / MARGIN_PARTS > least ? state_max(node) / MARGIN_PARTS : least;
+    const uint64_t lowest = state_max(node) / 8 < MARGIN_MIN ? state_max(node) / 8 : MARGIN_MIN;
+    return state_max(node) / MARGIN_PARTS > lowest ? state_max(node) / MARGIN_PARTS : lowest;
 }
 
 static uint64_t size_to_keep(const struct kvapp_node *node)
@@ -126,6 +127,51 @@ static bool choose(struct kvapp_node *node, uint64_t bytes, uint64_t written_aft
     return count > 0;
 }
 
+/* Makes the command that trims the change stream by `bytes`, but not below `kept` bytes. Returns
+ * false if the stream is that small already. */
+static bool trim_stream(struct kvapp_node *node, uint64_t bytes, uint64_t kept)
+{
+    const struct map *map = kv_map(node->machine.kv);
+    const struct changes_size stream = changes_size(map);
+    if (stream.length == 0 || stream.memory <= kept || stream.memory <= STREAM_KEPT) {
+        return false;
+    }
+    const uint64_t entry_size = stream.memory / stream.length + 1;
+    const uint64_t wanted = least(bytes, stream.memory - kept) + state_max(node) / AHEAD_PARTS;
+    const uint64_t count = least(least(wanted / entry_size + 1, TRIMMED_MAX), stream.length);
+    /* Entries on their way lengthen the stream, so MAXLEN may remove that many more. */
+    struct buf length = {0};
+    struct buf arguments = {0};
+    number_format((int64_t)(stream.length - count), &length);
+    buf_put_sized(&arguments, changes_name(map));
+    buf_put_sized(&arguments, slice_of_string("MAXLEN"));
+    buf_put_sized(&arguments, buf_slice(&length));
+    const struct command trim = {
+        .operation = OPERATION_CALL, .number = XTRIM_NUMBER, .arguments = buf_slice(&arguments)};
+    command_encode(&trim, &node->eviction.command);
+    buf_done(&arguments);
+    buf_done(&length);
+    node->eviction.freeing += count * entry_size;
+    if (!node->eviction.has_trimmed) {
+        char size[SIZE_TEXT];
+        node->eviction.has_trimmed = true;
+        TRACE(&node->trace, TRACE_WARN,
+              "the change stream takes %s of the cache, so it is trimmed below "
+              "changes-stream-length, and slow readers miss changes: lower that setting or add "
+              "memory",
+              memory_size_text(stream.memory, size));
+    }
+    return true;
+}
+
+/* Makes the command that frees so many bytes, or a part of them. Returns false if nothing may go.
+ */
+static bool reclaim(struct kvapp_node *node, uint64_t bytes)
+{
+    return trim_stream(node, bytes, size_to_keep(node) / STREAM_PARTS) || choose(node, bytes, 0) ||
+           trim_stream(node, bytes, STREAM_KEPT);
+}
+
 /* A new leader first applies what its predecessor has evicted. */
 static bool may_search(const struct kvapp_node *node)
 {
@@ -141,7 +187,7 @@ static void search(struct kvapp_node *node)
     const uint64_t size_beside_snapshot = minus(size_to_wait(node), margin(node));
     if (size > size_to_keep(node)) {
         eviction->searched_index = eviction->seen_index;
-        eviction->found_nothing = !choose(node, size - size_to_keep(node), 0);
+        eviction->found_nothing = !reclaim(node, size - size_to_keep(node));
     } else if (eviction->takes_new_keys && size > size_beside_snapshot) {
         eviction->searched_index = eviction->seen_index;
         (void)choose(node, size - size_beside_snapshot, eviction->unheld_index);
@@ -162,12 +208,20 @@ static bool expects_room(const struct kvapp_node *node)
             kv_next_expiry(kv) <= kv_time_ms(kv));
 }
 
+/* On a full disk, what is left of the log is for the deletes of clients, unless evictions can make
+ * a snapshot fit. */
+static bool spares_log(const struct kvapp_node *node)
+{
+    const struct disk_full *disk = &node->disk_full;
+    return (disk->is_full || disk->quorum != PEER_DISK_HAS_SPACE) &&
+           (node->memory.nearest.memory.kind != PEER_MEMORY_DISK ||
+            disk->quorum == PEER_DISK_PACKED || size_now(node) <= size_to_keep(node));
+}
+
 void eviction_step(struct kvapp_node *node)
 {
     struct eviction *eviction = &node->eviction;
-    /* On a full disk, what is left of the log is for the deletes of clients. */
-    if (!node->memory.is_cache || raft_role(node->core.raft) != RAFT_LEADER ||
-        node->disk_full.is_full || node->disk_full.quorum != PEER_DISK_HAS_SPACE) {
+    if (!node->memory.is_cache || raft_role(node->core.raft) != RAFT_LEADER || spares_log(node)) {
         if (eviction->is_active) {
             eviction_done(eviction);
             node->memory.makes_room = false;

@@ -12,6 +12,9 @@
  * One entry of evictions is on its way at a time. It names each key with its revision, so a key
  * that is written meanwhile stays.
  *
+ * Every write and every eviction lengthens the change stream, which is never evicted. So it is
+ * trimmed first while it takes more than a quarter of the cache, and last if no key may go.
+ *
  * A snapshot keeps evicted keys in memory until it has written them. Evicting more would free
  * nothing, so writes wait for the snapshot. If it frees nothing for a second, keys go that are
  * newer than the snapshot.
@@ -33,6 +36,7 @@ struct eviction {
     uint64_t index;          /* of the newest entry with evictions */
     uint64_t freeing;        /* bytes that the command or this entry will free */
     bool found_nothing;      /* The last search found no key that may go. */
+    bool has_trimmed;        /* The change stream was trimmed, which the log says once. */
     uint64_t seen_index;     /* the applied index at the last step */
     uint64_t searched_index; /* and at the last search */
     uint64_t unheld_index;   /* and when last no snapshot held memory */

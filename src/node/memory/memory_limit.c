@@ -1,14 +1,12 @@
 #include "node/memory/memory_limit.h"
 
+#include "base/amounts.h"
 #include "base/memory.h"
 #include "base/mutation.h"
 #include "commands/string/uploads.h"
 #include "etcd/calls.h"
 #include "node/node.h"
 #include "values/victims.h"
-
-#include <inttypes.h>
-#include <stdio.h>
 
 enum {
     RESERVE_PARTS = 10, /* One tenth of the smallest limit stays free: the reserve. */
@@ -24,7 +22,9 @@ enum {
     FORGET_US = 10 * 1000 * 1000,
     OVER_US =
         10 * 1000 * 1000, /* how long after the last rejected put puts count as accepted again */
-    SIZE_TEXT = 32,
+    /* A reply of 4 MiB to a write is in three buffers, and a read needs as much beside it. */
+    SMALL_RESERVE = 24 * 1024 * 1024,
+    SMALL_RESERVE_PARTS = 4, /* of a limit beyond MEMORY_OVERHEAD, if that is less */
 };
 
 void memory_limit_init(struct memory_limit *limit)
@@ -34,12 +34,13 @@ void memory_limit_init(struct memory_limit *limit)
     limit->nearest = (struct memory_report){.memory = {.state_max = UINT64_MAX}};
 }
 
-static uint64_t minus(uint64_t from, uint64_t what)
-{
-    return from > what ? from - what : 0;
-}
-
 /* ---- this server's memory ---- */
+
+uint64_t memory_limit_reserve(uint64_t size)
+{
+    const uint64_t small = least(SMALL_RESERVE, minus(size, MEMORY_OVERHEAD) / SMALL_RESERVE_PARTS);
+    return size / RESERVE_PARTS > small ? size / RESERVE_PARTS : small;
+}
 
 bool memory_limit_is_due(const struct memory_limit *limit, uint64_t now_us, uint64_t state)
 {
@@ -135,7 +136,8 @@ static void return_memory(struct memory_limit *limit, const struct peer_memory *
 /* Whether what is left is the part of the reserve that is never used. */
 static bool is_exhausted(const struct peer_memory *report, uint64_t reserve)
 {
-    return report->kind != PEER_MEMORY_OPTION && report->available < reserve / KEPT_PARTS;
+    return report->kind != PEER_MEMORY_OPTION && report->kind != PEER_MEMORY_DISK &&
+           report->available < reserve / KEPT_PARTS;
 }
 
 /* Returns the most memory that this server can ever use, or UINT64_MAX. */
@@ -160,7 +162,11 @@ bool memory_limit_judge(struct memory_limit *limit, const struct io_memory *memo
         .size = UINT64_MAX, .available = UINT64_MAX, .state_max = UINT64_MAX};
     limit->is_exhausted = false;
     for (size_t i = 0; i < memory->limit_count; i++) {
-        const struct peer_memory report = judge_one(&memory->limits[i], reserve, freed, state);
+        const struct io_memory_limit *one = &memory->limits[i];
+        const uint64_t of_size = memory_limit_reserve(one->size);
+        const bool is_small = of_size > one->size / RESERVE_PARTS && of_size > reserve;
+        const struct peer_memory report =
+            judge_one(one, is_small ? of_size : reserve, freed, state);
         limit->is_exhausted = limit->is_exhausted || is_exhausted(&report, reserve);
         nearest = report.state_max < nearest.state_max ? report : nearest;
     }
@@ -265,6 +271,14 @@ static void expect_unshared_copies(const struct memory_limit *limit, struct io_m
     count_as_used(memory, minus(state_size(limit), limit->trees));
 }
 
+/* A cache evicts keys for a read that waits for memory. That does not concern --memory-max. */
+static void expect_reply(const struct memory_limit *limit, struct io_memory *memory)
+{
+    for (size_t i = 0; i < memory->limit_count; i++) {
+        memory->limits[i].available = minus(memory->limits[i].available, limit->clients->wanted);
+    }
+}
+
 static void compare(struct memory_limit *limit)
 {
     memory_limit_compare(limit, io_now_us(limit->shared->io),
@@ -309,6 +323,19 @@ static void find_room(struct memory_limit *limit, uint64_t now_us)
     }
 }
 
+/* Lowers the report of a cache whose disk holds less than its memory. */
+static void consider_disk(const struct small_disk *disk, struct peer_memory *report)
+{
+    if (disk->state_max != 0 && disk->state_max < report->state_max) {
+        *report = (struct peer_memory){
+            .kind = PEER_MEMORY_DISK,
+            .size = disk->capacity,
+            .available = least(disk->free, disk->capacity),
+            .state_max = disk->state_max,
+        };
+    }
+}
+
 static void read_memory(struct memory_limit *limit, uint64_t now_us, uint64_t state)
 {
     struct io_memory memory;
@@ -318,9 +345,13 @@ static void read_memory(struct memory_limit *limit, uint64_t now_us, uint64_t st
     io_memory(limit->shared->io, &memory);
     expect_full_cache(limit, &memory);
     expect_unshared_copies(limit, &memory);
+    expect_reply(limit, &memory);
+    memory_usage_measure(&limit->usage, limit->machine->kv);
     if (memory_limit_judge(limit, &memory, limit->max_read, state, &report)) {
         /* What does not pass soon, such as a large answer to a slow client, costs keys. */
         report.state_max = minus(report.state_max, limit->beside_state - limit->held);
+        limit->own = report;
+        consider_disk(limit->small_disk, &report);
         memory_limit_hear(limit, now_us, limit->shared->config->id, &report);
     }
     compare(limit);
@@ -363,6 +394,10 @@ void memory_limit_tell(struct memory_limit *limit, const struct raft_message *me
             memory.disk = level_is_spoken_by(limit->shared, message->to, LEVEL_FULL_DISKS)
                               ? disk
                               : PEER_DISK_HAS_SPACE;
+            if (memory.kind == PEER_MEMORY_DISK &&
+                !level_is_spoken_by(limit->shared, message->to, LEVEL_SMALL_DISKS)) {
+                memory.kind = PEER_MEMORY_MACHINE;
+            }
             peer_memory_encode(&memory, send_buffer_begin(out));
             send_buffer_end(out);
         }
@@ -395,97 +430,17 @@ bool memory_limit_is_exhausted(const struct memory_limit *limit)
     return limit->is_exhausted || is_exhausted(nearest, nearest->size / RESERVE_PARTS);
 }
 
-/* Writes a size as "512 MiB" or "3.9 MiB". */
-static const char *size_text(uint64_t bytes, char text[SIZE_TEXT])
-{
-    const uint64_t tenths = bytes / (1024 * 1024 / 10);
-    if (tenths < 100) {
-        (void)snprintf(text, SIZE_TEXT, "%" PRIu64 ".%" PRIu64 " MiB", tenths / 10, tenths % 10);
-    } else {
-        (void)snprintf(text, SIZE_TEXT, "%" PRIu64 " MiB", tenths / 10);
-    }
-    return text;
-}
-
-/* Returns what memory a member has left now that the state has this size. */
-static uint64_t left_now(const struct peer_memory *memory, uint64_t state)
-{
-    const uint64_t reserve = memory->kind == PEER_MEMORY_OPTION ? 0 : memory->size / RESERVE_PARTS;
-    const uint64_t left = reserve + minus(memory->state_max, state);
-    return left < memory->available ? left : memory->available;
-}
-
-/* Writes, for example, "node 3 has 3.9 MiB of memory left of the 40 MiB of its control group". */
-static void put_cause(const struct memory_limit *limit, char *text, size_t size)
-{
-    static const char *const of[] = {
-        [PEER_MEMORY_MACHINE] = "its machine",
-        [PEER_MEMORY_GROUP] = "its control group",
-        [PEER_MEMORY_PROCESS] = "its ulimit",
-        [PEER_MEMORY_OPTION] = "its --memory-max",
-    };
-    const struct memory_report *report = &limit->nearest;
-    const uint64_t state = kv_memory(limit->machine->kv);
-    const bool is_of_cluster = report->memory.kind == PEER_MEMORY_OPTION &&
-                               kv_setting(limit->machine->kv, SETTING_MAXMEMORY)->number != 0;
-    char available[SIZE_TEXT];
-    char all[SIZE_TEXT];
-    (void)snprintf(text, size, "node %" PRIu64 " has %s of memory left of the %s of %s", report->id,
-                   size_text(left_now(&report->memory, state), available),
-                   size_text(report->memory.size, all),
-                   is_of_cluster ? "maxmemory" : of[report->memory.kind]);
-}
-
-/* Whether the cluster is a cache, and has keys that its policy lets go. */
-static bool can_evict(const struct memory_limit *limit)
+bool memory_limit_can_evict(const struct memory_limit *limit)
 {
     const struct kv *kv = limit->machine->kv;
+    const bool needs_expiry = policy_needs_expiry(kv_policy(kv));
     uint64_t count = 0;
     for (unsigned i = 0; i < DATABASES && limit->is_cache; i++) {
         const struct kv_key_counts counts = kv_database_counts(kv, i);
-        count += policy_needs_expiry(kv_policy(kv)) ? counts.expiring : counts.stored;
+        count += needs_expiry ? counts.expiring : counts.stored;
     }
-    return count > 0;
-}
-
-enum memory_left memory_limit_look(const struct memory_limit *limit, uint64_t *ret_member,
-                                   char *text, size_t size)
-{
-    const struct memory_report *nearest = &limit->nearest;
-    const uint64_t state = kv_memory(limit->machine->kv);
-    if (nearest->memory.state_max == UINT64_MAX || (can_evict(limit) && limit->refused_us == 0) ||
-        minus(nearest->memory.state_max, state) > nearest->memory.state_max / RESERVE_PARTS) {
-        return MEMORY_ENOUGH;
-    }
-    *ret_member = nearest->id;
-    put_cause(limit, text, size);
-    const bool refuses = memory_limit_is_reached(limit) || limit->refused_us != 0;
-    return refuses ? MEMORY_FULL : MEMORY_LOW;
-}
-
-void memory_limit_refuse(struct memory_limit *limit, const struct request *request)
-{
-    char cause[100];
-    char sentence[200]; /* A server that forwards the reply keeps 255 bytes, see
-                           OUT_OF_MEMORY_SIZE. */
-    put_cause(limit, cause, sizeof cause);
-    if (limit->refused_us == 0) {
-        TRACE(limit->shared->trace, TRACE_WARN,
-              "%s: puts are refused, reads and deletes go on; delete keys or give it more memory, "
-              "and puts go on by themselves",
-              cause);
-    }
-    limit->refused_us = io_now_us(limit->shared->io);
-    (void)snprintf(sentence, sizeof sentence,
-                   "%s: puts are refused until keys are deleted or it has more. %s", cause,
-                   limit->is_cache ? "maxmemory-policy could not make room"
-                                   : "For a cache, set maxmemory-policy");
-    const struct result result = {
-        .reply.status = KV_ERR_FULL,
-        .sentence = sentence,
-        .is_out_of_memory = true,
-    };
-    request_finish(request, &result);
+    const bool counts_stream = !needs_expiry && limit->usage.bytes[MEMORY_CHANGE_STREAM] > 0;
+    return count > (counts_stream ? 1 : 0);
 }
 
 bool memory_limit_spares(const struct memory_limit *limit, struct slice write)
@@ -517,32 +472,4 @@ uint64_t memory_limit_kept_size(const struct map *map, struct slice write)
 uint64_t memory_limit_left(const struct memory_limit *limit)
 {
     return minus(limit->nearest.memory.state_max, kv_memory(limit->machine->kv));
-}
-
-void memory_limit_refuse_size(const struct memory_limit *limit, const struct request *request,
-                              const char *what, uint64_t bytes)
-{
-    char cause[120];
-    char size[SIZE_TEXT];
-    char sentence[220];
-    put_cause(limit, cause, sizeof cause);
-    (void)snprintf(sentence, sizeof sentence, "%s needs %s, and %s", what, size_text(bytes, size),
-                   cause);
-    const struct result result = {
-        .reply.status = KV_ERR_FULL, .sentence = sentence, .is_out_of_memory = true};
-    request_finish(request, &result);
-}
-
-bool memory_limit_rejects_growth(const struct memory_limit *limit, const struct request *request,
-                                 uint64_t growth)
-{
-    if (growth == 0 || growth <= memory_limit_left(limit)) {
-        return false;
-    }
-    if (growth == UINT64_MAX) {
-        request_fail(request, KV_ERR_BUSY, NULL);
-    } else {
-        memory_limit_refuse_size(limit, request, "the result", growth);
-    }
-    return true;
 }

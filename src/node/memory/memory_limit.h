@@ -11,7 +11,8 @@
  * All servers have the same state. So between two reports the size of the leader's state tells how
  * much memory the others have used. The state may grow until only the reserve is left of a limit.
  * The reserve is for this server's buffers, snapshots and a restart, so it is a tenth of its
- * smallest limit: a small container needs little of a large machine that others fill. A state
+ * smallest limit: a small container needs little of a large machine that others fill. Containers
+ * below 240 MiB keep more, since requests do not shrink with them (client_memory.h). A state
  * smaller than a tenth of the free memory may always grow. --memory-max may be used up completely,
  * because the machine has more.
  *
@@ -31,16 +32,23 @@
 #include "base/limits.h"
 #include "io/io.h"
 #include "kvapp/raft.h"
+#include "node/memory/memory_usage.h"
 #include "wire/peer.h"
 
+struct client_memory;
 struct core;
 struct map;
 struct request;
 struct send_buffer;
 struct shared;
+struct small_disk;
 struct snapshot;
 struct snapshot_load;
 struct state_machine;
+
+enum {
+    MEMORY_OVERHEAD = 32 * 1024 * 1024 /* bytes that a server needs beside state and clients */
+};
 
 /* The newest memory report of one member. */
 struct memory_report {
@@ -58,11 +66,15 @@ struct memory_limit {
     const struct state_machine *machine;
     const struct snapshot_load *load;
     const struct snapshot *snapshot;
-    uint64_t max_read;   /* memory_limit_max at the last reading */
-    uint64_t read_us;    /* when to read the free memory next */
-    uint64_t state_read; /* the size of the state at the last reading */
-    uint64_t state_peak; /* the size of the state when it was largest */
-    uint64_t used_then;  /* the memory that the process used when state_peak was set */
+    const struct client_memory *clients;
+    const struct small_disk *small_disk;
+    struct memory_usage usage; /* at the last reading */
+    struct peer_memory own;    /* this server's memory at the last reading, without its disk */
+    uint64_t max_read;         /* memory_limit_max at the last reading */
+    uint64_t read_us;          /* when to read the free memory next */
+    uint64_t state_read;       /* the size of the state at the last reading */
+    uint64_t state_peak;       /* the size of the state when it was largest */
+    uint64_t used_then;        /* the memory that the process used when state_peak was set */
     uint64_t pause;      /* how many readings to wait before unused memory is returned again */
     uint64_t state_kept; /* the largest size of the state since unused memory was returned */
     uint64_t share;      /* see memory_limit_share */
@@ -83,6 +95,9 @@ struct memory_limit {
 
 /* Sets everything but the other parts of the node. */
 void memory_limit_init(struct memory_limit *limit);
+
+/* Returns the reserve of a server whose smallest limit of the system has this size. */
+uint64_t memory_limit_reserve(uint64_t size);
 
 /* Returns whether to read the free memory: a second after the last reading, or when the size of the
  * state has changed a lot since then. */
@@ -147,10 +162,13 @@ enum memory_left {
 };
 
 /* Returns how much room the state has. If it is not enough, also returns the member with the least
- * memory, and writes, for example, "node 3 has 3.9 MiB of memory left of the 40 MiB of its control
- * group". A server that does not lead knows only its own memory. */
+ * memory, and writes a sentence with its limit, what fills it, and the remedy. A server that does
+ * not lead knows only its own memory. */
 enum memory_left memory_limit_look(const struct memory_limit *limit, uint64_t *ret_member,
                                    char *text, size_t size);
+
+/* Whether the cluster is a cache, and has keys that its policy may evict. */
+bool memory_limit_can_evict(const struct memory_limit *limit);
 
 /* Whether so little is left that not even those scripts may use it that ask for it (allow-oom). A
  * server could otherwise be killed. --memory-max is no such limit. */

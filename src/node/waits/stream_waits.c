@@ -1,5 +1,6 @@
 #include "node/waits/stream_waits.h"
 
+#include "base/amounts.h"
 #include "base/hash.h"
 #include "base/memory.h"
 #include "commands/call.h"
@@ -400,8 +401,15 @@ static bool read_key(struct stream_waits *waits, struct stream_wait *wait, size_
         command_with_key(&command, place, &one);
         CHECK(command_decode(buf_slice(&one), &command) == 0);
     }
-    kv_query(waits->machine->kv, &command, LOCAL_REPLY_SIZE_MAX, &result.reply);
-    const bool has_answer = !waits_is_nothing(&result.reply) && !waits_is_error(&result.reply);
+    struct kvapp_node *node = wait->request.caller->node;
+    const size_t room = least(client_memory_reply_room(&node->clients), LOCAL_REPLY_SIZE_MAX);
+    char sentence[160];
+    kv_query(waits->machine->kv, &command, room, &result.reply);
+    if (result.reply.status == KV_ERR_REPLY_TOO_LARGE && room < LOCAL_REPLY_SIZE_MAX) {
+        result = starved_reads_error(node, room, sentence, sizeof sentence);
+    }
+    const bool has_answer = result.is_out_of_memory ||
+                            (!waits_is_nothing(&result.reply) && !waits_is_error(&result.reply));
     if (has_answer) {
         request_note(&wait->request, STEP_OFFERED, waits->shared->config->id);
         finish(waits, wait, &result);
@@ -463,6 +471,20 @@ static void pause_if_behind(struct stream_waits *waits)
     }
 }
 
+/* Under memory pressure, only handles the clients that have left or are refused. */
+static void end_abandoned(struct stream_waits *waits)
+{
+    const bool is_pressed = waits->caller.node->clients.pressure != PRESSURE_NONE;
+    for (struct list *at = waits->ready.next; is_pressed && at != &waits->ready;) {
+        struct stream_wait *wait = CONTAINER_OF(at, struct stream_wait, ready);
+        at = at->next;
+        if (wait->is_ended) {
+            list_remove(&wait->ready);
+            read_again(waits, wait);
+        }
+    }
+}
+
 void stream_waits_step(struct stream_waits *waits)
 {
     const bool is_used = !list_empty(&waits->all);
@@ -478,8 +500,11 @@ void stream_waits_step(struct stream_waits *waits)
     }
     pause_if_behind(waits);
     take_written(waits);
-    for (struct list *at = list_pop(&waits->ready); at != NULL; at = list_pop(&waits->ready)) {
-        read_again(waits, CONTAINER_OF(at, struct stream_wait, ready));
+    end_abandoned(waits);
+    /* Each client gets its own copy of new entries, so they wait while memory is short. */
+    while (!list_empty(&waits->ready) &&
+           client_memory_pressure(&waits->caller.node->clients) == PRESSURE_NONE) {
+        read_again(waits, CONTAINER_OF(list_pop(&waits->ready), struct stream_wait, ready));
     }
     struct heap_node *first;
     while ((first = heap_top(&waits->deadlines)) != NULL &&

@@ -350,6 +350,11 @@ static size_t partial_size(const struct client_connection *connection)
     return gateway_of(connection)->unread.size + gateway_of(connection)->text.size;
 }
 
+static size_t memory(const struct client_connection *connection)
+{
+    return gateway_of(connection)->unread.capacity + gateway_of(connection)->text.capacity;
+}
+
 static int take(struct client_connection *connection, struct slice bytes)
 {
     buf_append_slice(&gateway_of(connection)->unread, bytes);
@@ -381,4 +386,5 @@ const struct protocol gateway_protocol = {
     .lost = lost,
     .takes_more = takes_more,
     .partial_size = partial_size,
+    .memory = memory,
 };

@@ -28,6 +28,7 @@ enum {
     HEADER_COST = 32,             /* what each header counts besides its bytes (RFC 9113, 6.5.2) */
     QUEUED_FRAMES_MAX = 4096,     /* With more frames to send, the server does not read. */
     SEND_SIZE = 512 * 1024,       /* Beyond this, bytes wait in their streams, which take turns. */
+    FRAME_COST = 256,             /* bytes of a frame in nghttp2's queue */
     TEXT_SIZE = 192,
 };
 
@@ -330,6 +331,13 @@ static size_t partial_size(const struct client_connection *connection)
     return grpc_of(connection)->streams.kept;
 }
 
+static size_t memory(const struct client_connection *connection)
+{
+    const struct grpc_streams *streams = &grpc_of(connection)->streams;
+    return streams->kept + streams->unsent +
+           nghttp2_session_get_outbound_queue_size(streams->session) * FRAME_COST;
+}
+
 const struct protocol grpc_protocol = {
     .preface = "PRI * HTTP/2.0",
     .open = open_state,
@@ -341,6 +349,7 @@ const struct protocol grpc_protocol = {
     .lost = lost,
     .takes_more = takes_more,
     .partial_size = partial_size,
+    .memory = memory,
     .write_metrics = etcd_write_metrics,
     .put_commands = call_stats_put,
     .count_commands = call_stats_count,

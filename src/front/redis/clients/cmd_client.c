@@ -122,7 +122,7 @@ void client_describe(const struct client_connection *connection, struct buf *out
     buf_print(out, "qbuf-free=%zu argv-mem=0 multi-mem=%zu rbs=0 rbp=0 obl=0 oll=0 omem=%zu ",
               redis->received.capacity - redis->received.size, queued_size, unsent);
     buf_print(out, "tot-mem=%zu events=r cmd=%s user=%s redir=%" PRId64 " resp=%u lib-name=",
-              redis->received.capacity + queued_size + unsent,
+              client_buffers_of(connection),
               redis->request.form.row == NULL ? "NULL" : redis->request.form.row->name,
               connection->account->name,
               redis->tracking == NULL ? -1 : (int64_t)redis->tracking->redirect, redis->version);

@@ -153,11 +153,12 @@ static bool has_room(const struct client_connection *connection, const struct op
     for (size_t i = 0; i < options->prefix_count; i++) {
         size += options->prefixes[i].size;
     }
-    if (size > TEXTS_SIZE_MAX) {
+    const uint64_t most = 4 * memory_limit_share(&connection->node->memory, TEXTS_SIZE_MAX / 4);
+    if (size > most) {
         resp_error(writer, "ERR the prefixes of all clients may have %d MiB",
-                   TEXTS_SIZE_MAX / 1024 / 1024);
+                   (int)(most / 1024 / 1024));
     }
-    return size <= TEXTS_SIZE_MAX;
+    return size <= most;
 }
 
 static void turn_on(struct redis_connection *redis, const struct options *options)

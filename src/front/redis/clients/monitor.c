@@ -61,15 +61,17 @@ static void put_quoted(struct slice argument, struct buf *out)
 }
 
 /* Appends a line without its time. That of a large request is cut short. */
-static void put_request(uint8_t database, const char *client, const struct resp_request *request,
-                        struct buf *out)
+static void put_request(const struct kvapp_node *node, uint8_t database, const char *client,
+                        const struct resp_request *request, struct buf *out)
 {
+    /* Quoting makes a byte up to four. */
+    const size_t size_max = memory_limit_share(&node->memory, 4 * RESP_REQUEST_SIZE_MAX) / 4;
     buf_print(out, "[%u %s]", database, client);
     for (size_t i = 0; i < request->count; i++) {
         buf_put_u8(out, ' ');
         if (redis_is_secret(request->arguments, i)) {
             buf_print(out, "\"(redacted)\"");
-        } else if (out->size + request->arguments[i].size <= RESP_REQUEST_SIZE_MAX) {
+        } else if (out->size + request->arguments[i].size <= size_max) {
             put_quoted(request->arguments[i], out);
         } else {
             buf_print(out, "\"... (%zu more arguments)\"", request->count - i);
@@ -124,7 +126,7 @@ static void show_request(struct client_connection *connection, uint8_t database,
     struct buf line = {0};
     if ((redis_find(redis_index_of(connection->node), request)->flags & ROW_ADMIN) == 0) {
         io_stream_peer(connection->stream, client);
-        put_request(database, client, request, &line);
+        put_request(connection->node, database, client, request, &line);
         show(connection->node, buf_slice(&line), redis_of(connection), own);
         buf_done(&line);
     }
@@ -174,8 +176,8 @@ static void script_called(struct kvapp_node *node, uint8_t database,
 {
     struct buf line = {0};
     struct buf *lines = &monitors_of(node)->of_calls;
-    if (is_watched(node) && lines->size < CALLS_SIZE_MAX) {
-        put_request(database, "lua", request, &line);
+    if (is_watched(node) && lines->size < memory_limit_share(&node->memory, CALLS_SIZE_MAX)) {
+        put_request(node, database, "lua", request, &line);
         buf_put_sized(lines, buf_slice(&line));
         buf_done(&line);
     }

@@ -12,6 +12,7 @@
  */
 #include "front/redis/large/large.h"
 
+#include "base/amounts.h"
 #include "base/memory.h"
 #include "front/front.h"
 #include "front/redis/login.h"
@@ -20,11 +21,6 @@
 #include <stdlib.h>
 
 enum { SHOWN_SIZE = 64 }; /* bytes of the value in its stand-in */
-
-static size_t least(size_t a, size_t b)
-{
-    return a < b ? a : b;
-}
 
 /* ---- receiving the value ---- */
 

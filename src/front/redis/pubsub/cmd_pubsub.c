@@ -107,6 +107,19 @@ static void confirm(struct client_connection *connection)
     redis_answer_late(connection);
 }
 
+/* The other servers store the channels, too, so the limit does not depend on free memory. */
+static bool has_memory(const struct kvapp_node *node, const struct slice *names, size_t count)
+{
+    enum { SHARES = 8, SUBSCRIPTION_COST = 256 };
+    const struct subscriptions *subscriptions = &node->front->redis->pubsub.subscriptions;
+    uint64_t size =
+        subscriptions->names_size + (subscriptions->table.count + count) * SUBSCRIPTION_COST;
+    for (size_t i = 0; i < count; i++) {
+        size += names[i].size;
+    }
+    return size / SHARES <= memory_limit_share(&node->memory, UINT64_MAX);
+}
+
 static void subscribe(struct client_connection *connection, enum channel_kind kind,
                       const char *what, const struct resp_request *request,
                       const struct resp_writer *writer)
@@ -128,6 +141,12 @@ static void subscribe(struct client_connection *connection, enum channel_kind ki
                    "ERR too many subscriptions: a client can have %d, and a server %d with %d MiB "
                    "of names",
                    SUBSCRIPTIONS_CLIENT_MAX, SUBSCRIPTIONS_MAX, SUBSCRIPTION_NAMES_MAX >> 20);
+        return;
+    }
+    if (!has_memory(connection->node, names, count)) {
+        resp_error(writer,
+                   "OOM subscriptions may take a tenth of this server's memory: unsubscribe, "
+                   "or add memory");
         return;
     }
     for (size_t i = 0; i < count; i++) {

@@ -224,11 +224,24 @@ static void note_unsent(struct pubsub *pubsub, struct pubsub_client *client)
     check_unread(pubsub, client);
 }
 
+/* Cuts the client off if there is no memory for its own copy of a large message. */
+static bool overflows(struct pubsub_client *client, size_t size)
+{
+    struct kvapp_node *node = client->redis->connection->node;
+    if (size <= COPIED_MAX || client_memory_pressure(&node->clients) != PRESSURE_CRITICAL) {
+        return false;
+    }
+    note_unsent(pubsub_of(node), client);
+    client->is_cut = true;
+    node->shared.more_work = true;
+    return true;
+}
+
 void pubsub_send(struct pubsub_client *client, struct slice bytes)
 {
     struct kvapp_node *node = client->redis->connection->node;
     struct send_buffer *out = &client->redis->connection->out;
-    if (is_gone(client)) {
+    if (is_gone(client) || overflows(client, bytes.size)) {
         return;
     }
     count_message(client, bytes.size);
@@ -247,7 +260,7 @@ static void deliver(struct kvapp_node *node, struct pubsub_client *client,
 {
     const struct redis_connection *redis = client->redis;
     struct send_buffer *out = &redis->connection->out;
-    if (is_gone(client)) {
+    if (is_gone(client) || (must_hold(client) && overflows(client, message->bytes.size))) {
         return;
     }
     count_message(client, message->bytes.size);

@@ -1,0 +1,172 @@
+#include "front/client_buffers.h"
+
+#include "base/amounts.h"
+#include "base/memory.h"
+#include "front/front.h"
+#include "node/node.h"
+
+#include <stdlib.h>
+
+enum {
+    CHECK_US = 10 * 1000,
+    STALLED_US = 3 * 1000 * 1000,
+    PRESSED_US_MAX = 10 * 1000 * 1000,
+    TLS_SEND_SIZE = 128 * 1024, /* bytes that TLS keeps encrypted beside the send buffer */
+};
+
+/* ---- measuring ---- */
+
+size_t client_buffers_of(const struct client_connection *connection)
+{
+    const struct protocol *protocol = connection->protocol;
+    const bool uses_tls = connection->stream != NULL && io_tls_is_on(connection->stream);
+    return send_buffer_memory(&connection->out) + connection->caller.held.capacity +
+           (uses_tls ? least(send_buffer_size(&connection->out), TLS_SEND_SIZE) : 0) +
+           (protocol != NULL && protocol->memory != NULL ? protocol->memory(connection) : 0);
+}
+
+struct client_totals client_buffers_measure(const struct front *front)
+{
+    struct client_totals totals = {0};
+    const struct list *all = &front->connections;
+    for (const struct list *at = all->next; at != all; at = at->next) {
+        const struct client_connection *connection =
+            CONTAINER_OF(at, struct client_connection, link);
+        totals.buffers += client_buffers_of(connection);
+        if (connection->stream != NULL) {
+            totals.connections +=
+                io_tls_is_on(connection->stream) ? TLS_CONNECTION_COST : CONNECTION_COST;
+        }
+    }
+    return totals;
+}
+
+bool client_buffers_are_too_large(const struct client_connection *connection)
+{
+    return connection->node->clients.pressure != PRESSURE_NONE && !connection->front->is_http &&
+           client_buffers_of(connection) > SMALL_CLIENT_SIZE;
+}
+
+/* ---- reclaiming ---- */
+
+struct candidate {
+    struct client_connection *connection;
+    size_t size;
+    size_t place; /* in the list of connections, to break ties */
+};
+
+static int compare_candidates(const void *one, const void *other)
+{
+    const struct candidate *a = one;
+    const struct candidate *b = other;
+    if (a->size != b->size) {
+        return a->size > b->size ? -1 : 1;
+    }
+    return a->place < b->place ? -1 : 1;
+}
+
+/* A client that waits for the server is not stalled. */
+static bool is_stalled(const struct client_connection *connection, uint64_t now_us)
+{
+    const uint64_t sent_ago_us = now_us - connection->out.send_began_us;
+    if (send_buffer_size(&connection->out) > 0) {
+        return connection->out.is_sending && sent_ago_us >= STALLED_US;
+    }
+    const bool waits_for_server =
+        connection->caller.wait == 0 && (connection->paused || connection->waiting > 0);
+    return !waits_for_server && least(sent_ago_us, now_us - connection->active_us) >= STALLED_US;
+}
+
+static void shrink(struct client_connection *connection)
+{
+    send_buffer_shrink(&connection->out);
+    if (connection->protocol != NULL && connection->protocol->shrink != NULL) {
+        connection->protocol->shrink(connection);
+    }
+}
+
+static void evict(const struct candidate *candidate)
+{
+    struct client_connection *connection = candidate->connection;
+    struct kvapp_node *node = connection->node;
+    char address[ADDRESS_SIZE_MAX];
+    char own[SIZE_TEXT];
+    char all[SIZE_TEXT];
+    io_stream_peer(connection->stream, address);
+    TRACE(&node->trace, TRACE_WARN,
+          "closing the connection of %s, which holds %s of requests and unread replies: memory is "
+          "short, and clients take %s; fix that client or add memory",
+          address, memory_size_text(candidate->size, own),
+          memory_size_text(node->clients.totals.buffers, all));
+    connection->front->buffers.evicted++;
+    connection_abort(connection);
+}
+
+/* Returns how many bytes disconnecting clients should free. */
+static uint64_t excess(const struct client_memory *memory, bool is_critical)
+{
+    if (memory->spare >= 0) {
+        return memory->totals.buffers / 2; /* for the reads that wait */
+    }
+    /* Active clients only lose their connections until memory is merely short. */
+    const uint64_t missing = (uint64_t)-memory->spare;
+    return is_critical ? missing / 2 : missing;
+}
+
+static void reclaim(struct front *front, uint64_t now_us)
+{
+    struct client_memory *memory = &front->node->clients;
+    const bool is_critical = memory->pressure == PRESSURE_CRITICAL;
+    const bool takes_any = is_critical || (memory->pressure == PRESSURE_SHORT &&
+                                           now_us >= memory->pressed_us + PRESSED_US_MAX);
+    struct candidate *candidates = memory_new(front->count, sizeof *candidates);
+    size_t count = 0;
+    uint64_t freed = 0;
+    for (struct list *at = front->connections.next; at != &front->connections; at = at->next) {
+        struct client_connection *connection = CONTAINER_OF(at, struct client_connection, link);
+        const size_t before = client_buffers_of(connection);
+        if (connection->stream == NULL || connection->closing) {
+            freed += connection->closing ? before : 0;
+            continue;
+        }
+        shrink(connection);
+        const size_t size = client_buffers_of(connection);
+        freed += before - size;
+        if (takes_any ? size > 0 : size > SMALL_CLIENT_SIZE && is_stalled(connection, now_us)) {
+            candidates[count] = (struct candidate){connection, size, count};
+            count++;
+        }
+    }
+    qsort(candidates, count, sizeof *candidates, compare_candidates);
+    for (size_t i = 0; i < count && freed < excess(memory, is_critical); i++) {
+        evict(&candidates[i]);
+        freed += candidates[i].size;
+    }
+    free(candidates);
+    if (freed > 0) {
+        memory->read_us = 0;
+    }
+}
+
+static bool is_needed(const struct kvapp_node *node)
+{
+    return node->clients.pressure != PRESSURE_NONE || !starved_reads_none(&node->reads.starved);
+}
+
+void client_buffers_step(struct front *front)
+{
+    struct kvapp_node *node = front->node;
+    if (!is_needed(node) || io_now_us(node->io) < front->buffers.check_us) {
+        return;
+    }
+    front->buffers.check_us = io_now_us(node->io) + CHECK_US;
+    client_memory_read(&node->clients);
+    if (is_needed(node)) {
+        reclaim(front, io_now_us(node->io));
+    }
+}
+
+uint64_t client_buffers_next_us(const struct front *front)
+{
+    return is_needed(front->node) ? front->buffers.check_us : UINT64_MAX;
+}

@@ -1,0 +1,45 @@
+/*
+ * The front's side of the clients' memory budget (node/memory/client_memory.h): measures what each
+ * connection holds, and takes memory back under pressure, in this order:
+ *
+ *     1. Idle buffers are freed.
+ *     2. While memory is short or reads wait for it, stalled clients are disconnected: those that
+ *        hold much, and have for three seconds neither read their replies nor sent anything.
+ *     3. If memory is critical, or has been short for ten seconds, the largest clients are
+ *        disconnected, stalled or not.
+ */
+#ifndef FRONT_CLIENT_BUFFERS_H
+#define FRONT_CLIENT_BUFFERS_H
+
+#include "node/memory/client_memory.h"
+
+struct client_connection;
+struct front;
+
+enum {
+    /* Bytes of buffers up to which memory pressure does not delay a client. */
+    SMALL_CLIENT_SIZE = 64 * 1024,
+    CONNECTION_COST = 4 * 1024,      /* its structs and its socket */
+    TLS_CONNECTION_COST = 32 * 1024, /* with the session */
+};
+
+struct client_buffers {
+    uint64_t check_us; /* when to look at the connections again */
+    uint64_t evicted;  /* clients that were disconnected since the start */
+};
+
+/* Returns the bytes of a connection's requests and replies. */
+size_t client_buffers_of(const struct client_connection *connection);
+
+struct client_totals client_buffers_measure(const struct front *front);
+
+/* Whether the connection must let others go first, because it holds much and memory is short. */
+bool client_buffers_are_too_large(const struct client_connection *connection);
+
+/* Call it once a turn. */
+void client_buffers_step(struct front *front);
+
+/* Returns when the next turn is due because of memory pressure, or UINT64_MAX. */
+uint64_t client_buffers_next_us(const struct front *front);
+
+#endif

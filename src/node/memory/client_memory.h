@@ -1,0 +1,116 @@
+/*
+ * The memory budget of a server's clients. memory_limit.h keeps a reserve free of keys; this file
+ * keeps requests and replies from using it up, so that the kernel never kills the server.
+ *
+ *     free memory   0 ─── critical ───┬─── short ───┬─── enough ───┬────────────►
+ *                                  kept / 2        kept         reserve
+ *
+ *     enough     a reply may use a third of the spare memory; larger reads wait (starved_reads.h)
+ *     short      only small requests and replies proceed, and stalled clients are disconnected
+ *     critical   no client is read, and the largest ones are disconnected (front/client_buffers.h)
+ *
+ * The budget does not track individual buffers, so no code can forget to report one. It counts all
+ * bytes that the main thread allocates, and asks the kernel again when they reach half of the spare
+ * memory. Each such reading also adds up the buffers of all clients. Half of that sum counts as
+ * used once more, because buffers grow by doubling and the kernel does not see untouched pages.
+ * This also caps what clients can take from a full cache: less than twice the reserve.
+ *
+ * Clients may always hold CLIENT_MEMORY_MIN, so a server still answers when other programs have
+ * taken all memory. Only the system's limits count here: exceeding `maxmemory` kills nothing.
+ */
+#ifndef NODE_MEMORY_CLIENT_MEMORY_H
+#define NODE_MEMORY_CLIENT_MEMORY_H
+
+#include "io/io.h"
+#include "node/memory/memory_usage.h"
+
+struct kvapp_node;
+
+enum {
+    CLIENT_MEMORY_MIN = 2 * 1024 * 1024,
+    /* A reply is in the state machine's page, in the reply to its batch, and in the send buffer. */
+    REPLY_COPIES = 3,
+    REPLY_ROOM_MIN = 1280 * 1024, /* without memory pressure, every single value fits */
+    LARGE_REPLY_SIZE = 32 * 1024, /* see client_memory_note_reply */
+};
+
+enum memory_pressure {
+    PRESSURE_NONE,
+    PRESSURE_SHORT,
+    PRESSURE_CRITICAL,
+};
+
+/* Bytes that the clients of a server hold. */
+struct client_totals {
+    uint64_t buffers;     /* requests and replies */
+    uint64_t connections; /* the fixed cost of their connections */
+};
+
+struct client_memory {
+    struct kvapp_node *node;
+    uint64_t allocated; /* bytes that the main thread has allocated since the last reading */
+    uint64_t step;      /* the value of `allocated` at which the next reading is due */
+    uint64_t read_us;   /* when it is due at the latest */
+    uint64_t trim_us;   /* the earliest time for the next memory_trim */
+    uint64_t hold_us;   /* see client_memory_holds_writes */
+    uint64_t wanted;    /* bytes that a cache should free beyond the reserve, for a waiting read */
+
+    /* At the last reading: */
+    struct client_totals totals;
+    uint64_t limit;     /* the smallest limit of the system; UINT64_MAX: none */
+    uint64_t available; /* free memory */
+    uint64_t kept;      /* the part of it that clients must leave */
+    int64_t spare;      /* bytes that clients may still allocate; negative: they hold too much */
+    enum memory_pressure pressure;
+    uint64_t pressed_us; /* when the pressure began */
+};
+
+void client_memory_init(struct client_memory *memory, struct kvapp_node *node);
+
+/* Computes `spare` and `pressure` from a reading. Uses no other part of the node. */
+void client_memory_judge(struct client_memory *memory, const struct io_memory *system,
+                         struct client_totals totals);
+
+/* Takes a reading now. */
+void client_memory_read(struct client_memory *memory);
+
+/* Call it once a turn. */
+void client_memory_step(struct client_memory *memory);
+
+static inline enum memory_pressure client_memory_pressure(struct client_memory *memory)
+{
+    if (__builtin_expect(memory->allocated >= memory->step, 0)) {
+        client_memory_read(memory);
+    }
+    return memory->pressure;
+}
+
+/* Returns what the server's memory is used for now. */
+struct memory_usage client_memory_usage(const struct kvapp_node *node);
+
+/* Returns how many bytes the reply to a read may have now. */
+size_t client_memory_reply_room(struct client_memory *memory);
+
+/* Frees the state machine's buffers if the last reply has left them large. */
+void client_memory_release_reply(struct kvapp_node *node);
+
+/* Returns how many bytes one request may allocate before memory is critical. */
+uint64_t client_memory_request_room(struct client_memory *memory);
+
+/* Whether so little memory is spare that connections should not read ahead (io_receive). */
+bool client_memory_is_tight(const struct client_memory *memory);
+
+/* Whether a new connection of this fixed cost fits. If so, it is counted. */
+bool client_memory_admits(struct client_memory *memory, size_t cost);
+
+/* Notes that a write has got a reply above LARGE_REPLY_SIZE. */
+void client_memory_note_reply(struct client_memory *memory);
+
+/*
+ * The size of a write's reply is only known once the write is applied, and then it cannot wait. So
+ * under memory pressure, the next writes wait a moment after each large reply, while clients read
+ * or are disconnected. Returns whether they wait now.
+ */
+bool client_memory_holds_writes(struct client_memory *memory);
+
+#endif

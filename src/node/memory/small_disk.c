@@ -1,0 +1,117 @@
+#include "node/memory/small_disk.h"
+
+#include "base/amounts.h"
+#include "node/node.h"
+
+enum {
+    SPARE_SEGMENTS = 3, /* the current one, the preallocated one, and one that is partly obsolete */
+    STATE_PARTS = 3,
+    STATE_MIN = 1024 * 1024,
+    INTERVAL_US = 1000 * 1000,
+    /* Files that are being deleted are neither free nor counted, so a lower capacity only takes
+     * effect after this time. */
+    SHRINK_US = 3 * 1000 * 1000,
+};
+
+static void note_snapshots(struct small_disk *disk, const struct storage *storage)
+{
+    const uint64_t size = storage_snapshot_newest_size(storage);
+    if (disk->newest_index != storage_snapshot_newest(storage)) {
+        disk->older_size = disk->newest_index == 0 ? size : disk->newest_size;
+        disk->newest_index = storage_snapshot_newest(storage);
+        disk->newest_size = size;
+        disk->read_us = 0;
+    }
+    if (storage_snapshot_oldest(storage) == 0) {
+        disk->older_size = 0;
+    }
+}
+
+static void warn(struct kvapp_node *node)
+{
+    struct small_disk *disk = &node->small_disk;
+    const struct peer_memory *memory = &node->memory.own;
+    const uint64_t state = kv_memory(node->machine.kv);
+    /* A machine's whole memory is no size that an operator has chosen for the cache. */
+    const bool matters = memory->kind != PEER_MEMORY_MACHINE || state > disk->state_max / 10 * 9;
+    if (disk->has_warned || disk->state_max >= memory->state_max || !matters) {
+        return;
+    }
+    char capacity[SIZE_TEXT];
+    char fits[SIZE_TEXT];
+    char needed[SIZE_TEXT];
+    const uint64_t segments = SPARE_SEGMENTS * node->options.segment_size;
+    disk->has_warned = true;
+    TRACE(&node->trace, TRACE_WARN,
+          "the disk is too small for this cache: its %s hold the log and snapshots of only %s of "
+          "keys, so more keys are evicted than memory requires; give it at least %s of disk space",
+          memory_size_text(disk->capacity, capacity), memory_size_text(disk->state_max, fits),
+          memory_size_text(STATE_PARTS * memory->state_max + segments, needed));
+}
+
+static void find_state_max(struct kvapp_node *node, const struct storage_stats *stats)
+{
+    struct small_disk *disk = &node->small_disk;
+    const uint64_t now_us = io_now_us(node->io);
+    const uint64_t segment = node->options.segment_size;
+    const uint64_t capacity =
+        disk->free + stats->segment_count * segment + disk->newest_size + disk->older_size;
+    if (capacity >= disk->capacity || now_us - disk->capacity_us >= SHRINK_US) {
+        disk->capacity = capacity;
+        disk->capacity_us = now_us;
+    }
+    uint64_t most = minus(disk->capacity, SPARE_SEGMENTS * segment) / STATE_PARTS;
+    /* The log has filled the disk already: only a snapshot that fits the rest can truncate it. */
+    if (node->disk_full.is_full && node->snapshot.has_failed && disk->free >= 2 * STATE_MIN &&
+        disk->free / 4 * 3 < most) {
+        most = disk->free / 4 * 3;
+    }
+    disk->state_max = most > STATE_MIN ? most : STATE_MIN;
+}
+
+static void read_space(struct kvapp_node *node, const struct storage_stats *stats)
+{
+    struct small_disk *disk = &node->small_disk;
+    uint64_t size;
+    disk->read_us = io_now_us(node->io) + INTERVAL_US;
+    disk->read_written = stats->bytes;
+    if (!disk->read_space(node->config.data_dir, &disk->free, &size)) {
+        return;
+    }
+    disk->free_written = stats->bytes;
+    find_state_max(node, stats);
+    warn(node);
+}
+
+void small_disk_step(struct kvapp_node *node)
+{
+    struct small_disk *disk = &node->small_disk;
+    struct storage *storage = node->core.storage;
+    if (!node->memory.is_cache || disk->read_space == NULL) {
+        if (disk->read_us != 0) {
+            *disk = (struct small_disk){.read_space = disk->read_space};
+            storage_snapshot_keep_one(storage, false);
+        }
+        return;
+    }
+    struct storage_stats stats;
+    storage_stats(storage, &stats);
+    const uint64_t segment = node->options.segment_size;
+    const uint64_t state = kv_memory(node->machine.kv);
+    const uint64_t written = stats.bytes - disk->free_written;
+    if (node->snapshot.state != SNAPSHOT_IDLE) {
+        const uint64_t free = disk->free + (disk->is_short ? disk->older_size : 0);
+        disk->pauses_log = disk->state_max != 0 && written + state + segment > free;
+        return;
+    }
+    disk->pauses_log = false;
+    note_snapshots(disk, storage);
+    if ((io_now_us(node->io) >= disk->read_us || stats.bytes - disk->read_written >= segment / 8) &&
+        !node->shared.callbacks->is_receiving_snapshot(node)) {
+        read_space(node, &stats);
+    }
+    const uint64_t needed = state + state / 4 + 2 * segment;
+    disk->is_short = disk->state_max != 0 && disk->free < needed;
+    disk->needs_snapshot = disk->is_short && disk->free + disk->older_size < needed;
+    storage_snapshot_keep_one(storage, disk->is_short);
+}

@@ -1,0 +1,156 @@
+#include "node/memory/starved_reads.h"
+
+#include "base/amounts.h"
+#include "etcd/calls.h"
+#include "node/node.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+enum {
+    WAIT_US_MAX = 10 * 1000 * 1000,
+    LARGE_REQUEST_SIZE = 64 * 1024,
+    LARGE_WAIT_US_MAX = 250 * 1000,
+    RETRY_US = 250 * 1000,
+    EVICTED_PARTS = 4,
+};
+
+static bool is_cut_off(const struct reply *reply, size_t room)
+{
+    /* A scan returns what fits, which must be at least one element. */
+    return reply->status == KV_ERR_REPLY_TOO_LARGE ||
+           (reply->more && reply->count == 0 && room < REPLY_ROOM_MIN);
+}
+
+bool starved_reads_lacked_room(const struct command *command, const struct reply *reply,
+                               size_t room)
+{
+    if (reply->status == 0 && etcd_is_call(command)) {
+        return etcd_reply_decode(reply->data).error == ETCD_ERR_RESPONSE_TOO_LARGE;
+    }
+    if (reply->status != 0 || command->operation != OPERATION_READ_BATCH) {
+        return is_cut_off(reply, room);
+    }
+    /* Such a batch ends before a command that does not fit, and its caller sends the rest. */
+    if ((command->options & OPTION_PARTLY) != 0 && reply->count > 1 && room >= REPLY_ROOM_MIN) {
+        return false;
+    }
+    for (struct reader replies = reader_of(reply->data); replies.left > 0;) {
+        struct reply one;
+        CHECK(reply_decode(reader_sized(&replies), &one) == 0);
+        if (is_cut_off(&one, room)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Another attempt is worth its work with this much room. */
+static uint64_t next_room(uint64_t failed_room)
+{
+    return failed_room + failed_room / 4;
+}
+
+static uint64_t wanted_max(const struct kvapp_node *node)
+{
+    const uint64_t keys = node->memory.usage.bytes[MEMORY_KEYS];
+    return memory_limit_can_evict(&node->memory) ? least(node->clients.limit / EVICTED_PARTS, keys)
+                                                 : 0;
+}
+
+/* Returns the most room that waiting can bring. */
+static uint64_t room_max(const struct kvapp_node *node)
+{
+    const struct client_memory *memory = &node->clients;
+    const uint64_t drained = memory->available + memory->totals.buffers;
+    const uint64_t evictable = wanted_max(node);
+    const uint64_t evicted = evictable == 0 ? 0 : memory_limit_reserve(memory->limit) + evictable;
+    const uint64_t room = minus(drained > evicted ? drained : evicted, memory->kept) / REPLY_COPIES;
+    return room > REPLY_ROOM_MIN ? room : REPLY_ROOM_MIN;
+}
+
+struct result starved_reads_error(struct kvapp_node *node, size_t room, char *sentence, size_t size)
+{
+    char fits[SIZE_TEXT];
+    char held[SIZE_TEXT];
+    node->reads.starved.refused++;
+    (void)snprintf(sentence, size,
+                   "node %" PRIu64 " has %s of memory left for a reply, and its clients take %s: "
+                   "read less at a time, or add memory",
+                   node->config.id, memory_size_text(room, fits),
+                   memory_size_text(node->clients.totals.buffers, held));
+    TRACE(&node->trace, TRACE_WARN, "a read is refused: %s", sentence);
+    return (struct result){
+        .reply.status = KV_ERR_FULL, .sentence = sentence, .is_out_of_memory = true};
+}
+
+/* Asks a cache for twice the room that was too little. */
+static void ask_for_room(struct kvapp_node *node, size_t room)
+{
+    struct client_memory *memory = &node->clients;
+    const uint64_t needed = (uint64_t)room * 2 * REPLY_COPIES + memory->kept;
+    const uint64_t wanted =
+        least(minus(needed, memory_limit_reserve(memory->limit)), wanted_max(node));
+    /* If replies to other clients are in the way, they will be gone soon. */
+    if (wanted > memory->wanted && memory->totals.buffers < room) {
+        memory->wanted = wanted;
+        node->memory.read_us = 0;
+    }
+}
+
+void starved_reads_add(struct kvapp_node *node, const struct request *request, struct slice command,
+                       size_t room)
+{
+    struct starved_reads *starved = &node->reads.starved;
+    const uint64_t now_us = io_now_us(node->io);
+    /* A large request may itself hold the memory for which it waits. */
+    const bool may_block = command.size > LARGE_REQUEST_SIZE && room <= REPLY_ROOM_MIN;
+    const uint64_t wait_us = may_block ? LARGE_WAIT_US_MAX : WAIT_US_MAX;
+    if ((room >= REPLY_ROOM_MIN && next_room(room) > room_max(node)) ||
+        now_us - request->started_us >= wait_us) {
+        char sentence[160];
+        const struct result result = starved_reads_error(node, room, sentence, sizeof sentence);
+        starved->retry_us = 0;
+        request_finish(request, &result);
+        return;
+    }
+    const struct request parked = request_park(request);
+    request_append(&starved->records, &parked, command);
+    starved->failed_room = room;
+    starved->retry_us = now_us + RETRY_US;
+    node->clients.read_us = 0;
+    ask_for_room(node, room);
+}
+
+void starved_reads_step(struct kvapp_node *node)
+{
+    struct starved_reads *starved = &node->reads.starved;
+    if (starved_reads_none(starved) || node->reads.resumed.size > 0 ||
+        (client_memory_reply_room(&node->clients) < next_room(starved->failed_room) &&
+         io_now_us(node->io) < starved->retry_us)) {
+        return;
+    }
+    struct request request;
+    struct slice command;
+    struct reader records = reader_of(buf_slice(&starved->records));
+    (void)reader_bytes(&records, starved->first);
+    CHECK(request_next(&records, &request, &command));
+    request_append(&node->reads.resumed, &request, command);
+    starved->first = starved->records.size - records.left;
+    if (starved->first >= records.left) {
+        buf_consume(&starved->records, starved->first);
+        buf_shrink(&starved->records, 0);
+        starved->first = 0;
+    }
+    node->shared.more_work = true;
+}
+
+void starved_reads_take_all(struct starved_reads *starved, struct buf *out)
+{
+    if (!starved_reads_none(starved)) {
+        buf_append(out, starved->records.data + starved->first,
+                   starved->records.size - starved->first);
+    }
+    buf_done(&starved->records);
+    starved->first = 0;
+}

@@ -1,0 +1,50 @@
+/*
+ * Reads whose reply does not fit into the clients' memory budget (client_memory.h). A read has no
+ * effect, so it can run with a limit on its reply, and run again when there is more room:
+ *
+ *     execute ──too large──► wait ──more room──► execute ──► reply
+ *                             │ no more room can be expected, or ten seconds have passed
+ *                             └──► OOM
+ *
+ * Room comes from clients that read their replies or are disconnected, and from a cache, which
+ * evicts up to a quarter of its memory limit for a waiting read.
+ */
+#ifndef NODE_MEMORY_STARVED_READS_H
+#define NODE_MEMORY_STARVED_READS_H
+
+#include "node/request.h"
+
+struct kvapp_node;
+
+struct starved_reads {
+    struct buf records; /* request_append; the oldest first */
+    size_t first;       /* offset of the first record that still waits */
+    size_t failed_room; /* the room with which a read last failed */
+    uint64_t retry_us;  /* when to try the first read again even without more room */
+    uint64_t refused;   /* reads that have got OOM since the start */
+};
+
+static inline bool starved_reads_none(const struct starved_reads *starved)
+{
+    return starved->records.size == 0;
+}
+
+/* Whether `reply` to `command` is incomplete because it had only `room` bytes. */
+bool starved_reads_lacked_room(const struct command *command, const struct reply *reply,
+                               size_t room);
+
+/* Takes a read that has lacked room: it waits, or ends with an error. */
+void starved_reads_add(struct kvapp_node *node, const struct request *request, struct slice command,
+                       size_t room);
+
+/* Returns the OOM error for a reply of more than `room` bytes. It refers to `sentence`. */
+struct result starved_reads_error(struct kvapp_node *node, size_t room, char *sentence,
+                                  size_t size);
+
+/* Call it once a turn. Moves the first read to reads.resumed when it is due. */
+void starved_reads_step(struct kvapp_node *node);
+
+/* Moves all waiting reads to `out`. */
+void starved_reads_take_all(struct starved_reads *starved, struct buf *out);
+
+#endif

@@ -1,0 +1,76 @@
+"""
+Control groups with a memory limit, as containers have them. They are made below the test's own.
+
+    with containers(cluster, 128):
+        cluster.start()
+"""
+
+import contextlib
+import os
+from typing import Iterator, Optional
+
+from cluster import Cluster
+from tap import Skip, wait_until
+
+
+def parents() -> Iterator[tuple[str, str]]:
+    """Directories in which a group may be made, each with the name of the limit's file."""
+    with open("/proc/self/cgroup", encoding="ascii") as file:
+        for line in file:
+            _, controllers, own = line.strip().split(":", 2)
+            if controllers == "memory":
+                yield "/sys/fs/cgroup/memory" + own, "memory.limit_in_bytes"
+            elif controllers == "":
+                yield "/sys/fs/cgroup" + own, "memory.max"
+                # In version 2, a group with processes cannot give its children a limit.
+                yield "/sys/fs/cgroup", "memory.max"
+
+
+def make_group(name: str, mib: int) -> Optional[str]:
+    for parent, limit in parents():
+        if not os.path.exists(os.path.join(parent, "cgroup.procs")):
+            continue
+        path = os.path.join(parent, name)
+        try:
+            os.mkdir(path)
+        except OSError:
+            continue
+        try:
+            with open(os.path.join(path, limit), "r+", encoding="ascii") as file:
+                file.write(str(mib << 20))
+            return path
+        except OSError:
+            os.rmdir(path)
+    return None
+
+
+def remove(group: str) -> bool:
+    try:
+        os.rmdir(group)
+        return True
+    except OSError:
+        return False
+
+
+@contextlib.contextmanager
+def containers(cluster: Cluster, mib: int) -> Iterator[None]:
+    """Each server starts in a control group of its own."""
+    groups = []
+    try:
+        for server in cluster.servers:
+            group = make_group("kvapp-test-%d-%d" % (os.getpid(), server.id), mib)
+            if group is None:
+                raise Skip("no control group with a limit can be made")
+            groups.append(group)
+            starter = server.log_path + ".sh"
+            with open(starter, "w", encoding="utf-8") as file:
+                file.write("#!/bin/sh\necho $$ > '%s/cgroup.procs'\nexec '%s' \"$@\"\n"
+                           % (group, server.binary))
+            os.chmod(starter, 0o755)
+            server.binary = starter
+        yield
+    finally:
+        for server in cluster.running:
+            server.kill()
+        for group in groups:
+            wait_until(lambda path=group: remove(path), 5, "the control group is empty")

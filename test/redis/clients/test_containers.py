@@ -1,0 +1,359 @@
+"""A full cache in a container of 128 MiB is not killed, whatever its clients send or read."""
+
+import concurrent.futures
+import contextlib
+import os
+import re
+import resource
+import ssl
+import sys
+import time
+from typing import Any, Callable, Iterator, Optional, Sequence
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "lib"))
+
+import native  # pylint: disable=wrong-import-position
+import resp  # pylint: disable=wrong-import-position
+from cluster import Cluster, Environment, Server  # pylint: disable=wrong-import-position
+from control_group import containers  # pylint: disable=wrong-import-position
+from tap import (  # pylint: disable=wrong-import-position
+    case, expect, expect_equal, release_of, run, wait_until)
+
+CONTAINER_MIB = 128
+MB = 1000 * 1000
+PAGE = b"p" * 100000
+GONE = (resp.Closed, resp.NoAnswer, OSError)
+
+
+class Cache:
+    """A full cache, and the server to which its clients connect."""
+
+    def __init__(self, cluster: Cluster, server: Server, tls: Optional[ssl.SSLContext]) -> None:
+        self.cluster, self.server, self.tls = cluster, server, tls
+        self.open = contextlib.ExitStack()
+        self.pages = 0
+
+    def connect(self, timeout: float = 40) -> resp.Connection:
+        return self.open.enter_context(
+            resp.Connection(self.server.client_address, timeout=timeout, tls=self.tls))
+
+    def ask(self, *words: Any) -> Any:
+        with resp.Connection(self.server.client_address, timeout=40, tls=self.tls) as redis:
+            return redis.ask(*words)
+
+    def info(self, name: str) -> int:
+        return int(re.search(name.encode() + rb":(\d+)", self.ask("INFO")).group(1))
+
+    def store(self, count: int, value: bytes = PAGE) -> list[str]:
+        keys = ["page:%d" % number for number in range(self.pages, self.pages + count)]
+        self.pages += count
+        redis = self.connect()
+        expect_equal(set(redis.pipeline([("SET", key, value) for key in keys])), {b"OK"}, "SET")
+        return keys
+
+    def fill(self) -> None:
+        evicted = self.info("evicted_keys")
+        while self.info("evicted_keys") == evicted:
+            self.store(50)
+
+    def together(self, count: int, work: Callable[[resp.Connection], Any]) -> list[Any]:
+        """Runs so many clients concurrently. The result of a disconnected one is None."""
+        def guarded(redis: resp.Connection) -> Any:
+            try:
+                return work(redis)
+            except GONE:
+                return None
+        clients = [self.connect() for _ in range(count)]
+        with concurrent.futures.ThreadPoolExecutor(count) as pool:
+            return list(pool.map(guarded, clients))
+
+    def flood(self, count: int, data: bytes, seconds: float = 2) -> None:
+        """So many clients send as much of `data` as the server takes in time, and read nothing."""
+        unsent = {}
+        for _ in range(count):
+            with contextlib.suppress(*GONE):
+                client = self.connect().socket
+                client.setblocking(False)
+                unsent[client] = memoryview(data)
+        deadline = time.monotonic() + seconds
+        while time.monotonic() < deadline:
+            for client, rest in unsent.items():
+                try:
+                    unsent[client] = rest[client.send(rest[:256 * 1024]):] if rest else rest
+                except (BlockingIOError, ssl.SSLWantWriteError):
+                    pass
+                except OSError:
+                    unsent[client] = rest[:0]
+            time.sleep(0.01)
+
+    def expect_alive(self) -> None:
+        expect_equal(len(self.cluster.running), len(self.cluster.servers), "servers that run")
+        wait_until(self.is_serving, 30, "another client is served")
+
+    def is_serving(self) -> bool:
+        try:
+            return self.ask("SET", "probe", "x") == b"OK" and self.ask("GET", "probe") == b"x"
+        except GONE:
+            return False
+
+
+def is_oom(reply: Any) -> bool:
+    return isinstance(reply, resp.Error) and reply.code == "OOM"
+
+
+# ---- what clients send ----
+
+def large_values(cache: Cache) -> None:
+    request = resp.encode("SET", "file", os.urandom(4 * MB))
+    replies = cache.together(40, lambda redis: (redis.send(request), redis.receive())[1])
+    expect_equal(replies, [b"OK"] * 40, "the replies")
+
+
+def pipelined_writes(cache: Cache) -> None:
+    requests = b"".join(resp.encode("SET", "k%d" % number, PAGE) for number in range(10))
+    replies = cache.together(
+        150, lambda redis: (redis.send(requests), [redis.receive() for _ in range(10)])[1])
+    expect_equal(replies, [[b"OK"] * 10] * 150, "the replies")
+
+
+def unfinished_requests(cache: Cache) -> None:
+    cache.flood(300, resp.encode("RPUSH", "list", *[PAGE] * 19)[:-10])
+
+
+def requests_with_many_arguments(cache: Cache) -> None:
+    request = resp.encode("MGET", *["k"] * 400000)
+    replies = cache.together(10, lambda redis: (redis.send(request), redis.receive())[1])
+    expect(all(b"split it" in reply for reply in replies), "they are refused")
+    cache.flood(100, resp.encode("MGET", *["k"] * 60000) * 3)
+
+
+def open_transactions(cache: Cache) -> None:
+    cache.flood(100, resp.encode("MULTI") + resp.encode("SET", "k", PAGE) * 25)
+
+
+def transactions_of_small_commands(cache: Cache) -> None:
+    cache.flood(20, resp.encode("MULTI") + b"INCR n\r\n" * 200000 + resp.encode("EXEC"), 3)
+
+
+def blocked_clients(cache: Cache) -> None:
+    cache.flood(100, resp.encode("BLPOP", "nothing", 0) + resp.encode("SET", "k", PAGE) * 10)
+
+
+def long_names(cache: Cache) -> None:
+    cache.flood(150, resp.encode("CLIENT", "SETNAME", b"n" * MB))
+
+
+def many_connections(cache: Cache) -> None:
+    key = cache.store(1, b"v" * 8000)[0]
+    requests = resp.encode("SET", "k", b"v" * 8000) + resp.encode("GET", key)
+    for _ in range(20):
+        cache.flood(150, requests, 0.05)
+
+
+def subscriptions(cache: Cache) -> None:
+    redis, reply = cache.connect(), None
+    for first in range(0, 50000, 100):
+        redis.send(resp.encode("SUBSCRIBE", *["%04000d" % (first + i) for i in range(100)]))
+        if is_oom(reply := redis.receive()):
+            break
+        for _ in range(99):
+            redis.receive()
+    expect(is_oom(reply), "they are limited")
+
+
+def cached_scripts(cache: Cache) -> None:
+    cache.connect().pipeline([("SCRIPT", "LOAD", "return %d --%s" % (number, "x" * 120000))
+                              for number in range(300)])
+
+
+def tracked_keys(cache: Cache) -> None:
+    requests = [resp.encode("MGET", *["%01000d" % (first + i) for i in range(100)])
+                for first in range(0, 50000, 100)]
+    cache.flood(1, resp.encode("HELLO", 3) + b"CLIENT TRACKING ON\r\n" + b"".join(requests), 3)
+
+
+# ---- what clients read ----
+
+def concurrent_reads(cache: Cache) -> None:
+    keys = cache.store(50)
+    reply = resp.encode(*[PAGE] * 50)
+
+    def reads_all(redis: resp.Connection) -> bool:
+        redis.send(resp.encode("MGET", *keys))
+        with redis.socket.makefile("rb") as file:
+            return file.peek(1)[:1] == b"*" and file.read(len(reply)) == reply
+
+    replies = cache.together(30, reads_all)
+    expect_equal(replies, [True] * 30, "who has all pages")
+
+
+def slow_readers(cache: Cache) -> None:
+    keys = cache.store(30)
+    cache.flood(40, resp.encode("MGET", *keys) * 4)
+    cache.flood(200, resp.encode("GET", keys[0]) * 200)
+
+
+def reads_larger_than_memory(cache: Cache) -> None:
+    key = cache.store(1, b"v" * MB)[0]
+    reply = cache.ask("MGET", *[key] * 60)
+    expect(is_oom(reply) and b"read less" in reply, "the error", reply[:200])
+
+
+def collections(cache: Cache) -> None:
+    redis = cache.connect()
+    for first in range(0, 4000, 500):
+        members = [b"%01000d" % (first + i) for i in range(500)]
+        redis.ask("RPUSH", "list", *members)
+        redis.ask("HSET", "hash", *members * 2)
+        redis.ask("SADD", "set", *members)
+    for request in ("LRANGE list 0 -1", "HGETALL hash", "SUNION set set", "SORT_RO list ALPHA",
+                    "KEYS *", "SRANDMEMBER set -50000"):
+        cache.flood(15, resp.encode(*request.split()) * 3, 0.3)
+
+
+def replies_to_writes(cache: Cache) -> None:
+    key = cache.store(1, b"v" * MB)[0]
+    transaction = [("MULTI",), ("INCR", "n"), *[("GET", key)] * 3, ("EXEC",)]
+    cache.flood(50, b"".join(resp.encode(*words) for words in transaction) * 4, 3)
+
+
+def native_readers(cache: Cache) -> None:
+    key = cache.store(1, b"v" * MB)[0].encode()
+    body = native.command(native.GET, key=key)
+    cache.flood(60, b"".join(native.request(number, body) for number in range(1, 1000)))
+
+
+def waiting_stream_readers(cache: Cache) -> None:
+    cache.flood(200, resp.encode("XREAD", "BLOCK", 0, "STREAMS", "news", "$"), 0.5)
+    cache.ask("XADD", "news", "*", "text", b"v" * MB)
+    time.sleep(1)
+
+
+def slow_subscribers(cache: Cache) -> None:
+    cache.flood(200, resp.encode("SUBSCRIBE", "news"), 0.5)
+    cache.flood(2, resp.encode("PUBLISH", "news", b"m" * 1000) * 5000
+                + resp.encode("PUBLISH", "news", PAGE) * 500, 4)
+
+
+def slow_monitors(cache: Cache) -> None:
+    cache.flood(100, resp.encode("MONITOR"), 0.5)
+    cache.store(30, b"\0" * 300000)
+
+
+# ---- scripts ----
+
+def hungry_scripts(cache: Cache) -> None:
+    key = cache.store(1, b"v" * MB)[0]
+    for script in ("local t = {} for i = 1, 60 do t[i] = string.rep('x', 1e6) .. i end",
+                   "return #string.rep('x', 6e7)",
+                   "local t = {} for i = 1, 3e6 do t[i] = i end",
+                   "local v = string.rep('x', 1e6) for i = 1, 60 do redis.call('SET', i, v) end",
+                   "local v = string.rep('x', 1e6) for i = 1, 60 do redis.call('PUBLISH', i, v) "
+                   "end",
+                   "local t = {} for i = 1, 60 do t[i] = KEYS[1] end redis.call('MGET', unpack(t))",
+                   "local v, t = string.rep('x', 1e6), {} for i = 1, 60 do t[i] = v end return t"):
+        reply = cache.ask("EVAL", script, 1, key)
+        expect(is_oom(reply), "the script gets OOM", script, str(reply)[:200])
+    expect_equal(cache.ask("EVAL", "return #redis.call('GET', KEYS[1])", 1, key), MB, "its size")
+
+
+def replies_of_scripts(cache: Cache) -> None:
+    cache.flood(80, resp.encode("EVAL", "return string.rep('x', 2e6)", 0) * 4, 3)
+
+
+WRITERS = (large_values, pipelined_writes, unfinished_requests, requests_with_many_arguments,
+           open_transactions, transactions_of_small_commands, blocked_clients)
+HOARDERS = (long_names, many_connections, subscriptions, cached_scripts, tracked_keys,
+            hungry_scripts)
+READERS = (concurrent_reads, slow_readers, reads_larger_than_memory, collections, replies_to_writes,
+           native_readers, waiting_stream_readers, slow_subscribers, slow_monitors,
+           replies_of_scripts)
+
+
+@contextlib.contextmanager
+def full_cache(env: Environment, size: int, has_tls: bool) -> Iterator[Cache]:
+    """With several servers, clients connect to a follower."""
+    hard = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
+    resource.setrlimit(resource.RLIMIT_NOFILE, (hard, hard))
+    arguments, tls = [], None
+    if has_tls:
+        folder = os.path.join(env.folder, "certs")
+        env.run("cert", "--dir", folder)
+        own = os.path.join(folder, "server-127.0.0.1")
+        arguments = ["--tls", "allow", "--tls-cert", own + ".pem", "--tls-key", own + "-key.pem",
+                     "--tls-ca", os.path.join(folder, "ca.pem"), "--network-threads", "2"]
+        tls = ssl.create_default_context(cafile=os.path.join(folder, "ca.pem"))
+    cluster = env.cluster(size=size, start=False, binary=release_of(env), arguments=arguments)
+    with containers(cluster, CONTAINER_MIB):
+        cluster.start()
+        leader = cluster.wait_settled()
+        cache = Cache(cluster, cluster.followers()[0] if size > 1 else leader, tls)
+        expect_equal(cache.ask("CONFIG", "SET", "maxmemory-policy", "allkeys-lru"), b"OK", "policy")
+        with cache.open:
+            yield cache
+
+
+def survive(env: Environment, workloads: Sequence[Callable[[Cache], None]], size: int = 1,
+            has_tls: bool = False) -> None:
+    with full_cache(env, size, has_tls) as cache:
+        for workload in workloads:
+            cache.fill()
+            print("# %s" % workload.__name__, flush=True)
+            workload(cache)
+            cache.expect_alive()
+            cache.open.close()
+
+
+@case(timeout=240)
+def writers_do_not_kill_it(env: Environment) -> None:
+    survive(env, WRITERS)
+
+
+@case(timeout=240)
+def hoarders_do_not_kill_it(env: Environment) -> None:
+    survive(env, HOARDERS)
+
+
+@case(timeout=240)
+def readers_do_not_kill_it(env: Environment) -> None:
+    survive(env, READERS)
+
+
+@case(timeout=300)
+def nor_do_clients_of_tls_and_network_threads(env: Environment) -> None:
+    survive(env, (large_values, pipelined_writes, unfinished_requests, many_connections,
+                  concurrent_reads, slow_readers), has_tls=True)
+
+
+@case(timeout=300)
+def nor_do_clients_of_a_follower(env: Environment) -> None:
+    survive(env, (large_values, pipelined_writes, open_transactions, concurrent_reads, slow_readers,
+                  replies_to_writes, slow_subscribers, hungry_scripts, replies_of_scripts), size=3)
+
+
+@case(timeout=120)
+def stalled_clients_are_named_and_disconnected(env: Environment) -> None:
+    with full_cache(env, 1, False) as cache:
+        cache.fill()
+        keys = cache.store(30)
+        cache.flood(20, resp.encode("MGET", *keys) * 4, 0.5)
+        wait_until(lambda: "requests and unread replies" in cache.server.log(), 30, "the warning")
+        expect(cache.info("mem_clients_normal") > MB, "INFO shows the clients")
+        cache.open.close()
+        expect(cache.ask("MGET", *keys) == [PAGE] * 30, "the next reader gets its reply")
+
+
+@case(timeout=60)
+def blocked_clients_do_not_keep_others_waiting(env: Environment) -> None:
+    """Their requests alone are more than a server with little memory lets be open."""
+    cluster = env.cluster(size=1, arguments=["--memory-max", "40M"])
+    with contextlib.ExitStack() as stack:
+        address = cluster.wait_leader().client_address
+        for _ in range(100):
+            stack.enter_context(resp.Connection(address)).send(resp.encode("BLPOP", "k" * 4000, 0))
+        time.sleep(0.5)
+        expect_equal(stack.enter_context(resp.Connection(address)).ask("PING"), b"PONG", "PING")
+
+
+if __name__ == "__main__":
+    run()
