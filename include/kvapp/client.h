@@ -544,6 +544,28 @@ KVAPP_PUBLIC int kvapp_transfer(struct kvapp_client *client, uint64_t to, uint64
 KVAPP_PUBLIC int kvapp_snapshot(struct kvapp_client *client, const char *address,
                                 uint64_t *ret_index);
 
+/* ---- quarantine ---- */
+
+struct kvapp_void_request {
+    uint64_t index; /* of the entry; 0, only for a dry run: the one at which the leader is held */
+    bool dry_run;
+    bool force; /* Void it even if a member is known to have applied it. */
+};
+
+struct kvapp_void_result {
+    uint64_t index;  /* the held entry; 0: there is none */
+    char text[2048]; /* for people: which entries are voided, and what could be lost */
+};
+
+/*
+ * Voids a log entry that crashes servers, when the cluster cannot prove that no member has applied
+ * it. This may lose acknowledged writes, so show the result of a dry run first. The call may be
+ * repeated. KV_ERR_NOT_FOUND: the entry is not held. KV_ERR_REFUSED: the text says why. Sets
+ * *ret_result in any case.
+ */
+KVAPP_PUBLIC int kvapp_void(struct kvapp_client *client, const struct kvapp_void_request *request,
+                            struct kvapp_void_result *ret_result);
+
 /* ---- health ---- */
 
 /* A problem, as a server sees it. */

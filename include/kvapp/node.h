@@ -169,7 +169,9 @@ struct kvapp_node_options {
     uint64_t client_timeout_ms;
     /*
      * Whether the node handles signals [false]. SIGTERM and SIGINT then stop it cleanly, and SIGHUP
-     * calls `reload` of `settings`, if there is one. All other signals are left to your program.
+     * calls `reload` of `settings`, if there is one. The node also records the request that causes
+     * a fatal signal, before it passes the signal on, and uses SIGVTALRM for `watchdog_ms`. All
+     * other signals are left to your program.
      *
      *   - Only one node of a process can handle signals.
      *   - The thread that runs the node must also free it.
@@ -243,6 +245,9 @@ struct kvapp_node_options {
      * most 64; or KVAPP_NETWORK_THREADS_AUTO [0: the node's own thread does that]. They block all
      * signals, call none of your functions, and end with the node. */
     uint32_t network_threads;
+    /* With `handle_signals`: the process aborts when one command has used this much CPU time, or a
+     * sixth of it without a pause, so that the command can be quarantined [60000; 0: never]. */
+    uint64_t watchdog_ms;
 };
 
 /* ---- changing options while the node runs ---- */

@@ -10,6 +10,7 @@
 #include "app/recover.h"
 
 #include "app/data_dir_replace.h"
+#include "app/log_replay.h"
 #include "app/recover_candidates.h"
 #include "app/storage_blocking.h"
 #include "base/memory.h"
@@ -36,6 +37,7 @@ struct recovery {
     struct blocking_storage old;
     struct blocking_storage new;
     struct data_dir_replace replace;
+    struct log_replay replay;
 };
 
 static uint64_t new_cluster_id(struct recovery *recovery)
@@ -61,12 +63,17 @@ static int read_snapshot(struct recovery *recovery, uint64_t index, struct kv **
 static int read_old(struct recovery *recovery, struct kv **ret_kv)
 {
     uint64_t snapshot = storage_snapshot_newest(recovery->old.storage);
+    if (!log_replay_check_skipped(&recovery->replay, snapshot + 1,
+                                  storage_last_index(recovery->old.storage), recovery->old.sentence,
+                                  sizeof recovery->old.sentence)) {
+        return KV_ERR_INVALID;
+    }
     if (snapshot == 0) {
         *ret_kv = kv_new(&kv_options_default);
     } else if (read_snapshot(recovery, snapshot, ret_kv) != 0) {
         return recovery->old.err;
     }
-    return blocking_storage_apply_log(&recovery->old, *ret_kv);
+    return blocking_storage_apply_log(&recovery->old, *ret_kv, &recovery->replay);
 }
 
 static int write_new(struct recovery *recovery, struct kv *kv)
@@ -179,15 +186,20 @@ static int recover_afresh(struct recovery *recovery, const char *path,
     if (make(recovery) != 0) {
         return RECOVER_FAILED;
     }
+    if (recovery->replay.skipped_count > 0) {
+        printf("%s: --skip has removed the writes of %" PRIu64 " %s\n", path,
+               recovery->replay.skipped_commands,
+               recovery->replay.skipped_commands == 1 ? "entry" : "entries");
+    }
     if (data_dir_replace_made(&recovery->replace) != 0) {
         return refuse(recovery->replace.sentence, RECOVER_FAILED);
     }
     return finish(recovery, path);
 }
 
-static int recover(const char *path, const struct options *options)
+static int recover(const char *path, const struct options *options, const struct log_replay *replay)
 {
-    struct recovery recovery = {0};
+    struct recovery recovery = {.replay = *replay};
     bool unfinished = false;
     if (data_dir_replace_init(&recovery.replace, path, "recovery", true) != 0 ||
         data_dir_replace_is_unfinished(&recovery.replace, &unfinished) != 0) {
@@ -246,6 +258,11 @@ static int report(const struct options *options)
         exit_status = refuse("the directories belong to different clusters", RECOVER_FAILED);
     } else if (best != NULL) {
         print_plan(best, count);
+        if (options_given(options, OPTION_SKIP)) {
+            printf("With --skip %s, the writes of these entries would be lost: \"kvapp inspect\" "
+                   "shows them.\n",
+                   options_string(options, OPTION_SKIP));
+        }
     }
     free(candidates);
     return exit_status;
@@ -256,11 +273,17 @@ int recover_main(const struct options *options)
     if (options->argument_count == 0) {
         return refuse("name the remaining data directories: kvapp recover DIR...", RECOVER_USAGE);
     }
+    const char *path = (const char *)options->arguments[0].data;
+    char error[OPTIONS_ERROR_SIZE];
+    struct log_replay replay;
+    if (!log_replay_init(&replay, path, options, error, sizeof error)) {
+        return refuse(error, RECOVER_USAGE);
+    }
     if (options_number(options, OPTION_YES) == 0) {
         return report(options);
     }
     if (options->argument_count != 1) {
         return refuse("with --yes, name only the directory to continue with", RECOVER_USAGE);
     }
-    return recover((const char *)options->arguments[0].data, options);
+    return recover(path, options, &replay);
 }

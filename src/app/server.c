@@ -14,9 +14,10 @@
 #include <malloc.h>
 #include <signal.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <unistd.h>
 
-enum { SERVER_DONE = 0, SERVER_FAILED = 1, SERVER_USAGE = 2 };
+enum { SERVER_DONE = 0, SERVER_FAILED = 1, SERVER_USAGE = 2, SERVER_RESTARTS = 3 };
 enum { FREED_KEPT = 64 * 1024 * 1024, FREED_KEPT_MIN = 256 * 1024, FREED_KEPT_PARTS = 32 };
 
 /* Says why the server does not start. Programs that collect logs get a log line. */
@@ -139,6 +140,9 @@ static int run_node(const struct kvapp_node_options *node_options, struct log_st
      * failure. */
     err = service_run(node);
     kvapp_node_free(node);
+    if (err == KV_ERR_NO_MEMORY) {
+        return SERVER_RESTARTS;
+    }
     return err == 0 || err == KV_ERR_REMOVED ? SERVER_DONE : SERVER_FAILED;
 }
 
@@ -205,5 +209,8 @@ int server_main(const struct options *options)
     log_begin(&style, STDERR_FILENO);
     const int status = run(options, &style);
     log_end(&style);
+    if (status == SERVER_RESTARTS) {
+        abort(); /* systemd restarts a server after a signal, but not after an exit status. */
+    }
     return status;
 }

@@ -21,7 +21,7 @@ struct reported {
     bool anything;
 };
 
-struct watchdog {
+struct service_watchdog {
     uint64_t interval_us; /* 0: none */
     uint64_t next_us;
 };
@@ -117,17 +117,17 @@ static void report(const struct kvapp_node *node, struct reported *reported)
 }
 
 /* Reads the interval that systemd sets for this process. It is halved, as systemd recommends. */
-static struct watchdog watchdog_read(void)
+static struct service_watchdog watchdog_read(void)
 {
     const char *interval = getenv("WATCHDOG_USEC");
     const char *process = getenv("WATCHDOG_PID");
     if (interval == NULL || (process != NULL && strtoll(process, NULL, 10) != getpid())) {
-        return (struct watchdog){0};
+        return (struct service_watchdog){0};
     }
-    return (struct watchdog){.interval_us = strtoull(interval, NULL, 10) / 2};
+    return (struct service_watchdog){.interval_us = strtoull(interval, NULL, 10) / 2};
 }
 
-static void watchdog_feed(struct watchdog *watchdog, uint64_t now_us)
+static void watchdog_feed(struct service_watchdog *watchdog, uint64_t now_us)
 {
     if (watchdog->interval_us != 0 && now_us >= watchdog->next_us) {
         notify("WATCHDOG=1");
@@ -141,7 +141,7 @@ int service_run(struct kvapp_node *node)
         return kvapp_node_run(node);
     }
     struct reported reported = {0};
-    struct watchdog watchdog = watchdog_read();
+    struct service_watchdog watchdog = watchdog_read();
     const uint64_t wait_ms = watchdog.interval_us / 1000;
     const bool is_endless = wait_ms == 0 || wait_ms > UINT32_MAX;
     int err = 0;

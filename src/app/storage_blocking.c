@@ -1,5 +1,6 @@
 #include "app/storage_blocking.h"
 
+#include "app/log_replay.h"
 #include "base/assert.h"
 #include "base/memory.h"
 #include "commands/store.h"
@@ -306,6 +307,7 @@ struct applying {
     struct storage_read read;
     struct blocking_storage *store;
     struct kv *kv;
+    struct log_replay *replay;
     bool answered;
 };
 
@@ -322,18 +324,23 @@ static void on_entries(struct storage_read *read, int err, struct slice entries,
     for (uint64_t i = 0; i < count; i++) {
         struct entry entry;
         size_t size = 0;
-        struct reply reply;
         CHECK(entry_decode(slice_of(entries.data + at, entries.size - at), &entry, &size) == 0);
-        kv_apply(applying->kv, entry.index, entry.time_ms, entry_command(entry.kind, entry.payload),
-                 &reply);
+        log_replay_apply(applying->replay, applying->kv, &entry);
         at += size;
     }
 }
 
-int blocking_storage_apply_log(struct blocking_storage *store, struct kv *kv)
+int blocking_storage_apply_log(struct blocking_storage *store, struct kv *kv,
+                               struct log_replay *replay)
 {
+    struct storage_recovered recovered;
+    storage_recovered(store->storage, &recovered);
+    if (decisions_restore(&replay->decisions, &recovered) != 0) {
+        fail(store, KV_ERR_VERSION, "the log has a decision that this version does not know");
+    }
+    log_replay_begin(replay);
     const uint64_t last = storage_last_index(store->storage);
-    struct applying applying = {.store = store, .kv = kv};
+    struct applying applying = {.store = store, .kv = kv, .replay = replay};
     applying.read.on_done = on_entries;
     while (store->err == 0 && kv_applied_index(kv) < last) {
         applying.answered = false;
@@ -343,6 +350,7 @@ int blocking_storage_apply_log(struct blocking_storage *store, struct kv *kv)
             turn(store);
         }
     }
+    log_replay_end(replay);
     return store->err;
 }
 

@@ -10,6 +10,7 @@
 #include "storage/snapshot_walk.h"
 
 struct kv;
+struct log_replay;
 
 /* ---- snapshot files ---- */
 
@@ -70,7 +71,8 @@ int blocking_storage_load(struct blocking_storage *store, struct blocking_snapsh
                           struct kv **ret_kv);
 
 /* Applies the log entries that follow the state. */
-int blocking_storage_apply_log(struct blocking_storage *store, struct kv *kv);
+int blocking_storage_apply_log(struct blocking_storage *store, struct kv *kv,
+                               struct log_replay *replay);
 
 /*
  * Writes the state as the first snapshot of a new directory, with this term and membership, and

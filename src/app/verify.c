@@ -2,7 +2,9 @@
  * what a server would do about it. */
 #include "app/backup_file.h"
 #include "app/inspect/inspect.h"
+#include "app/log_replay.h"
 #include "app/storage_blocking.h"
+#include "kv/kv.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -78,6 +80,77 @@ static int refuse(const char *sentence)
     return INSPECT_USAGE;
 }
 
+/* ---- --apply ---- */
+
+struct trial {
+    struct log_replay replay;
+    struct kv *kv;
+    bool is_unknown; /* The log has a decision of a later version. */
+};
+
+static void note_decision(void *context, const struct entry *entry)
+{
+    struct trial *trial = context;
+    if (entry->kind == ENTRY_DECISION) {
+        trial->is_unknown |=
+            decisions_add(&trial->replay.decisions, entry->index, entry->payload) != 0;
+    }
+}
+
+/* Stops at a gap, which the inspection reports. */
+static void apply_entry(void *context, const struct entry *entry)
+{
+    struct trial *trial = context;
+    if (!trial->is_unknown && entry->index == kv_applied_index(trial->kv) + 1) {
+        log_replay_apply(&trial->replay, trial->kv, entry);
+    }
+}
+
+/* Returns the state of the newest intact snapshot, or NULL with a sentence. */
+static struct kv *load_snapshot(const struct inspection *inspection, char *error, size_t error_size)
+{
+    const struct data_snapshot *snapshot = data_dir_snapshot(&inspection->dir);
+    struct blocking_storage store = {.path = inspection->path};
+    struct kv *kv = NULL;
+    if (snapshot == NULL) {
+        return kv_new(&kv_options_default);
+    }
+    if (io_new(IO_BACKEND_PORTABLE, error, error_size, &store.io) != 0) {
+        return NULL;
+    }
+    struct blocking_snapshot reading;
+    blocking_snapshot_init_in(&reading, store.io, inspection->path, snapshot->index, 0);
+    if (blocking_storage_load(&store, &reading, &kv) != 0) {
+        (void)snprintf(error, error_size, "%.*s", (int)error_size - 1, store.sentence);
+    }
+    snapshot_walk_done(&reading.walk);
+    io_free(store.io);
+    return kv;
+}
+
+/* Returns an exit status. Does not return if an entry cannot be applied. */
+static int apply_log(const struct inspection *inspection, struct trial *trial)
+{
+    char error[OPTIONS_ERROR_SIZE];
+    trial->kv = load_snapshot(inspection, error, sizeof error);
+    const uint64_t first = trial->kv == NULL ? 0 : kv_applied_index(trial->kv) + 1;
+    if (trial->kv == NULL ||
+        !log_replay_check_skipped(&trial->replay, first, inspection->last_index, error,
+                                  sizeof error)) {
+        kv_free(trial->kv);
+        return refuse(error);
+    }
+    inspection_entries(inspection, first, UINT64_MAX, UINT64_MAX, note_decision, trial);
+    log_replay_begin(&trial->replay);
+    inspection_entries(inspection, first, UINT64_MAX, UINT64_MAX, apply_entry, trial);
+    log_replay_end(&trial->replay);
+    const uint64_t last = kv_applied_index(trial->kv);
+    kv_free(trial->kv);
+    printf("%s: the entries up to %" PRIu64 " can be applied%s\n", inspection->path, last,
+           last < inspection->last_index ? "; the later ones cannot be read" : "");
+    return last < inspection->last_index ? INSPECT_FINDINGS : INSPECT_RIGHT;
+}
+
 /* ---- a backup ---- */
 
 static int verify_opened(const struct backup_file *file)
@@ -115,11 +188,13 @@ static int verify_backup(const char *word)
 
 /* ---- a data directory ---- */
 
-static int verify_directory(const char *path)
+static int verify_directory(const char *path, const struct options *options)
 {
     char error[OPTIONS_ERROR_SIZE];
     struct inspection inspection;
-    if (inspection_open(&inspection, path, error, sizeof error) != 0) {
+    struct trial trial = {0};
+    if (!log_replay_init(&trial.replay, path, options, error, sizeof error) ||
+        inspection_open(&inspection, path, error, sizeof error) != 0) {
         return refuse(error);
     }
     bool shows = isatty(STDERR_FILENO) && inspection.bytes_total >= PROGRESS_SIZE_MIN;
@@ -128,8 +203,11 @@ static int verify_directory(const char *path)
     if (shows) {
         (void)fprintf(stderr, "\r\033[K");
     }
+    const int applied =
+        options_number(options, OPTION_APPLY) != 0 ? apply_log(&inspection, &trial) : INSPECT_RIGHT;
     print_verdict(&inspection);
-    return inspection_finish(&inspection, "verify");
+    const int verified = inspection_finish(&inspection, "verify");
+    return applied > verified ? applied : verified;
 }
 
 int verify_main(const struct options *options)
@@ -140,5 +218,11 @@ int verify_main(const struct options *options)
     const char *word = (const char *)options->arguments[0].data;
     struct stat about;
     bool is_directory = stat(word, &about) == 0 && S_ISDIR(about.st_mode);
-    return is_directory ? verify_directory(word) : verify_backup(word);
+    if (options_given(options, OPTION_SKIP) && options_number(options, OPTION_APPLY) == 0) {
+        return refuse("--skip needs --apply");
+    }
+    if (!is_directory && options_number(options, OPTION_APPLY) != 0) {
+        return refuse("--apply needs a data directory: a backup has no log entries to apply");
+    }
+    return is_directory ? verify_directory(word, options) : verify_backup(word);
 }

@@ -50,6 +50,7 @@ enum mutation {
     MUTATION_trust_old_users =
         37, /* take writes that a server has checked against outdated users */
     MUTATION_unlogged_messages = 38, /* leave the messages of scripts out of the log */
+    MUTATION_void_unasked = 39,      /* void an entry although a member does not report */
 };
 
 #ifndef KVAPP_MUTATION

@@ -7,8 +7,10 @@ _Thread_local struct pausing pausing = {.budget = INT64_MAX, .allocations = INT6
 void pause_begin(struct pauser *pauser)
 {
     CHECK(pausing.pauser == NULL);
-    pausing = (struct pausing){
-        .budget = pauser->budget, .allocations = pauser->allocations, .pauser = pauser};
+    pausing = (struct pausing){.budget = pauser->budget,
+                               .allocations = pauser->allocations,
+                               .pauser = pauser,
+                               .subject = pauser->subject};
 }
 
 void pause_end(void)
@@ -16,6 +18,7 @@ void pause_end(void)
     CHECK(pausing.pauser != NULL);
     pausing.pauser->budget = pausing.budget;
     pausing.pauser->allocations = pausing.allocations;
+    pausing.pauser->subject = pausing.subject;
     pausing = (struct pausing){.budget = INT64_MAX, .allocations = INT64_MAX};
 }
 

@@ -15,6 +15,22 @@
 #include <stddef.h>
 #include <stdint.h>
 
+struct slice;
+
+/* A request in the form in which a client sent it, or a script with its arguments. */
+struct raw_request {
+    const char *name;
+    const struct slice *at;
+    size_t count;
+};
+
+/* What the work is about, so that a signal handler can name the request that crashed the process.
+ * Whoever sets a field resets it to NULL before its target goes away. */
+struct subject {
+    const void *volatile command; /* a struct command */
+    const struct raw_request *volatile words;
+};
+
 struct pauser {
     void (*pause)(struct pauser *pauser);
     /* An allocation of `size` bytes has failed, and is tried again when this function returns.
@@ -24,6 +40,8 @@ struct pauser {
     /* How many allocations may still succeed. A server allows none while its reserve of memory is
      * not full; the simulator chooses any number. */
     int64_t allocations;
+    struct subject subject;    /* while the work is paused */
+    volatile uint64_t busy_ms; /* how long the work has run, if a watchdog counts that */
 };
 
 /* What the thread does now. It is no parameter, because every function that allocates memory or
@@ -32,6 +50,7 @@ struct pausing {
     int64_t budget;
     int64_t allocations;
     struct pauser *pauser; /* NULL: the work does not pause */
+    struct subject subject;
 };
 
 /* The shared library has it in the block that exists from the start of a thread, where access costs
@@ -50,6 +69,22 @@ void pause_end(void);
 
 /* Calls the pauser. */
 void pause_now(void);
+
+/* These set a field of the subject. The fence keeps the compiler from initializing the target only
+ * after a signal handler could see it. */
+static inline void subject_set_command(const void *command)
+{
+    __atomic_signal_fence(__ATOMIC_SEQ_CST);
+    pausing.subject.command = command;
+    __atomic_signal_fence(__ATOMIC_SEQ_CST);
+}
+
+static inline void subject_set_words(const struct raw_request *words)
+{
+    __atomic_signal_fence(__ATOMIC_SEQ_CST);
+    pausing.subject.words = words;
+    __atomic_signal_fence(__ATOMIC_SEQ_CST);
+}
 
 /* Counts work, and may pause. The caller's data must stay valid until it returns. */
 static inline void pause_point(uint64_t units)

@@ -140,47 +140,6 @@ void cli_show_unreachable(struct cli *cli)
     output_failure(&cli->output, slice_of(NULL, 0), &reply, reasons);
 }
 
-static bool has_address(const struct kvapp_peers *peers, const char *address)
-{
-    size_t i = 0;
-    while (i < peers->count && strcmp(peers->at[i].address, address) != 0) {
-        i++;
-    }
-    return i < peers->count;
-}
-
-/* Says that a server is asked in vain, since the list of servers is older than the members. Says
- * nothing if the list has other names for the members than they have among themselves. */
-static void show_old_address(struct cli *cli, const struct kvapp_member *members, size_t count)
-{
-    struct kvapp_peers peers = {0};
-    const struct kvapp_member *old = NULL;
-    size_t unreachable = 0;
-    for (size_t i = 0; i < count; i++) {
-        unreachable += !members[i].reachable;
-    }
-    if (unreachable == 0 || kvapp_members(cli->client, &peers) != 0 || peers.leader == 0) {
-        return;
-    }
-    for (size_t i = 0; i < count; i++) {
-        const bool is_known = has_address(&peers, members[i].address);
-        if (members[i].reachable && !is_known) {
-            return;
-        }
-        old = is_known ? old : &members[i];
-    }
-    if (old == NULL) {
-        return;
-    }
-    FILE *out = cli->output.complaints;
-    (void)fprintf(out, "No member is at %s any more. Name these in --cluster: ", old->address);
-    for (size_t i = 0; i < peers.count; i++) {
-        (void)fprintf(out, "%s%llu=%s", i == 0 ? "" : ",", (unsigned long long)peers.at[i].id,
-                      peers.at[i].address);
-    }
-    (void)fputc('\n', out);
-}
-
 static enum exit_status run_status(struct cli *cli, const struct cli_call *call)
 {
     (void)call;
@@ -195,7 +154,7 @@ static enum exit_status run_status(struct cli *cli, const struct cli_call *call)
         (void)fflush(cli->output.out);
         commands_health_print(cli->output.complaints, &health);
         if (status_leader(members, count) != 0) {
-            show_old_address(cli, members, count);
+            status_show_old_address(cli, members, count);
         }
     }
     if (!any && !cli->output.json) {
@@ -442,6 +401,15 @@ static const struct cli_command own_commands[] = {
         .help = "Make every member take a snapshot now",
         .details = "Snapshots stay on the servers. `backup` saves the data to a file.",
         .run = commands_member_snapshot,
+    },
+    {
+        .name = "quarantine",
+        .arguments = "void [INDEX]",
+        .help = "Skip a held entry that crashes servers; --dry-run shows what could be lost",
+        .arguments_min = 1,
+        .arguments_max = 2,
+        .options = OWNER_QUARANTINE,
+        .run = commands_health_quarantine,
     },
     {
         .name = "upgrade",

@@ -2,6 +2,8 @@
 
 #include "cli/advice.h"
 #include "cli/cli.h"
+#include "cli/clock.h"
+#include "cli/interrupt.h"
 #include "cli/status.h"
 
 #include "base/limits.h"
@@ -254,4 +256,63 @@ enum exit_status commands_health_run(struct cli *cli, const struct cli_call *cal
         print_backup(cli->output.out, &health);
     }
     return is_well ? EXIT_DONE : EXIT_NOT;
+}
+
+/* ---- quarantine void ---- */
+
+enum { VOID_SECONDS = 30, VOID_RETRY_MS = 200 };
+
+/* Servers that wait for memory restart to give up the entry, so the request may break off. */
+static int void_patiently(struct cli *cli, const struct kvapp_void_request *request,
+                          struct kvapp_void_result *ret_result)
+{
+    const uint64_t until_ns = clock_now_ns() + VOID_SECONDS * UINT64_C(1000000000);
+    int status = 0;
+    do {
+        status = kvapp_void(cli->client, request, ret_result);
+    } while ((status == KV_ERR_STOPPED || status == KV_ERR_BUSY || status == KV_ERR_TIMEOUT ||
+              status == KV_ERR_CONNECTION || status == KV_ERR_NO_LEADER) &&
+             clock_now_ns() < until_ns &&
+             cli_wait_until(cli, clock_now_ns() + VOID_RETRY_MS * UINT64_C(1000000)));
+    return status;
+}
+
+static void print_void(struct cli *cli, int status, const struct kvapp_void_result *plan,
+                       const char *outcome, bool is_dry)
+{
+    if (cli->output.json) {
+        output_json(&cli->output,
+                    json_pack("{s:b, s:b, s:I, s:o, s:o}", "ok", status == 0, "dry_run", is_dry,
+                              "entry", (json_int_t)plan->index, "plan",
+                              output_json_text(plan->text), "outcome", output_json_text(outcome)));
+    } else {
+        (void)fprintf(status == 0 ? cli->output.out : cli->output.complaints, "%s\n%s\n",
+                      plan->text, outcome);
+    }
+}
+
+enum exit_status commands_health_quarantine(struct cli *cli, const struct cli_call *call)
+{
+    const bool is_dry = options_number(call->options, OPTION_DRY_RUN) != 0;
+    struct kvapp_void_request request = {
+        .dry_run = true, .force = options_number(call->options, OPTION_EVEN_IF_APPLIED) != 0};
+    int64_t index = 0;
+    if (!slice_equal(call->arguments[0], slice_of_string("void")) ||
+        (call->count == 2 && (!number_parse(call->arguments[1], &index) || index <= 0))) {
+        return cli_show_usage(cli, call->command);
+    }
+    request.index = (uint64_t)index;
+    struct kvapp_void_result plan;
+    struct kvapp_void_result done = {.text = "Nothing was changed."};
+    int status = kvapp_void(cli->client, &request, &plan);
+    if (status == 0 && !is_dry && plan.index != 0) {
+        request.index = request.index == 0 ? plan.index : request.index;
+        request.dry_run = false;
+        status = void_patiently(cli, &request, &done);
+    }
+    if (status != 0 && status != KV_ERR_NOT_FOUND && status != KV_ERR_REFUSED) {
+        return cli_show_error(cli, status);
+    }
+    print_void(cli, status, &plan, done.text, is_dry);
+    return output_exit_status(status);
 }

@@ -1,10 +1,11 @@
-/* The command `health`, and the problems that `status` shows. */
+/* The commands `health` and `quarantine`, and the problems that `status` shows. */
 #ifndef CLI_COMMANDS_HEALTH_H
 #define CLI_COMMANDS_HEALTH_H
 
 #include "cli/commands.h"
 
 enum exit_status commands_health_run(struct cli *cli, const struct cli_call *call);
+enum exit_status commands_health_quarantine(struct cli *cli, const struct cli_call *call);
 
 enum { CLUSTER_FINDINGS_MAX = 64 };
 

@@ -144,3 +144,42 @@ void status_print(struct output *output, const struct kvapp_member *members, siz
         json_decref(problems);
     }
 }
+
+static bool has_address(const struct kvapp_peers *peers, const char *address)
+{
+    size_t i = 0;
+    while (i < peers->count && strcmp(peers->at[i].address, address) != 0) {
+        i++;
+    }
+    return i < peers->count;
+}
+
+void status_show_old_address(struct cli *cli, const struct kvapp_member *members, size_t count)
+{
+    struct kvapp_peers peers = {0};
+    const struct kvapp_member *old = NULL;
+    size_t unreachable = 0;
+    for (size_t i = 0; i < count; i++) {
+        unreachable += !members[i].reachable;
+    }
+    if (unreachable == 0 || kvapp_members(cli->client, &peers) != 0 || peers.leader == 0) {
+        return;
+    }
+    for (size_t i = 0; i < count; i++) {
+        const bool is_known = has_address(&peers, members[i].address);
+        if (members[i].reachable && !is_known) {
+            return;
+        }
+        old = is_known ? old : &members[i];
+    }
+    if (old == NULL) {
+        return;
+    }
+    FILE *out = cli->output.complaints;
+    (void)fprintf(out, "No member is at %s any more. Name these in --cluster: ", old->address);
+    for (size_t i = 0; i < peers.count; i++) {
+        (void)fprintf(out, "%s%llu=%s", i == 0 ? "" : ",", (unsigned long long)peers.at[i].id,
+                      peers.at[i].address);
+    }
+    (void)fputc('\n', out);
+}

@@ -5,6 +5,8 @@
  */
 #include "client/client.h"
 
+#include <stdio.h>
+
 /* ---- answers ---- */
 
 /* Remembers the members in a reply as servers that can be asked later. */
@@ -302,6 +304,26 @@ int kvapp_upgrade(struct kvapp_client *client, bool raise, struct kvapp_levels *
         }
         *ret_levels = levels;
     }
+    return status;
+}
+
+int kvapp_void(struct kvapp_client *client, const struct kvapp_void_request *request,
+               struct kvapp_void_result *ret_result)
+{
+    const struct admin_request admin = {.verb = ADMIN_VOID,
+                                        .dry_run = request->dry_run,
+                                        .force = request->force,
+                                        .target = request->index};
+    *ret_result = (struct kvapp_void_result){0};
+    if (request->index == 0 && !request->dry_run) {
+        client_explain(client, "name the entry to void; a dry run returns it");
+        return KV_ERR_INVALID;
+    }
+    struct admin_response response;
+    const int status = call_admin(client, &admin, &response);
+    ret_result->index = response.index;
+    (void)snprintf(ret_result->text, sizeof ret_result->text, "%.*s", (int)response.text.size,
+                   response.text.size == 0 ? "" : (const char *)response.text.data);
     return status;
 }
 

@@ -9,6 +9,7 @@
 #include "commands/operations.h"
 
 #include "base/limits.h"
+#include "base/pause.h"
 #include "commands/executor/fork_notes.h"
 #include "commands/reply_value.h"
 #include "commands/string/uploads.h"
@@ -120,6 +121,7 @@ static void select_database(struct store *store, const struct command *command)
 
 void operation_write(struct store *store, const struct command *command, struct reply *reply)
 {
+    subject_set_command(command);
     select_database(store, command);
     event_begin(&store->map, NULL, "del", 0);
     if ((command->options & OPTION_UPLOADED) != 0) {
@@ -127,6 +129,7 @@ void operation_write(struct store *store, const struct command *command, struct 
     } else {
         operations[command->operation].execute(store, command, reply);
     }
+    subject_set_command(NULL);
 }
 
 void operation_read(struct store *store, const struct command *command, struct reply *reply)
@@ -134,7 +137,9 @@ void operation_read(struct store *store, const struct command *command, struct r
     select_database(store, command);
     buf_clear(&store->page);
     buf_shrink(&store->page, FRAME_SIZE_MAX);
+    subject_set_command(command);
     operations[command->operation].execute(store, command, reply);
+    subject_set_command(NULL);
     if (reply->status == 0 && reply->data.size > store->room) {
         reply->status = KV_ERR_REPLY_TOO_LARGE;
     }

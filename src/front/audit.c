@@ -319,7 +319,8 @@ void audit_expect_admin(struct client_connection *connection, const struct reque
     static const char *const events[ADMIN_VERB_COUNT] = {[ADMIN_CHANGE] = "members",
                                                          [ADMIN_TRANSFER] = "transfer",
                                                          [ADMIN_SNAPSHOT] = "snapshot",
-                                                         [ADMIN_UPGRADE] = "upgrade"};
+                                                         [ADMIN_UPGRADE] = "upgrade",
+                                                         [ADMIN_VOID] = "void"};
     if (connection->node->options.audit == NULL || admin->dry_run || events[admin->verb] == NULL) {
         return;
     }
@@ -328,6 +329,8 @@ void audit_expect_admin(struct client_connection *connection, const struct reque
         put_edits(admin, record);
     } else if (admin->verb == ADMIN_TRANSFER && admin->target != 0) {
         audit_number(record, "to", admin->target);
+    } else if (admin->verb == ADMIN_VOID) {
+        audit_number(record, "entry", admin->target);
     }
     expect(connection, request, 0, false, record);
 }

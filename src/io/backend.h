@@ -17,6 +17,7 @@
 #include "io/io.h"
 
 struct io_calls;
+struct io_mapping;
 struct io_query;
 struct io_threads;
 struct ossl_lib_ctx_st;
@@ -143,6 +144,8 @@ struct io_calls {
     void (*forget)(struct io *io, struct io_file *file);
     uint32_t (*sector_size)(struct io *io, struct io_file *file);
     void (*file_close)(struct io *io, struct io_file *file);
+    int (*map)(struct io *io, const char *path, size_t size, struct io_mapping *ret_mapping);
+    void (*unmap)(struct io *io, struct io_mapping *mapping);
     int (*stream_socket)(struct io_stream *stream); /* NULL: streams have no socket */
     /* Returns the OpenSSL library context for TLS. NULL: the one of the process. */
     struct ossl_lib_ctx_st *(*tls_library)(struct io *io);

@@ -10,6 +10,7 @@
 #include "base/assert.h"
 #include "io/address.h"
 #include "io/backend.h"
+#include "io/crash.h"
 #include "io/name_cache.h"
 #include "io/posix.h"
 #include "io/threads/threads.h"
@@ -453,6 +454,16 @@ void io_list(struct io *io, struct io_file_op *op, const char *path, struct buf 
 {
     op->names = names;
     file_start(io, op, (struct io_file_request){.kind = IO_FILE_LIST, .path = path});
+}
+
+int io_map(struct io *io, const char *path, size_t size, struct io_mapping *ret_mapping)
+{
+    return io->calls->map(io, path, size, ret_mapping);
+}
+
+void io_unmap(struct io *io, struct io_mapping *mapping)
+{
+    io->calls->unmap(io, mapping);
 }
 
 int io_lock(struct io *io, struct io_file *file)

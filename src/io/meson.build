@@ -5,7 +5,7 @@ io_lib = static_library(
     'posix_process.c', 'resolver.c', 'send_buffer.c', 'tls.c', 'tls_check.c', 'tls_error.c',
     'tls_files.c', 'tls_stream.c', 'uring.c', 'uring_direct.c', 'uring_file.c', 'uring_listen.c',
     'uring_signal.c', 'uring_stream.c', 'uring_wait.c', 'uring_watch.c',
-    'posix_groups.c', 'tls_facts.c', 'threads/call_queue.c', 'threads/proxy.c',
+    'posix_crash.c', 'posix_groups.c', 'tls_facts.c', 'threads/call_queue.c', 'threads/proxy.c',
     'threads/thread_listener.c', 'threads/thread_stream.c', 'threads/threads.c',
     'threads/threads_default.c',
     include_directories: inc,

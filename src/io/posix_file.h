@@ -15,6 +15,10 @@ struct io_file {
     struct uring_direct direct; /* only with io_uring */
 };
 
+/* io_map and io_unmap: posix_crash.c. */
+int posix_map(struct io *io, const char *path, size_t size, struct io_mapping *ret_mapping);
+void posix_unmap(struct io *io, struct io_mapping *mapping);
+
 /* Returns the O_ flags for io_open_flags. */
 int posix_file_open_flags(unsigned flags);
 

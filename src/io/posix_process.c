@@ -1,6 +1,7 @@
 #include "io/process.h"
 
 #include <dirent.h>
+#include <errno.h>
 #include <stdio.h>
 #include <sys/resource.h>
 #include <sys/statvfs.h>
@@ -111,8 +112,9 @@ void io_process(struct io_process *ret_process)
 
 void io_block_us(uint32_t us)
 {
-    const struct timespec time = {.tv_sec = us / 1000000, .tv_nsec = (long)(us % 1000000) * 1000};
-    (void)nanosleep(&time, NULL);
+    struct timespec left = {.tv_sec = us / 1000000, .tv_nsec = (long)(us % 1000000) * 1000};
+    while (nanosleep(&left, &left) != 0 && errno == EINTR) {
+    }
 }
 
 bool io_disk_space(const char *path, uint64_t *ret_free, uint64_t *ret_size)

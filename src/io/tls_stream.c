@@ -218,6 +218,14 @@ static void encrypt_more(struct tls_stream *tls)
     }
 }
 
+struct slice tls_encrypt_now(struct tls_stream *tls, struct slice bytes)
+{
+    if (tls->facts.is_ready && !tls->has_failed) {
+        (void)SSL_write(tls->session, bytes.data, (int)bytes.size);
+    }
+    return buf_slice(&tls->out);
+}
+
 /* Starts the next send of the backend, if there is something to send. */
 static void send_more(struct tls_stream *tls)
 {

@@ -35,6 +35,9 @@ void tls_stream_free(struct tls_stream *tls);
 void tls_receive_start(struct tls_stream *tls, struct io_receive *receive);
 void tls_receive_pause(struct tls_stream *tls);
 void tls_send_start(struct tls_stream *tls, struct io_send *send);
+/* For io_send_before_crash: encrypts the bytes, and returns everything that the backend has not
+ * been given yet. */
+struct slice tls_encrypt_now(struct tls_stream *tls, struct slice bytes);
 void tls_stream_close(struct tls_stream *tls, struct io_close *close);
 
 /* ---- for the files of TLS ---- */

@@ -1,11 +1,12 @@
 /*
  * Requests of operators: they list and change the members, transfer leadership, take snapshots,
- * finish upgrades, and ask for problems.
+ * finish upgrades, void entries, and ask for problems.
  *
  *     ASKED ─┬─► answered at once: a list, a dry run, a refusal, a redirect to the leader
  *            ├─► CHANGING ──────► committed, and no longer joint │ leadership was lost
  *            │                    (the feature level rises in the same way)
  *            ├─► TRANSFERRING ──► another server leads │ it was given up
+ *            ├─► VOIDING ───────► the VOID is committed │ it was refused
  *            └─► SNAPPING ──────► durable │ it failed
  *
  * Each request ends at its deadline at the latest, or when the node closes.
@@ -295,6 +296,27 @@ void admin_snapshot_failed(struct admin *admin, int err, const char *sentence)
     }
 }
 
+/* ---- voiding ---- */
+
+static void follow_void(struct kvapp_node *node, struct admin_wait *wait)
+{
+    struct admin_response response = {.request_id = wait->from.id,
+                                      .id = node->config.id,
+                                      .index = node->quarantine.held.index,
+                                      .leader = node->core.leader};
+    struct buf text = {0};
+    if (node->core.role != RAFT_LEADER) {
+        redirect(wait);
+    } else if (quarantine_serve_void(node, &wait->request, &response.status, &text)) {
+        response.text = buf_slice(&text);
+        finish(wait, &response);
+    } else if (shared_now_ms(&node->shared) >= wait->from.deadline_ms) {
+        answer(&node->admin, wait, KV_ERR_TIMEOUT,
+               "the members did not confirm the decision within 30 s: try again", NULL);
+    }
+    buf_done(&text);
+}
+
 /* ---- requests ---- */
 
 void admin_submit(struct admin *admin, const struct request *request,
@@ -332,6 +354,9 @@ static void execute(struct kvapp_node *node, struct admin_wait *wait)
     case ADMIN_UPGRADE:
         upgrade(node, wait);
         break;
+    case ADMIN_VOID:
+        begin(&node->core, wait, ADMIN_VOIDING, 0);
+        break;
     case ADMIN_HEALTH:
         answer_health(node, wait);
         break;
@@ -343,6 +368,7 @@ static void execute(struct kvapp_node *node, struct admin_wait *wait)
 
 void admin_step(struct kvapp_node *node)
 {
+    node->quarantine.forced_index = 0; /* unless a request still waits */
     for (size_t i = 0; i < ADMIN_WAITING_MAX; i++) {
         struct admin_wait *wait = &node->admin.waits[i];
         if (wait->state == ADMIN_ASKED) {
@@ -354,6 +380,8 @@ void admin_step(struct kvapp_node *node)
             follow_transfer(&node->admin, wait);
         } else if (wait->state == ADMIN_SNAPPING) {
             follow_snapshot(&node->admin, wait);
+        } else if (wait->state == ADMIN_VOIDING) {
+            follow_void(node, wait);
         }
     }
 }

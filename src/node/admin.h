@@ -17,6 +17,7 @@ enum admin_state {
     ADMIN_CHANGING, /* waits until `index` is committed and the membership is not joint any more */
     ADMIN_TRANSFERRING, /* waits for another leader */
     ADMIN_SNAPPING,     /* waits for a durable snapshot that includes `index` */
+    ADMIN_VOIDING,      /* waits for the quarantine */
 };
 
 struct admin_wait {

@@ -84,11 +84,17 @@ static void skip_applied(struct apply *apply, size_t size)
 /* Begins with the first of the encoded entries. Returns false if it has paused. */
 static bool begin_entry(struct apply *apply, struct slice encoded, struct reply *ret_reply)
 {
+    struct quarantine *quarantine = apply->quarantine;
     struct entry *entry = &apply->entry;
     CHECK(entry_decode(encoded, entry, &apply->entry_size) == 0);
     CHECK(entry->index == kv_applied_index(apply->machine->kv) + 1);
     CHECK(entry->index <= apply->core->commit_index);
-    const struct slice command = entry_command(entry->kind, entry->payload);
+    if (entry->kind == ENTRY_MEMBERSHIP) {
+        quarantine_note_membership(quarantine, entry->index);
+    }
+    apply->is_void = quarantine->decisions.count > 0 && quarantine_skips(quarantine, entry);
+    const struct slice command =
+        apply->is_void ? slice_of(NULL, 0) : entry_command(entry->kind, entry->payload);
     if (state_machine_apply(apply->machine, entry->index, entry->time_ms, command, ret_reply)) {
         return true;
     }
@@ -113,6 +119,9 @@ static void end_entry(struct kvapp_node *node, struct reply reply)
     const struct entry entry = node->apply.entry;
     struct request request;
     node->snapshot.log_bytes += node->apply.entry_size;
+    if (node->apply.is_void) {
+        reply.status = KV_ERR_BUSY; /* The command had no effect, so it may be sent again. */
+    }
     const bool is_client = pending_writes_take(&node->pending_writes, entry.index, &request);
     const bool has_orphans = !orphaned_writes_none(&node->orphaned_writes);
     if (has_orphans) {
@@ -126,13 +135,13 @@ static void end_entry(struct kvapp_node *node, struct reply reply)
         etcd_call_of(entry_command(entry.kind, entry.payload)) != 0) {
         reads_announce_commit(&node->reads, entry.index); /* Clients of followers may wait. */
     }
-    if (entry.kind == ENTRY_PUBLISHING) {
+    if (entry.kind == ENTRY_PUBLISHING && !node->apply.is_void) {
         node->shared.callbacks->publish(node, &entry);
     }
     const bool changes_users = user_changes_applied(node, entry.index);
     const uint64_t served_for = waits_applied(&node->waits, entry.index, &reply);
     const struct caller *writer = is_client ? request.caller : NULL;
-    if (entry.kind >= ENTRY_FORWARDED) {
+    if (entry_is_forwarded(entry.kind)) {
         const struct caller *forwarder = node->shared.callbacks->on_forwarded_applied(
             node, entry_forwarded(entry.kind, entry.payload), &reply);
         writer = forwarder != NULL ? forwarder : writer;
@@ -258,6 +267,7 @@ void apply_committed(struct kvapp_node *node)
         if (!state_digest_matches(node) ||
             kv_applied_index(node->machine.kv) >= node->core.commit_index ||
             (node->clients.hold_us != 0 && client_memory_holds_writes(&node->clients)) ||
+            (quarantine_is_active(&node->quarantine) && !quarantine_admits(node)) ||
             !next_entry(&node->apply, &encoded)) {
             return;
         }

@@ -1,4 +1,4 @@
-/* Committed entries go into the state machine: apply.c, apply_stall.c. */
+/* Committed entries go into the state machine: apply.c, quarantine/apply_stall.c. */
 #ifndef NODE_APPLY_H
 #define NODE_APPLY_H
 
@@ -6,6 +6,7 @@
 
 struct core;
 struct kvapp_node;
+struct quarantine;
 struct shared;
 struct state_machine;
 
@@ -30,6 +31,7 @@ struct apply {
     struct shared *shared;
     const struct core *core;
     struct state_machine *machine;
+    struct quarantine *quarantine;
     struct storage_read read;
     bool is_reading;
     struct buf piece;          /* entries that were read from the disk and are applied next */
@@ -38,6 +40,7 @@ struct apply {
     bool has_more;             /* The last turn did not apply all committed entries. */
     struct entry entry;        /* the entry that is being applied */
     size_t entry_size;         /* size of its encoding */
+    bool is_void;              /* Its command is skipped. */
     struct apply_stall stall;
     struct key_counts keys;
     uint64_t term;            /* of the last entry that was applied; 0: none since the start */

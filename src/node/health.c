@@ -3,6 +3,7 @@
 #include "base/number.h"
 #include "io/address.h"
 #include "node/node.h"
+#include "node/quarantine/explain.h"
 
 #include <inttypes.h>
 #include <stdarg.h>
@@ -17,14 +18,24 @@ enum {
 };
 
 static const char *const names[HEALTH_PROBLEM_COUNT] = {
-    [HEALTH_STARTING] = "starting",           [HEALTH_STOPPING] = "stopping",
-    [HEALTH_NO_MEMBER] = "no_member",         [HEALTH_NO_LEADER] = "no_leader",
-    [HEALTH_REPAIRING] = "repairing",         [HEALTH_DISK_FULL] = "disk_full",
-    [HEALTH_MEMORY_FULL] = "memory_full",     [HEALTH_MEMORY_LOW] = "memory_low",
-    [HEALTH_MEMBER_AWAY] = "member_away",     [HEALTH_MEMBER_BEHIND] = "member_behind",
-    [HEALTH_AUDIT] = "audit_waits",           [HEALTH_LOG] = "log_waits",
-    [HEALTH_CERTIFICATE] = "certificate",     [HEALTH_OPEN] = "open",
-    [HEALTH_OTHER_CLUSTER] = "other_cluster", [HEALTH_BACKUP] = "backup_overdue",
+    [HEALTH_STARTING] = "starting",
+    [HEALTH_STOPPING] = "stopping",
+    [HEALTH_NO_MEMBER] = "no_member",
+    [HEALTH_NO_LEADER] = "no_leader",
+    [HEALTH_REPAIRING] = "repairing",
+    [HEALTH_DISK_FULL] = "disk_full",
+    [HEALTH_MEMORY_FULL] = "memory_full",
+    [HEALTH_MEMORY_LOW] = "memory_low",
+    [HEALTH_MEMBER_AWAY] = "member_away",
+    [HEALTH_MEMBER_BEHIND] = "member_behind",
+    [HEALTH_AUDIT] = "audit_waits",
+    [HEALTH_LOG] = "log_waits",
+    [HEALTH_CERTIFICATE] = "certificate",
+    [HEALTH_OPEN] = "open",
+    [HEALTH_OTHER_CLUSTER] = "other_cluster",
+    [HEALTH_BACKUP] = "backup_overdue",
+    [HEALTH_HELD] = "held",
+    [HEALTH_QUARANTINE] = "quarantine",
 };
 
 const char *health_problem_name(enum health_problem problem)
@@ -343,6 +354,12 @@ static void check_serving(struct kvapp_node *node, struct health *health)
             "the disk of node %" PRIu64 " is full: free some space, and it continues by itself",
             node->config.id);
     }
+    if (quarantine_explain_held(&node->quarantine, sentence)) {
+        add(health, HEALTH_HELD, node->config.id, "%s", sentence);
+    }
+    if (quarantine_explain_suspects(&node->quarantine, sentence)) {
+        add(health, HEALTH_QUARANTINE, node->config.id, "%s", sentence);
+    }
     check_memory(node, health);
     check_lines(&node->shared, health);
     if (node->core.role == RAFT_LEADER) {
@@ -411,7 +428,7 @@ void health_check(struct kvapp_node *node, struct health *ret_health)
     }
     const bool leads = node->core.role == RAFT_LEADER;
     health->serves_reads = node->shared.state == NODE_SERVING && reaches_leader(&node->core) &&
-                           !has(health, HEALTH_NO_MEMBER) &&
+                           !has(health, HEALTH_NO_MEMBER) && !has(health, HEALTH_HELD) &&
                            !state_machine_lacks_memory(&node->machine);
     health->serves_writes = health->serves_reads && !has(health, HEALTH_MEMORY_FULL) &&
                             !other_cluster_refuses_writes(&node->other_cluster) &&

@@ -37,6 +37,8 @@ enum health_problem {
     HEALTH_OPEN,          /* Other machines reach the server without TLS or a password. */
     HEALTH_OTHER_CLUSTER, /* Servers that are meant to be one cluster are not. */
     HEALTH_BACKUP,        /* leader: regular backups are overdue. Everything is still served. */
+    HEALTH_HELD,          /* The server does not apply an entry that crashes servers. */
+    HEALTH_QUARANTINE,    /* A request that has crashed a server is refused. */
     HEALTH_PROBLEM_COUNT,
 };
 

@@ -36,6 +36,7 @@ enum feature_level {
     LEVEL_STEPS = 7,         /* The leader tells its steps for a forwarded write that is traced. */
     LEVEL_ADMIN = 7,         /* The leader takes requests of operators from other servers. */
     LEVEL_SMALL_DISKS = 8,   /* A member reports that its disk limits a cache. */
+    LEVEL_QUARANTINE = 8,    /* ENTRY_DECISION, and the reports of quarantine/quarantine.h */
     LEVEL_NEWEST = PEER_PROTOCOL_MAX,
 };
 

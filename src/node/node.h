@@ -45,6 +45,7 @@
 #include "node/orphaned_writes.h"
 #include "node/pending_writes.h"
 #include "node/propose.h"
+#include "node/quarantine/quarantine.h"
 #include "node/reads.h"
 #include "node/shared.h"
 #include "node/snapshots.h"
@@ -107,6 +108,7 @@ struct kvapp_node {
 
     struct state_machine machine;
     struct apply apply;
+    struct quarantine quarantine;
     struct digests digest;
     struct cluster_clock clock;
     struct memory_limit memory;

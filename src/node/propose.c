@@ -204,7 +204,8 @@ static bool needs_no_entry(struct kvapp_node *node, const struct request *reques
         reads_queue(&node->reads, request, command);
         return true;
     }
-    return disk_full_rejects(&node->disk_full, request, command) ||
+    return quarantine_rejects(&node->quarantine, request, command) ||
+           disk_full_rejects(&node->disk_full, request, command) ||
            memory_limit_rejects_growth(&node->memory, request,
                                        growth_of(node, command, kept_max)) ||
            eviction_rejects_upload(node, request, command) ||
@@ -366,6 +367,10 @@ void propose_batch(struct kvapp_node *node)
     }
     if (raft_role(node->core.raft) != RAFT_LEADER) {
         reject_writes(node, KV_ERR_NOT_LEADER, NULL);
+    } else if (quarantine_is_held(&node->quarantine)) {
+        reject_writes(node, KV_ERR_BUSY,
+                      "the leader is held at an entry that crashes servers: try again, or see "
+                      "`kvapp client health`");
     } else if (!is_delayed(&node->proposer) && (request_queue_size(&node->proposer.scripts) == 0 ||
                                                 is_all_applied(&node->proposer))) {
         propose(node);

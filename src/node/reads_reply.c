@@ -104,7 +104,9 @@ bool reads_reply_go_on(struct reads *reads)
         if (!has_begun && (caller->held.size > 0 || !takes_replies(caller))) {
             request = request_park(&request);
             request_append(&caller->held, &request, command);
-        } else if (can_answer(reads->load, &request)) {
+        } else if (can_answer(reads->load, &request) &&
+                   (has_begun ||
+                    !quarantine_rejects(&caller->node->quarantine, &request, command))) {
             if (!execute(reads->machine, &request, command, &reply)) {
                 return false;
             }

@@ -62,7 +62,8 @@ static bool is_due(const struct kvapp_node *node)
     const struct snapshot *snapshot = &node->snapshot;
     uint64_t applied = kv_applied_index(node->machine.kv);
     uint64_t newest = storage_snapshot_newest(node->core.storage);
-    if (io_now_us(node->io) < snapshot->retry_us || kv_is_in_series(node->machine.kv)) {
+    if (io_now_us(node->io) < snapshot->retry_us || kv_is_in_series(node->machine.kv) ||
+        !quarantine_allows_snapshot(&node->quarantine)) {
         return false;
     }
     if (snapshot->renew) {

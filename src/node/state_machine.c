@@ -89,8 +89,15 @@ void state_machine_begin_turn(struct state_machine *machine)
 static void apply(void *context)
 {
     struct state_machine *machine = context;
+    if (machine->trap != NULL) {
+        machine->trap(machine, machine->trap_context);
+    }
     kv_apply(machine->kv, machine->index, machine->time_ms, machine->entry_command,
              &machine->reply);
+    /* This precedes everything that could show the entry's effect to a client. */
+    if (machine->index > machine->record->finished_index) {
+        machine->record->finished_index = machine->index;
+    }
 }
 
 static void query(void *context)
@@ -109,6 +116,10 @@ static void give_up_read(struct state_machine *machine)
     if (machine->present == STATE_CALL_QUERY && machine->missing != 0 &&
         shared_now_ms(machine->shared) - machine->missing_since_ms >= READ_WAIT_MS &&
         machine->shared->stopped_err == 0) {
+        struct quarantine *quarantine =
+            &CONTAINER_OF(machine, struct kvapp_node, machine)->quarantine;
+        const struct evidence evidence = watchdog_paused_evidence(quarantine);
+        quarantine_on_death(quarantine, CRASH_MEMORY, &evidence);
         shared_stop(machine->shared, KV_ERR_NO_MEMORY,
                     "a read needs more memory than this server can get: it stops, and can be "
                     "started again at once");
@@ -144,10 +155,17 @@ static bool run(struct state_machine *machine, void (*function)(void *context))
     const bool has_reserve = memory_reserve_fill(&machine->reserve);
     machine->missing = 0;
     machine->pauser.allocations = has_reserve ? allocations : 0;
+    const bool is_entry = !machine->is_query; /* Reads must not dirty the record's page. */
+    if (is_entry) {
+        machine->record->running_index = machine->index;
+    }
     pause_begin(&machine->pauser);
     const bool has_ended = function == NULL ? fiber_resume(machine->fiber)
                                             : fiber_start(machine->fiber, function, machine);
     pause_end();
+    if (is_entry) {
+        machine->record->running_index = 0;
+    }
     machine->pauser.allocations = has_reserve ? machine->pauser.allocations : allocations;
     return has_ended;
 }
@@ -157,6 +175,7 @@ static bool start(struct state_machine *machine, enum state_call call,
 {
     CHECK(machine->present == STATE_CALL_NONE);
     machine->is_query = call == STATE_CALL_QUERY;
+    machine->pauser.busy_ms = 0;
     machine->first_loan = machine->loans.next_number;
     kv_store(machine->kv)->loans = &machine->loans;
     if (machine->has_figures) {

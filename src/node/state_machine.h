@@ -16,6 +16,7 @@
 #include "commands/command.h"
 #include "commands/string/loans.h"
 
+struct crash_record;
 struct fiber;
 struct shared;
 
@@ -29,6 +30,10 @@ struct state_machine {
     struct shared *shared;
     struct kv *kv; /* NULL until recovered */
     struct pauser pauser;
+    struct crash_record *record; /* says which entry is executing, and which one has finished */
+    /* Runs on the fiber before each entry, so that the simulator can inject a crash; or NULL. */
+    void (*trap)(struct state_machine *machine, void *context);
+    void *trap_context;
     int64_t turn_budget; /* the work of one turn, in units of pause_point */
     struct fiber *fiber;
     struct memory_reserve reserve;

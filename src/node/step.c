@@ -16,7 +16,8 @@ enum {
 
 /* Stages the entries of a received append, from index `first` on. Their checksums were verified. */
 static void stage_received(const struct core *core, struct cluster_clock *clock,
-                           struct slice entries, uint64_t first, uint64_t count)
+                           struct decisions *decisions, struct slice entries, uint64_t first,
+                           uint64_t count)
 {
     size_t at = 0;
     uint64_t time_ms = 0;
@@ -29,6 +30,11 @@ static void stage_received(const struct core *core, struct cluster_clock *clock,
         if (get_u64(entry + 8) >= first) {
             CHECK(get_u64(entry + 8) == storage_last_index(core->storage) + 1);
             storage_append_encoded(core->storage, slice_of(entry, size));
+            if (entry[ENTRY_KIND_OFFSET] == ENTRY_DECISION) {
+                CHECK(decisions_add(
+                          decisions, get_u64(entry + ENTRY_INDEX_OFFSET),
+                          slice_of(entry + ENTRY_HEADER_SIZE, size - ENTRY_HEADER_SIZE)) == 0);
+            }
             time_ms = get_u64(entry + ENTRY_TIME_OFFSET);
             count--;
         }
@@ -57,8 +63,8 @@ static void stage_made(const struct core *core, struct cluster_clock *clock)
     buf_done(&payload);
 }
 
-static void stage(struct core *core, struct cluster_clock *clock, const struct raft_event *event,
-                  struct slice entries)
+static void stage(struct core *core, struct cluster_clock *clock, struct decisions *decisions,
+                  const struct raft_event *event, struct slice entries)
 {
     const struct raft_store *store = &core->effects.store;
     if (store->flags == 0) {
@@ -66,15 +72,17 @@ static void stage(struct core *core, struct cluster_clock *clock, const struct r
     }
     if ((store->flags & RAFT_STORE_RESET) != 0) {
         storage_reset(core->storage, store->reset_index, store->reset_term);
+        decisions_truncate(decisions, 0);
     }
     if ((store->flags & RAFT_STORE_TRUNCATE) != 0) {
         CHECK(store->truncate_from > core->commit_index);
         storage_truncate(core->storage, store->truncate_from);
+        decisions_truncate(decisions, store->truncate_from);
     }
     if ((store->flags & (RAFT_STORE_NOOP | RAFT_STORE_MEMBERSHIP)) != 0) {
         stage_made(core, clock);
     } else if ((store->flags & RAFT_STORE_ENTRIES) != 0 && event->type == RAFT_RECEIVED) {
-        stage_received(core, clock, entries, store->append_first, store->append_count);
+        stage_received(core, clock, decisions, entries, store->append_first, store->append_count);
     }
     if ((store->flags & RAFT_STORE_VOTE) != 0) {
         storage_vote(core->storage, store->term, store->voted_for);
@@ -125,6 +133,19 @@ static void take_role(struct kvapp_node *node)
     }
 }
 
+/* Keeps followers from applying an entry before they have the quarantine's decisions about it. */
+static void limit_commit_indexes(struct raft_effects *effects, const struct decisions *decisions)
+{
+    for (size_t i = 0; i < effects->message_count; i++) {
+        struct raft_append_request *append = &effects->messages[i].append_request;
+        if (effects->messages[i].type == RAFT_APPEND_REQUEST) {
+            const uint64_t limit =
+                decisions_commit_limit(decisions, append->prev_index + append->entry_count);
+            append->commit_index = append->commit_index < limit ? append->commit_index : limit;
+        }
+    }
+}
+
 /* `entries` are the encoded entries of a received append. */
 static int handle(struct kvapp_node *node, const struct raft_event *event, struct slice entries)
 {
@@ -133,7 +154,10 @@ static int handle(struct kvapp_node *node, const struct raft_event *event, struc
         return err;
     }
     const struct raft_effects *effects = &node->core.effects;
-    stage(&node->core, &node->clock, event, entries);
+    stage(&node->core, &node->clock, &node->quarantine.decisions, event, entries);
+    if (node->quarantine.decisions.count > 0) {
+        limit_commit_indexes(&node->core.effects, &node->quarantine.decisions);
+    }
     for (size_t i = 0; i < effects->message_count; i++) {
         node->shared.callbacks->send(node, &effects->messages[i]);
     }
@@ -182,6 +206,13 @@ static void stop_if_unreadable(struct kvapp_node *node, uint64_t now_ms)
     }
 }
 
+/* A server that lacks the memory to apply the log should not become leader, unless a majority lacks
+ * it: then the quarantine needs a leader. */
+static bool cannot_lead(const struct kvapp_node *node)
+{
+    return state_machine_lacks_memory(&node->machine) && !node->quarantine.blocks_cluster;
+}
+
 bool step_time(struct kvapp_node *node)
 {
     uint64_t now_ms = shared_now_ms(&node->shared);
@@ -189,10 +220,8 @@ bool step_time(struct kvapp_node *node)
         return false;
     }
     const struct raft_event event = {
-        .type =
-            node->shared.callbacks->must_abstain(node) || state_machine_lacks_memory(&node->machine)
-                ? RAFT_ABSTAINED
-                : RAFT_TICKED,
+        .type = node->shared.callbacks->must_abstain(node) || cannot_lead(node) ? RAFT_ABSTAINED
+                                                                                : RAFT_TICKED,
     };
     CHECK(step_event(node, event) == 0);
     membership_log_incarnations(node);
@@ -233,9 +262,12 @@ static int check_entries(struct membership_state *state, const struct raft_appen
             }
             if (entry.kind == ENTRY_MEMBERSHIP) {
                 err = membership_note_received(state, &entry);
-                if (err != 0) {
-                    return err;
-                }
+            } else if (entry.kind == ENTRY_DECISION) {
+                struct decision decision;
+                err = decision_decode(entry.payload, entry.index, &decision);
+            }
+            if (err != 0) {
+                return err;
             }
             at += size;
         }
@@ -245,10 +277,8 @@ static int check_entries(struct membership_state *state, const struct raft_appen
 
 int step_message(struct kvapp_node *node, const struct raft_message *message, struct slice entries)
 {
-    /* A server that lacks the memory to apply the log should not become leader. */
-    const bool cannot_lead =
-        message->type == RAFT_TIMEOUT_NOW && state_machine_lacks_memory(&node->machine);
-    if (cannot_lead || node->shared.callbacks->must_ignore(node, message) ||
+    if ((message->type == RAFT_TIMEOUT_NOW && cannot_lead(node)) ||
+        node->shared.callbacks->must_ignore(node, message) ||
         disk_full_ignores(&node->disk_full, entries.size)) {
         return 0;
     }

@@ -118,7 +118,8 @@ static bool is_message(uint8_t type)
            type == FRAME_MEMORY || type == FRAME_SUBSCRIPTIONS || type == FRAME_PUBLICATION ||
            type == FRAME_PUBSUB_PROGRESS || type == FRAME_WAIT || type == FRAME_WAIT_END ||
            type == FRAME_WAIT_OFFER || type == FRAME_REPORT_REQUEST ||
-           type == FRAME_REPORT_RESPONSE || type == FRAME_USERS_APPLIED || type == FRAME_KEY_USES;
+           type == FRAME_REPORT_RESPONSE || type == FRAME_USERS_APPLIED || type == FRAME_KEY_USES ||
+           type == FRAME_QUARANTINE_REPORT;
 }
 
 static int take_frame(void *context, const struct frame *frame)

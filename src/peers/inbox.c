@@ -27,7 +27,12 @@ static int take_offer(struct kvapp_node *node, uint64_t from, struct slice paylo
     };
     err = step_message(node, &message, slice_of(NULL, 0));
     if (err == 0) {
-        snapshot_receive_offer(node, &offer, node->core.effects.snapshot_wanted);
+        /* A held server has the entries, but cannot apply them. */
+        const bool skips_held_entry = offer.index <= node->core.commit_index &&
+                                      quarantine_wants_snapshot(&node->quarantine, offer.index) &&
+                                      offer.index > storage_snapshot_newest(node->core.storage);
+        snapshot_receive_offer(node, &offer,
+                               node->core.effects.snapshot_wanted || skips_held_entry);
     }
     return err;
 }
@@ -56,6 +61,8 @@ static int take_message(struct kvapp_node *node, uint64_t from, const struct fra
         return memory_limit_received(&node->memory, from, frame->payload);
     case FRAME_KEY_USES:
         return key_uses_received(node, from, frame->payload);
+    case FRAME_QUARANTINE_REPORT:
+        return quarantine_received(&node->quarantine, from, frame->payload);
     case FRAME_USERS_APPLIED:
         return user_changes_received(node, from, frame->payload);
     case FRAME_READ_INDEX_REQUEST:

@@ -322,7 +322,10 @@ bool script_answer(struct lua_interpreter *interpreter, struct script_state *sta
     state->running = bytes;
     state->begun_us = state->clock_us == NULL ? 0 : state->clock_us(state);
     script_calls_next(&state->calls);
+    const struct raw_request words = script_words(&bytes);
+    subject_set_words(&words);
     const bool done = answer_script(interpreter, state, &request.caller, &script, &writer);
+    subject_set_words(NULL);
     state->running = slice_of(NULL, 0);
     state->steps += STEPS_PER_SCRIPT;
     free(strings);

@@ -7,6 +7,7 @@
 #ifndef SCRIPTS_SCRIPT_H
 #define SCRIPTS_SCRIPT_H
 
+#include "base/pause.h"
 #include "scripts/lua_interpreter.h"
 
 /*
@@ -61,6 +62,12 @@ struct script_caller {
 static inline bool script_is_request(struct slice bytes)
 {
     return bytes.size > 0 && bytes.data[0] >= SCRIPT_UPLOADED;
+}
+
+/* Returns what identifies a single script if it crashes the server. */
+static inline struct raw_request script_words(const struct slice *request)
+{
+    return (struct raw_request){.name = "a script", .at = request, .count = 1};
 }
 
 /* The single commands and scripts of a request, which may also be one of these itself. */

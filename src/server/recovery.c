@@ -118,6 +118,7 @@ static void on_loaded(struct kvapp_node *node)
                             restored.snapshot_index == 0 && restored.lost_until == 0);
     }
     free(memberships.logged);
+    err = err != 0 ? err : quarantine_start(&node->quarantine, &restored);
     if (err != 0) {
         node_fail(node, err, error[0] == '\0' ? kvapp_err_sentence(err) : error);
         return;

@@ -210,7 +210,13 @@ static void connect_parts(struct kvapp_node *node)
     node->level = (struct level){
         .shared = shared, .core = core, .understood = LEVEL_NEWEST, .used = LEVEL_FIRST};
     node->snapshot = (struct snapshot){.shared = shared, .core = core, .machine = machine};
-    node->apply = (struct apply){.shared = shared, .core = core, .machine = machine};
+    node->apply = (struct apply){
+        .shared = shared, .core = core, .machine = machine, .quarantine = &node->quarantine};
+    node->quarantine = (struct quarantine){.shared = shared,
+                                           .core = core,
+                                           .machine = machine,
+                                           .level = &node->level,
+                                           .reads = &node->reads};
     node->clock = (struct cluster_clock){.shared = shared, .core = core, .machine = machine};
     node->digest = (struct digests){.shared = shared, .core = core, .machine = machine};
     node->write_phases = (struct write_phases){.shared = shared, .core = core, .machine = machine};
@@ -272,6 +278,7 @@ static void init_node(struct kvapp_node *node, const struct node_config *config,
     memory_limit_init(&node->memory);
     snapshot_init(&node->snapshot);
     state_machine_init(&node->machine, &node->shared);
+    quarantine_init(&node->quarantine);
     pending_writes_init(&node->pending_writes, PENDING_WRITES_MAX);
     node->server = memory_new(1, sizeof *node->server);
     io_timer_init(&node->server->wake, on_wake);
@@ -303,6 +310,7 @@ static void init_rooms(struct kvapp_node *node)
 
 static void free_parts(struct kvapp_node *node)
 {
+    quarantine_done(&node->quarantine);
     log_done(&node->log);
     if (node->peers != NULL) {
         etcd_front_done(node);

@@ -43,6 +43,9 @@ void server_close(struct kvapp_node *node)
 {
     node->shared.state = NODE_CLOSING;
     state_machine_end(&node->machine);
+    if (node->ended_err == 0) {
+        quarantine_stop(&node->quarantine);
+    }
     io_timer_cancel(node->io, &node->server->listen_again);
     io_listeners_close(node->io, &node->peers->listeners);
     io_listeners_close(node->io, &node->front->listeners);
@@ -160,6 +163,7 @@ static void run_stages(struct kvapp_node *node)
         inbound_expire(node);
     }
     cluster_clock_step(&node->clock);
+    quarantine_step(node);
     apply_stall_check(node);
     alarm_step(&node->alarms);
     client_memory_step(&node->clients);

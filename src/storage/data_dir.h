@@ -18,6 +18,8 @@
 
 /* ---- names ---- */
 
+#define CRASH_RECORD_NAME "CRASHES"
+
 /* A name by value, so that it can be used in an expression: segment_name(7).text. */
 struct file_name {
     char text[40];
@@ -31,6 +33,7 @@ enum data_file_kind {
     DATA_FILE_LOCK,
     DATA_FILE_IDENTITY,
     DATA_FILE_VOTE,
+    DATA_FILE_CRASH_RECORD,     /* node/quarantine/crash_record.h; storage does not read it */
     DATA_FILE_SEGMENT,          /* `number` is the number of the segment, from 1 on */
     DATA_FILE_SNAPSHOT,         /* `number` is the index of the snapshot's last entry */
     DATA_FILE_PARTIAL_SNAPSHOT, /* a snapshot that is being received */

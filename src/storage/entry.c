@@ -61,7 +61,7 @@ int entry_decode(struct slice bytes, struct entry *ret_entry, size_t *ret_size)
     }
     const struct slice payload = slice_of(at + ENTRY_HEADER_SIZE, payload_size);
     struct forwarded_command forwarded;
-    if (kind >= ENTRY_FORWARDED &&
+    if (entry_is_forwarded((enum entry_kind)kind) &&
         forwarded_command_decode(entry_forwarded((enum entry_kind)kind, payload), &forwarded) !=
             0) {
         return KV_ERR_MALFORMED;
@@ -119,5 +119,5 @@ struct slice entry_forwarded(enum entry_kind kind, struct slice payload)
     if (kind == ENTRY_PUBLISHING) {
         (void)reader_sized(&reader);
     }
-    return kind < ENTRY_FORWARDED ? slice_of(NULL, 0) : reader_bytes(&reader, reader.left);
+    return entry_is_forwarded(kind) ? reader_bytes(&reader, reader.left) : slice_of(NULL, 0);
 }

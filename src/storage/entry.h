@@ -33,8 +33,15 @@ enum entry_kind {
     /* payload: the messages that a script has published (size u32, bytes), then as ENTRY_FORWARDED.
      * The tag is 0 if the script's client is connected to the leader. */
     ENTRY_PUBLISHING = 4,
+    ENTRY_DECISION = 5, /* payload: a decision of wire/quarantine.h */
     ENTRY_KINDS,
 };
+
+/* Whether the payload contains a struct forwarded_command. */
+static inline bool entry_is_forwarded(enum entry_kind kind)
+{
+    return kind == ENTRY_FORWARDED || kind == ENTRY_PUBLISHING;
+}
 
 /*
  * A command that another server has forwarded to the leader. That server recognizes it in its own

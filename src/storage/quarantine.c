@@ -159,7 +159,7 @@ static void listed(struct storage_recovery *recovery)
     write_slot(recovery, mark_written);
 }
 
-void quarantine_start(struct storage *storage)
+void log_quarantine_start(struct storage *storage)
 {
     struct storage_recovery *recovery = recovery_new(storage);
     recovery->dir.vote = storage->vote.wanted;

@@ -187,7 +187,7 @@ void recovery_loss_bound_start(struct storage_recovery *recovery);
  * above `last`. Nothing is written until storage_quarantine. */
 void recovery_open_without_log(struct storage_recovery *recovery, uint64_t last);
 /* Moves a lost log to damaged-N/, after recovery_open_without_log and storage_quarantine. */
-void quarantine_start(struct storage *storage);
+void log_quarantine_start(struct storage *storage);
 /* Continues a quarantine that a crash has interrupted. */
 void quarantine_resume(struct storage_recovery *recovery);
 void recovery_finish_start(struct storage_recovery *recovery);

@@ -67,6 +67,7 @@ static void make_opened(struct storage_recovery *recovery)
     buf_clear(&recovery->bytes);
     if (!recovery->dir.has_identity) {
         storage->identity.incarnation = io_random(storage->io) | 1;
+        storage->is_new = true;
         identity_encode(&storage->identity, buf_slice(&storage->initial_members), &recovery->bytes);
     } else {
         recovery->dir.vote = (struct vote){.first_segment = 1};

@@ -73,9 +73,10 @@ static void finish(struct storage_recovery *recovery)
     if (recovery->discard) {
         const struct snapshot_header *newest = &storage->snapshots.newest;
         storage_restart_log(storage, newest->index, newest->term);
-        membership_list_truncate(&storage->memberships, 0);
+        payload_list_truncate(&storage->memberships, 0);
+        payload_list_truncate(&storage->decisions, 0);
     }
-    membership_list_remove_below(&storage->memberships, storage->snapshots.newest.index);
+    payload_list_remove_below(&storage->memberships, storage->snapshots.newest.index);
     vote_widen(&storage->vote);
     bool raised = raise_term(storage);
     uint64_t sequence = storage->writer.sequence;

@@ -28,12 +28,14 @@ static bool take_batch(struct storage_recovery *recovery)
     case LOG_DISAGREES:
         return false;
     case LOG_BEGINS:
-        membership_list_truncate(&storage->memberships, 0);
+        payload_list_truncate(&storage->memberships, 0);
+        payload_list_truncate(&storage->decisions, 0);
         cache_restart(&storage->cache, batch->first_index);
         extents_clear(&storage->extents);
         break;
     case LOG_CONTINUES:
-        membership_list_truncate(&storage->memberships, batch->first_index);
+        payload_list_truncate(&storage->memberships, batch->first_index);
+        payload_list_truncate(&storage->decisions, batch->first_index);
         cache_truncate(&storage->cache, batch->first_index);
         break;
     }
@@ -44,9 +46,11 @@ static bool take_batch(struct storage_recovery *recovery)
         if (!log_terms_append(&storage->terms, get_u64(at + ENTRY_TERM_OFFSET), 1)) {
             return false;
         }
-        if (at[ENTRY_KIND_OFFSET] == ENTRY_MEMBERSHIP) {
-            membership_list_add(&storage->memberships, batch->first_index + i,
-                                slice_of(at + ENTRY_HEADER_SIZE, size - ENTRY_HEADER_SIZE));
+        const uint8_t kind = at[ENTRY_KIND_OFFSET];
+        if (kind == ENTRY_MEMBERSHIP || kind == ENTRY_DECISION) {
+            payload_list_add(kind == ENTRY_MEMBERSHIP ? &storage->memberships : &storage->decisions,
+                             batch->first_index + i,
+                             slice_of(at + ENTRY_HEADER_SIZE, size - ENTRY_HEADER_SIZE));
         }
         memcpy(cache_extend(&storage->cache, size), at, size);
         extents_batch_entry(&storage->extents, size);

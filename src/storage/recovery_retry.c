@@ -17,7 +17,8 @@ static void forget_found(struct storage *storage)
     storage->vote.file = NULL;
     segments_done(&storage->segments);
     log_terms_reset(&storage->terms, (struct log_position){0, 0});
-    membership_list_truncate(&storage->memberships, 0);
+    payload_list_truncate(&storage->memberships, 0);
+    payload_list_truncate(&storage->decisions, 0);
     cache_restart(&storage->cache, 1);
     extents_clear(&storage->extents);
     snapshot_list_done(&storage->snapshots);

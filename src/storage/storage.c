@@ -167,7 +167,8 @@ static void storage_end(struct storage *storage)
     extents_done(&storage->extents);
     segments_done(&storage->segments);
     log_terms_done(&storage->terms);
-    membership_list_done(&storage->memberships);
+    payload_list_done(&storage->memberships);
+    payload_list_done(&storage->decisions);
     snapshot_list_done(&storage->snapshots);
     buf_done(&storage->initial_members);
     free(storage->path);
@@ -222,7 +223,7 @@ void storage_quarantine(struct storage *storage)
 {
     if (storage->awaits_leader && !storage->quarantining && storage->error == 0) {
         storage->quarantining = true;
-        quarantine_start(storage);
+        log_quarantine_start(storage);
     }
 }
 

@@ -94,8 +94,8 @@ struct storage_snapshot_meta {
     struct slice membership; /* the encoded membership at that index; storage does not read it */
 };
 
-/* An entry of kind ENTRY_MEMBERSHIP in the log. */
-struct storage_membership {
+/* An entry of kind ENTRY_MEMBERSHIP or ENTRY_DECISION in the log. */
+struct storage_payload {
     uint64_t index;
     struct slice payload;
 };
@@ -107,8 +107,11 @@ struct storage_recovered {
     uint64_t incarnation;         /* from IDENTITY; not 0 */
     struct slice initial_members; /* from IDENTITY; valid until storage_close */
     /* The memberships in the log behind the snapshot, by index; valid until storage_close. */
-    const struct storage_membership *memberships;
+    const struct storage_payload *memberships;
     size_t membership_count;
+    const struct storage_payload *decisions; /* the same for all ENTRY_DECISION in the log */
+    size_t decision_count;
+    bool is_new;   /* This start has created the directory's identity. */
     uint64_t term; /* the server's term; at least that of the last entry */
     uint64_t voted_for;
     const struct log_terms *terms; /* the terms of all entries; valid until the next call */

@@ -22,7 +22,7 @@
 #include "storage/data_dir.h"
 #include "storage/extent.h"
 #include "storage/identity.h"
-#include "storage/membership_list.h"
+#include "storage/payload_list.h"
 #include "storage/segment.h"
 #include "storage/segment_prealloc.h"
 #include "storage/snapshot_list.h"
@@ -82,8 +82,10 @@ struct storage {
     struct storage_recovery *recovery; /* NULL once the storage is open */
     struct cache cache;
     struct extents extents;
-    struct log_terms terms;             /* the terms of all staged entries */
-    struct membership_list memberships; /* the memberships that recovery has found in the log */
+    struct log_terms terms;          /* the terms of all staged entries */
+    struct payload_list memberships; /* the memberships that recovery has found in the log */
+    struct payload_list decisions;   /* the same for the quarantine's decisions */
+    bool is_new;                     /* see storage_recovered */
     struct segments segments;
     struct vote_file vote;
     struct segment_prealloc prealloc;

@@ -190,6 +190,9 @@ static void describe(const struct record *record, char text[LABEL_SIZE])
     case ENTRY_MEMBERSHIP:
         (void)snprintf(text, LABEL_SIZE, "members");
         return;
+    case ENTRY_DECISION:
+        (void)snprintf(text, LABEL_SIZE, "quarantine");
+        return;
     default:
         describe_command(entry_command(entry.kind, entry.payload), text);
         return;

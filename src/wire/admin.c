@@ -88,6 +88,9 @@ static int decode_edit(struct reader *reader, struct membership_edit *ret_edit)
 static bool request_is_whole(const struct admin_request *request)
 {
     bool is_change = request->verb == ADMIN_CHANGE;
+    if (request->verb == ADMIN_VOID) {
+        return request->edit_count == 0 && (request->dry_run || request->target != 0);
+    }
     bool may_be_dry = is_change || request->verb == ADMIN_UPGRADE;
     return is_change == (request->edit_count > 0) && (may_be_dry || !request->dry_run) &&
            (is_change || !request->force) &&

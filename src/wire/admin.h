@@ -1,7 +1,7 @@
 /*
  * Requests of operators on the client port: list or change the members, transfer leadership, take a
- * snapshot, raise the feature level, ask for problems. The byte format is in admin.c and
- * docs/PROTOCOL.md.
+ * snapshot, raise the feature level, void an entry, ask for problems. The byte format is in admin.c
+ * and docs/PROTOCOL.md.
  */
 #ifndef WIRE_ADMIN_H
 #define WIRE_ADMIN_H
@@ -18,6 +18,7 @@ enum admin_verb {
     ADMIN_SNAPSHOT = 3, /* for any server, which replies when a snapshot of its state is durable */
     ADMIN_UPGRADE = 4,  /* for the leader, which replies when the higher level is committed */
     ADMIN_HEALTH = 5,   /* for any server: what is wrong, as it sees it */
+    ADMIN_VOID = 6,     /* for the leader, which replies when the held entry is void */
     ADMIN_VERB_COUNT,
 };
 
@@ -40,9 +41,11 @@ struct membership_edit {
 struct admin_request {
     uint64_t request_id;
     enum admin_verb verb;
-    bool dry_run;    /* for a change or an upgrade: only report what it would do */
-    bool force;      /* for a change: accept that the cluster may lose its quorum */
-    uint64_t target; /* for a transfer: the next leader; 0: the leader chooses */
+    bool dry_run;    /* for a change, an upgrade or a void: only report what it would do */
+    bool force;      /* for a change: accept that the cluster may lose its quorum; for a void: that
+                        a member has applied the entry */
+    uint64_t target; /* for a transfer: the next leader; 0: the leader chooses. For a void: the
+                        entry; 0, only in a dry run: the held one */
     size_t edit_count;
     struct membership_edit edits[ADMIN_EDITS_MAX]; /* for a change, which has at least one edit */
 };
@@ -91,10 +94,10 @@ struct admin_response {
     int status;     /* 0 or KV_ERR_* */
     uint64_t index; /* Of the membership's log entry (0: the initial membership) or of the snapshot.
                        For an upgrade: the cluster's feature level. For health: the age of the
-                       newest backup in milliseconds. */
+                       newest backup in milliseconds. For a void: the held entry. */
     uint64_t leader;   /* 0: unknown */
     struct slice text; /* the reason for an error; for health: who took the newest backup, if there
-                          is one; borrowed */
+                          is one; for a void: the plan; borrowed */
     bool has_membership;
     struct raft_membership membership;             /* the newest one, which is in force */
     struct admin_member members[RAFT_MEMBERS_MAX]; /* in the order of `membership` */

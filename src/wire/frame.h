@@ -79,6 +79,7 @@ enum frame_type {
     FRAME_ADMISSION_RESPONSE = 44,
     FRAME_USERS_APPLIED = 45, /* Between servers: wire/peer.h. */
     FRAME_KEY_USES = 46,
+    FRAME_QUARANTINE_REPORT = 47, /* Between servers: wire/quarantine.h. */
 };
 
 struct frame {

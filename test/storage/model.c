@@ -153,7 +153,7 @@ static void check_membership(const struct storage_recovered *restored, size_t *a
         return;
     }
     assert_true(*at < restored->membership_count);
-    const struct storage_membership *membership = &restored->memberships[(*at)++];
+    const struct storage_payload *membership = &restored->memberships[(*at)++];
     assert_int_equal(membership->index, index);
     assert_true(slice_equal(membership->payload, entry.payload));
 }

@@ -56,8 +56,8 @@ ARROWS = {
     "manual": ["cli"],
     "app": ["node", "server", "cli", "client", "rdb", "values/hash_fields.h", "scripts/library.h",
             "sim", "watch", "pages", "etcd", "storage", "commands", "kv", "kvapp/raft.h",
-            "wire/membership.h", "front/http/http_request.h", "front/http/browser_ports.h",
-            "io/io.h", "io/tls.h"],
+            "wire/membership.h", "wire/quarantine.h", "front/http/http_request.h",
+            "front/http/browser_ports.h", "io/crash.h", "io/io.h", "io/tls.h"],
     "sim": ["server", "front", "peers", "node", "client", "io", "commands", "kv", "storage", "raft",
             "wire", "redis", "values", "front/redis/connection.h", "etcd/calls.h", "rdb/write.h"],
     "watch": ["sim", "commands", "storage", "wire", "raft", "io/sim.h"],
@@ -76,6 +76,7 @@ SHARED_VARIABLES = ("src/io/resolver.c: static _Atomic uint64_t threads",
                     "src/base/memory.c: static _Thread_local struct memory_reserve *reserve_in_use",
                     "src/base/memory.c: static _Thread_local uint64_t *counter_in_use",
                     "src/tree/tree_memory.c: static _Thread_local uint64_t *counter_in_use",
+                    "src/io/posix_crash.c: static _Thread_local struct io_guard *guard_in_use",
                     "src/base/pause.c: _Thread_local struct pausing pausing = {}")
 
 # Files over FILE_LINES_MAX, each with the reason.

@@ -8,6 +8,7 @@
 #include "etcd/describe.h"
 #include "storage/log_walk.h"
 #include "wire/membership.h"
+#include "wire/quarantine.h"
 
 #include <inttypes.h>
 
@@ -298,6 +299,22 @@ void membership_describe(struct slice encoded, struct buf *out)
     }
 }
 
+static void describe_decision(const struct entry *entry, struct buf *out)
+{
+    struct decision decision;
+    if (decision_decode(entry->payload, entry->index, &decision) != 0) {
+        buf_print(out, "a decision that this version does not know");
+        return;
+    }
+    buf_print(out, "quarantine: %s", decision_name(decision.kind));
+    for (size_t i = 0; i < decision.range_count; i++) {
+        buf_print(out, "%s%" PRIu64, i == 0 ? " " : ",", decision.ranges[i].first);
+        if (decision.ranges[i].last > decision.ranges[i].first) {
+            buf_print(out, "-%" PRIu64, decision.ranges[i].last);
+        }
+    }
+}
+
 void entry_describe(const struct entry *entry, struct buf *out)
 {
     struct command command;
@@ -306,6 +323,8 @@ void entry_describe(const struct entry *entry, struct buf *out)
     } else if (entry->kind == ENTRY_MEMBERSHIP) {
         buf_print(out, "members ");
         membership_describe(entry->payload, out);
+    } else if (entry->kind == ENTRY_DECISION) {
+        describe_decision(entry, out);
     } else if (command_decode(entry_command(entry->kind, entry->payload), &command) != 0 ||
                command_check_logged(&command) != 0) {
         buf_print(out, "a command that this version does not know (%zu bytes)",

@@ -289,6 +289,12 @@ static void print_entry(void *context, const struct entry *entry)
     } else if (entry->kind == ENTRY_MEMBERSHIP) {
         output_set(object, "command", json_string("membership"));
         output_set(object, "membership", membership_json(entry->payload));
+    } else if (entry->kind == ENTRY_DECISION) {
+        struct buf text = {0};
+        entry_describe(entry, &text);
+        output_set(object, "command", json_string("decision"));
+        output_set_bytes(&list->output, object, "decision", buf_slice(&text));
+        buf_done(&text);
     } else if (command_decode(entry_command(entry->kind, entry->payload), &command) == 0 &&
                command_check_logged(&command) == 0) {
         set_command(&list->output, object, &command);

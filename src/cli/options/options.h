@@ -54,10 +54,12 @@ enum option_owner {
     OWNER_TOP = 1 << 18, /* the client's top */
     OWNER_IMPORT = 1 << 19,
     OWNER_EXPORT = 1 << 20,
-    OWNER_WATCH = 1 << 21, /* the client's watch */
+    OWNER_WATCH = 1 << 21,      /* the client's watch */
+    OWNER_QUARANTINE = 1 << 22, /* the client's quarantine */
     /* All commands of `kvapp client` that have their own options. */
     OWNERS_OF_COMMANDS = OWNER_CLIENT_CONFIG | OWNER_RANGE | OWNER_LIST | OWNER_MEMBER |
-                         OWNER_BACKUP | OWNER_PUT | OWNER_PUT_IF | OWNER_TOP | OWNER_WATCH,
+                         OWNER_BACKUP | OWNER_PUT | OWNER_PUT_IF | OWNER_TOP | OWNER_WATCH |
+                         OWNER_QUARANTINE,
 };
 
 enum option_id {
@@ -82,6 +84,7 @@ enum option_id {
     OPTION_CLIENT_PORT_OFFSET,
     OPTION_IO,
     OPTION_NETWORK_THREADS,
+    OPTION_WATCHDOG,
     OPTION_READS,
     OPTION_REDIS_WRITES,
     OPTION_REDIS_MODE,
@@ -130,12 +133,15 @@ enum option_id {
     OPTION_TTL,
     OPTION_IF_ABSENT,
     OPTION_DRY_RUN,
+    OPTION_EVEN_IF_APPLIED,
     OPTION_FORCE,
     OPTION_EVERY,
     OPTION_KEEP,
     OPTION_ONCE,
     OPTION_LEARNER,
     OPTION_YES,
+    OPTION_APPLY,
+    OPTION_SKIP,
     OPTION_DIR,
     OPTION_USER,
     OPTION_PASSWORD_FILE,

@@ -238,6 +238,19 @@ const struct option option_table[OPTION_COUNT] = {
                     "takes half of the cores that the server may use, at most 8, and none with one "
                     "or two cores.",
         },
+    [OPTION_WATCHDOG] =
+        {
+            .type = OPTION_MS,
+            .owners = OWNER_SERVER | OWNER_VERIFY | OWNER_RECOVER,
+            NAMES(WATCHDOG, "watchdog", "MS"),
+            FIELD(watchdog_ms),
+            RANGE(0, YEAR_MS),
+            .initial = "60000",
+            .help = "The server aborts when one command has used this much CPU time, or a sixth of "
+                    "it without a pause, so that the command is quarantined. 0: never.",
+            .other_owners = OWNER_VERIFY | OWNER_RECOVER,
+            .other_help = "An entry that uses this much CPU time counts as endless. 0: no limit.",
+        },
     [OPTION_READS] =
         {
             .type = OPTION_ENUM,
@@ -692,8 +705,18 @@ const struct option option_table[OPTION_COUNT] = {
         },
     [OPTION_IF_ABSENT] =
         FLAG(OWNER_PUT, "if-absent", "Store the value only if the key does not exist."),
-    [OPTION_DRY_RUN] = FLAG(OWNER_MEMBER, "dry-run",
-                            "Show what the change would mean for the quorum, and change nothing."),
+    [OPTION_DRY_RUN] =
+        {
+            .type = OPTION_FLAG,
+            .owners = OWNER_MEMBER | OWNER_QUARANTINE,
+            .name = "dry-run",
+            .help = "Show what the change would mean for the quorum, and change nothing.",
+            .other_owners = OWNER_QUARANTINE,
+            .other_help =
+                "Show which entries would be voided and what could be lost, and change nothing.",
+        },
+    [OPTION_EVEN_IF_APPLIED] = FLAG(OWNER_QUARANTINE, "even-if-applied",
+                                    "Void the entry although a member has applied it before."),
     [OPTION_FORCE] =
         {
             .type = OPTION_FLAG,
@@ -723,6 +746,17 @@ const struct option option_table[OPTION_COUNT] = {
                             "Keep the new member a learner: never make it a voter automatically."),
     [OPTION_YES] = FLAG(OWNER_RECOVER, "yes",
                         "Make the new cluster. Without it, recover only shows what it would do."),
+    [OPTION_APPLY] = FLAG(OWNER_VERIFY, "apply",
+                          "Also apply the log in memory, to find an entry that crashes servers."),
+    [OPTION_SKIP] =
+        {
+            .type = OPTION_TEXT,
+            .owners = OWNER_VERIFY | OWNER_RECOVER,
+            .name = "skip",
+            .value_name = "ENTRIES",
+            .help = "Do not apply these log entries, such as 17 or 17-20,31. Their writes are "
+                    "lost.",
+        },
     [OPTION_DIR] =
         {
             .type = OPTION_PATH,
@@ -824,7 +858,7 @@ const struct option option_table[OPTION_COUNT] = {
              "The kinds of faults that a seed may pick: all, none, or some of power, kill, "
              "stop, pause, partition, cut-off, link, reset, accept, slow-disk, stall, "
              "io-error, full-disk, rot, clock, jump, client, membership, transfer, wipe, "
-             "upgrade, unmount, memory."),
+             "upgrade, unmount, memory, crash."),
     [OPTION_BEYOND] = FLAG(OWNER_SIM, "beyond",
                            "Let any number of disks fail, not only a minority. The cluster may "
                            "then stop, but every reply must still be correct."),

@@ -182,10 +182,12 @@ const struct subcommand subcommand_table[] = {
             "The server may be running, since verify changes nothing. FILE is a backup; - stands\n"
             "for standard input, and s3://BUCKET/PREFIX[/FILE] for one in a bucket, as in "
             "restore.\n"
+            "With --apply, it also loads the data into memory and applies the log, as a server "
+            "would.\n"
             "\n"
             "Exit status: 0 everything is intact; 1 something is damaged, which includes an\n"
-            "incomplete last write; 2 wrong usage, neither a data directory nor a backup, or the\n"
-            "output could not be written.\n",
+            "incomplete last write, or an entry cannot be applied; 2 wrong usage, neither a data\n"
+            "directory nor a backup, or the output could not be written.\n",
         .takes_arguments = true,
     },
     {

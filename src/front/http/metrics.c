@@ -248,6 +248,22 @@ static void write_snapshots(const struct kvapp_node *node, struct buf *out)
     metric_value(out, "kvapp_snapshots_total", received, node->peers->snapshots_received);
 }
 
+static void write_quarantine(const struct quarantine *quarantine, struct buf *out)
+{
+    metric_gauge(
+        out, "kvapp_quarantine_held_index",
+        "The log entry that this server does not apply because it crashes servers; 0: none.",
+        quarantine->held.index);
+    metric_counter(out, "kvapp_quarantine_crashes_total",
+                   "Crashes of this server that a request caused, since the machine was booted.",
+                   quarantine->record->crash_count);
+    metric_counter(out, "kvapp_quarantine_voided_total", "Logged writes that were skipped as void.",
+                   quarantine->voided_count);
+    metric_counter(out, "kvapp_quarantine_refused_total",
+                   "Requests that were refused because they have crashed a server.",
+                   quarantine->refused_count);
+}
+
 static void write_backup(struct kvapp_node *node, struct buf *out)
 {
     struct last_backup backup;
@@ -319,6 +335,7 @@ void metrics_write(struct kvapp_node *node, struct buf *out)
     write_phases(&node->write_phases, out);
     write_snapshots(node, out);
     write_backup(node, out);
+    write_quarantine(&node->quarantine, out);
     write_keys(node, out);
     if (node->core.storage != NULL) {
         write_storage(node, out);

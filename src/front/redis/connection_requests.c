@@ -99,7 +99,11 @@ bool redis_translate_into(struct client_connection *connection, struct pipeline_
     struct redis_request *record = &redis_of(connection)->request;
     struct buf *commands = pipeline_batch_out(batch);
     const size_t before = commands->size;
-    if (!translate(connection, request, writer, commands)) {
+    const struct raw_request words = redis_words(record->form.row, request);
+    subject_set_words(&words);
+    const bool is_valid = translate(connection, request, writer, commands);
+    subject_set_words(NULL);
+    if (!is_valid) {
         record->form.count = 0;
         return false;
     }
@@ -193,6 +197,21 @@ static bool may_be_large(const struct command_row *row)
     return redis_needs_store(row) && (row->flags & (ROW_HAS_RULES | ROW_HAS_LIBRARY)) == 0;
 }
 
+/* Whether the request has crashed a server while it was translated or executed here, or while its
+ * reply was rendered, for which only its text is left. */
+static bool is_quarantined(struct client_connection *connection, const struct resp_request *request)
+{
+    struct quarantine *quarantine = &connection->node->quarantine;
+    if (!quarantine_has_suspects(quarantine)) {
+        return false;
+    }
+    const struct redis_connection *redis = redis_of(connection);
+    const struct raw_request arguments = redis_words(redis->request.form.row, request);
+    const struct raw_request text = {.at = &redis->request_text, .count = 1};
+    return quarantine_refuses_words(quarantine, &arguments) ||
+           quarantine_refuses_words(quarantine, &text);
+}
+
 /* Checks a request, and executes or translates it. */
 static enum redis_taken handle(struct client_connection *connection,
                                const struct redis_feature *const *features,
@@ -206,6 +225,10 @@ static enum redis_taken handle(struct client_connection *connection,
     if (redis_of(connection)->request_text.size > RESP_REQUEST_SIZE_MAX &&
         !may_be_large(form->row)) {
         resp_error(writer, "ERR the request is larger than %d bytes", RESP_REQUEST_SIZE_MAX);
+        return REDIS_REJECTED;
+    }
+    if (is_quarantined(connection, &request)) {
+        redis_error_of(KV_ERR_REFUSED, quarantine_refusal_sentence, writer);
         return REDIS_REJECTED;
     }
     if (must_wait(connection, form->row)) {

@@ -54,6 +54,8 @@ void redis_execute(struct client_connection *connection, const struct command_ro
         resp_error(writer, "ERR This instance has cluster support disabled");
         return;
     }
+    const struct raw_request words = redis_words(row, request);
+    subject_set_words(&words);
     if (row->redis->execute != NULL) {
         row->redis->execute(connection, request, writer);
     } else if (row->redis->refusal != NULL) {
@@ -61,6 +63,7 @@ void redis_execute(struct client_connection *connection, const struct command_ro
     } else {
         row->redis->describe(redis_index_of(connection->node), request, writer);
     }
+    subject_set_words(NULL);
 }
 
 bool redis_needs_store(const struct command_row *row)

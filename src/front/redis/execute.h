@@ -7,11 +7,20 @@
 #ifndef FRONT_REDIS_EXECUTE_H
 #define FRONT_REDIS_EXECUTE_H
 
+#include "base/pause.h"
 #include "front/redis/connection.h"
 
 /* Executes a request whose command is not for the store. */
 void redis_execute(struct client_connection *connection, const struct command_row *row,
                    const struct resp_request *request, const struct resp_writer *writer);
+
+/* Returns what identifies a request if it crashes the server. */
+static inline struct raw_request redis_words(const struct command_row *row,
+                                             const struct resp_request *request)
+{
+    return (struct raw_request){
+        .name = row->name, .at = request->arguments, .count = request->count};
+}
 
 /* Whether a command needs the store: it reads or writes keys, or runs a script. */
 bool redis_needs_store(const struct command_row *row);

@@ -246,14 +246,17 @@ static bool may_send(struct tried *tried, const struct frame *frame)
     }
 }
 
-/* Whether a client may send the frame even to a server that does not know the present users yet. */
-static bool is_harmless(const struct frame *frame)
+/* Whether a client may send the frame even to a server that does not know the present users yet. A
+ * held server cannot learn them before the entry is voided, so it goes by those before the entry.
+ */
+static bool is_harmless(const struct kvapp_node *node, const struct frame *frame)
 {
     struct admin_request admin;
     return frame->type == FRAME_STATUS_REQUEST ||
            (frame->type == FRAME_ADMIN_REQUEST &&
             admin_request_decode(frame->payload, &admin) == 0 &&
-            (admin.verb == ADMIN_LIST || admin.verb == ADMIN_HEALTH));
+            (admin.verb == ADMIN_LIST || admin.verb == ADMIN_HEALTH ||
+             (admin.verb == ADMIN_VOID && quarantine_is_held(&node->quarantine))));
 }
 
 static int check(struct client_connection *connection, const struct frame *frame,
@@ -267,7 +270,7 @@ static int check(struct client_connection *connection, const struct frame *frame
     }
     connection->login_due_ms = 0;
     const bool is_uncertain =
-        !login_is_certain(connection) && node->core.leader != 0 && !is_harmless(frame);
+        !login_is_certain(connection) && node->core.leader != 0 && !is_harmless(node, frame);
     if (is_uncertain && !login_discovery_is_late(node)) {
         connection->login_due_ms = shared_now_ms(&node->shared) + 1;
         return FRAME_READER_RETRY;

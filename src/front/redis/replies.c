@@ -107,7 +107,12 @@ static void put_reply(struct writing *writing, const struct redis_request *reque
             .notes = pipeline_batch_reply(writing->batch, request),
             .gaps = &writing->gaps,
         };
+        const struct slice text =
+            slice_of(writing->batch->bytes.data + request->at, request->text_size);
+        const struct raw_request words = {.name = request->form.row->name, .at = &text, .count = 1};
+        subject_set_words(&words);
         redis_render(&request->form, &writing->replies, &context, writer);
+        subject_set_words(NULL);
     } else if (request->kind == REPLY_READY) {
         buf_append_slice(writer->out, pipeline_batch_reply(writing->batch, request));
     } else if (request->kind == REPLY_SCRIPT) {

@@ -81,7 +81,9 @@ static bool is_rejected(struct kvapp_node *node, const struct request *request,
         return true;
     }
     while (reader.left > 0) {
-        if (disk_full_rejects_script(&node->disk_full, request, reader_sized(&reader))) {
+        const struct slice command = reader_sized(&reader);
+        if (quarantine_rejects(&node->quarantine, request, command) ||
+            disk_full_rejects_script(&node->disk_full, request, command)) {
             return true;
         }
     }
@@ -99,6 +101,24 @@ static bool rejects_commands(struct kvapp_node *node, const struct request *requ
         if (!script_is_request(part) && disk_full_concerns(part)) {
             request_queue_take(&node->proposer.scripts);
             return disk_full_rejects(&node->disk_full, request, part);
+        }
+    }
+    return false;
+}
+
+/* As rejects_commands, if one of the request's scripts or commands has crashed a server. */
+static bool rejects_suspects(struct kvapp_node *node, const struct request *request,
+                             struct slice bytes)
+{
+    struct script_parts parts = script_parts_of(bytes);
+    struct slice part;
+    while (quarantine_has_suspects(&node->quarantine) && script_parts_next(&parts, &part)) {
+        const struct raw_request words = script_words(&part);
+        if (script_is_request(part) ? quarantine_refuses_words(&node->quarantine, &words)
+                                    : quarantine_refuses(&node->quarantine, part)) {
+            request_queue_take(&node->proposer.scripts);
+            quarantine_fail(request);
+            return true;
         }
     }
     return false;
@@ -195,7 +215,8 @@ static bool run(struct script_runner *runner, struct request request)
     buf_clear(&runner->state.messages);
     buf_clear(&runner->state.calls.records);
     runner->state.reads = (struct map_counts){0};
-    if (rejects_commands(node, &request, buf_slice(&runner->script))) {
+    if (rejects_suspects(node, &request, buf_slice(&runner->script)) ||
+        rejects_commands(node, &request, buf_slice(&runner->script))) {
         return true;
     }
     runner->state.is_full = memory_limit_is_reached(&node->memory);
@@ -276,7 +297,9 @@ static void run_all(void *context)
 
 static void pause(struct script_state *state)
 {
-    fiber_pause(CONTAINER_OF(state, struct script_runner, state)->fiber);
+    struct script_runner *runner = CONTAINER_OF(state, struct script_runner, state);
+    runner->pauser.busy_ms = 0; /* The watchdog limits single commands; SCRIPT KILL ends scripts. */
+    fiber_pause(runner->fiber);
 }
 
 static void pause_command(struct pauser *pauser)
@@ -288,8 +311,10 @@ static void pause_command(struct pauser *pauser)
  * true at the end. */
 static bool continue_scripts(struct script_runner *runner, int64_t budget)
 {
-    runner->pauser =
-        (struct pauser){.pause = pause_command, .budget = budget, .allocations = INT64_MAX};
+    if (!runner->is_running) {
+        runner->pauser = (struct pauser){.pause = pause_command, .allocations = INT64_MAX};
+    }
+    runner->pauser.budget = budget;
     pause_begin(&runner->pauser);
     const bool has_ended = runner->is_running ? fiber_resume(runner->fiber)
                                               : fiber_start(runner->fiber, run_all, runner);

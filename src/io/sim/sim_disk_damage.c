@@ -157,6 +157,7 @@ void sim_disk_wipe(struct sim_host *host)
     sim_disk_done(&host->disk);
     sim_disk_init(&host->disk);
     host->disk.damage = damage;
+    host->mapped_generation++;
     sim_fault(host->world, host, SIM_FAULT_WIPE);
     SIM_TRACE(host->world, host, "its disk is wiped");
 }
@@ -183,6 +184,7 @@ void sim_disk_restore(struct sim_host *host, const struct sim_image *image)
     sim_disk_done(&host->disk);
     sim_disk_copy_at_rest(&image->disk, &host->disk);
     host->disk.damage = damage;
+    host->mapped_generation++;
     sim_fault(host->world, host, SIM_FAULT_RESTORE);
     SIM_TRACE(host->world, host, "its disk is an old one");
 }

@@ -12,6 +12,7 @@
 #include "io/sim/sim_world.h"
 
 #include "base/memory.h"
+#include "io/crash.h"
 
 #include <arpa/inet.h>
 #include <errno.h>
@@ -291,6 +292,7 @@ struct io *sim_host_io(const struct sim_host *host)
 static void power_on(struct sim_host *host)
 {
     host->powered = true;
+    host->mapped_generation++;
     host->clock.local_us = prng_between(&host->process_chance, 0, UPTIME_US_MAX);
     struct sim_world *world = host->world;
     for (size_t i = 0; i < world->host_count; i++) {
@@ -323,6 +325,15 @@ void sim_host_boot(struct sim_host *host, struct io **ret_io)
     sim_note(host->world, host, SIM_RECORD_BOOT, 0, 0);
     SIM_TRACE(host->world, host, "boots");
     *ret_io = &io->io;
+}
+
+/* Stores survive the end of a process. Those of a process that was cut off do not. */
+static void keep_mapping(struct sim_io *io)
+{
+    if (io->host != NULL && io->mapping != NULL) {
+        memcpy(io->host->mapped.data, io->mapping, io->host->mapped.size);
+    }
+    io->mapping = NULL;
 }
 
 static void host_leave(struct sim_host *host)
@@ -363,6 +374,10 @@ void sim_host_crash(struct sim_host *host, enum sim_crash crash)
     bool power = crash == SIM_CRASH_POWER;
     SIM_TRACE(world, host, power ? "loses power" : "is killed");
     sim_fault(world, host, power ? SIM_FAULT_POWER_LOSS : SIM_FAULT_KILL);
+    if (power) {
+        io->mapping = NULL; /* The file keeps what it had when the process started. */
+    }
+    keep_mapping(io);
     sim_threads_hurry(io);
     sim_files_cut_off(io);
     sim_network_cut_off(io, crash);
@@ -417,6 +432,30 @@ static void sim_memory(const struct io *base, struct io_memory *ret_memory)
 void sim_memory_set(struct sim_host *host, const struct io_memory *memory)
 {
     host->memory = *memory;
+}
+
+static int sim_map(struct io *base, const char *path, size_t size, struct io_mapping *ret_mapping)
+{
+    (void)path;
+    struct sim_io *io = sim_io_of(base);
+    struct sim_host *host = io->host;
+    if (host == NULL || io->mapping != NULL) {
+        return -EIO;
+    }
+    if (host->mapped.size != size) {
+        buf_clear(&host->mapped);
+        memset(buf_extend(&host->mapped, size), 0, size);
+    }
+    io->mapping = memcpy(memory_new(1, size), host->mapped.data, size);
+    *ret_mapping = (struct io_mapping){
+        .bytes = io->mapping, .size = size, .generation = host->mapped_generation};
+    return 0;
+}
+
+static void sim_unmap(struct io *base, struct io_mapping *mapping)
+{
+    keep_mapping(sim_io_of(base));
+    free(mapping->bytes);
 }
 
 static int sim_signal_start(struct io *base, struct io_signal *signal)
@@ -480,6 +519,8 @@ static const struct io_calls sim_calls = {
     .tls_library = sim_tls_library,
     .file_start = sim_file_start,
     .lock = sim_lock,
+    .map = sim_map,
+    .unmap = sim_unmap,
     .forget = sim_forget,
     .sector_size = sim_sector_size,
     .file_close = sim_file_close,

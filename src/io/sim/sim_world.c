@@ -34,6 +34,7 @@ void sim_world_free(struct sim_world *world)
     for (size_t i = 0; i < world->host_count; i++) {
         CHECK(world->hosts[i]->io == NULL);
         sim_disk_done(&world->hosts[i]->disk);
+        buf_done(&world->hosts[i]->mapped);
         free(world->hosts[i]);
     }
     heap_done(&world->events);

@@ -107,6 +107,10 @@ struct sim_host {
 
     struct io_memory memory;
 
+    /* the one file that a host can map; it is kept apart from the disk */
+    struct buf mapped;
+    uint64_t mapped_generation;
+
     struct sim_clock clock;
     struct prng process_chance; /* for io_random and the length of turns */
 
@@ -127,6 +131,7 @@ struct sim_host {
 struct sim_io {
     struct io io;
     struct sim_host *host; /* NULL: cut off */
+    void *mapping;         /* of the process: a copy of host->mapped until the process ends */
     struct list streams;   /* of sim_stream.node */
     struct list connects;  /* of sim_connect.node */
     struct list queries;   /* of sim_query.node */

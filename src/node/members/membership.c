@@ -73,7 +73,7 @@ int membership_restore(const struct node_config *config, const struct storage_re
     memberships->count = restored->membership_count;
     memberships->logged = memory_new(memberships->count + 1, sizeof *memberships->logged);
     for (size_t i = 0; i < memberships->count; i++) {
-        const struct storage_membership *entry = &restored->memberships[i];
+        const struct storage_payload *entry = &restored->memberships[i];
         memberships->logged[i].index = entry->index;
         int err = membership_decode(entry->payload, &memberships->logged[i].membership);
         if (err != 0) {

@@ -138,6 +138,9 @@ static bool reject(struct waits *waits, const struct request *request, struct sl
 void waits_add(struct waits *waits, const struct request *request, struct slice command,
                uint64_t timeout_ms)
 {
+    if (quarantine_rejects(&request->caller->node->quarantine, request, command)) {
+        return;
+    }
     if (request->is_read) {
         stream_waits_add(&waits->streams, request, command, timeout_ms, waits->next_id++);
         return;

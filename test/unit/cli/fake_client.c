@@ -859,3 +859,12 @@ int kvapp_client_run(struct kvapp_client *client, uint32_t wait_ms)
     memmove(store->queue, store->queue + count, store->queued * sizeof store->queue[0]);
     return 0;
 }
+
+int kvapp_void(struct kvapp_client *client, const struct kvapp_void_request *request,
+               struct kvapp_void_result *ret_result)
+{
+    (void)client;
+    (void)request;
+    *ret_result = (struct kvapp_void_result){.text = "nothing is held"};
+    return KV_ERR_NOT_FOUND;
+}

@@ -1,41 +1,41 @@
-#include "storage/membership_list.h"
+#include "storage/payload_list.h"
 
 #include "base/memory.h"
 
 #include <stdlib.h>
 
-static void release(const struct storage_membership *membership)
+static void release(const struct storage_payload *found)
 {
-    free((void *)(uintptr_t)membership->payload.data);
+    free((void *)(uintptr_t)found->payload.data);
 }
 
-void membership_list_done(struct membership_list *list)
+void payload_list_done(struct payload_list *list)
 {
-    membership_list_truncate(list, 0);
+    payload_list_truncate(list, 0);
     free(list->at);
-    *list = (struct membership_list){0};
+    *list = (struct payload_list){0};
 }
 
-void membership_list_add(struct membership_list *list, uint64_t index, struct slice payload)
+void payload_list_add(struct payload_list *list, uint64_t index, struct slice payload)
 {
     CHECK(list->count == 0 || list->at[list->count - 1].index < index);
     list->at = memory_grow(list->at, (list->count + 1) * sizeof list->at[0]);
     uint8_t *copy = memory_new(1, payload.size);
     memcpy(copy, payload.data, payload.size);
-    list->at[list->count++] = (struct storage_membership){
+    list->at[list->count++] = (struct storage_payload){
         .index = index,
         .payload = slice_of(copy, payload.size),
     };
 }
 
-void membership_list_truncate(struct membership_list *list, uint64_t from)
+void payload_list_truncate(struct payload_list *list, uint64_t from)
 {
     while (list->count > 0 && list->at[list->count - 1].index >= from) {
         release(&list->at[--list->count]);
     }
 }
 
-void membership_list_remove_below(struct membership_list *list, uint64_t index)
+void payload_list_remove_below(struct payload_list *list, uint64_t index)
 {
     size_t gone = 0;
     while (gone < list->count && list->at[gone].index <= index) {

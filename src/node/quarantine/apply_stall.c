@@ -2,7 +2,8 @@
  * Detects a leader that applies nothing although entries are committed: the disk does not return
  * them, the snapshot before them is still being loaded, or there is no memory for the next one. Its
  * log and heartbeats may continue, so clients would get no replies, and no other server could lead.
- * An entry that takes many turns does not count: every other server would need as long.
+ * An entry that takes many turns does not count: every other server would need as long. Nor does
+ * one that is held on a majority, because the cluster then needs a stable leader to void it.
  *
  *     nothing applied for limit_ms ─► transfers leadership
  *                                       └─ still leads after an election timeout ─► steps down
@@ -47,7 +48,8 @@ void apply_stall_check(struct kvapp_node *node)
     const uint64_t applied = kv_applied_index(node->machine.kv);
     const uint64_t now_ms = shared_now_ms(&node->shared);
     if (node->core.role != RAFT_LEADER || applied >= node->core.commit_index ||
-        applied != stall->applied_index || is_busy(&node->machine)) {
+        applied != stall->applied_index || is_busy(&node->machine) ||
+        node->quarantine.blocks_cluster) {
         stall->applied_index = applied;
         stall->since_ms = now_ms;
         stall->asked_ms = 0;

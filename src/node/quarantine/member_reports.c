@@ -1,0 +1,189 @@
+/*
+ * The reports that servers exchange. A held server sends its report to all members several times a
+ * second, and they answer with theirs. Suspects are repeated once a second, so that servers which
+ * restart or join learn them. A healthy cluster sends nothing.
+ */
+#include "node/node.h"
+
+enum {
+    HELD_PERIOD_MS = 100,
+    SUSPECTS_PERIOD_MS = 1000,
+    VALID_MS = 2000,           /* A member that has not reported for this long counts as absent. */
+    SNAPSHOT_PERIOD_MS = 5000, /* between two offers to a held member */
+};
+
+/* A server reports a HOLD only if it can neither lose it nor still finish the held entry. */
+static uint64_t obeyed_hold(const struct quarantine *quarantine, uint64_t applied)
+{
+    const struct core *core = quarantine->core;
+    const struct logged_decision *hold =
+        decisions_open_hold(&quarantine->decisions, applied, core->commit_index);
+    const bool obeys = hold != NULL && hold->index <= core->commit_index &&
+                       hold->index <= raft_durable_index(core->raft) &&
+                       (quarantine->machine->present != STATE_CALL_APPLY ||
+                        quarantine->machine->index < decision_subject(hold));
+    return obeys ? hold->index : 0;
+}
+
+struct quarantine_report quarantine_own_report(const struct quarantine *quarantine)
+{
+    const uint64_t applied = kv_applied_index(quarantine->machine->kv);
+    const uint64_t snapshot = storage_snapshot_newest(quarantine->core->storage);
+    const uint64_t finished = quarantine->record->finished_index;
+    return (struct quarantine_report){
+        .held_index = quarantine_own_hold(quarantine),
+        .applied_index = snapshot > applied ? snapshot : applied,
+        .finished_index = snapshot > finished ? snapshot : finished,
+        .hold_index = obeyed_hold(quarantine, applied),
+        .doubts = quarantine->record->doubts | (snapshot > finished ? DOUBT_REMOVED : 0),
+        .wants_snapshot = quarantine_wants_snapshot(quarantine, UINT64_MAX) && snapshot <= applied,
+    };
+}
+
+/* The timing modes for demonstrations run a turn only once a period. */
+static uint64_t valid_ms(const struct quarantine *quarantine)
+{
+    return VALID_MS + (uint64_t)quarantine->shared->config->timing.election_max_ms;
+}
+
+static bool is_recent(const struct quarantine *quarantine, const struct heard_report *member)
+{
+    return member->id != 0 &&
+           shared_now_ms(quarantine->shared) - member->heard_ms < valid_ms(quarantine);
+}
+
+bool quarantine_find_report(const struct quarantine *quarantine, uint64_t id,
+                            struct quarantine_report *ret_report)
+{
+    if (id == quarantine->shared->config->id) {
+        *ret_report = quarantine_own_report(quarantine);
+        return true;
+    }
+    for (size_t i = 0; i < MEMBERS_MAX; i++) {
+        if (quarantine->reports[i].id == id && is_recent(quarantine, &quarantine->reports[i])) {
+            *ret_report = quarantine->reports[i].report;
+            return true;
+        }
+    }
+    return false;
+}
+
+/* ---- sending ---- */
+
+void quarantine_send_reports(struct quarantine *quarantine)
+{
+    const struct shared *shared = quarantine->shared;
+    const uint64_t now_ms = shared_now_ms(shared);
+    const uint64_t since_ms = now_ms - quarantine->reported_ms;
+    const bool is_urgent = quarantine_is_held(quarantine) || now_ms < quarantine->asked_until_ms ||
+                           quarantine_own_hold(quarantine) != 0;
+    if (is_urgent ? since_ms < HELD_PERIOD_MS
+                  : since_ms < SUSPECTS_PERIOD_MS || !quarantine_has_suspects(quarantine)) {
+        return;
+    }
+    quarantine->reported_ms = now_ms;
+    struct quarantine_report report = quarantine_own_report(quarantine);
+    suspects_report(&quarantine->record->suspects, io_wall_ms(shared->io), &report);
+    const struct raft_membership *members = &raft_membership(quarantine->core->raft)->membership;
+    for (size_t i = 0; i < members->count; i++) {
+        const uint64_t id = members->members[i].id;
+        struct send_buffer *out = shared_send_buffer(shared, id);
+        if (out != NULL && level_is_spoken_by(shared, id, LEVEL_QUARANTINE)) {
+            quarantine_report_encode(&report, send_buffer_begin(out));
+            send_buffer_end(out);
+        }
+    }
+}
+
+/* The client retries at another server as soon as its connection breaks, long before this server
+ * has restarted. The state machine may be corrupt, so the report proves nothing about it. */
+void quarantine_send_last_report(const struct quarantine *quarantine)
+{
+    const struct shared *shared = quarantine->shared;
+    struct quarantine_report report = {.doubts = DOUBTS_ALL};
+    suspects_report(&quarantine->record->suspects, io_wall_ms(shared->io), &report);
+    uint8_t bytes[QUARANTINE_REPORT_SIZE_MAX];
+    struct buf frame = {.data = bytes, .capacity = sizeof bytes}; /* The heap may be corrupt. */
+    quarantine_report_encode(&report, &frame);
+    const struct raft_membership *members = &raft_membership(quarantine->core->raft)->membership;
+    for (size_t i = 0; i < members->count && report.suspect_count > 0; i++) {
+        const uint64_t id = members->members[i].id;
+        struct send_buffer *out = shared_send_buffer(shared, id);
+        if (out != NULL && level_is_spoken_by(shared, id, LEVEL_QUARANTINE)) {
+            io_send_before_crash(shared->io, out->stream, buf_slice(&frame));
+        }
+    }
+}
+
+/* ---- receiving ---- */
+
+/* Returns the member's slot, or else the one that was heard of least recently. */
+static struct heard_report *slot_of(struct quarantine *quarantine, uint64_t id)
+{
+    struct heard_report *oldest = &quarantine->reports[0];
+    for (size_t i = 0; i < MEMBERS_MAX; i++) {
+        struct heard_report *member = &quarantine->reports[i];
+        if (member->id == id) {
+            return member;
+        }
+        oldest = member->heard_ms < oldest->heard_ms ? member : oldest;
+    }
+    *oldest = (struct heard_report){.id = id};
+    return oldest;
+}
+
+int quarantine_received(struct quarantine *quarantine, uint64_t from, struct slice payload)
+{
+    struct quarantine_report report;
+    const int err = quarantine_report_decode(payload, &report);
+    if (err != 0) {
+        return err;
+    }
+    struct heard_report *member = slot_of(quarantine, from);
+    member->report = report;
+    member->heard_ms = shared_now_ms(quarantine->shared);
+    if (report.held_index != 0 || report.hold_index != 0) {
+        quarantine->asked_until_ms = member->heard_ms + valid_ms(quarantine);
+    }
+    suspects_learn(&quarantine->record->suspects, io_wall_ms(quarantine->shared->io), &report);
+    return 0;
+}
+
+/* ---- a fault of one server ---- */
+
+void quarantine_offer_snapshots(struct kvapp_node *node)
+{
+    struct quarantine *quarantine = &node->quarantine;
+    const uint64_t now_ms = shared_now_ms(&node->shared);
+    const uint64_t newest = storage_snapshot_newest(node->core.storage);
+    for (size_t i = 0; i < MEMBERS_MAX; i++) {
+        struct heard_report *member = &quarantine->reports[i];
+        const uint64_t index = member->report.held_index;
+        struct peer_view peer;
+        if (!is_recent(quarantine, member) || !member->report.wants_snapshot ||
+            index > kv_applied_index(node->machine.kv) ||
+            !shared_find_peer(&node->shared, member->id, &peer) || peer.snapshot_index != 0) {
+            continue;
+        }
+        if (newest < index && node->snapshot.wanted < index) {
+            (void)snapshot_ask(&node->snapshot);
+        } else if (newest >= index && now_ms >= member->snapshot_ms) {
+            member->snapshot_ms = now_ms + SNAPSHOT_PERIOD_MS;
+            const struct raft_message request = {
+                .type = RAFT_SNAPSHOT_REQUEST,
+                .from = node->config.id,
+                .to = member->id,
+                .term = raft_term(node->core.raft),
+                .snapshot_request.index = newest,
+            };
+            node->shared.callbacks->send(node, &request);
+        }
+    }
+}
+
+/* An entry that waits for memory cannot be abandoned, and the snapshot would not fit either. */
+bool quarantine_wants_snapshot(const struct quarantine *quarantine, uint64_t index)
+{
+    const uint64_t held = quarantine_own_hold(quarantine);
+    return held != 0 && held <= index && quarantine->machine->present == STATE_CALL_NONE;
+}

@@ -1,0 +1,362 @@
+#include "node/quarantine/quarantine.h"
+
+#include "base/hash.h"
+#include "node/node.h"
+#include "node/quarantine/explain.h"
+#include "node/quarantine/voiding.h"
+#include "storage/data_dir.h"
+
+#include <inttypes.h>
+
+enum {
+    RECORD_FORMAT = 1, /* Raise it whenever struct crash_record changes. */
+    RECORD_SIZE = 4096,
+    STARVED_MS = 5000,
+    PERIOD_MS = 1000,
+};
+
+STATIC_CHECK(sizeof(struct crash_record) <= RECORD_SIZE, "the record is one page");
+
+/* ---- start and stop ---- */
+
+static void use_record(struct quarantine *quarantine, struct crash_record *record)
+{
+    quarantine->record = record;
+    quarantine->machine->record = record;
+}
+
+void quarantine_init(struct quarantine *quarantine)
+{
+    use_record(quarantine, &quarantine->private_record);
+    quarantine->starved_ms = STARVED_MS;
+}
+
+static uint64_t environment_of(const struct shared *shared)
+{
+    struct io_memory memory;
+    io_memory(shared->io, &memory);
+    uint64_t hash = shared->options->watchdog_ms;
+    for (size_t i = 0; i < memory.limit_count; i++) {
+        hash = hash_bytes_seeded(&memory.limits[i].size, sizeof memory.limits[i].size, hash);
+    }
+    return shared->options->handle_signals ? hash ^ io_program_id() : hash;
+}
+
+/* Returns the record's owner, or 0 if the record will not outlive this process. */
+static uint64_t map_record(struct quarantine *quarantine, const struct storage_recovered *recovered)
+{
+    struct buf path = {0};
+    buf_print(&path, "%s/%s", recovered->path, CRASH_RECORD_NAME);
+    buf_put_u8(&path, '\0');
+    const int err =
+        io_map(quarantine->shared->io, (const char *)path.data, RECORD_SIZE, &quarantine->mapping);
+    if (err != 0) {
+        TRACE(quarantine->shared->trace, TRACE_WARN,
+              "%s cannot be mapped (%s): until its next start, this server cannot quarantine a "
+              "write that crashes it",
+              (const char *)path.data, io_error_sentence(err));
+    } else {
+        use_record(quarantine, quarantine->mapping.bytes);
+    }
+    buf_done(&path);
+    const uint64_t facts[] = {RECORD_FORMAT, quarantine->mapping.generation, recovered->cluster_id,
+                              recovered->incarnation};
+    return quarantine->mapping.generation == 0 ? 0 : hash_bytes(facts, sizeof facts) | 1;
+}
+
+int quarantine_start(struct quarantine *quarantine, const struct storage_recovered *recovered)
+{
+    const struct shared *shared = quarantine->shared;
+    const struct crash_record_start start = {
+        .owner = map_record(quarantine, recovered),
+        .environment = environment_of(shared),
+        .oom_kills = shared->options->handle_signals ? io_oom_kills() : 0,
+        .wall_ms = io_wall_ms(shared->io),
+    };
+    struct crash_record *record = quarantine->record;
+    crash_record_open(record, &start);
+    quarantine->knows_own_past = recovered->is_new || (record->doubts & DOUBT_OWN) == 0;
+    quarantine->removal_ms = shared_now_ms(shared);
+    if (record->has_news) {
+        quarantine_log_crash(quarantine);
+        record->has_news = false;
+    }
+    if (shared->options->handle_signals) {
+        watchdog_start(quarantine);
+    }
+    return decisions_restore(&quarantine->decisions, recovered);
+}
+
+/* A restart is how an operator asks for another attempt. That is pointless after a bug in a new
+ * entry, until the executable changes. */
+void quarantine_stop(struct quarantine *quarantine)
+{
+    struct crash_record *record = quarantine->record;
+    const struct crash *crash = &record->entry;
+    record->has_sample = false;
+    if (crash->cause == CRASH_MEMORY || crash->cause == CRASH_KILLED ||
+        crash->evidence.index <= record->finished_index) {
+        crash_record_allow_retry(record);
+    }
+}
+
+void quarantine_done(struct quarantine *quarantine)
+{
+    watchdog_stop(&quarantine->watchdog);
+    use_record(quarantine, &quarantine->private_record);
+    if (quarantine->mapping.bytes != NULL) {
+        io_unmap(quarantine->shared->io, &quarantine->mapping);
+    }
+    decisions_done(&quarantine->decisions);
+}
+
+void quarantine_on_death(struct quarantine *quarantine, enum crash_cause cause,
+                         const struct evidence *evidence)
+{
+    crash_record_add_death(quarantine->record, cause, evidence, io_wall_ms(quarantine->shared->io));
+    quarantine_send_last_report(quarantine);
+}
+
+/* ---- the next entry ---- */
+
+static uint64_t next_index(const struct quarantine *quarantine)
+{
+    return kv_applied_index(quarantine->machine->kv) + 1;
+}
+
+static struct logged_decision *find_void(const struct quarantine *quarantine, uint64_t index)
+{
+    return decisions_find_void(&quarantine->decisions, index, quarantine->core->commit_index);
+}
+
+static bool is_under_hold(const struct quarantine *quarantine, uint64_t index)
+{
+    const struct logged_decision *hold =
+        decisions_open_hold(&quarantine->decisions, index - 1, quarantine->core->commit_index);
+    return hold != NULL && decision_subject(hold) <= index;
+}
+
+static bool has_crashed_in(const struct quarantine *quarantine, uint64_t index)
+{
+    const struct crash_record *record = quarantine->record;
+    return crash_record_held_index(record) == index &&
+           (record->entry.is_void || find_void(quarantine, index) == NULL);
+}
+
+/* An entry that was applied before cannot be voided, so it just waits for memory. */
+static bool is_starved(const struct quarantine *quarantine)
+{
+    const struct state_machine *machine = quarantine->machine;
+    return machine->present == STATE_CALL_APPLY && state_machine_lacks_memory(machine) &&
+           machine->index > quarantine->record->finished_index &&
+           shared_now_ms(quarantine->shared) - machine->missing_since_ms >= quarantine->starved_ms;
+}
+
+uint64_t quarantine_own_hold(const struct quarantine *quarantine)
+{
+    const uint64_t index = next_index(quarantine);
+    return has_crashed_in(quarantine, index) || is_starved(quarantine) ? index : 0;
+}
+
+/* Only an operator can void an entry that an absent member has applied. */
+static bool has_diverged(struct kvapp_node *node, uint64_t applied)
+{
+    const struct logged_decision *pending =
+        decisions_pending_void(&node->quarantine.decisions, applied, node->core.commit_index);
+    if (pending == NULL || pending->is_obeyed) {
+        return false;
+    }
+    shared_stop(&node->shared, KV_ERR_DIVERGED,
+                "this server has applied entry %" PRIu64
+                ", which the cluster has voided since. It stops; after a restart, it sets its log "
+                "and snapshots aside and is rebuilt by the others",
+                decision_subject(pending));
+    node->shared.more_work = true;
+    return true;
+}
+
+bool quarantine_admits(struct kvapp_node *node)
+{
+    const struct quarantine *quarantine = &node->quarantine;
+    const uint64_t index = next_index(quarantine);
+    return !has_diverged(node, index - 1) && !is_under_hold(quarantine, index) &&
+           !has_crashed_in(quarantine, index);
+}
+
+bool quarantine_skips(struct quarantine *quarantine, const struct entry *entry)
+{
+    struct logged_decision *decision = find_void(quarantine, entry->index);
+    if (decision == NULL) {
+        return false;
+    }
+    struct crash *crash = &quarantine->record->entry;
+    if (crash->evidence.index == entry->index && !crash->is_void) {
+        *crash = (struct crash){.evidence.index = entry->index, .is_void = true};
+    }
+    const bool is_new = entry->index > quarantine->record->finished_index;
+    if (entry->index == decision_subject(decision)) {
+        decision->is_obeyed = true;
+        quarantine_log_void(quarantine, decision, is_new);
+    }
+    const bool has_command = entry_command(entry->kind, entry->payload).size > 0;
+    quarantine->voided_count += has_command && is_new;
+    return has_command;
+}
+
+bool quarantine_allows_snapshot(const struct quarantine *quarantine)
+{
+    return decisions_pending_void(&quarantine->decisions, next_index(quarantine) - 1, UINT64_MAX) ==
+           NULL;
+}
+
+/* ---- what finished_index proves ---- */
+
+static void doubt_removed(struct quarantine *quarantine)
+{
+    quarantine->record->doubts |= DOUBT_REMOVED;
+    quarantine->removal_ms = shared_now_ms(quarantine->shared);
+}
+
+void quarantine_note_membership(struct quarantine *quarantine, uint64_t index)
+{
+    if (index <= quarantine->record->finished_index) {
+        return;
+    }
+    const struct raft_membership *before = raft_membership_at(quarantine->core->raft, index - 1);
+    const struct raft_membership *after = raft_membership_at(quarantine->core->raft, index);
+    for (size_t i = 0; i < before->count; i++) {
+        if (raft_find_member(after, before->members[i].id) == NULL) {
+            doubt_removed(quarantine);
+        }
+    }
+}
+
+/*
+ * A completed linearizable read proves that this server has applied everything that was committed
+ * when the read began, and so everything that any server had applied by then. Below
+ * LEVEL_QUARANTINE, an older version could use the directory without updating the record.
+ */
+static void update_doubts(struct quarantine *quarantine)
+{
+    struct crash_record *record = quarantine->record;
+    const uint64_t applied = next_index(quarantine) - 1;
+    if (applied > record->finished_index) { /* A snapshot was loaded, which may hide a removal. */
+        doubt_removed(quarantine);
+        record->finished_index = applied;
+    }
+    const uint64_t fresh_ms = quarantine->reads->fresh_ms;
+    if (record->doubts == 0) {
+        return;
+    }
+    quarantine->knows_own_past = quarantine->knows_own_past || fresh_ms != UINT64_MAX;
+    if (quarantine->knows_own_past && quarantine->level->used >= LEVEL_QUARANTINE) {
+        record->doubts &= ~(uint32_t)DOUBT_OWN;
+    }
+    if (fresh_ms != UINT64_MAX && fresh_ms > quarantine->removal_ms) {
+        record->doubts &= ~(uint32_t)DOUBT_REMOVED;
+    }
+}
+
+/* ---- the turn ---- */
+
+/* The entry has changed the state in part, so only a restart can take it back. */
+static void abandon_starved_entry(struct quarantine *quarantine)
+{
+    const struct logged_decision *hold =
+        decisions_open_hold(&quarantine->decisions, next_index(quarantine) - 1, UINT64_MAX);
+    if (hold == NULL || decision_subject(hold) != next_index(quarantine) ||
+        hold->index > raft_durable_index(quarantine->core->raft) ||
+        quarantine->shared->stopped_err != 0) {
+        return;
+    }
+    const struct evidence evidence = watchdog_paused_evidence(quarantine);
+    crash_record_add_death(quarantine->record, CRASH_MEMORY, &evidence,
+                           io_wall_ms(quarantine->shared->io));
+    crash_record_hold(quarantine->record);
+    quarantine->record->environment = environment_of(quarantine->shared); /* Limits may change. */
+    shared_stop(quarantine->shared, KV_ERR_NO_MEMORY,
+                "a majority of the servers has no memory for entry %" PRIu64
+                ": this server stops, so that the entry can be voided after its restart",
+                evidence.index);
+    quarantine->shared->more_work = true;
+}
+
+/* A snapshot from the leader covers the held entry. Compacting the log makes apply.c load it. */
+static void use_snapshot(struct kvapp_node *node)
+{
+    const uint64_t newest = storage_snapshot_newest(node->core.storage);
+    if (quarantine_wants_snapshot(&node->quarantine, newest) &&
+        newest > raft_base_index(node->core.raft) && newest <= node->core.commit_index &&
+        newest <= raft_durable_index(node->core.raft)) {
+        TRACE(&node->trace, TRACE_INFO, "quarantine: a snapshot replaces the held entry %" PRIu64,
+              next_index(&node->quarantine));
+        step_compacted(node, newest);
+    }
+}
+
+static void step_held(struct kvapp_node *node)
+{
+    struct quarantine *quarantine = &node->quarantine;
+    const uint64_t index = next_index(quarantine);
+    if (quarantine->record->entry.evidence.index < index) {
+        quarantine->record->entry = (struct crash){0};
+    }
+    decisions_compact(&quarantine->decisions, raft_base_index(node->core.raft));
+    const bool is_own = quarantine_own_hold(quarantine) != 0;
+    quarantine->blocks_cluster =
+        is_under_hold(quarantine, index) || voiding_has_majority(quarantine, index);
+    const bool is_held = quarantine->blocks_cluster || has_crashed_in(quarantine, index);
+    held_entry_step(quarantine, is_held ? index : 0);
+    if (is_own && held_entry_is_read(&quarantine->held) && quarantine->logged_index != index) {
+        quarantine->logged_index = index;
+        quarantine_log_held(quarantine);
+    }
+    if (state_machine_lacks_memory(&node->machine) && node->machine.present == STATE_CALL_APPLY) {
+        abandon_starved_entry(quarantine);
+    }
+    use_snapshot(node);
+    if (node->core.role == RAFT_LEADER) {
+        voiding_step(node);
+        quarantine_offer_snapshots(node);
+    }
+}
+
+static void step_periodic(struct quarantine *quarantine)
+{
+    struct crash_record *record = quarantine->record;
+    const uint64_t wall_ms = io_wall_ms(quarantine->shared->io);
+    const struct held_entry *held = &quarantine->held;
+    if (held_entry_is_read(held) && has_crashed_in(quarantine, held->index) &&
+        held->index > record->finished_index) {
+        crash_record_blame(record, &held->evidence, wall_ms); /* The time counts from the VOID. */
+    }
+    suspects_expire(&record->suspects, wall_ms);
+    const uint64_t oom_kills = quarantine->watchdog.is_started ? io_oom_kills() : 0;
+    if (record->oom_kills != oom_kills) {
+        record->oom_kills = oom_kills;
+    }
+}
+
+/* Writes to the record only on a change, so that an idle server does not dirty its page. */
+void quarantine_step(struct kvapp_node *node)
+{
+    struct quarantine *quarantine = &node->quarantine;
+    struct crash_record *record = quarantine->record;
+    const uint64_t now_ms = shared_now_ms(&node->shared);
+    quarantine->watchdog.turn_ms = 0;
+    if (record->has_sample && node->machine.present == STATE_CALL_NONE &&
+        !node->proposer.is_script_running) {
+        record->has_sample = false;
+    }
+    update_doubts(quarantine);
+    if (now_ms >= quarantine->periodic_ms) {
+        quarantine->periodic_ms = now_ms + PERIOD_MS;
+        step_periodic(quarantine);
+    }
+    if (quarantine_is_active(quarantine) || quarantine_is_held(quarantine) ||
+        state_machine_lacks_memory(&node->machine) || now_ms < quarantine->asked_until_ms ||
+        quarantine_has_suspects(quarantine)) {
+        step_held(node);
+        quarantine_send_reports(quarantine);
+    }
+}

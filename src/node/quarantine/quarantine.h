@@ -1,0 +1,154 @@
+/*
+ * The quarantine keeps a request that crashes servers from taking the cluster down. README.md in
+ * this directory has the overview, and docs/architecture/decisions.md the safety argument.
+ */
+#ifndef NODE_QUARANTINE_QUARANTINE_H
+#define NODE_QUARANTINE_QUARANTINE_H
+
+#include "node/quarantine/decisions.h"
+#include "node/quarantine/held_entry.h"
+#include "node/quarantine/watchdog.h"
+
+struct admin_request;
+struct core;
+struct kvapp_node;
+struct level;
+struct reads;
+struct request;
+struct shared;
+struct state_machine;
+
+struct heard_report {
+    uint64_t id; /* 0: the slot is free */
+    uint64_t heard_ms;
+    uint64_t snapshot_ms; /* leader: when it last offered the member a snapshot */
+    struct quarantine_report report;
+};
+
+struct quarantine {
+    struct shared *shared;
+    const struct core *core;
+    struct state_machine *machine;
+    const struct level *level;
+    const struct reads *reads;
+
+    struct crash_record *record; /* `private_record` until the file is mapped, or if that fails */
+    struct crash_record private_record;
+    struct io_mapping mapping;
+    struct watchdog watchdog;
+    bool knows_own_past;  /* finished_index covers all earlier processes of this server */
+    uint64_t removal_ms;  /* when DOUBT_REMOVED was last set */
+    uint64_t starved_ms;  /* An entry is held after waiting for memory so long. */
+    uint64_t periodic_ms; /* when the periodic work is due */
+
+    struct decisions decisions;
+    struct held_entry held;
+    bool blocks_cluster;   /* The next entry is held by a HOLD, or on a majority of the voters. */
+    uint64_t logged_index; /* the held entry that was last described in the log */
+
+    struct heard_report reports[MEMBERS_MAX];
+    uint64_t reported_ms;
+    uint64_t asked_until_ms; /* Another server is held, and needs reports until then. */
+    uint64_t forced_index;   /* leader: an operator waits for this entry to be voided */
+
+    uint64_t voided_count;  /* commands that this process has skipped for the first time */
+    uint64_t refused_count; /* requests that it has refused */
+};
+
+/* ---- quarantine.c ---- */
+
+void quarantine_init(struct quarantine *quarantine);
+/* Opens the crash record after the recovery. Returns 0 or KV_ERR_MALFORMED. */
+int quarantine_start(struct quarantine *quarantine, const struct storage_recovered *recovered);
+/* The server stops cleanly at an operator's request. */
+void quarantine_stop(struct quarantine *quarantine);
+void quarantine_done(struct quarantine *quarantine);
+
+/* Runs once in each turn, before entries are proposed and applied. */
+void quarantine_step(struct kvapp_node *node);
+
+/* If this is false, quarantine_admits is true. */
+static inline bool quarantine_is_active(const struct quarantine *quarantine)
+{
+    return quarantine->decisions.count > 0 || quarantine->record->entry.deaths > 0;
+}
+
+/* Whether the next entry, which is committed, may be applied now. Stops the node if its state
+ * contains a voided entry. */
+bool quarantine_admits(struct kvapp_node *node);
+/* Whether the command of the admitted entry must be skipped. */
+bool quarantine_skips(struct quarantine *quarantine, const struct entry *entry);
+/* Call it before applying an ENTRY_MEMBERSHIP. */
+void quarantine_note_membership(struct quarantine *quarantine, uint64_t index);
+
+/* Returns the next entry if this server cannot apply it, after crashes or for lack of memory.
+ * Otherwise 0. */
+uint64_t quarantine_own_hold(const struct quarantine *quarantine);
+
+/* Whether the next entry is held, here or for the whole cluster. */
+static inline bool quarantine_is_held(const struct quarantine *quarantine)
+{
+    return quarantine->held.index != 0;
+}
+
+/* Whether a snapshot may be taken of the present state. */
+bool quarantine_allows_snapshot(const struct quarantine *quarantine);
+
+/* Records that this process is about to die, and warns the other servers. A signal handler may call
+ * it. */
+void quarantine_on_death(struct quarantine *quarantine, enum crash_cause cause,
+                         const struct evidence *evidence);
+
+/* ---- refusals.c ---- */
+
+extern const char quarantine_refusal_sentence[];
+
+/* Whether the functions below may refuse anything. */
+static inline bool quarantine_has_suspects(const struct quarantine *quarantine)
+{
+    return quarantine->record->suspects.count > 0;
+}
+
+/* Whether an encoded command, or a request in its original words, has crashed a server. These count
+ * a refusal. */
+bool quarantine_refuses(struct quarantine *quarantine, struct slice command);
+bool quarantine_refuses_words(struct quarantine *quarantine, const struct raw_request *words);
+
+void quarantine_fail(const struct request *request);
+
+/* Fails the request and returns true if its command has crashed a server. */
+static inline bool quarantine_rejects(struct quarantine *quarantine, const struct request *request,
+                                      struct slice command)
+{
+    if (!quarantine_has_suspects(quarantine) || !quarantine_refuses(quarantine, command)) {
+        return false;
+    }
+    quarantine_fail(request);
+    return true;
+}
+
+/* ---- void_request.c ---- */
+
+/* Leader: works on an ADMIN_VOID; call it in each turn. Returns true when the request is over, with
+ * its status, and with the plan or the reason appended to `text`. */
+bool quarantine_serve_void(struct kvapp_node *node, const struct admin_request *request,
+                           int *ret_status, struct buf *text);
+
+/* ---- member_reports.c ---- */
+
+struct quarantine_report quarantine_own_report(const struct quarantine *quarantine);
+/* Copies the recent report of a member, which may be this server. Returns false if there is none.
+ */
+bool quarantine_find_report(const struct quarantine *quarantine, uint64_t id,
+                            struct quarantine_report *ret_report);
+/* Sends this server's report if that is due. */
+void quarantine_send_reports(struct quarantine *quarantine);
+/* Writes it directly to the sockets. Called by signal handlers. */
+void quarantine_send_last_report(const struct quarantine *quarantine);
+int quarantine_received(struct quarantine *quarantine, uint64_t from, struct slice payload);
+/* Leader: offers a snapshot to members that are held at an entry which this server has applied. */
+void quarantine_offer_snapshots(struct kvapp_node *node);
+/* Whether a snapshot up to `index` would take this server past its held entry. */
+bool quarantine_wants_snapshot(const struct quarantine *quarantine, uint64_t index);
+
+#endif

@@ -1,0 +1,30 @@
+/* Refuses requests that have crashed a server. Each check sits right before the execution. */
+#include "node/node.h"
+
+STATIC_CHECK(SUSPECT_MINUTES == 15, "the sentence names the time");
+
+const char quarantine_refusal_sentence[] =
+    "this request has crashed a server and is quarantined for 15 minutes: do not retry it, and "
+    "report the bug";
+
+static bool count(struct quarantine *quarantine, bool is_refused)
+{
+    quarantine->refused_count += is_refused;
+    return is_refused;
+}
+
+bool quarantine_refuses(struct quarantine *quarantine, struct slice command)
+{
+    return count(quarantine, suspects_match(&quarantine->record->suspects, command));
+}
+
+bool quarantine_refuses_words(struct quarantine *quarantine, const struct raw_request *words)
+{
+    return count(quarantine,
+                 suspects_have(&quarantine->record->suspects, fingerprint_words(words)));
+}
+
+void quarantine_fail(const struct request *request)
+{
+    request_fail(request, KV_ERR_REFUSED, quarantine_refusal_sentence);
+}

@@ -1,0 +1,45 @@
+/*
+ * The leader's side of the quarantine: it decides from the members' reports whether an entry is
+ * voided.
+ *
+ *     a majority is held, and no member can have applied the entry ──► HOLD
+ *         ├─ every member obeys the HOLD, and still has not applied it ──► VOID
+ *         └─ a member has applied it; or the proof is gone, and no majority is held ──► RELEASE
+ */
+#ifndef NODE_QUARANTINE_VOIDING_H
+#define NODE_QUARANTINE_VOIDING_H
+
+#include "node/quarantine/quarantine.h"
+
+/* What the witnesses of an entry report: all servers that were members at its index or later. The
+ * fields that name a server have the id of one such server, or 0. */
+struct testimony {
+    uint64_t applied_by;  /* Its present state contains the entry. */
+    uint64_t finished_by; /* It has applied the entry at some time. */
+    uint64_t absent;
+    uint64_t doubtful;   /* It has DOUBT_OWN. */
+    bool covers_removed; /* A witness proves that no removed server has applied the entry. */
+    bool all_obey;       /* Every witness that reports obeys the HOLD. */
+};
+
+/* `hold_index` is that of the HOLD, or 0. */
+struct testimony voiding_testimony(const struct quarantine *quarantine, uint64_t index,
+                                   uint64_t hold_index);
+
+/* Whether no server can have applied the entry so far. */
+static inline bool testimony_is_proof(const struct testimony *testimony)
+{
+    return testimony->finished_by == 0 && testimony->absent == 0 && testimony->doubtful == 0 &&
+           testimony->covers_removed;
+}
+
+/* Whether a majority of the voters is held at the entry, and no member's state contains it. */
+bool voiding_has_majority(const struct quarantine *quarantine, uint64_t index);
+
+/* Whether the held entry has been read, and has a command that is not void already. */
+bool voiding_is_possible(const struct quarantine *quarantine);
+
+/* Leader: logs the next decision, if one is due. */
+void voiding_step(struct kvapp_node *node);
+
+#endif

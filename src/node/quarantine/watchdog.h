@@ -1,0 +1,30 @@
+/*
+ * Writes down what was executing when this process dies, and aborts a command that does not finish.
+ * Only a node with `handle_signals` has a watchdog. It runs in signal handlers (io/crash.h), and
+ * learns the current command from base/pause.h.
+ */
+#ifndef NODE_QUARANTINE_WATCHDOG_H
+#define NODE_QUARANTINE_WATCHDOG_H
+
+#include "io/crash.h"
+#include "node/quarantine/crash_record.h"
+
+struct quarantine;
+
+/* A command that does not pause blocks the server, so it gets only this fraction of --watchdog. */
+enum { WATCHDOG_TURN_SHARE = 6 };
+
+struct watchdog {
+    struct io_guard guard;
+    bool is_started;
+    volatile bool has_fired;
+    volatile uint32_t turn_ms; /* time in commands during this turn */
+};
+
+void watchdog_start(struct quarantine *quarantine);
+void watchdog_stop(struct watchdog *watchdog);
+
+/* Returns what the state machine is executing, or has paused in. */
+struct evidence watchdog_paused_evidence(const struct quarantine *quarantine);
+
+#endif
