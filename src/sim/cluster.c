@@ -6,6 +6,7 @@
 #include "sim/memory_faults.h"
 #include "sim/quorums.h"
 #include "sim/reference_log.h"
+#include "sim/scenarios/crash_faults.h"
 #include "sim/server_checks.h"
 #include "storage/layout.h"
 
@@ -49,6 +50,7 @@ static void count_branch(struct simulation *simulation, const char *line)
         {"has recovered its lost entries", REACHED_REPAIRED},
         {"has another data directory than the cluster knows", REACHED_WIPED_REFUSED},
         {"still leader: the transfer", REACHED_TRANSFER_FAILED},
+        {"a snapshot replaces the held entry", REACHED_HELD_SNAPSHOT},
         {"this server begins no new cluster", REACHED_BEGINS_NOTHING},
     };
     for (size_t i = 0; i < sizeof branches / sizeof branches[0]; i++) {
@@ -396,6 +398,7 @@ bool cluster_turn(struct cluster *cluster, const struct sim_host *host)
         }
     }
     memory_faults_set_available(cluster->simulation->memory, server);
+    crash_faults_before_turn(cluster->simulation->crashes, server);
     if (server->disk != NULL) {
         step_without_disk(server);
     } else {
@@ -404,6 +407,9 @@ bool cluster_turn(struct cluster *cluster, const struct sim_host *host)
         server_checks_after_turn(cluster->simulation, server);
     }
     memory_faults_check_size(cluster->simulation->memory, server);
+    if (crash_faults_after_turn(cluster->simulation->crashes, server)) {
+        return true;
+    }
     if (node->shared.state == NODE_ENDED) {
         process_ended(server);
     } else if (node->shared.more_work) {

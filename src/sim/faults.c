@@ -8,7 +8,7 @@
 #include "sim/operator.h"
 #include "sim/quorums.h"
 #include "sim/reference_log.h"
-#include "sim/unmounted.h"
+#include "sim/scenarios/unmounted.h"
 #include "sim/workload.h"
 
 #include <errno.h>
@@ -411,6 +411,7 @@ static void inject_kind(struct faults *faults, enum simulation_fault kind)
         network_faults_inject(faults->network, kind);
         break;
     case FAULT_MEMORY:
+    case FAULT_CRASH:
     case FAULT_COUNT:
         UNREACHABLE();
     }
@@ -476,7 +477,7 @@ struct faults *faults_new(struct simulation *simulation)
             continue; /* Draw no random number for newer kinds that are disabled, so that old seeds
                          still give the same run. */
         }
-        if (i == FAULT_MEMORY) {
+        if (i == FAULT_MEMORY || i == FAULT_CRASH) {
             continue; /* memory_faults.c has its own random numbers. */
         }
         bool on = simulation_chance(simulation, (uint32_t)percent);

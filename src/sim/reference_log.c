@@ -7,6 +7,7 @@
 #include "sim/change_clients.h"
 #include "sim/cluster.h"
 #include "sim/etcd/clients.h"
+#include "sim/scenarios/crash_faults.h"
 #include "sim/server_checks.h"
 #include "sim/uploads/model_uploads.h"
 #include "sim/workload.h"
@@ -157,7 +158,8 @@ static void apply(struct reference_log *log, struct committed *committed)
     struct entry entry;
     size_t size = 0;
     CHECK(entry_decode(record->encoded, &entry, &size) == 0);
-    struct slice command = entry_command(entry.kind, entry.payload);
+    struct slice command =
+        committed->is_void ? slice_of(NULL, 0) : entry_command(entry.kind, entry.payload);
     struct reply reply;
     kv_apply(log->reference, entry.index, entry.time_ms, command, &reply);
     committed->digest = kv_digest(log->reference);
@@ -227,6 +229,30 @@ static void note_change(struct reference_log *log, const struct record *record,
     }
 }
 
+static void note_decision(struct reference_log *log, const struct record *record)
+{
+    struct entry entry;
+    struct decision decision;
+    size_t size = 0;
+    CHECK(entry_decode(record->encoded, &entry, &size) == 0);
+    CHECK(decision_decode(entry.payload, entry.index, &decision) == 0);
+    crash_faults_decided(log->simulation->crashes, &decision);
+    for (size_t i = 0; decision.kind == DECISION_VOID && i < decision.range_count; i++) {
+        for (uint64_t index = decision.ranges[i].first; index <= decision.ranges[i].last; index++) {
+            log->committed[index].is_void = true;
+        }
+    }
+}
+
+void reference_log_catch_up(struct reference_log *log)
+{
+    const uint64_t open = crash_faults_open_index(log->simulation->crashes);
+    for (uint64_t index = kv_applied_index(log->reference) + 1;
+         index <= log->committed_count && index != open; index++) {
+        apply(log, &log->committed[index]);
+    }
+}
+
 void reference_log_commit(struct reference_log *log, const struct record *record,
                           const struct server *by)
 {
@@ -244,7 +270,10 @@ void reference_log_commit(struct reference_log *log, const struct record *record
         note_change(log, record, by);
         log->membership = record;
     }
-    apply(log, committed);
+    if (record->encoded.data[ENTRY_KIND_OFFSET] == ENTRY_DECISION) {
+        note_decision(log, record);
+    }
+    reference_log_catch_up(log);
 }
 
 uint64_t reference_log_committed_at(const struct reference_log *log, uint64_t time_us)

@@ -36,6 +36,7 @@ struct committed {
     bool has_uploads;         /* The state after it has parts of a write. */
     struct model_reply reply; /* the correct reply */
     bool claimed;             /* a client got this entry's reply */
+    bool is_void;             /* Its command is never executed. */
 };
 
 struct reference_log {
@@ -73,6 +74,10 @@ const struct record *reference_log_add(struct reference_log *log, struct slice e
 /* Marks the entry after the highest committed one as committed by this server. */
 void reference_log_commit(struct reference_log *log, const struct record *record,
                           const struct server *by);
+
+/* Applies committed entries to the reference, up to one that may still be voided. Until then, they
+ * have no digest and no reply. */
+void reference_log_catch_up(struct reference_log *log);
 
 /* Returns the highest index that was committed at this simulated time. */
 uint64_t reference_log_committed_at(const struct reference_log *log, uint64_t time_us);

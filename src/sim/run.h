@@ -11,6 +11,7 @@
 struct cache_client;
 struct clocks;
 struct cluster;
+struct crash_faults;
 struct faults;
 struct reference_log;
 struct memory_faults;
@@ -29,6 +30,7 @@ struct simulation {
     struct clocks *clocks;
     struct faults *faults;
     struct memory_faults *memory;
+    struct crash_faults *crashes;
     struct cache_client *cache; /* NULL: the cluster is no cache */
     uint64_t step;
     bool healed; /* all faults have ended */

@@ -7,6 +7,7 @@
 #include "sim/internals.h"
 #include "sim/quorums.h"
 #include "sim/reference_log.h"
+#include "sim/scenarios/crash_faults.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -424,6 +425,8 @@ static void check_applied(struct simulation *simulation, struct server *server)
         return;
     }
     view->applied = applied;
+    crash_faults_applied(simulation->crashes, applied);
+    reference_log_catch_up(simulation->reference_log);
     uint64_t digest = kvapp_node_digest(server->node);
     if (digest != simulation->reference_log->committed[applied].digest) {
         simulation_fail(

@@ -15,6 +15,7 @@
 #include "sim/memory_faults.h"
 #include "sim/operator.h"
 #include "sim/reference_log.h"
+#include "sim/scenarios/crash_faults.h"
 #include "sim/workload.h"
 
 #include <stdio.h>
@@ -110,6 +111,7 @@ void simulation_begin(struct simulation *simulation)
     simulation->reference_log = reference_log_new(simulation);
     simulation->workload = workload_new(simulation);
     simulation->memory = memory_faults_new(simulation); /* It may add a client. */
+    simulation->crashes = crash_faults_new(simulation);
     simulation->operators = operator_new(simulation);
     simulation->faults = faults_new(simulation);
     cluster_begin(simulation->cluster);
@@ -141,6 +143,7 @@ static void heal(struct simulation *simulation)
     if (simulation->options->beyond) {
         simulation_advance(simulation, sim_world_now(simulation->world) + BEYOND_US);
     } else {
+        crash_faults_heal(simulation->crashes);
         liveness_check(simulation);
     }
 }
@@ -156,6 +159,9 @@ void simulation_end(struct simulation *simulation)
     if (memory_faults_are_drawn(simulation->memory)) {
         result->faults |= 1u << FAULT_MEMORY;
     }
+    if (crash_faults_are_drawn(simulation->crashes)) {
+        result->faults |= 1u << FAULT_CRASH;
+    }
     for (size_t i = 0; i < SIM_FAULT_COUNT; i++) {
         result->injected[i] = counters->faults[i];
     }
@@ -169,6 +175,7 @@ void simulation_end(struct simulation *simulation)
     workload_free(simulation->workload);
     cluster_free(simulation->cluster);
     reference_log_free(simulation->reference_log);
+    crash_faults_free(simulation->crashes);
     clocks_free(simulation->clocks);
     sim_world_free(simulation->world);
 }

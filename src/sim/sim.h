@@ -35,7 +35,8 @@
     X(WIPE, "wipe")             /* disks are replaced by empty ones */                             \
     X(UPGRADE, "upgrade")       /* servers switch between the first release and this version */    \
     X(UNMOUNT, "unmount")       /* a majority starts without its disks */                          \
-    X(MEMORY, "memory")         /* machines run out of memory */
+    X(MEMORY, "memory")         /* machines run out of memory */                                   \
+    X(CRASH, "crash")           /* an entry crashes some or all of the servers that apply it */
 
 enum simulation_fault {
 #define SIMULATION_FAULT_ENUM(name, word) FAULT_##name,
@@ -71,6 +72,10 @@ const char *simulation_fault_word(enum simulation_fault fault);
     X(EVICTED, "keys that a full cache evicted")                                                   \
     X(EVICTION_AWAITED, "a write that waited for evictions")                                       \
     X(LONG_COMMAND, "a command that took more than a turn")                                        \
+    X(VOID, "an entry that crashes servers, voided automatically")                                 \
+    X(VOID_FORCED, "such an entry voided by an operator, for lack of proof")                       \
+    X(HOLD_RELEASED, "such an entry held by the leader, and released again")                       \
+    X(HELD_SNAPSHOT, "such an entry skipped by a snapshot from the leader")                        \
     X(READ_FROM_DISK, "entries applied from the disk")                                             \
     X(FED_FROM_DISK, "a follower fed from the disk")                                               \
     X(WINDOW_FULL, "a window of appends filled")                                                   \

@@ -1,4 +1,4 @@
-#include "sim/unmounted.h"
+#include "sim/scenarios/unmounted.h"
 
 #include "base/assert.h"
 #include "base/memory.h"

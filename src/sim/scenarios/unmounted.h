@@ -9,8 +9,8 @@
  *     no faults ──► servers restart with empty disks ──► the server with data restarts
  *               ──► they get their disks back ──► faults continue
  */
-#ifndef SIM_UNMOUNTED_H
-#define SIM_UNMOUNTED_H
+#ifndef SIM_SCENARIOS_UNMOUNTED_H
+#define SIM_SCENARIOS_UNMOUNTED_H
 
 #include "sim/run.h"
 

@@ -1,0 +1,235 @@
+#include "sim/scenarios/crash_faults.h"
+
+#include "base/memory.h"
+#include "io/fiber.h"
+#include "node/quarantine/voiding.h"
+#include "sim/cluster.h"
+#include "sim/reference_log.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+enum {
+    SECOND_US = 1000 * 1000,
+    ON_PERCENT = 25,
+    EVERYWHERE_PERCENT = 45,
+    PAUSE_US_MAX = 20 * SECOND_US,
+    RESTART_US_MAX = 3 * SECOND_US / 2,
+    FIX_US_MAX = 25 * SECOND_US,      /* until a bug of only some servers is fixed */
+    OPERATOR_US_MAX = 15 * SECOND_US, /* until an operator voids an entry without proof */
+    HEAL_SECONDS = 120,
+    ALL_SERVERS = (1 << SERVERS_MAX) - 1,
+};
+
+struct crash_faults {
+    struct simulation *simulation;
+    struct prng chance; /* of its own, so that other faults do not depend on this kind */
+    bool on;
+    uint64_t next_us;     /* when the next bug may strike */
+    uint64_t applied_max; /* the highest entry that any server has applied */
+
+    /* the newest bug */
+    uint64_t index;
+    uint32_t victims; /* a bit for each server that crashes in the entry; 0: the bug is fixed */
+    bool is_open;     /* The entry is neither applied nor voided yet. */
+    uint64_t help_us; /* when the bug is fixed, or with ALL_SERVERS an operator steps in */
+    bool is_forced;
+    bool ends_with_hold; /* It is fixed when the leader logs a HOLD, so that both race. */
+    bool is_void;
+    bool has_struck; /* in the present turn */
+};
+
+struct crash_faults *crash_faults_new(struct simulation *simulation)
+{
+    const struct simulation_options *options = simulation->options;
+    struct crash_faults *faults = memory_new(1, sizeof *faults);
+    faults->simulation = simulation;
+    prng_init(&faults->chance, options->seed ^ UINT64_C(0x6372617368));
+    faults->on = prng_chance(&faults->chance, ON_PERCENT, 100) &&
+                 (options->faults & 1u << FAULT_CRASH) != 0 && !options->calm;
+    faults->next_us = prng_between(&faults->chance, 1, PAUSE_US_MAX);
+    return faults;
+}
+
+void crash_faults_free(struct crash_faults *faults)
+{
+    free(faults);
+}
+
+bool crash_faults_are_drawn(const struct crash_faults *faults)
+{
+    return faults->on;
+}
+
+static uint64_t now_us(const struct crash_faults *faults)
+{
+    return sim_world_now(faults->simulation->world);
+}
+
+/* ---- the bug ---- */
+
+/* The reference must not have applied the entry, so it has to be committed in this very turn. */
+static bool may_plant(const struct crash_faults *faults, const struct server *server)
+{
+    const struct simulation *simulation = faults->simulation;
+    const struct state_machine *machine = &server->node->machine;
+    return !faults->is_open && faults->victims == 0 && now_us(faults) >= faults->next_us &&
+           !simulation->healed && !simulation->quiet && machine->entry_command.size > 0 &&
+           machine->index > simulation->reference_log->committed_count &&
+           server->node->level.used >= LEVEL_QUARANTINE;
+}
+
+static void plant(struct crash_faults *faults, const struct server *server)
+{
+    const bool is_everywhere = prng_chance(&faults->chance, EVERYWHERE_PERCENT, 100);
+    faults->index = server->node->machine.index;
+    faults->victims =
+        is_everywhere ? ALL_SERVERS : (uint32_t)prng_between(&faults->chance, 1, ALL_SERVERS - 1);
+    faults->is_open = true;
+    faults->is_forced = false;
+    faults->is_void = false;
+    faults->ends_with_hold = prng_chance(&faults->chance, 1, 3);
+    faults->help_us = now_us(faults) +
+                      prng_between(&faults->chance, 1,
+                                   faults->victims == ALL_SERVERS ? OPERATOR_US_MAX : FIX_US_MAX);
+    SIMULATION_TRACE(faults->simulation, "bug", "entry %" PRIu64 " crashes the servers %#x",
+                     faults->index, faults->victims);
+}
+
+static void fix(struct crash_faults *faults)
+{
+    faults->victims = 0;
+    faults->next_us = now_us(faults) + prng_between(&faults->chance, 1, PAUSE_US_MAX);
+}
+
+/* Runs in the server, right before it executes an entry. */
+static void trap(struct state_machine *machine, void *context)
+{
+    const struct server *server = context;
+    struct simulation *simulation = server->cluster->simulation;
+    struct crash_faults *faults = simulation->crashes;
+    const struct reference_log *log = simulation->reference_log;
+    if (server->muted || server->disk != NULL || machine->entry_command.size == 0) {
+        return;
+    }
+    if (machine->index <= log->committed_count && log->committed[machine->index].is_void) {
+        simulation_fail(simulation, "void", "%s executes entry %" PRIu64 ", which is void",
+                        server->name, machine->index);
+    }
+    if (may_plant(faults, server)) {
+        plant(faults, server);
+    }
+    if (machine->index == faults->index && (faults->victims & 1u << server->number) != 0) {
+        faults->has_struck = true;
+        fiber_pause(machine->fiber); /* The process dies at the end of this turn. */
+    }
+}
+
+/* ---- turns ---- */
+
+/* The simulated operator knows that no server can apply the entry, which a real one has to guess.
+ */
+static void force_void(struct crash_faults *faults, struct quarantine *quarantine)
+{
+    const struct testimony testimony = voiding_testimony(quarantine, faults->index, 0);
+    if (!testimony_is_proof(&testimony)) {
+        quarantine->forced_index = faults->index;
+        faults->is_forced = true;
+    }
+}
+
+void crash_faults_before_turn(struct crash_faults *faults, struct server *server)
+{
+    struct kvapp_node *node = server->node;
+    /* The reference has applied every entry without a planted bug, so none may be voided. */
+    node->quarantine.starved_ms = UINT64_MAX;
+    if (!faults->on) {
+        return;
+    }
+    node->machine.trap = trap;
+    node->machine.trap_context = server;
+    const bool has_help = faults->victims != 0 && now_us(faults) >= faults->help_us;
+    const struct logged_decision *hold =
+        decisions_open_hold(&node->quarantine.decisions, faults->index, UINT64_MAX);
+    const bool races = faults->ends_with_hold && faults->victims != 0 && !faults->is_forced &&
+                       hold != NULL && decision_subject(hold) == faults->index;
+    if (races || (has_help && faults->victims != ALL_SERVERS)) {
+        fix(faults);
+    } else if (has_help && node->shared.state == NODE_SERVING && node->core.role == RAFT_LEADER &&
+               node->quarantine.held.index == faults->index) {
+        force_void(faults, &node->quarantine);
+    }
+    const uint64_t held = crash_record_held_index(node->quarantine.record);
+    if (held != 0 && (held != faults->index || (faults->victims == 0 && !faults->is_void))) {
+        crash_record_allow_retry(node->quarantine.record); /* as a new executable does */
+    }
+}
+
+bool crash_faults_after_turn(struct crash_faults *faults, struct server *server)
+{
+    if (!faults->has_struck) {
+        return false;
+    }
+    faults->has_struck = false;
+    SIMULATION_TRACE(faults->simulation, server->name, "crashes in entry %" PRIu64, faults->index);
+    /* It has no fingerprint, because the clients' checks do not expect refusals. */
+    const struct evidence evidence = {.index = faults->index, .label.name = "a planted bug"};
+    crash_record_add_death(server->node->quarantine.record, CRASH_CHECK, &evidence, 0);
+    cluster_crash(server, SIM_CRASH_KILL, prng_between(&faults->chance, 1, RESTART_US_MAX));
+    return true;
+}
+
+/* ---- the checker ---- */
+
+uint64_t crash_faults_open_index(const struct crash_faults *faults)
+{
+    return faults->is_open ? faults->index : 0;
+}
+
+void crash_faults_applied(struct crash_faults *faults, uint64_t index)
+{
+    faults->applied_max = index > faults->applied_max ? index : faults->applied_max;
+    faults->is_open = faults->is_open && index < faults->index;
+}
+
+void crash_faults_decided(struct crash_faults *faults, const struct decision *decision)
+{
+    struct simulation *simulation = faults->simulation;
+    const uint64_t first = decision->ranges[0].first;
+    if (decision->kind == DECISION_RELEASE) {
+        simulation_reached(simulation, REACHED_HOLD_RELEASED);
+    }
+    if (decision->kind != DECISION_VOID) {
+        return;
+    }
+    if (first <= faults->applied_max || first != crash_faults_open_index(faults)) {
+        simulation_fail(simulation, "void", "entry %" PRIu64 " is voided, although %s", first,
+                        first > faults->applied_max ? "it crashes no server"
+                        : simulation->reference_log->committed[first].claimed
+                            ? "a client has its reply"
+                            : "a server has applied it");
+        return;
+    }
+    simulation_reached(simulation, faults->is_forced ? REACHED_VOID_FORCED : REACHED_VOID);
+    faults->is_open = false;
+    faults->is_void = true;
+    fix(faults);
+}
+
+void crash_faults_heal(struct crash_faults *faults)
+{
+    struct simulation *simulation = faults->simulation;
+    int seconds = 0;
+    faults->help_us = 0;
+    while ((faults->is_open || faults->victims != 0) && !simulation_failed(simulation)) {
+        if (seconds++ == HEAL_SECONDS) {
+            simulation_fail(simulation, "liveness",
+                            "entry %" PRIu64 " is neither applied nor voided after the last fault",
+                            faults->index);
+        }
+        simulation_advance(simulation, now_us(faults) + SECOND_US);
+    }
+    if (seconds > 0) {
+        simulation_advance(simulation, now_us(faults) + RESTART_US_MAX);
+    }
+}
