@@ -334,3 +334,23 @@ tests:
           - labels: ALERTS{alertname="KvappAuditWaits", alertstate="firing", severity="warning",
               problem="audit_waits", job="kvapp", cluster="main", instance="a"}
             value: 1
+
+  # The cluster `main` voids an entry by itself, while `stuck` needs an operator.
+  - interval: 30s
+    input_series:
+      - series: kvapp_problem{problem="held", job="kvapp", cluster="main", instance="a"}
+        values: 1 0x9
+      - series: kvapp_problem{problem="quarantine", job="kvapp", cluster="main", instance="a"}
+        values: 1x10
+      - series: kvapp_problem{problem="held", job="kvapp", cluster="stuck", instance="a"}
+        values: 1x10
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 3m
+        exp_samples:
+          - labels: ALERTS{alertname="KvappRequestQuarantined", alertstate="firing",
+              severity="warning", job="kvapp", cluster="main"}
+            value: 1
+          - labels: ALERTS{alertname="KvappServerHeld", alertstate="firing", severity="critical",
+              job="kvapp", cluster="stuck"}
+            value: 1

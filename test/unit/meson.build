@@ -71,7 +71,10 @@ unit_tests = {
         'dependencies': [scripts, front_redis, lua],
     },
     'node': {
-        'tests': ['node_cache', 'node_clock', 'node_delays', 'node_memory', 'node_plan', 'node_waits'],
+        'tests': [
+            'node_cache', 'node_clock', 'node_delays', 'node_memory', 'node_plan', 'node_quarantine',
+            'node_waits',
+        ],
         'dependencies': node,
     },
     'pages': {'tests': ['pages'], 'dependencies': pages},

@@ -447,6 +447,21 @@ static void progress_text(const struct pubsub_progress *progress, struct buf *ou
     }
 }
 
+static void quarantine_text(const struct quarantine_report *report, struct buf *out)
+{
+    NUMBER(report, held_index);
+    NUMBER(report, applied_index);
+    NUMBER(report, finished_index);
+    NUMBER(report, hold_index);
+    NUMBER(report, doubts);
+    NUMBER(report, wants_snapshot);
+    NUMBER(report, suspect_count);
+    for (size_t i = 0; i < report->suspect_count; i++) {
+        NUMBER(&report->suspects[i], fingerprint);
+        NUMBER(&report->suspects[i], left_ms);
+    }
+}
+
 static void peer_text(const struct message *message, struct buf *out)
 {
     switch (message->kind) {
@@ -547,6 +562,9 @@ void message_text(const struct message *message, struct buf *out)
         return;
     case MESSAGE_REPORT_REQUEST:
         text_put_number(out, "tag", message->report_tag);
+        return;
+    case MESSAGE_QUARANTINE_REPORT:
+        quarantine_text(&message->quarantine, out);
         return;
     case MESSAGE_KEY_USES:
         NUMBER(&message->key_uses, table);

@@ -232,6 +232,10 @@ static void any_admin_request(struct prng *prng, struct admin_request *request)
         request->dry_run = any_bool(prng);
         request->force = any_bool(prng);
         request->edit_count = prng_between(prng, 1, ADMIN_EDITS_MAX);
+    } else if (request->verb == ADMIN_VOID) {
+        request->dry_run = prng_chance(prng, 1, 2);
+        request->force = prng_chance(prng, 1, 2);
+        request->target = any_id(prng);
     } else if (request->verb == ADMIN_UPGRADE) {
         request->dry_run = any_bool(prng);
     }
@@ -518,6 +522,21 @@ static void any_wait(struct prng *prng, struct buf *arena, struct message *messa
     }
 }
 
+static void any_quarantine(struct prng *prng, struct quarantine_report *report)
+{
+    report->held_index = any_u64(prng);
+    report->applied_index = any_u64(prng);
+    report->finished_index = any_u64(prng);
+    report->hold_index = any_u64(prng);
+    report->doubts = (uint32_t)prng_between(prng, 0, DOUBTS_ALL);
+    report->wants_snapshot = prng_chance(prng, 1, 2);
+    report->suspect_count = prng_between(prng, 0, SUSPECTS_MAX);
+    for (size_t i = 0; i < report->suspect_count; i++) {
+        report->suspects[i].fingerprint = any_u64(prng);
+        report->suspects[i].left_ms = (uint32_t)any_u64(prng);
+    }
+}
+
 static void any_report(struct prng *prng, struct buf *arena, struct message *message)
 {
     if (message->kind == MESSAGE_REPORT_REQUEST) {
@@ -624,6 +643,9 @@ static void any_newest(struct prng *prng, struct buf *arena, struct message *mes
         return;
     case MESSAGE_ACTIVITY_RESPONSE:
         any_activity(prng, arena, &message->activity);
+        return;
+    case MESSAGE_QUARANTINE_REPORT:
+        any_quarantine(prng, &message->quarantine);
         return;
     case MESSAGE_KEY_USES:
         message->key_uses.table = any_id(prng);
@@ -808,6 +830,8 @@ static void encode_newest(const struct message *message, struct buf *out)
         report_request_encode(message->report_tag, out);
     } else if (message->kind == MESSAGE_REPORT_RESPONSE) {
         report_response_encode(&message->report, out);
+    } else if (message->kind == MESSAGE_QUARANTINE_REPORT) {
+        quarantine_report_encode(&message->quarantine, out);
     } else if (message->kind == MESSAGE_KEY_USES) {
         peer_key_uses_encode(&message->key_uses, out);
     } else if (message->kind == MESSAGE_TRACE_REQUEST) {
@@ -955,6 +979,8 @@ static int decode_peer_message(const struct frame *frame, struct message *ret_me
         return wait_offer_decode(frame->payload, &ret_message->wait_offer);
     case MESSAGE_REPORT_REQUEST:
         return report_request_decode(frame->payload, &ret_message->report_tag);
+    case MESSAGE_QUARANTINE_REPORT:
+        return quarantine_report_decode(frame->payload, &ret_message->quarantine);
     case MESSAGE_KEY_USES:
         return peer_key_uses_decode(frame->payload, &ret_message->key_uses);
     case MESSAGE_REPORT_RESPONSE:

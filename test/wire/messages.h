@@ -15,6 +15,7 @@
 #include "wire/native.h"
 #include "wire/peer.h"
 #include "wire/pubsub.h"
+#include "wire/quarantine.h"
 #include "wire/report.h"
 #include "wire/timeline.h"
 #include "wire/waits.h"
@@ -67,6 +68,7 @@ enum message_kind {
     MESSAGE_ADMISSION_RESPONSE,
     MESSAGE_USERS_APPLIED,
     MESSAGE_KEY_USES,
+    MESSAGE_QUARANTINE_REPORT,
     MESSAGE_KIND_COUNT,
 };
 
@@ -110,6 +112,7 @@ struct message {
         uint64_t report_tag;
         struct report_response report;
         struct peer_key_uses key_uses;
+        struct quarantine_report quarantine;
         struct timeline_message timeline;
         uint64_t activity_request_id;
         struct activity_response activity;

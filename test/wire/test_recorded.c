@@ -524,6 +524,9 @@ static void record_snapshot(struct buf *out)
     message = (struct message){.kind = MESSAGE_KEY_USES};
     message.key_uses = (struct peer_key_uses){77, 4096, slice_of(use, sizeof use)};
     record(out, "key_uses", "one key was read, and a snapshot holds 4 KiB", &message);
+    message = (struct message){.kind = MESSAGE_QUARANTINE_REPORT};
+    message.quarantine = (struct quarantine_report){812, 811, 811, 820, 0, true, 1, {{77, 900000}}};
+    record(out, "quarantine_report", "a server is held at entry 812", &message);
     message = (struct message){.kind = MESSAGE_MEMORY};
     message.memory = (struct peer_memory){
         .kind = PEER_MEMORY_GROUP, .size = 1000000, .available = 150000, .state_max = 900000};
