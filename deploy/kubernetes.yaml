@@ -1,5 +1,5 @@
 # Made from deploy/chart by ./dev manifests. docs/KUBERNETES.md explains both.
-# Checksum of the chart: b60ca417564c0d207b3b4a20ef5e22df28e7b3f47f4e2ad0643ee0463361926f
+# Checksum of the chart: 0a7b29332e853175d39708fc20f3b0ca2d6b6a052ad37ebb73652eed48227e49
 ---
 # Source: kvapp/templates/servers.yaml
 apiVersion: policy/v1

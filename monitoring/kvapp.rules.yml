@@ -66,6 +66,31 @@ groups:
             and the remedy. Writes then resume within seconds.
           runbook: docs/OPERATING.md#memory-is-full
 
+      - alert: KvappServerHeld
+        # A cluster that can void the entry by itself does so within seconds.
+        expr: max by (job, namespace, cluster) (kvapp_problem{problem="held"}) == 1
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: Cluster {{ $labels.cluster }} is held at a write that crashes servers
+          description: >-
+            `kvapp client health` names the entry and the remedy. If a member is down, start it.
+            Otherwise see `kvapp client quarantine void --dry-run`.
+          runbook: docs/OPERATING.md#a-request-crashes-servers
+
+      - alert: KvappRequestQuarantined
+        expr: max by (job, namespace, cluster) (kvapp_problem{problem="quarantine"}) == 1
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: A request has crashed a server of cluster {{ $labels.cluster }}
+          description: >-
+            The request is refused for 15 minutes. `kvapp client health` names its command and key.
+            Stop the client that sends it, and report the bug.
+          runbook: docs/OPERATING.md#a-request-crashes-servers
+
       - alert: KvappMemoryLow
         # Followers still report this when the leader already refuses writes.
         expr: |-
