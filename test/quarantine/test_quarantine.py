@@ -41,7 +41,7 @@ def is_sanitized(env: Environment) -> bool:
 
 def limit_addresses(server: Server) -> None:
     """Allocations beyond this limit fail, so that an entry waits for memory."""
-    resource.prlimit(server.process.pid, resource.RLIMIT_AS, (700 * MIB, resource.RLIM_INFINITY))
+    resource.prlimit(server.process.pid, resource.RLIMIT_AS, (400 * MIB, resource.RLIM_INFINITY))
 
 
 class Supervisor:
