@@ -10,6 +10,7 @@ import random
 import select
 import sys
 
+# pylint: disable=import-error # installed by ./dev accept only
 import django
 import rq
 from django.conf import settings

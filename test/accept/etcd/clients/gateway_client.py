@@ -1,7 +1,7 @@
 """etcd3gw, which uses the JSON gateway."""
 import sys
 
-from etcd3gw.client import Etcd3Client
+from etcd3gw.client import Etcd3Client  # pylint: disable=import-error # for ./dev accept only
 
 host, port = sys.argv[1].removeprefix("http://").split(":")
 client = Etcd3Client(host, port, api_path="/v3/")

@@ -1,7 +1,7 @@
 """python-etcd3: see test_etcd_clients.py for what each client does."""
 import sys
 
-import etcd3
+import etcd3  # pylint: disable=import-error # installed by ./dev accept only
 
 host, port = sys.argv[1].removeprefix("http://").split(":")
 client = etcd3.client(host, port)
