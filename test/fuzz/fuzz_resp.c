@@ -6,6 +6,7 @@
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/prng.h"
+#include "front/redis/connection.h"
 #include "redis/command_table.h"
 
 #include <stdlib.h>
@@ -14,13 +15,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 enum { PLACES_MAX = 64, PIECE_MAX = 24 };
 
-/* The rows of src/front/redis are missing, since they would need a whole server. */
 static const struct redis_index *rows(void)
 {
-    static const struct command_rows *const none[] = {NULL};
     static struct redis_index index;
     if (index.count == 0) {
-        redis_index_init(&index, none);
+        redis_index_init(&index, redis_front_rows);
     }
     return &index;
 }

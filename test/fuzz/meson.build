@@ -16,9 +16,9 @@ foreach name : ['fuzz_config', 'fuzz_gateway', 'fuzz_grpc', 'fuzz_http', 'fuzz_n
         get_option('fuzz') ? files(name + '.c') : files(name + '.c', 'replay.c'),
         decoders.get(name, []),
         include_directories: include_directories('../wire'),
-        link_with: [wire_messages, cli_lib],
+        link_with: name == 'fuzz_resp' ? [] : [wire_messages, cli_lib],
         link_args: get_option('fuzz') ? ['-fsanitize=fuzzer'] : [],
-        dependencies: [wire, redis, kv],
+        dependencies: [wire, redis, kv] + (name == 'fuzz_resp' ? [front_redis] : []),
     )
 endforeach
 
@@ -54,6 +54,8 @@ else
         python,
         args: [files('test_seeds.py'), fuzz_targets],
         protocol: 'tap',
+        suite: 'full',
         timeout: 120,
+        priority: 10,
     )
 endif

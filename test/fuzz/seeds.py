@@ -33,7 +33,11 @@ def requests_of(name):
 
 
 def resp():
-    return requests_of("redis/protocol/resp.txt")
+    """The recorded requests, and one for each command about connections or the server."""
+    yield from requests_of("redis/protocol/resp.txt")
+    for path in sorted(glob.glob(TESTS + "/../src/front/redis/**/*.c", recursive=True)):
+        for name in re.findall(r'\.name = "([a-z._|-]+)",\s+\.arity', text_of(path)):
+            yield name.replace("|", " ").encode() + b" 1 a\r\n"
 
 
 def http():
