@@ -24,9 +24,6 @@ inc = include_directories('include', 'src')
 # Whether the program must need no shared libraries, see `./dev static`.
 is_static = get_option('prefer_static')
 
-# Of src/base/mutation.h; only the libraries that hold mutations are compiled anew for one.
-mutation = '-DKVAPP_MUTATION=' + get_option('mutation')
-
 # The arrows of DESIGN: each library is linked with what it may include and with nothing else.
 xxhash = dependency('libxxhash')
 zstd = dependency('libzstd')
@@ -127,12 +124,13 @@ subdir('src/cli')
 subdir('src/app')
 subdir('src/manual')
 
+kvapp_dependencies = [base, server, cli, sim, watch, pages, storage, kv, wire, io, openssl]
 kvapp = executable(
     'kvapp',
     app_sources,
     include_directories: inc,
     implicit_include_directories: false,
-    dependencies: [base, server, cli, sim, watch, pages, storage, kv, wire, io, openssl],
+    dependencies: kvapp_dependencies,
     c_args: is_static ? '-DKVAPP_STATIC' : [],
     link_args: is_static ? ['-static-pie'] + editor_static_args : [],
     install: true,

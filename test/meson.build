@@ -1,11 +1,12 @@
 # Every test prints TAP (cmocka with CMOCKA_MESSAGE_OUTPUT=TAP), so that each case is counted.
-#
-# `./dev test` has five minutes. What takes long gets 'full' among its suites, and then only
-# `./dev test all` runs it.
+# runner/suite.py explains the suites `full`, `cases` and `releases`.
 tap = environment({'CMOCKA_MESSAGE_OUTPUT': 'TAP'})
 
 # Debian's own interpreter: another one in PATH may lack the xxhash module.
 python = find_program('/usr/bin/python3')
+
+# The arguments of every program that uses lib/tap.py.
+binaries = ['--kvapp', kvapp, '--release', meson.project_source_root() / 'build' / 'kvapp']
 
 subdir('unit')
 subdir('raft')

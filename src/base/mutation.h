@@ -1,7 +1,7 @@
 /*
- * Deliberate bugs that measure the tests. A build contains at most one of them, chosen by the Meson
- * option `mutation`. test/sim/mutations.py builds each and checks that the simulator notices it. In
- * all other builds MUTATION is the constant false and adds no code.
+ * Deliberate bugs that measure the tests. test/sim/mutations.py activates one at a time and checks
+ * that a test notices it. Only the test program kvapp-mutant contains them: everywhere else
+ * MUTATION is the constant false and adds no code.
  */
 #ifndef BASE_MUTATION_H
 #define BASE_MUTATION_H
@@ -49,18 +49,25 @@ enum mutation {
     MUTATION_repeat_orphans = 36, /* send writes again that the next leader may still commit */
     MUTATION_trust_old_users =
         37, /* take writes that a server has checked against outdated users */
-    MUTATION_unlogged_messages = 38, /* leave the messages of scripts out of the log */
-    MUTATION_void_unasked = 39,      /* void an entry although a member does not report */
+    MUTATION_unlogged_messages = 38,        /* leave the messages of scripts out of the log */
+    MUTATION_void_unasked = 39,             /* void an entry although a member does not report */
+    MUTATION_watch_misses_deletes = 40,     /* etcd watches get no delete events */
+    MUTATION_watch_keeps_permission = 41,   /* an etcd watch continues after its role is revoked */
+    MUTATION_write_without_permission = 42, /* any etcd user may write any key */
+    MUTATION_lease_ends_early = 43,         /* the TTL of an etcd lease counts as milliseconds */
+    MUTATION_evict_changed_key = 44,        /* evict a key that was written after it was chosen */
+    MUTATION_keep_used_upload = 45,   /* an upload remains after a command has taken its value */
+    MUTATION_unstreamed_deletes = 46, /* leave deletions out of the change stream */
 };
 
-#ifndef KVAPP_MUTATION
-#define KVAPP_MUTATION none
+/* Whether this bug is active. For the .c files of libraries. An unknown name is a compile error. */
+#define MUTATION(name) (MUTATION_##name == MUTATION_ACTIVE)
+
+#ifdef KVAPP_MUTANT
+#define MUTATION_ACTIVE mutation_active
+extern enum mutation mutation_active;
+#else
+#define MUTATION_ACTIVE MUTATION_none
 #endif
-
-#define MUTATION_NAME_(name) MUTATION_##name
-#define MUTATION_NAME(name) MUTATION_NAME_(name)
-
-/* Whether the build contains this bug: a constant. An unknown name is a compile error. */
-#define MUTATION(name) (MUTATION_##name == MUTATION_NAME(KVAPP_MUTATION))
 
 #endif

@@ -2,6 +2,7 @@
  * Commands on whole databases, the settings of the cluster, evictions, and the rows of SORT.
  */
 #include "base/limits.h"
+#include "base/mutation.h"
 #include "base/number.h"
 #include "commands/arguments.h"
 #include "commands/call.h"
@@ -229,7 +230,8 @@ static void execute_kv_evict(struct store *store, struct reader *arguments, stru
     if (!parse_integer(store, reader_sized(arguments), &revision)) {
         return;
     }
-    const bool goes = item != NULL && item->facts.modify == (uint64_t)revision &&
+    const bool goes = item != NULL &&
+                      (item->facts.modify == (uint64_t)revision || MUTATION(evict_changed_key)) &&
                       victim_is_allowed(map, map_selected(map), item);
     if (goes) {
         event_begin(map, NULL, "evicted", EVENT_EVICTED);

@@ -22,7 +22,6 @@ commands_lib = static_library(
     'commands',
     commands_sources,
     include_directories: inc,
-    c_args: mutation,
     dependencies: [base, access, values, rdb, etcd, math],
 )
 commands = declare_dependency(link_with: commands_lib, include_directories: inc, dependencies: [base, access, values, rdb, etcd, math])

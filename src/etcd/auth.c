@@ -1,5 +1,6 @@
 #include "etcd/auth.h"
 
+#include "base/mutation.h"
 #include "base/protobuf.h"
 #include "etcd/layout.h"
 #include "etcd/messages.h"
@@ -137,7 +138,8 @@ bool auth_permits(const struct items *auth, struct slice user, const struct etcd
     const struct span span = {use->key, use->range_end};
     return auth_has_role(user, AUTH_ROOT) ||
            ((!use->reads || covers(auth, user, PERMITS_READ, span)) &&
-            (!use->writes || covers(auth, user, PERMITS_WRITE, span)));
+            (!use->writes || covers(auth, user, PERMITS_WRITE, span) ||
+             MUTATION(write_without_permission)));
 }
 
 struct checked_user {

@@ -2,6 +2,7 @@
  * Leases. The end of each is a cluster time in the state, so a new leader changes nothing. A lease
  * whose end has passed exists until an entry ends it, and a keepalive before that entry renews it.
  */
+#include "base/mutation.h"
 #include "base/protobuf.h"
 #include "etcd/execute.h"
 
@@ -140,7 +141,7 @@ static void renew(struct store *store, struct etcd_lease lease)
     struct map *map = &store->map;
     struct key_room room;
     uint8_t value[16];
-    lease.end_ms = map->time_ms + 1000 * (uint64_t)lease.ttl;
+    lease.end_ms = map->time_ms + (MUTATION(lease_ends_early) ? 1 : 1000) * (uint64_t)lease.ttl;
     put_u64(value, (uint64_t)lease.ttl);
     put_u64(value + 8, lease.end_ms);
     layout_put(map, ETCD_LEASES_DATABASE,

@@ -7,7 +7,6 @@ front_lib = static_library(
     'native/config.c', 'native/native.c', 'native/native_stats.c', 'http/browser_ports.c',
     'http/http_body.c',
     include_directories: inc,
-    c_args: mutation,
     dependencies: [base, peers, pages, node, raft, storage, kv, wire, io],
 )
 front = declare_dependency(link_with: front_lib, include_directories: inc)
@@ -37,7 +36,6 @@ front_redis_lib = static_library(
     'redis/server/kept_parameters.c',
     'redis/server/parameters.c', 'redis/server_stats.c', 'redis/submit.c',
     include_directories: inc,
-    c_args: mutation,
     dependencies: [base, access, front, peers, node, raft, storage, kv, wire, redis, scripts, io],
 )
 front_redis = declare_dependency(link_with: front_redis_lib, include_directories: inc)
@@ -58,7 +56,6 @@ front_etcd_lib = static_library(
     'etcd/lock/contest.c', 'etcd/lock/election_service.c', 'etcd/lock/lock_service.c',
     'etcd/watch/events.c', 'etcd/watch/range_index.c', 'etcd/watch/stream.c', 'etcd/watch/watches.c',
     include_directories: inc,
-    c_args: mutation,
     dependencies: [base, access, front, peers, node, raft, storage, kv, etcd, wire, io, nghttp2, openssl],
 )
 front_etcd = declare_dependency(link_with: front_etcd_lib, include_directories: inc)

@@ -6,7 +6,6 @@ kv_lib = static_library(
     'kv',
     kv_sources,
     include_directories: inc,
-    c_args: mutation,
     dependencies: [base, access, commands],
 )
 kv = declare_dependency(link_with: kv_lib, include_directories: inc, dependencies: [base, access, commands])

@@ -21,7 +21,6 @@ node_lib = static_library(
     'waits/wait_command.c', 'waits/wait_messages.c', 'waits/wait_queue.c', 'waits/wait_serve.c',
     'waits/waits.c', 'waits/user_changes.c',
     include_directories: inc,
-    c_args: mutation,
     dependencies: [base, raft, storage, kv, wire, io],
 )
 node = declare_dependency(link_with: node_lib, include_directories: inc)

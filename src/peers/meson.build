@@ -5,7 +5,6 @@ peers_lib = static_library(
     'inbound.c', 'inbox.c', 'join.c', 'outbound.c', 'peers.c', 'replace_lost.c', 'reports.c',
     'snapshot_receive.c', 'snapshot_send.c', 'tls.c',
     include_directories: inc,
-    c_args: mutation,
     dependencies: [base, node, raft, storage, kv, wire, redis, scripts, io],
 )
 peers = declare_dependency(link_with: peers_lib, include_directories: inc)

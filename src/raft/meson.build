@@ -5,7 +5,6 @@ raft_lib = static_library(
     'progress.c', 'quorum.c', 'raft.c', 'read_index.c', 'repair.c', 'role.c', 'snapshot.c',
     'transfer.c',
     include_directories: inc,
-    c_args: mutation,
     dependencies: base,
 )
 raft = declare_dependency(link_with: raft_lib, include_directories: inc, dependencies: base)

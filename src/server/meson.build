@@ -3,7 +3,6 @@ server_lib = static_library(
     'change_options.c', 'defragment.c',
     'options.c', 'own_name.c', 'ports.c', 'recovery.c', 'server.c', 'turn.c',
     include_directories: inc,
-    c_args: mutation,
     dependencies: [
         base, front_etcd, front_redis, front, peers, node, raft, storage, kv, wire, redis, scripts, io,
     ],

@@ -8,7 +8,6 @@ storage_lib = static_library(
     'snapshot_list.c', 'snapshot_read.c', 'snapshot_tempfile.c',
     'snapshot_walk.c', 'snapshot_write.c', 'stage.c', 'storage.c', 'vote.c', 'writer.c',
     include_directories: inc,
-    c_args: mutation,
     dependencies: [base, io, zstd],
 )
 storage = declare_dependency(link_with: storage_lib, include_directories: inc, dependencies: [base, io])

@@ -1,5 +1,6 @@
 #include "values/changes.h"
 
+#include "base/mutation.h"
 #include "base/number.h"
 #include "values/map.h"
 #include "values/stream.h"
@@ -99,7 +100,8 @@ void changes_note(struct map *map, enum map_change kind, struct slice key)
     if (changes_is_stream(map, map_selected(map), key)) {
         map->changes.is_written = true;
         map->changes.needs_reset = map->changes.needs_reset || kind != MAP_UPDATED;
-    } else if (map_is_for_clients(map) && !(is_deleted && map->event.is_replacing)) {
+    } else if (map_is_for_clients(map) &&
+               !(is_deleted && (map->event.is_replacing || MUTATION(unstreamed_deletes)))) {
         const char *event = is_deleted ? map->event.deleted : map->event.written;
         const char *unnamed = is_deleted ? "del" : "set";
         note(map, &(struct change){.database = map_selected(map),

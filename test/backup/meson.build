@@ -3,10 +3,9 @@ foreach name, how : {'regular': {'timeout': 300}, 'bucket': {'timeout': 240}}
     test(
         'backup-' + name,
         python,
-        args: [files('test_@0@.py'.format(name)), '--kvapp', kvapp, '--io', 'portable'],
+        args: [files('test_@0@.py'.format(name)), binaries],
         protocol: 'tap',
-        suite: ['e2e', 'full'],
+        suite: 'cases',
         timeout: how['timeout'],
-        priority: 8,
     )
 endforeach

@@ -31,7 +31,7 @@ foreach name, how : compat
         ],
         depends: how.get('depends', []),
         protocol: 'tap',
-        suite: ['compat'] + (how.get('full', false) ? ['full'] : []),
+        suite: ['cases'] + (how.get('full', false) ? ['releases'] : []),
         timeout: how['timeout'],
         priority: how.get('priority', 0),
     )

@@ -21,7 +21,7 @@ def main():
     if len(sys.argv) != 2:
         sys.exit(__doc__)
     build, release = sys.argv[1], released.RELEASES[-1]
-    env = Environment(argparse.Namespace(kvapp=released.build(build, release), release=None,
+    env = Environment(argparse.Namespace(kvapp=released.build(release), release=None,
                                          io="portable", keep=False))
     try:
         surface.write_record(env, release)

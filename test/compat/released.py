@@ -2,9 +2,10 @@
 The released versions that today's programs, servers and data must get along with, built out of the
 history of this repository.
 
-    released.py BUILD     builds all of them in a build directory, and prints their binaries
+    released.py     builds those that build-released lacks, and prints their binaries
 """
 
+import concurrent.futures
 import fcntl
 import io
 import os
@@ -12,6 +13,7 @@ import re
 import subprocess
 import sys
 import tarfile
+import tempfile
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path[:0] = [os.path.join(HERE, "..", "lib"), os.path.join(HERE, "..", "etcd")]
@@ -22,6 +24,7 @@ from tap import case
 RELEASES = ("d64cdcb", "bd824df", "4b95f18", "732657f8")
 ROOT = os.path.dirname(os.path.dirname(HERE))
 OUTPUT_TAIL_LINES = 30
+CACHE = os.path.join(ROOT, "build-released")
 
 
 class NoHistory(Exception):
@@ -67,41 +70,35 @@ def library(release):
     return "libkvapp.so." + re.search("version: '(.*?)'", text).group(1)
 
 
-def build(build_folder, release):
-    """
-    The path of the release's binary, in a folder of today's build directory. Tests that run at the
-    same time build it once, and the others wait.
-    """
-    folder = os.path.join(os.path.abspath(build_folder), "released", release)
-    os.makedirs(folder, exist_ok=True)
-    binary = os.path.join(folder, "build", "kvapp")
-    finished = os.path.join(folder, "finished")
-    with open(os.path.join(folder, "lock"), "w", encoding="ascii") as lock:
-        fcntl.flock(lock, fcntl.LOCK_EX)
-        if os.path.exists(finished):
-            return binary
-        check_history(release)
-        source = os.path.join(folder, "source")
+def compile_release(release: str, binary: str) -> None:
+    check_history(release)
+    with tempfile.TemporaryDirectory(dir=CACHE) as source:
         archive = run("git", "archive", "--format=tar", release, what="git archive")
         with tarfile.open(fileobj=io.BytesIO(archive)) as tar:
             tar.extractall(source)
-        if not os.path.exists(os.path.join(folder, "build", "build.ninja")):
-            # Full optimisation would take longer than all tests that use the binary.
-            run("meson", "setup", os.path.join(folder, "build"), source, "-Dbuildtype=release",
-                "-Doptimization=1", "-Db_ndebug=if-release",
-                what="configuring the released version")
-        run("ninja", "-C", os.path.join(folder, "build"), "kvapp",
-            what="building the released version")
-        with open(finished, "w", encoding="ascii"):
-            pass
+        folder = os.path.join(source, "build")
+        # Optimizing would take longer than all tests that use the binary.
+        run("meson", "setup", folder, source, "-Dbuildtype=plain", "-Db_ndebug=true",
+            "-Dwarning_level=0", "-Dc_args=-pipe -w", what="configuring the released version")
+        run("ninja", "-C", folder, "kvapp", what="building the released version")
+        os.rename(os.path.join(folder, "kvapp"), binary)
+
+
+def build(release: str) -> str:
+    """The path of the release's binary. If concurrent tests need it, only one builds it."""
+    folder = os.path.join(CACHE, release)
+    os.makedirs(folder, exist_ok=True)
+    binary = os.path.join(folder, "kvapp")
+    with open(os.path.join(folder, "lock"), "w", encoding="ascii") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        if not os.path.exists(binary):
+            compile_release(release, binary)
     return binary
 
 
 if __name__ == "__main__":
-    if len(sys.argv) != 2:
-        sys.exit(__doc__)
     try:
-        for commit in RELEASES:
-            print(build(sys.argv[1], commit))
+        with concurrent.futures.ThreadPoolExecutor(2) as pool:
+            print("\n".join(pool.map(build, RELEASES)))
     except (NoHistory, RuntimeError) as failure:
         sys.exit("released.py: %s" % failure)

@@ -33,10 +33,9 @@ WRITES_BETWEEN_RESTARTS = 50
 SNAPSHOTS = ["--snapshot-entries", "300", "--snapshot-bytes", "10K", "--segment-size", "4M"]
 
 
-def old_binary(env, release):
-    """Built once for each build directory."""
+def old_binary(_env, release):
     try:
-        return released.build(os.path.dirname(env.binary), release)
+        return released.build(release)
     except released.NoHistory as error:
         raise Skip(str(error)) from error
 

@@ -42,42 +42,13 @@ e2e = {
 }
 storage_tool = executable('storage_tool', 'storage_tool.c', dependencies: [storage, kv])
 foreach name, how : e2e
-    foreach backend : ['uring', 'portable']
-        test(
-            'e2e-@0@-@1@'.format(name, backend),
-            python,
-            args: [
-                files('test_@0@.py'.format(name)),
-                '--kvapp', kvapp,
-                '--release', meson.project_source_root() / 'build' / 'kvapp',
-                '--io', backend,
-            ],
-            depends: [
-                storage_tool, example_lock, example_queue, example_embed, kvapp_library, manual_files,
-            ],
-            protocol: 'tap',
-            suite: ['e2e'] + (how.get('quick', '') == backend ? [] : ['full']),
-            timeout: how['timeout'],
-            priority: how['priority'],
-        )
-    endforeach
-endforeach
-
-# Machines with one or two cores have no network threads by default.
-foreach name, backend : {'abuse': 'uring', 'tls': 'portable'}
     test(
-        'e2e-@0@-threads'.format(name),
+        'e2e-' + name,
         python,
-        args: [
-            files('test_@0@.py'.format(name)),
-            '--kvapp', kvapp,
-            '--release', meson.project_source_root() / 'build' / 'kvapp',
-            '--io', backend,
-            '--network-threads', '2',
-        ],
+        args: [files('test_@0@.py'.format(name)), binaries],
+        depends: [storage_tool, example_lock, example_queue, example_embed, kvapp_library, manual_files],
         protocol: 'tap',
-        suite: ['e2e', 'full'],
-        timeout: e2e[name]['timeout'],
-        priority: e2e[name]['priority'],
+        suite: 'cases',
+        timeout: how['timeout'],
     )
 endforeach

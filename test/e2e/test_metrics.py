@@ -99,7 +99,7 @@ def a_redirected_request_is_counted_by_the_leader_alone(env):
                      {("put", "ok"): 1} if server is leader else {}, "node %d" % server.id)
 
 
-@case()
+@case(alone=True)
 def durations_are_those_that_a_client_sees(env):
     cluster = env.cluster(size=1)
     with cluster.client(sessions=False) as client:

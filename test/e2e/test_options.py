@@ -142,12 +142,12 @@ def environment_sets_options_and_the_command_line_wins(env):
 def host_name_and_another_port_offset_work(env):
     server = env.lone_server([])
     server.address = "localhost:%d" % server.port
-    server.client_address = "127.0.0.1:%d" % (server.port + 777)
+    server.client_address = "127.0.0.1:%d" % (server.port + 3000)
     server.arguments = ["--bind", server.address, "--data-dir", server.data, "--io", env.io,
-                        "--client-port-offset", "777"]
+                        "--client-port-offset", "3000"]
     server.start()
     wait_until(lambda: server.status() is not None, 10, "it is up")
-    done = env.run("client", "--cluster", server.address, "--client-port-offset", "777",
+    done = env.run("client", "--cluster", server.address, "--client-port-offset", "3000",
                    "put", "k", "v")
     expect_equal((done.returncode, done.stdout), (0, b"OK\n"), "put")
 
@@ -405,7 +405,7 @@ def debug_mode_elects_slowly_and_logs_decisions(env):
     expect("vote" in voters, "a voter tells of its vote")
 
 
-@case(timeout=60)
+@case(timeout=60, alone=True)
 def no_batch_delay_in_debug_and_demo_mode(env):
     period = 0.4
     cluster = env.cluster(size=1, arguments=["--debug-mode", "--event-loop-delay", "400",
@@ -428,7 +428,7 @@ def no_batch_delay_in_debug_and_demo_mode(env):
     expect(min(took) < 3.5 * period, "answered in the third turn", took)
 
 
-@case(timeout=60)
+@case(timeout=60, alone=True)
 def debug_mode_answers_all_requests_of_a_turn_together(env):
     period, count = 0.4, 1000
     cluster = env.cluster(size=1, arguments=["--debug-mode", "--event-loop-delay", "400",
@@ -477,7 +477,7 @@ def the_demo_finishes(env):
     expect(b"lost                 0" in done.stdout, "nothing is lost", done.stdout[-800:])
 
 
-@case(timeout=40)
+@case(timeout=40, alone=True)
 def idle_servers_use_little_of_the_machine(env):
     if env.release is None or not os.path.exists(env.release):
         raise Skip("no release build")

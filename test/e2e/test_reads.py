@@ -60,7 +60,7 @@ def a_read_sent_behind_a_write_sees_it(env):
             expect_equal(answers[3].data, b"%d" % number, "what is read, asked as %d" % reads)
 
 
-@case(timeout=60)
+@case(timeout=60, alone=True)
 def nobody_waits_for_the_write_of_another_client(env):
     cluster = env.cluster(arguments=["--reads", "lease", "--election-timeout-min", "4000",
                                      "--election-timeout-max", "8000"])

@@ -181,7 +181,7 @@ def text_of(folder, name):
         raise Skip("the system has no %s: %s" % (name, error)) from error
 
 
-@case()
+@case(alone=True)
 def an_idle_server_does_not_seem_to_wait_for_its_disk(env):
     cluster = env.cluster(size=1)
     server = cluster.wait_leader()

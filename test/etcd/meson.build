@@ -10,10 +10,9 @@ foreach name, how : {
     test(
         'etcd-' + name,
         python,
-        args: [files('test_@0@.py'.format(name)), '--kvapp', kvapp, '--io', 'portable',
-               '--release', meson.project_source_root() / 'build' / 'kvapp'],
+        args: [files('test_@0@.py'.format(name)), binaries],
         protocol: 'tap',
-        suite: ['e2e', 'full'],
+        suite: 'cases',
         timeout: how['timeout'],
     )
 endforeach

@@ -67,7 +67,9 @@ def handles(process, number):
     """Not at once: a process that has just begun is ended by the signal itself."""
     with open("/proc/%d/status" % process.pid, encoding="ascii") as file:
         masks = re.findall(r"^Sig(?:Blk|Cgt):\s*(\w+)", file.read(), re.MULTILINE)
-    return any(int(mask, 16) >> (number - 1) & 1 for mask in masks)
+    # While a process starts a thread it briefly blocks all signals, even SIGURG.
+    return any(int(mask, 16) >> (number - 1) & 1 and not int(mask, 16) >> (signal.SIGURG - 1) & 1
+               for mask in masks)
 
 
 def uring_is_allowed():

@@ -9,9 +9,12 @@ A small runner of end-to-end cases that prints TAP.
 `env` makes clusters (env.cluster(...)) and runs the client; whatever it started is stopped after
 the case, and a sanitizer's report or a crash of any of it fails the case. A failure shows the
 traceback and the end of each server's log. Case names can be given as words to run only those.
+`./dev test` runs each case in a process of its own, so no case may depend on an earlier one.
 """
 
 import argparse
+import collections
+import json
 import os
 import random
 import signal
@@ -21,6 +24,7 @@ import traceback
 
 import cluster
 
+Case = collections.namedtuple("Case", "name function timeout only alone")
 CASES = []
 # A case is ended when it takes so many times as long as it should: a machine may be slow and busy.
 PATIENCE = 4
@@ -34,10 +38,13 @@ class CaseTimeout(BaseException):
     """Not an Exception, so that no case can swallow it."""
 
 
-def case(timeout=30, only=None):
-    """Registers a case; `only` names the one backend for which it has a meaning."""
+def case(timeout=30, only=None, alone=False):
+    """
+    Registers a case. `only` names the one backend for which it has a meaning. With `alone`, no
+    other test runs at the same time, which is for cases that measure latency or CPU time.
+    """
     def register(function):
-        CASES.append((function, timeout, only))
+        CASES.append(Case(function.__name__, function, timeout, only, alone))
         return function
     return register
 
@@ -91,6 +98,10 @@ def run_case(function, timeout, env):
         failure = ("failed", ["ran longer than %d s" % (timeout * PATIENCE)] + where())
     except Exception:  # pylint: disable=broad-except
         failure = ("failed", where())
+    except KeyboardInterrupt:
+        env.clean_up()
+        env.forget()
+        raise
     complaints = env.clean_up()
     if complaints and (failure is None or failure[0] == "skip"):
         failure = ("failed", [])
@@ -121,7 +132,7 @@ def chosen_seed(given):
     return int.from_bytes(os.urandom(4), "little") if given is None else int(given)
 
 
-def run():
+def parse_options():
     parser = argparse.ArgumentParser()
     parser.add_argument("--kvapp", required=True, help="the binary to test")
     parser.add_argument("--release", default=None, help="the release binary, for measurements")
@@ -129,22 +140,32 @@ def run():
     parser.add_argument("--network-threads", help="for the servers of clusters")
     parser.add_argument("--seed", type=int, default=None)
     parser.add_argument("--keep", action="store_true", help="leave the temporary directories")
+    parser.add_argument("--list", action="store_true", help="print the cases as JSON")
+    parser.add_argument("--case", help="run the case with exactly this name")
     parser.add_argument("cases", nargs="*")
-    options = parser.parse_args()
+    return parser.parse_args()
+
+
+def run():
+    options = parse_options()
+    if options.list:
+        print(json.dumps([entry._replace(function=None)._asdict() for entry in CASES]))
+        return
     sys.stdout.reconfigure(line_buffering=True)
     chosen = [entry for entry in CASES
-              if entry[2] in (None, options.io)
-              and (not options.cases or any(word in entry[0].__name__ for word in options.cases))]
+              if entry.only in (None, options.io) and options.case in (None, entry.name)
+              and (not options.cases or any(word in entry.name for word in options.cases))]
+    if options.case and not chosen:
+        sys.exit("there is no case %s for the backend %s" % (options.case, options.io))
     seed = chosen_seed(options.seed)
     print("1..%d" % len(chosen))
     print("# seed %d, backend %s" % (seed, options.io))
     if options.io == "uring" and not cluster.uring_is_allowed():
-        for number, (function, _, _) in enumerate(chosen, 1):
-            print("ok %d - %s # SKIP io_uring is forbidden here" % (number, function.__name__))
+        for number, entry in enumerate(chosen, 1):
+            print("ok %d - %s # SKIP io_uring is forbidden here" % (number, entry.name))
         return
     failed = False
-    for number, (function, timeout, _) in enumerate(chosen, 1):
-        name = function.__name__
+    for number, (name, function, timeout, *_) in enumerate(chosen, 1):
         random.seed(seed)
         env = cluster.Environment(options)
         started, used = time.monotonic(), processor_seconds()

@@ -10,8 +10,8 @@ endforeach
 test(
     'rdb-transfer',
     python,
-    args: [files('test_transfer.py'), '--kvapp', kvapp, '--io', 'portable'],
+    args: [files('test_transfer.py'), binaries],
     protocol: 'tap',
-    suite: ['redis', 'full'],
+    suite: 'cases',
     timeout: 120,
 )

@@ -52,24 +52,12 @@ redis_suites = {
     },
 }
 foreach name, how : redis_suites
-    foreach backend : how['backends']
-        test(
-            'redis-@0@-@1@'.format(name, backend),
-            python,
-            args: [files(how.get('folder', '') / 'test_@0@.py'.format(name)), '--kvapp', kvapp, '--io', backend,
-                   '--release', meson.project_source_root() / 'build' / 'kvapp'],
-            protocol: 'tap',
-            suite: ['redis'] + (how.get('quick', '') == backend ? [] : ['full']),
-            timeout: how['timeout'],
-            priority: how['priority'],
-        )
-    endforeach
+    test(
+        'redis-' + name,
+        python,
+        args: [files(how.get('folder', '') / 'test_@0@.py'.format(name)), binaries],
+        protocol: 'tap',
+        suite: 'cases',
+        timeout: how['timeout'],
+    )
 endforeach
-test(
-    'redis-connections-threads',
-    python,
-    args: [files('test_connections.py'), '--kvapp', kvapp, '--io', 'uring', '--network-threads', '2'],
-    protocol: 'tap',
-    suite: ['redis', 'full'],
-    timeout: 60,
-)

@@ -305,7 +305,7 @@ def paused_writes_are_those_that_redis_delays(env):
     expect_alike(env, answers_in_a_pause)
 
 
-@case()
+@case(alone=True)
 def a_pause_of_all_ends_by_itself(env):
     address = env.cluster(size=1).wait_leader().client_address
     with resp.Connection(address) as one, resp.Connection(address) as other:

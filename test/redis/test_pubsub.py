@@ -358,7 +358,7 @@ def a_server_that_hangs_delays_nobody_for_long(env):
         lost.close()
 
 
-@case(timeout=90)
+@case(timeout=90, alone=True)
 def a_message_for_thousands_does_not_hold_up_others(env):
     cluster = connected(env, size=1)
     server = cluster.servers[0]

@@ -860,7 +860,7 @@ def a_transaction_may_have_more_commands_than_a_log_entry(env):
 
 # ---- expiry ----
 
-@case(timeout=60)
+@case(timeout=60, alone=True)
 def keys_expire_on_time_on_every_server(env):
     cluster = env.cluster()
     leader = cluster.wait_settled()

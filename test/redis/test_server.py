@@ -152,7 +152,7 @@ def slowlog_keeps_the_newest_entries(env):
                      [[b"GET", b"%d" % n] for n in (9, 8, 7)], "entries")
 
 
-@case()
+@case(alone=True)
 def the_time_that_a_client_waits_is_not_slow(env):
     cluster = env.cluster(arguments=("--slowlog-log-slower-than", "1000000", "--latency-monitor-"
                                      "threshold", "1000", "--enable-debug-command", "yes"))

@@ -15,12 +15,32 @@ test(
     priority: 31,
 )
 
-# Two deliberate bugs a day, others each day; ./dev mutations has all of them. Each is found after
-# seconds of a processor, which a busy machine may take minutes to give.
+# kvapp with all deliberate bugs, of which one is chosen at run time. Only the files with mutations are
+# compiled again, and the linker prefers them to their copies in the libraries. Reading the header
+# makes Meson search again when a mutation is added.
+import('fs').read('../../src/base/mutation.h')
+mutated_sources = run_command(
+    'grep', '-rl', '--include=*.c', 'MUTATION(', meson.project_source_root() / 'src',
+    check: true,
+).stdout().strip().split('\n')
+alias_target(
+    'mutant',
+    executable(
+        'kvapp-mutant',
+        'mutant.c', mutated_sources,
+        objects: kvapp.extract_all_objects(recursive: false),
+        c_args: '-DKVAPP_MUTANT',
+        dependencies: kvapp_dependencies,
+        build_by_default: false,
+    ),
+)
+
+# Other mutations for each commit; ./dev mutations has all of them. Each needs seconds of CPU time,
+# which a busy machine may take minutes to give.
 test(
     'sim_mutations',
     python,
-    args: [files('mutations.py'), '--rotate', '2', '--seconds', '300'],
+    args: [files('mutations.py'), '--rotate', '2'],
     protocol: 'tap',
     suite: 'full',
     timeout: 900,

@@ -1,161 +1,139 @@
 #!/usr/bin/python3
 """
-Does the simulator find bugs? Compiles each deliberate bug of src/base/mutation.h into a release
-binary, without raft_check, and runs random seeds until a check fails. If a bug survives, a check is
-missing.
+Do the tests find bugs? Activates each deliberate bug of src/base/mutation.h in kvapp-mutant, a
+release binary without raft_check, and runs the simulator with random seeds until a check fails. For
+what the simulator lacks, CAUGHT_BY names an end-to-end case. If a bug survives, a check is missing.
 
     mutations.py                     all of them, as a table
     mutations.py NAME...             these
-    mutations.py --rotate N          N of the quick ones, by the day or by --seed; prints TAP
+    mutations.py --rotate N          N of the quick ones, chosen by the commit; prints TAP
 
-For each bug, it compiles only the libraries that contain mutations, in build-mutation. The exit
-status is 1 if a bug survived.
+./dev mutations builds the program first. The exit status is 1 if a bug survived.
 """
 
 import argparse
-import json
+import dataclasses
 import os
+import random
 import re
-import resource
 import subprocess
 import sys
 import time
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-BUILD = os.path.join(ROOT, "build-mutation")
+MUTANT = os.path.join(ROOT, "build", "test", "sim", "kvapp-mutant")
 HEADER = os.path.join(ROOT, "src", "base", "mutation.h")
 # The time limit for one bug, in one process.
 SECONDS = 300
 SEED_LAST = 10**9
 # A minute or two each: not in rotation.
 SLOW = ["ignore_sync_error", "no_step_down"]
+# The simulator has no etcd clients.
+CAUGHT_BY = {
+    "watch_misses_deletes": ("etcd/test_services.py", "watches_of_one_stream_get_their_own_events"),
+    "watch_keeps_permission": ("etcd/test_auth.py", "a_watch_ends_with_its_permission"),
+    "write_without_permission": (
+        "etcd/test_auth.py", "requests_need_permissions_for_all_their_keys"),
+    "lease_ends_early": ("etcd/test_services.py", "a_lease_keeps_its_time_under_a_new_leader"),
+}
 
 
-def mutations():
+@dataclasses.dataclass
+class Catch:
+    test: str
+    how: str
+
+
+def mutations() -> dict[str, int]:
     """Their names with their numbers, as the header lists them."""
     with open(HEADER, encoding="utf-8") as file:
         found = re.findall(r"^    MUTATION_(\w+) =\s+(\d+),", file.read(), re.MULTILINE)
+    if len({number for _, number in found}) != len(found):
+        sys.exit("two mutations have the same number in " + HEADER)
     return {name: int(number) for name, number in found if name != "none"}
 
 
-def run(command, **options):
-    """Runs a command; its output is shown only when it fails, which ends everything."""
-    result = subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
-                            stdin=subprocess.DEVNULL, text=True, check=False, **options)
-    if result.returncode != 0:
-        sys.exit("%s failed:\n%s" % (" ".join(command), result.stdout[-4000:]))
-    return result.stdout
+def run(command: list[str], mutation: int) -> subprocess.CompletedProcess:
+    return subprocess.run(command, capture_output=True, text=True, stdin=subprocess.DEVNULL,
+                          check=False, env=os.environ | {"TEST_MUTATION": str(mutation)})
 
 
-def mutation_of_build():
-    """What the build directory is configured for; None: it is not."""
-    try:
-        for option in json.loads(run(["meson", "introspect", "--buildoptions", BUILD])):
-            if option["name"] == "mutation":
-                return option["value"]
-    except (OSError, ValueError):
-        pass
-    return None
+def expect_pass_without_mutation(command: list[str]) -> None:
+    """A test that fails anyway has caught nothing."""
+    done = run(command, 0)
+    if done.returncode != 0:
+        sys.exit("%s fails without a mutation:\n%s" % (" ".join(command), done.stdout[-4000:]))
 
 
-def build(mutation):
-    """Returns the path of a release binary with this bug in it."""
-    option = "-Dmutation=" + mutation
-    if not os.path.exists(os.path.join(BUILD, "build.ninja")):
-        run(["meson", "setup", BUILD, "-Dbuildtype=release", "-Db_ndebug=if-release", option],
-            cwd=ROOT)
-    elif mutation_of_build() != mutation:
-        # Not `configure`: that knows only the mutations of when the directory was made.
-        run(["meson", "setup", "--reconfigure", BUILD, option], cwd=ROOT)
-    run(["ninja", "-C", BUILD, "kvapp"])
-    return os.path.join(BUILD, "kvapp")
-
-
-def cpu_seconds():
-    usage = resource.getrusage(resource.RUSAGE_CHILDREN)
-    return usage.ru_utime + usage.ru_stime
-
-
-def hunt(program, seconds):
-    """Runs random worlds until one fails. Returns what became of it, as a dict."""
-    begun = cpu_seconds()
-    command = [program, "sim", "--seeds", "1..%d" % SEED_LAST, "--jobs", "1",
-               "--for", str(seconds)]
-    result = subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True,
-                            stdin=subprocess.DEVNULL, check=False)
-    found = {"cpu": cpu_seconds() - begun, "property": None, "seed": None, "sentence": ""}
-    if result.returncode != 1:
-        return found
-    seed = re.search(r"^seed (\d+) FAILED", result.stdout, re.MULTILINE)
-    broken = re.search(r"^property +(.*)\n +(.*)$", result.stdout, re.MULTILINE)
+def simulate(mutation: int, seconds: int) -> Catch | None:
+    done = run([MUTANT, "sim", "--seeds", "1..%d" % SEED_LAST, "--jobs", "1",
+                "--for", str(seconds)], mutation)
+    if done.returncode != 1:
+        return None
+    seed = re.search(r"^seed (\d+) FAILED", done.stdout, re.MULTILINE)
+    broken = re.search(r"^property +(.*)\n +(.*)$", done.stdout, re.MULTILINE)
     if seed is None or broken is None:
-        sys.exit("kvapp sim failed without saying why:\n" + result.stdout + result.stderr)
-    found["seed"] = int(seed.group(1))
-    found["property"] = broken.group(1)
-    found["sentence"] = broken.group(2)
+        sys.exit("kvapp sim failed without saying why:\n" + done.stdout + done.stderr)
+    expect_pass_without_mutation([MUTANT, "sim", "--seed", seed[1]])
     # An assertion names itself on standard error.
-    bug = re.search(r"bug: (.*)", result.stderr)
-    if bug is not None:
-        found["sentence"] = bug.group(1)
-    return found
+    bug = re.search(r"bug: (.*)", done.stderr)
+    return Catch("seed %s, %s" % (seed[1], broken[1]), bug[1] if bug else broken[2])
 
 
-def chosen(names, count, seed):
-    """`count` of the quick ones, others with the next seed, all of them in turn."""
-    names = sorted(name for name in names if name not in SLOW)
-    return [names[(seed * count + i) % len(names)] for i in range(count)]
+def run_case(mutation: int, program: str, case: str) -> Catch | None:
+    command = [sys.executable, os.path.join(ROOT, "test", program), "--kvapp", MUTANT,
+               "--case", case]
+    expect_pass_without_mutation(command)
+    done = run(command, mutation)
+    if done.returncode == 0:
+        return None
+    error = re.search(r"^# (\w+: .*)", done.stdout, re.MULTILINE)
+    return Catch(program, error[1][:100] if error else case)
 
 
-def table(names, numbers, seconds):
-    survived = []
-    print("%-2s  %-24s %-14s %8s %8s  %s" %
-          ("", "mutation", "killed by", "seeds", "CPU s", "how"))
-    for name in names:
-        found = hunt(build(name), seconds)
-        if found["property"] is None:
-            survived.append(name)
-        print("%2d  %-24s %-14s %8s %8.1f  %s" %
-              (numbers[name], name, found["property"] or "SURVIVED", found["seed"] or "",
-               found["cpu"], found["sentence"]), flush=True)
-    print("%d of %d killed" % (len(names) - len(survived), len(names)))
-    return survived
+def hunt(name: str, number: int, seconds: int) -> Catch | None:
+    return run_case(number, *CAUGHT_BY[name]) if name in CAUGHT_BY else simulate(number, seconds)
 
 
-def tap(names, seconds):
-    survived = []
-    print("1..%d" % len(names), flush=True)
-    for number, name in enumerate(names, 1):
-        found = hunt(build(name), seconds)
-        killed = found["property"] is not None
-        if not killed:
-            survived.append(name)
-        print("%sok %d - the simulator kills %s" % ("" if killed else "not ", number, name))
-        print("# %s, seed %s, %.1f CPU-seconds: %s" %
-              (found["property"], found["seed"], found["cpu"], found["sentence"]), flush=True)
-    return survived
+def rotation(names: list[str], count: int) -> list[str]:
+    """The same commit always gets the same mutations, regardless of $TEST_SEED."""
+    commit = subprocess.run(["git", "rev-parse", "HEAD"], cwd=ROOT, capture_output=True,
+                            check=False).stdout
+    return random.Random(commit).sample([name for name in names if name not in SLOW], count)
 
 
-def main():
-    parser = argparse.ArgumentParser(description="Does the simulator notice bugs?")
+def main() -> int:
+    parser = argparse.ArgumentParser(description="Do the tests notice deliberate bugs?")
     parser.add_argument("names", nargs="*", metavar="NAME")
     parser.add_argument("--seconds", type=int, default=SECONDS,
                         help="time for each (%(default)s)")
     parser.add_argument("--rotate", type=int, metavar="N", help="only N of the quick ones")
-    parser.add_argument("--seed", type=int,
-                        default=int(os.environ.get("TEST_SEED", time.time() // 86400)),
-                        help="which N; $TEST_SEED or the day when not given")
     options = parser.parse_args()
+    sys.stdout.reconfigure(line_buffering=True)
     numbers = mutations()
-    unknown = [name for name in options.names if name not in numbers]
-    if unknown:
+    if unknown := [name for name in options.names if name not in numbers]:
         sys.exit("no such mutation: " + ", ".join(unknown))
     names = options.names or list(numbers)
-    if options.rotate is not None:
-        print("# seed %d" % options.seed, flush=True)
-        survived = tap(chosen(names, options.rotate, options.seed), options.seconds)
+    if options.rotate:
+        names = rotation(names, options.rotate)
+        print("1..%d" % len(names))
     else:
-        survived = table(names, numbers, options.seconds)
-    return 1 if survived else 0
+        print("%-26s %7s  %-26s %s" % ("mutation", "seconds", "caught by", "how"))
+    survivors = []
+    for position, name in enumerate(names, 1):
+        started = time.monotonic()
+        catch = hunt(name, numbers[name], options.seconds)
+        if catch is None:
+            survivors.append(name)
+        if options.rotate:
+            print("%s %d - a test catches %s" % ("ok" if catch else "not ok", position, name))
+        catch = catch or Catch("SURVIVED", "")
+        print("%s%-26s %7.1f  %-26s %s" % ("# " if options.rotate else "", name,
+                                           time.monotonic() - started, catch.test, catch.how))
+    print("# %d of %d caught" % (len(names) - len(survivors), len(names)))
+    if survivors:
+        print("# to repeat: ./dev mutations " + " ".join(survivors))
+    return 1 if survivors else 0
 
 
 if __name__ == "__main__":

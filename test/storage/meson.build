@@ -1,4 +1,8 @@
-storage_scene = files('scene.c', 'disk.c', 'batches.c', 'model.c', 'shots.c', 'run.c', 'bench.c')
+storage_scene = static_library(
+    'storage_scene',
+    'scene.c', 'disk.c', 'batches.c', 'model.c', 'shots.c', 'run.c', 'bench.c',
+    dependencies: [storage, cmocka],
+)
 storage_tests = {}
 foreach name, source : {
     'storage': 'test_storage.c',
@@ -19,7 +23,9 @@ foreach name, source : {
     'storage_snapshot_damage': 'test_snapshot_damage.c',
 }
     storage_tests += {
-        name: executable('test_' + name, source, storage_scene, dependencies: [storage, cmocka]),
+        name: executable(
+            'test_' + name, source, link_with: storage_scene, dependencies: [storage, cmocka],
+        ),
     }
     test(name, storage_tests[name], protocol: 'tap', env: tap, timeout: 120)
 endforeach

@@ -1,6 +1,8 @@
 /* The key of an upload is its id (u64) and its number (u32). */
 #include "commands/string/uploads.h"
 
+#include "base/mutation.h"
+
 enum { UPLOAD_KEY_SIZE = 12 };
 
 /* ---- commands ---- */
@@ -213,7 +215,9 @@ void upload_execute(struct store *store, const struct command *command, struct r
     }
     const struct string_value string = string_value_of(stored.item);
     store->uploaded = string_value_copy(&string);
-    map_delete(&store->map, stored.item);
+    if (!MUTATION(keep_used_upload)) {
+        map_delete(&store->map, stored.item);
+    }
     map_select(&store->map, command->database);
     if (command->operation == OPERATION_APPEND || command->operation == OPERATION_SET_RANGE) {
         overlay(store, command, reply);

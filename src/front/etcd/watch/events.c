@@ -5,6 +5,7 @@
  */
 #include "front/etcd/watch/stream.h"
 
+#include "base/mutation.h"
 #include "base/protobuf.h"
 
 enum {
@@ -22,7 +23,8 @@ struct piece {
 
 static bool is_wanted(const struct watch *watch, const struct etcd_change *change)
 {
-    return !(change->is_delete ? watch->omits_deletes : watch->omits_puts) &&
+    return !(change->is_delete ? watch->omits_deletes || MUTATION(watch_misses_deletes)
+                               : watch->omits_puts) &&
            etcd_range_has(watch->range.key, watch->range.end, change->key);
 }
 

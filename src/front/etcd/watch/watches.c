@@ -1,6 +1,7 @@
 #include "front/etcd/watch/watches.h"
 
 #include "base/memory.h"
+#include "base/mutation.h"
 #include "front/etcd/rights.h"
 #include "front/etcd/watch/stream.h"
 #include "node/node.h"
@@ -119,7 +120,7 @@ static void notify_progress(struct etcd_watches *watches)
 static void check_rights(struct etcd_watches *watches)
 {
     const uint64_t version = etcd_rights_version(watches->node);
-    if (version == watches->rights_version) {
+    if (version == watches->rights_version || MUTATION(watch_keeps_permission)) {
         return;
     }
     watches->rights_version = version;

@@ -1,0 +1,128 @@
+"""
+Runs everything that is too slow for .ci/run, with a new seed and within a time budget.
+
+Searches have no natural end, so each gets a share of the budget. The other steps take the time that
+they need, and the acceptance tests come last, in an order that depends on the seed. When the budget
+is spent, the current step is interrupted and the table lists the remaining ones as not run.
+"""
+
+import argparse
+import os
+import random
+import re
+import shlex
+import sys
+import time
+
+from checks import files
+from scheduler import Job, Result, Scheduler
+from suite import ROOT
+
+LOGS = "build-nightly"
+# The shares of the budget, in addition to the time for their builds.
+SIMULATOR_SHARE = 0.1
+FUZZ_SHARE = 0.1
+RACES_SHARE = 0.05
+SEEDS_PER_RUN = 10**6
+UNITS_S = {"": 1, "s": 1, "m": 60, "h": 3600}
+
+
+def duration(text: str) -> int:
+    match = re.fullmatch(r"([1-9]\d*)([smh]?)", text)
+    if not match:
+        raise argparse.ArgumentTypeError("%r is not a time such as 600s, 90m or 8h" % text)
+    return int(match[1]) * UNITS_S[match[2]]
+
+
+def stems(pattern: str) -> list[str]:
+    return [os.path.splitext(os.path.basename(path))[0] for path in files(pattern)]
+
+
+def steps(budget_s: int, seed: int) -> dict[str, str]:
+    """The name of each step, and its arguments for ./dev."""
+    def share(part: float) -> int:
+        return max(1, round(budget_s * part))
+
+    first = seed * SEEDS_PER_RUN
+    simulation = "--seeds %d..%d --for %d" % (first, first + SEEDS_PER_RUN - 1,
+                                              share(SIMULATOR_SHARE))
+    fuzzers = stems("test/fuzz/fuzz_*.c")
+    acceptance = stems("test/accept/test_*.py")
+    random.Random(seed).shuffle(acceptance)
+    return {
+        "simulator": "sim " + simulation,
+        "tests": "test --spread %d all" % seed,
+        "mutations": "mutations",
+        "races": "races %d" % share(RACES_SHARE),
+        **{name: "fuzz %d %s.c" % (share(FUZZ_SHARE / len(fuzzers)), name) for name in fuzzers},
+        "coverage": "coverage",
+        "static": "static",
+        # These run the unit tests of the static ARM64 build under qemu.
+        "accept_arm64": "accept test_arm64.py",
+        **{name.replace("test", "accept", 1): "accept %s.py" % name for name in acceptance},
+    }
+
+
+def run_step(name: str, arguments: str, seed: int, timeout_s: float) -> Result:
+    log = shlex.quote(os.path.join(LOGS, name + ".log"))
+    job = Job(name, name, ["sh", "-c", "exec ./dev %s >%s 2>&1" % (arguments, log)],
+              "TEST_SEED=%d ./dev %s" % (seed, arguments), timeout_s, {"TEST_SEED": str(seed)})
+    [result] = Scheduler([job]).run()
+    return result
+
+
+def commands_to_repeat(job: Job) -> list[str]:
+    """The commands for single failures that the step has printed, or else the whole step."""
+    with open(os.path.join(LOGS, job.name + ".log"), encoding="utf-8", errors="replace") as file:
+        log = file.read()
+    commands = re.findall(r"to repeat: (.*)", log)
+    commands += ["./dev sim " + words for words in re.findall(r"^replay +kvapp sim (.*)", log, re.M)
+                 if job.name.startswith("simulator")]
+    return list(dict.fromkeys(commands)) or [job.repeat]
+
+
+def row(name: str, result: Result | None) -> str:
+    if result is None:
+        return "%-24s not run" % name
+    verdict = {0: "ok", None: "out of time"}.get(result.status, "FAILED")
+    commands = [] if result.status == 0 else commands_to_repeat(result.job)
+    return ("%-24s %-12s %7.0f  %s"
+            % (name, verdict, result.seconds, ("\n" + " " * 47).join(commands))).rstrip()
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(
+        prog="./dev nightly", description=__doc__,
+        epilog="The exit status is 1 if a step failed, and 3 if the budget was too small.")
+    parser.add_argument("budget", type=duration, metavar="BUDGET", help="such as 600s, 90m or 8h")
+    parser.add_argument("names", nargs="*", metavar="NAME",
+                        help="only the steps whose name contains NAME")
+    parser.add_argument("--seed", type=int, default=random.randrange(1, 2**31))
+    options = parser.parse_intermixed_args()
+    sys.stdout.reconfigure(line_buffering=True)
+    chosen = {name: arguments for name, arguments in steps(options.budget, options.seed).items()
+              if any(word in name for word in options.names or [""])}
+    if not chosen:
+        parser.error("no step's name contains " + " or ".join(options.names))
+    os.chdir(ROOT)
+    os.makedirs(LOGS, exist_ok=True)
+    deadline = time.monotonic() + options.budget
+    results: dict[str, Result] = {}
+    try:
+        for name, arguments in chosen.items():
+            if (left_s := deadline - time.monotonic()) <= 0:
+                break
+            print(time.strftime("%H:%M:%S"), "./dev", arguments)
+            results[name] = run_step(name, arguments, options.seed, left_s)
+    except KeyboardInterrupt:
+        print("interrupted")
+    print("\nseed %d; the output of each step is in %s/STEP.log\n" % (options.seed, LOGS))
+    print("%-24s %-12s %7s  %s" % ("step", "result", "seconds", "to repeat"))
+    for name in chosen:
+        print(row(name, results.get(name)))
+    statuses = [results[name].status if name in results else None for name in chosen]
+    return 1 if any(statuses) else 3 if None in statuses else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,220 @@
+"""
+Runs commands in parallel, as many as the machine has CPU time for.
+
+End-to-end cases mostly wait, while unit tests mostly compute, so no fixed number of jobs suits
+both. There is always one job per core, and more are started only while the CPUs have time to spare.
+Background jobs, such as linters, run at idle priority and use the time that remains.
+
+Each job has a session of its own, and nothing that it started outlives the run. A job is never
+retried.
+"""
+
+import collections
+import contextlib
+import ctypes
+import dataclasses
+import os
+import select
+import signal
+import subprocess
+import time
+from collections.abc import Iterable, Iterator
+
+CORES = len(os.sched_getaffinity(0))
+# Cases that wait now may all become busy together, and starved servers elect new leaders.
+JOBS_PER_CORE_MAX = 3
+BUSY_MAX = 0.85
+LOAD_PERIOD_S = 0.15
+# How long an interrupted job may take to stop its servers and remove its files.
+GRACE_S = 5.0
+PR_SET_PDEATHSIG = 1
+PR_SET_CHILD_SUBREAPER = 36
+LIBC = ctypes.CDLL(None)
+
+
+@dataclasses.dataclass
+class Job:
+    group: str  # the test program or linter under which the job is reported
+    name: str
+    command: list[str]
+    repeat: str  # what a person types to run the job again
+    timeout_s: float
+    environment: dict[str, str] = dataclasses.field(default_factory=dict)
+    directory: str | None = None
+    alone: bool = False  # no other foreground job runs at the same time
+    background: bool = False
+
+
+@dataclasses.dataclass
+class Result:
+    job: Job
+    status: int | None  # None after a timeout
+    output: str
+    errors: str
+    seconds: float
+    cpu_seconds: float
+
+
+class Process:
+    """A running job."""
+
+    def __init__(self, job: Job, idle: bool) -> None:
+        self.job = job
+        self.idle = idle
+        self.files = [os.memfd_create(name) for name in ("output", "errors")]
+        self.started = time.monotonic()
+        # The shell reports a missing program as the failure of this job alone.
+        self.child = subprocess.Popen(
+            ["sh", "-c", 'exec "$@"', "sh"] + job.command, cwd=job.directory,
+            env=os.environ | job.environment, stdin=subprocess.DEVNULL, stdout=self.files[0],
+            stderr=self.files[1], start_new_session=True, preexec_fn=self.prepare_child)
+        self.exit_event = os.pidfd_open(self.child.pid)
+
+    def prepare_child(self) -> None:
+        LIBC.prctl(PR_SET_PDEATHSIG, signal.SIGKILL)
+        # A shell ignores these in its background commands, and tests send them to servers.
+        for number in signal.SIGINT, signal.SIGQUIT, signal.SIGHUP:
+            signal.signal(number, signal.SIG_DFL)
+        if self.idle:
+            os.nice(19)
+            with contextlib.suppress(OSError):
+                os.sched_setscheduler(0, os.SCHED_IDLE, os.sched_param(0))
+            # Linux may share the CPUs among sessions first, regardless of their processes' nice.
+            with contextlib.suppress(OSError), open("/proc/self/autogroup", "wb", 0) as file:
+                file.write(b"19")
+
+    def fileno(self) -> int:
+        """Becomes readable when the process exits."""
+        return self.exit_event
+
+    def is_overdue(self) -> bool:
+        return time.monotonic() - self.started > self.job.timeout_s
+
+    def send(self, number: int) -> None:
+        with contextlib.suppress(ProcessLookupError):
+            os.killpg(self.child.pid, number)
+
+    def finish(self, timed_out: bool = False) -> Result:
+        """Kills what is left of the job's process group, and collects the result."""
+        self.send(signal.SIGKILL)
+        _, status, usage = os.wait4(self.child.pid, 0)
+        self.child.returncode = os.waitstatus_to_exitcode(status)
+        output, errors = (os.pread(file, os.fstat(file).st_size, 0).decode(errors="replace")
+                          for file in self.files)
+        for file in self.files + [self.exit_event]:
+            os.close(file)
+        return Result(self.job, None if timed_out else self.child.returncode, output, errors,
+                      time.monotonic() - self.started, usage.ru_utime + usage.ru_stime)
+
+
+class Load:
+    """How busy our CPUs are, whoever uses them. Processes with a positive nice do not count."""
+
+    def __init__(self) -> None:
+        self.measured = time.monotonic()
+        self.ticks = self.read_ticks()
+
+    @staticmethod
+    def read_ticks() -> tuple[int, int]:
+        ours = {"cpu%d" % number for number in os.sched_getaffinity(0)}
+        spare = total = 0
+        with open("/proc/stat", encoding="ascii") as file:
+            for name, *fields in map(str.split, file):
+                if name in ours:
+                    _, nice, _, idle, *_ = ticks = [int(field) for field in fields[:8]]
+                    spare += nice + idle
+                    total += sum(ticks)
+        return spare, total
+
+    def has_room(self) -> bool:
+        """True at most once per period, so that the next measurement includes the new job."""
+        if time.monotonic() - self.measured < LOAD_PERIOD_S:
+            return False
+        before, self.ticks, self.measured = self.ticks, self.read_ticks(), time.monotonic()
+        spare, total = (now - then for now, then in zip(self.ticks, before))
+        return spare > (1 - BUSY_MAX) * total
+
+
+class Scheduler:
+    """Starts jobs in the given order. `slots` replaces the measured load with a fixed number."""
+
+    def __init__(self, jobs: Iterable[Job], slots: int | None = None) -> None:
+        jobs = sorted(jobs, key=lambda job: job.alone)
+        self.foreground = collections.deque(job for job in jobs if not job.background)
+        self.background = collections.deque(job for job in jobs if job.background)
+        self.slots_min = slots or CORES
+        self.slots_max = slots or CORES * JOBS_PER_CORE_MAX
+        self.load = Load()
+        self.running: list[Process] = []
+
+    def run(self) -> Iterator[Result]:
+        """Yields the results as the jobs finish."""
+        LIBC.prctl(PR_SET_CHILD_SUBREAPER, 1)
+        for number in signal.SIGTERM, signal.SIGHUP:
+            signal.signal(number, signal.default_int_handler)
+        try:
+            while self.foreground or self.background or self.running:
+                self.start_jobs()
+                exited, _, _ = select.select(self.running, [], [], LOAD_PERIOD_S)
+                for process in list(self.running):
+                    if process in exited or process.is_overdue():
+                        self.running.remove(process)
+                        if process not in exited:
+                            interrupt([process])
+                        yield process.finish(timed_out=process not in exited)
+                self.reap_orphans()
+        finally:
+            self.stop()
+
+    def active(self, background: bool) -> list[Job]:
+        return [process.job for process in self.running if process.job.background == background]
+
+    def may_start(self, job: Job) -> bool:
+        active = self.active(background=False)
+        if job.alone or any(other.alone for other in active):
+            return not active
+        return len(active) < self.slots_min or (self.load.has_room()
+                                                and len(active) < self.slots_max)
+
+    def start_jobs(self) -> None:
+        while self.foreground and self.may_start(self.foreground[0]):
+            self.running.append(Process(self.foreground.popleft(), idle=False))
+        idle = bool(self.active(background=False))
+        while self.background and len(self.active(background=True)) < self.slots_min:
+            self.running.append(Process(self.background.popleft(), idle))
+
+    def reap_orphans(self) -> None:
+        """Does the work of init: a test may wait until a process that it has killed is gone."""
+        with contextlib.suppress(ChildProcessError):
+            while exited := os.waitid(os.P_ALL, 0, os.WEXITED | os.WNOHANG | os.WNOWAIT):
+                if any(process.child.pid == exited.si_pid for process in self.running):
+                    break
+                os.waitpid(exited.si_pid, 0)
+
+    def stop(self) -> None:
+        interrupt(self.running)
+        for process in self.running:
+            process.finish()
+        # As a subreaper, this process has inherited whatever the jobs left in other sessions.
+        while orphans := children():
+            for orphan in orphans:
+                os.kill(orphan, signal.SIGKILL)
+                os.waitpid(orphan, 0)
+
+
+def interrupt(processes: list[Process]) -> None:
+    """Gives the processes a chance to clean up before they are killed."""
+    for process in processes:
+        process.send(signal.SIGINT)
+    deadline = time.monotonic() + GRACE_S
+    for process in processes:
+        select.select([process], [], [], max(0, deadline - time.monotonic()))
+
+
+def children() -> list[int]:
+    found = []
+    for name in filter(str.isdigit, os.listdir("/proc")):
+        with contextlib.suppress(OSError), open("/proc/%s/stat" % name, "rb") as file:
+            if int(file.read().rpartition(b")")[2].split()[1]) == os.getpid():
+                found.append(int(name))
+    return found

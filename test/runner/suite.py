@@ -1,0 +1,146 @@
+"""
+Turns the tests that Meson knows into jobs. The suites of a test in meson.build say how:
+
+    cases      a program of test/lib/tap.py: each case is a job; test/quick.txt has the quick ones
+    full       any other program that is too slow for the quick tests
+    releases   needs the released versions, which are built first
+
+A case runs once, in one of the VARIANTS, unless its program is registered with --io.
+"""
+
+import concurrent.futures
+import dataclasses
+import json
+import os
+import subprocess
+import sys
+import zlib
+
+from scheduler import CORES, Job
+
+ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+sys.path.insert(0, os.path.join(ROOT, "test", "lib"))
+
+from cluster import uring_is_allowed
+from tap import PATIENCE
+
+BUILD = "build-asan"
+# The backend, and the number of network threads. None is the machine's default: no threads on two
+# cores.
+VARIANTS = [(io, threads) for io in ("uring", "portable") for threads in (None, None, "2")]
+SANITIZERS = {
+    "ASAN_OPTIONS": "abort_on_error=0:halt_on_error=1:detect_leaks=1:strict_string_checks=1",
+    "UBSAN_OPTIONS": "halt_on_error=1:print_stacktrace=1",
+}
+# A slow machine may need several times the timeout in meson.build.
+PROGRAM_PATIENCE = 6
+# A case enforces its own timeout, and then needs time to stop its servers and print their logs.
+CLEAN_UP_S = 120
+# Jobs with at least this timeout start first, so that the run does not end with one long job.
+LONG_S = 100
+
+
+@dataclasses.dataclass
+class Settings:
+    build: str
+    seed: int
+    spread: int = 0  # another number gives each case another variant
+    io: str | None = None  # with network_threads, the variant of all cases
+    network_threads: str | None = None
+
+
+@dataclasses.dataclass
+class Program:
+    name: str
+    command: list[str]
+    environment: dict[str, str]
+    timeout_s: int
+    priority: int
+    suites: list[str]
+
+
+def registered(build: str) -> list[Program]:
+    with open(os.path.join(build, "meson-info", "intro-tests.json"), encoding="utf-8") as file:
+        return [Program(test["name"], test["cmd"], test["env"], test["timeout"], test["priority"],
+                        [suite.rpartition(":")[2] for suite in test["suite"]])
+                for test in json.load(file)]
+
+
+def quick_patterns(programs: list[Program]) -> list[str]:
+    with open(os.path.join(ROOT, "test", "quick.txt"), encoding="utf-8") as file:
+        named = [word for line in file for word in line.partition("#")[0].split()]
+    return named + [program.name + "/" for program in programs
+                    if not {"full", "cases"} & set(program.suites)]
+
+
+def matches_program(pattern: str, program: Program) -> bool:
+    name, slash, _ = pattern.partition("/")
+    return name == program.name if slash else name in program.name
+
+
+def list_cases(program: Program) -> list[dict]:
+    """Empty if the program runs as a whole. That is also how a broken program shows its error."""
+    if "cases" not in program.suites:
+        return []
+    done = subprocess.run(program.command + ["--list"], capture_output=True, check=False,
+                          stdin=subprocess.DEVNULL, env=os.environ | program.environment)
+    return json.loads(done.stdout) if done.returncode == 0 else []
+
+
+def variant_options(program: Program, case: dict, settings: Settings) -> list[str]:
+    if "--io" in program.command:
+        return []
+    number = zlib.crc32(case["name"].encode()) + settings.spread
+    io, threads = VARIANTS[number % len(VARIANTS)]
+    if settings.io or settings.network_threads:
+        io, threads = settings.io or io, settings.network_threads
+    elif not uring_is_allowed():
+        io = "portable"
+    return ["--io", case["only"] or io] + (["--network-threads", threads] if threads else [])
+
+
+def job_of(program: Program, case: dict | None, settings: Settings) -> Job:
+    job = Job(group=program.name, name=program.name + "/", command=list(program.command),
+              repeat="", timeout_s=program.timeout_s * PROGRAM_PATIENCE, directory=settings.build,
+              environment=SANITIZERS | program.environment | {"TEST_SEED": str(settings.seed)})
+    options = []
+    if case:
+        options = variant_options(program, case, settings)
+        job.name += case["name"]
+        job.command += options + ["--case", case["name"]]
+        job.timeout_s = case["timeout"] * PATIENCE + CLEAN_UP_S
+        job.alone = case["alone"]
+    if os.path.basename(settings.build) != BUILD:
+        options = ["--build", os.path.relpath(settings.build, ROOT)] + options
+    job.repeat = " ".join(["./dev test --seed %d" % settings.seed, *options, job.name])
+    return job
+
+
+def plan(patterns: list[str], settings: Settings) -> tuple[list[Program], list[Job]]:
+    """
+    The programs that the patterns select, and their jobs in the order in which to start them. A
+    pattern is a part of a program's name, or PROGRAM/PART for some cases of exactly that program.
+    No pattern selects the quick tests.
+    """
+    programs = registered(settings.build)
+    patterns = [""] if patterns == ["all"] else patterns or quick_patterns(programs)
+    programs = [program for program in programs
+                if any(matches_program(pattern, program) for pattern in patterns)]
+    with concurrent.futures.ThreadPoolExecutor(CORES) as pool:
+        listed = list(pool.map(list_cases, programs))
+    ranked, used = [], set()
+    for program, cases in zip(programs, listed):
+        own = [pattern for pattern in patterns if matches_program(pattern, program)]
+        for case in cases or [None]:
+            matching = {pattern for pattern in own
+                        if not case or pattern.partition("/")[2] in case["name"]}
+            if matching:
+                used |= matching
+                job = job_of(program, case, settings)
+                is_long = case["timeout"] >= LONG_S if case else program.priority > 0
+                # The hash mixes the programs, so that the demanding cases of one do not coincide.
+                ranked.append(((not is_long, zlib.crc32(job.name.encode())), job))
+    if unused := [pattern for pattern in patterns if pattern not in used]:
+        sys.exit("dev: no test matches %s; `./dev test --list all` prints the names"
+                 % ", ".join(unused))
+    return programs, [job for _, job in sorted(ranked, key=lambda pair: pair[0])]
