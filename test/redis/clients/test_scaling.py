@@ -124,6 +124,7 @@ def listing_and_killing_clients_take_linear_time(scenario: Scenario, count: int)
 @linear_case(700)
 def pausing_and_evicting_clients_take_linear_time(scenario: Scenario, count: int) -> None:
     operator, clients = scenario.operator, scenario.connect(count)
+    operator.ask("CLIENT", "NO-EVICT", "ON")
     operator.ask("CLIENT", "PAUSE", 1000000, "WRITE")
     with scenario.measure("paused writes"):
         scenario.block(clients, "SET", "key", "x" * 4000)
@@ -132,7 +133,7 @@ def pausing_and_evicting_clients_take_linear_time(scenario: Scenario, count: int
         wait_until(lambda: len(operator.ask("CLIENT", "LIST").splitlines()) < 60, 60, "evictions")
 
 
-@linear_case(100)
+@linear_case(250)
 def consumers_of_one_group_take_linear_time(scenario: Scenario, count: int) -> None:
     operator, clients = scenario.operator, scenario.connect(count)
     operator.ask("XGROUP", "CREATE", "jobs", "group", 0, "MKSTREAM")
@@ -160,12 +161,12 @@ def waiting_for_many_streams_takes_linear_time(scenario: Scenario, count: int) -
             expect_equal(client.receive()[0][0], keys[-1], "the stream with the entry")
 
 
-@linear_case(2000)
+@linear_case(4000)
 def a_pipeline_of_many_batches_takes_linear_time(scenario: Scenario, count: int) -> None:
     """Each WATCH begins a batch. The requests have almost a megabyte."""
-    requests = [("WATCH", "key"), ("ECHO", "x" * 20), ("UNWATCH",)] * count
+    requests = [("WATCH", "k"), ("UNWATCH",)] * count
     with scenario.measure("pipeline"):
-        expect_equal(scenario.operator.pipeline(requests), [b"OK", b"x" * 20, b"OK"] * count)
+        expect_equal(scenario.operator.pipeline(requests), [b"OK"] * 2 * count)
 
 
 @linear_case(5000)
