@@ -62,7 +62,7 @@ struct sent_batch {
     struct batch_command command;
     enum read_place may_read; /* which server may answer it, if it only reads */
     bool reads_at_leader;     /* It only reads, and was sent to the leader. */
-    bool is_first_alone;      /* The batch was refused as a whole: send its first request alone. */
+    size_t alone_count;       /* The batch was refused as a whole: send so many requests alone. */
     uint64_t retry_ms;        /* when to look for a leader again, */
     uint64_t deadline_ms;     /* and when to give up */
     const char *obstacle;     /* why it cannot be sent although there is a leader; or NULL */

@@ -217,8 +217,11 @@ static void put_batch(struct client_connection *connection, struct writing *writ
     send_buffer_end(&connection->out);
     FEATURES_CALL(after_replies, answered)
     /* If the batch's reply had no room even for the first request, that one is sent alone. */
-    redis->sent.is_first_alone = answered->count == 0;
+    const size_t alone_left = redis->sent.alone_count - (redis->sent.alone_count > 0);
     pipeline_batch_advance(&redis->batch, end);
+    redis->sent.alone_count = answered->count == 0                     ? 1
+                              : pipeline_batch_is_empty(&redis->batch) ? 0
+                                                                       : alone_left;
     connection_mark_dirty(connection);
 }
 

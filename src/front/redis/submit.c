@@ -111,8 +111,9 @@ static void on_result(struct client_connection *connection, const struct request
     } else if ((status == KV_ERR_FULL || status == KV_ERR_REFUSED) &&
                redis->sent.command.is_shared) {
         /* On a full disk, reads and deletes still work. If a command needs a higher feature level
-         * than the cluster has, the other commands still work. */
-        redis->sent.is_first_alone = true;
+         * than the cluster has, the other commands still work. The number doubles with each
+         * refusal, since sending the whole rest after each request would take quadratic time. */
+        redis->sent.alone_count = 1 + redis->batch.answered;
     } else if (redis_sent_write(redis) || !redis_is_from_store(status) ||
                features_may_use_batch(connection)) {
         redis_reply(connection, request, result);
@@ -234,7 +235,7 @@ static void send_batch(struct client_connection *connection)
     }
     const bool may_lend = connection->node->level.used >= LEVEL_LARGE_STRINGS;
     redis->sent.command =
-        pipeline_batch_command(&redis->batch, redis->sent.is_first_alone, may_lend);
+        pipeline_batch_command(&redis->batch, redis->sent.alone_count > 0, may_lend);
     const struct slice command = large_command_needs_upload(connection)
                                      ? large_command_upload(connection)
                                      : redis->sent.command.bytes;

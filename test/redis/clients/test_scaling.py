@@ -180,4 +180,27 @@ def long_rules_and_patterns_are_refused_in_linear_time(scenario: Scenario, count
         expect(isinstance(reply, resp.Error), "an error:", request[:2], reply)
 
 
+def written_bytes(server: Server) -> int:
+    """The kernel does not count what is written through io_uring."""
+    with open("/proc/%d/io" % server.process.pid, encoding="ascii") as file:
+        return int(dict(line.split() for line in file)["wchar:"])
+
+
+@case(timeout=90, only="portable")
+def a_refused_pipeline_is_not_forwarded_again_for_each_request(env: Environment) -> None:
+    """With full memory, its requests are tried alone, since reads and deletes still work."""
+    cluster = env.cluster()
+    leader, follower = cluster.wait_settled(), cluster.followers()[0]
+    resp.ask(leader.client_address, "CONFIG", "SET", "maxmemory", "1mb")
+    requests = [("SET", "key", "x" * 400), ("EXISTS", "none")] * 300
+    with resp.Connection(follower.client_address, timeout=60) as client:
+        wait_until(lambda: isinstance(client.ask("SET", "key", 1), resp.Error), 30, "OOM")
+        before = written_bytes(follower)
+        replies = client.pipeline(requests)
+    expect(all(reply.startswith(b"OOM") for reply in replies[::2]), "the writes are refused")
+    expect_equal(replies[1::2], [0] * 300, "the replies to the reads")
+    copies = (written_bytes(follower) - before) // (300 * 400)
+    expect(copies < 30, "the follower has sent the pipeline so many times:", copies)
+
+
 run()
