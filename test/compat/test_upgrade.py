@@ -489,6 +489,32 @@ def lead(env, cluster, server):
     return cluster.wait_leader() is server
 
 
+def check_consumers(cluster):
+    """Each server has a waiting consumer of two groups, and each consumer gets another entry."""
+    ask(cluster.servers[0], "XADD", "jobs", "*", "job", "old")
+    consumers = {"first": [], "second": []}
+    for group, waiting in consumers.items():
+        expect_equal(ask(cluster.servers[0], "XGROUP", "CREATE", "jobs", group, "$"), b"OK")
+        for server in cluster.servers:
+            waiting.append(resp.Connection(server.client_address))
+            waiting[-1].send(resp.encode("XREADGROUP", "GROUP", group, server.id, "COUNT", 1,
+                                         "BLOCK", 0, "STREAMS", "jobs", ">"))
+            expect(waiting[-1].is_silent(), "the consumer waits")
+    added = [ask(server, "XADD", "jobs", "*", "job", "new") for server in cluster.servers]
+    for group, waiting in consumers.items():
+        got = [consumer.receive()[0][1][0][0] for consumer in waiting]
+        expect_equal(sorted(got), sorted(added), "the entries of the group " + group)
+
+
+@case_for_each(timeout=60, since="bd824df")
+def consumers_of_both_versions_share_the_entries_of_a_stream(env, release):
+    old = old_binary(env, release)
+    for leading, following in ((env.binary, old), (old, env.binary)):
+        cluster = mixed(env, leading, following)
+        check_consumers(cluster)
+        cluster.stop()
+
+
 def use_redis(server, name):
     """Writes and reads of each kind, whichever server it is."""
     with resp.Connection(server.client_address) as connection:

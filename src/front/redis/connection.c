@@ -153,6 +153,7 @@ static void end_waits(struct redis_server *server, uint64_t now_ms)
     for (struct list *at = list_pop(&checked); at != NULL; at = list_pop(&checked)) {
         struct redis_connection *redis = CONTAINER_OF(at, struct redis_connection, waiting);
         const struct redis_wait *wait = redis->wait;
+        CHECK(wait != NULL);
         if (redis->connection->stream == NULL || redis->connection->closing) {
             redis->wait = NULL;
         } else if (wait->is_over(redis->connection)) {
