@@ -15,6 +15,7 @@
 
 #include "base/edit_distance.h"
 #include "base/last_words.h"
+#include "base/limits.h"
 #include "base/memory.h"
 #include "base/secret.h"
 #include "io/io.h"
@@ -48,6 +49,8 @@ static const struct backup_functions backup_functions = {
     .read = read_backup_facts,
 };
 
+static const char *const version_note = KVAPP_TINY ? " with tiny limits, for tests only" : "";
+
 static int run_subcommand(const struct options *options)
 {
     if (options_number(options, OPTION_HELP) != 0) {
@@ -55,8 +58,14 @@ static int run_subcommand(const struct options *options)
         return EXIT_SUCCESS;
     }
     if (options_number(options, OPTION_VERSION) != 0) {
-        (void)printf("kvapp %s\n", KVAPP_VERSION);
+        (void)printf("kvapp %s%s\n", KVAPP_VERSION, version_note);
         return EXIT_SUCCESS;
+    }
+    if (KVAPP_TINY && options->subcommand->owner != OWNER_SIM) {
+        (void)fputs("kvapp: this build has tiny limits for tests and only runs \"kvapp sim\"; "
+                    "build a server with ./dev build\n",
+                    stderr);
+        return EXIT_NO_SUBCOMMAND;
     }
     switch (options->subcommand->owner) {
     case OWNER_SERVER:
@@ -160,7 +169,7 @@ static int run_program(const struct options *options, const struct slice *words,
         return EXIT_SUCCESS;
     }
     if (wants_version) {
-        (void)printf("kvapp %s\n", KVAPP_VERSION);
+        (void)printf("kvapp %s%s\n", KVAPP_VERSION, version_note);
         return EXIT_SUCCESS;
     }
     if (wants_help || options_number(options, OPTION_HELP) != 0) {

@@ -1,5 +1,7 @@
 #include "app/sim.h"
 
+#include "base/limits.h"
+
 #include <inttypes.h>
 #include <time.h>
 #include <unistd.h>
@@ -95,8 +97,8 @@ void sim_print_failure(const struct simulation_options *options,
     printf("             %s\n", result->sentence);
     printf("step         %" PRIu64 ", after %.6f s of virtual time\n", result->step,
            (double)result->time_us / 1e6);
-    printf("replay       kvapp sim --seed %" PRIu64 " --duration %u", options->seed,
-           options->duration_s);
+    printf("replay       %s --seed %" PRIu64 " --duration %u",
+           KVAPP_TINY ? "./dev sim --tiny" : "kvapp sim", options->seed, options->duration_s);
     if (options->servers != 0) {
         printf(" --nodes %u", options->servers);
     }

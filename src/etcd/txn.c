@@ -25,7 +25,7 @@ enum {
     /* Nested Txns can have a hundred thousand compares and Ranges that each walk through all keys,
      * and no server applies another entry meanwhile. This much work takes a few seconds. Old
      * entries depend on these two numbers. */
-    TXN_WORK_MAX = LIMIT(1 << 26, 1 << 8),
+    TXN_WORK_MAX = LIMIT(1 << 26, 1 << 12),
     SMALL_DELETION_MAX = LIMIT(1000, 4), /* keys */
     COMPARED_BYTES_PER_WORK = 256,
 };

@@ -14,7 +14,7 @@ enum { STEPS_MAX = 15 * 1000 * 1000 };
 enum {
     PIPELINE_STEPS = 300 * 1000,
     PIPELINE_EFFECTS = 10 * 1000,
-    PIPELINE_SIZE = 512 * 1024, /* bytes of effects, and of messages */
+    PIPELINE_SIZE = LIMIT(512 * 1024, 4096), /* bytes of effects, and of messages */
 };
 
 /* ---- the parts of a request ---- */

@@ -298,6 +298,11 @@ struct change_clients *change_clients_new(struct workload *workload)
     return clients;
 }
 
+bool change_clients_are_used(const struct change_clients *clients)
+{
+    return clients->is_used;
+}
+
 void change_clients_begin(struct change_clients *clients)
 {
     if (clients->is_used) {

@@ -14,6 +14,8 @@ struct change_clients *change_clients_new(struct workload *workload);
 void change_clients_free(struct change_clients *clients);
 void change_clients_begin(struct change_clients *clients);
 
+bool change_clients_are_used(const struct change_clients *clients);
+
 /* Whether this is the consumer's CONFIG SET. */
 bool change_clients_wrote(const struct command *command);
 

@@ -21,7 +21,7 @@ static bool parse(struct slice text, int64_t *ret_number)
 {
     bool negative = text.size > 0 && text.data[0] == '-';
     uint64_t number = 0;
-    if (text.size == negative || text.size > 19) {
+    if (text.size == negative || text.size - negative > 19) {
         return false;
     }
     for (size_t i = negative; i < text.size; i++) {
@@ -30,7 +30,7 @@ static bool parse(struct slice text, int64_t *ret_number)
         }
         number = number * 10 + (uint64_t)(text.data[i] - '0');
     }
-    *ret_number = negative ? -(int64_t)number : (int64_t)number;
+    *ret_number = (int64_t)(negative ? -number : number);
     return true;
 }
 
@@ -42,7 +42,7 @@ static int decode_bulk(struct slice bytes, size_t from, struct redis_reply *valu
         *ret_size = from;
         return 0;
     }
-    if (value->number < 0 || size > VALUE_SIZE_MAX) {
+    if (value->number < 0 || size > STRING_SIZE_MAX + LINE_MAX_SIZE) {
         return KV_ERR_MALFORMED;
     }
     if (bytes.size < from + size + 2) {

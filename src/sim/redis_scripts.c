@@ -1,5 +1,6 @@
 #include "sim/redis_scripts.h"
 
+#include "base/limits.h"
 #include "base/number.h"
 #include "commands/call.h"
 #include "commands/functions.h"
@@ -21,9 +22,14 @@ static const char key[] = "scripted";
 static const char program[] = "local n = (redis.call('GET', KEYS[1]) or 0) + 1 "
                               "redis.call('SET', KEYS[1], n) return n";
 /* The replies to its commands are too large for one batch. */
+#if KVAPP_TINY
+#define LARGE_SIZE "300"
+#else
+#define LARGE_SIZE "150000"
+#endif
 static const char large_program[] = "local n = (redis.call('GET', KEYS[1]) or 0) + 1 "
                                     "redis.call('SET', KEYS[1], n) "
-                                    "redis.call('SETRANGE', 'large', 150000, 'x') "
+                                    "redis.call('SETRANGE', 'large', " LARGE_SIZE ", 'x') "
                                     "for i = 1, 22 do redis.call('GETEX', 'large', 'PX', i) end "
                                     "redis.call('DEL', 'large') return n";
 

@@ -11,6 +11,7 @@
 #include "sim/clocks.h"
 #include "sim/cluster.h"
 #include "sim/faults.h"
+#include "sim/generated/generated_client.h"
 #include "sim/liveness.h"
 #include "sim/memory_faults.h"
 #include "sim/operator.h"
@@ -112,6 +113,7 @@ void simulation_begin(struct simulation *simulation)
     simulation->workload = workload_new(simulation);
     simulation->memory = memory_faults_new(simulation); /* It may add a client. */
     simulation->crashes = crash_faults_new(simulation);
+    simulation->workload->generated_client = generated_client_new(simulation);
     simulation->operators = operator_new(simulation);
     simulation->faults = faults_new(simulation);
     cluster_begin(simulation->cluster);

@@ -7,6 +7,7 @@
 #include "sim/cluster.h"
 #include "sim/collections/collection_clients.h"
 #include "sim/etcd/clients.h"
+#include "sim/generated/generated_client.h"
 #include "sim/quorums.h"
 #include "sim/redis_clients.h"
 #include "sim/redis_link.h"
@@ -461,7 +462,8 @@ struct workload *workload_new(struct simulation *simulation)
     workload->simulation = simulation;
     workload->actor_count = simulation_draw(simulation, 2, ACTORS_MAX);
     workload->key_count = simulation_draw(simulation, 4, KEYS_MAX);
-    workload->value_size_max = simulation_draw_wide(simulation, 64, 128 * 1024);
+    workload->value_size_max =
+        simulation_draw_wide(simulation, 64, LIMIT(128 * 1024, VALUE_SIZE_MAX));
     uint64_t rate_us = simulation_draw(simulation, RATE_MS_MIN, RATE_MS_MAX) * 1000;
     workload->flooded.run = flooded;
     for (size_t i = 0; i <= workload->key_count; i++) {
@@ -525,6 +527,7 @@ void workload_free(struct workload *workload)
     change_clients_free(workload->change_clients);
     rights_clients_free(workload->rights_clients);
     upload_client_free(workload->upload_client);
+    generated_client_free(workload->generated_client);
     etcd_clients_free(workload->etcd_clients);
     buf_done(&workload->redis_scripts.answered);
     for (size_t i = 0; i < workload->actor_count; i++) {

@@ -81,6 +81,7 @@ struct redis_clients;
 struct redis_link;
 struct rights_clients;
 struct upload_client;
+struct generated_client;
 struct script_clients;
 struct subscription_clients;
 struct workload {
@@ -95,6 +96,7 @@ struct workload {
     struct rights_clients *rights_clients;
     struct change_clients *change_clients;
     struct upload_client *upload_client;
+    struct generated_client *generated_client;
     struct etcd_clients *etcd_clients;   /* NULL: the run has none */
     struct redis_link *links[LINKS_MAX]; /* the processes of all clients but the actors */
     size_t link_count;

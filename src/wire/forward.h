@@ -23,13 +23,14 @@
 #ifndef WIRE_FORWARD_H
 #define WIRE_FORWARD_H
 
+#include "base/limits.h"
 #include "commands/command.h"
 #include "wire/frame.h"
 
 /* No operation of the store has these numbers, and no script. */
 enum { FORWARD_ADMIN = 240, FORWARD_LOAN = 249, FORWARD_REPLICAS = 252 };
 
-enum { LOAN_PIECE_MAX = 256 * 1024 };
+enum { LOAN_PIECE_MAX = LIMIT(256 * 1024, 2048) };
 
 struct loan_question {
     uint64_t number;

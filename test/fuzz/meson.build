@@ -22,6 +22,9 @@ foreach name : ['fuzz_config', 'fuzz_gateway', 'fuzz_grpc', 'fuzz_http', 'fuzz_n
     )
 endforeach
 
+# Clang reports NULL + 0, with which loops over empty slices begin. Tracing comparisons would only
+# cost time, since the input consists of seeds.
+state_fuzz_args = ['-fno-sanitize=pointer-overflow', '-fno-sanitize-coverage=trace-cmp']
 # The state machine, compiled again with tiny limits: see state/README.md.
 tiny_state = static_library(
     'tiny_state',
@@ -32,8 +35,7 @@ tiny_state = static_library(
     'state/batches.c', 'state/etcd.c', 'state/replicas.c', 'state/replies.c', 'state/scripts.c',
     'state/squeeze.c', 'state/steps.c',
     include_directories: inc,
-    # Clang reports NULL + 0, with which loops over empty slices begin.
-    c_args: ['-DKVAPP_TINY=1'] + (get_option('fuzz') ? ['-fno-sanitize=pointer-overflow'] : []),
+    c_args: ['-DKVAPP_TINY=1'] + (get_option('fuzz') ? state_fuzz_args : []),
     dependencies: [xxhash, openssl, md, math],
 )
 state_target = executable(

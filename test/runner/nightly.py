@@ -20,7 +20,7 @@ from suite import ROOT
 
 LOGS = "build-nightly"
 # The shares of the budget, in addition to the time for their builds.
-SIMULATOR_SHARE = 0.1
+SIMULATOR_SHARE = 0.05  # for the real limits, and again for tiny ones
 FUZZ_SHARE = 0.1
 RACES_SHARE = 0.05
 SEEDS_PER_RUN = 10**6
@@ -51,6 +51,7 @@ def steps(budget_s: int, seed: int) -> dict[str, str]:
     random.Random(seed).shuffle(acceptance)
     return {
         "simulator": "sim " + simulation,
+        "simulator_tiny": "sim --tiny " + simulation,
         "tests": "test --spread %d all" % seed,
         "mutations": "mutations",
         "races": "races %d" % share(RACES_SHARE),
@@ -76,7 +77,7 @@ def commands_to_repeat(job: Job) -> list[str]:
     with open(os.path.join(LOGS, job.name + ".log"), encoding="utf-8", errors="replace") as file:
         log = file.read()
     commands = re.findall(r"to repeat: (.*)", log)
-    commands += ["./dev sim " + words for words in re.findall(r"^replay +kvapp sim (.*)", log, re.M)
+    commands += ["./dev sim " + words for words in re.findall(r"^replay +\S+ sim (.*)", log, re.M)
                  if job.name.startswith("simulator")]
     return list(dict.fromkeys(commands)) or [job.repeat]
 

@@ -11,12 +11,14 @@
 #ifndef FRONT_REDIS_PIPELINE_BATCH_H
 #define FRONT_REDIS_PIPELINE_BATCH_H
 
+#include "base/limits.h"
 #include "redis/translate.h"
 
 enum {
     /* A batch takes no more requests beyond these limits. A single request may be larger. */
-    PIPELINE_BATCH_COMMANDS_MAX = 1024,
-    PIPELINE_BATCH_BYTES_MAX = 256 * 1024, /* of commands, and of requests with their replies */
+    PIPELINE_BATCH_COMMANDS_MAX = LIMIT(1024, 24),
+    /* of commands, and of requests with their replies */
+    PIPELINE_BATCH_BYTES_MAX = LIMIT(256 * 1024, 2048),
 };
 
 /* Where the reply to a request comes from. */

@@ -16,7 +16,7 @@ enum {
     MARGIN_MIN = 1536 * 1024, /* a few appends, but at most an eighth of the cache */
     /* Each search frees this part more than is needed, so that not every write causes one. */
     AHEAD_PARTS = 500,
-    COMMANDS_SIZE_MAX = 128 * 1024,
+    COMMANDS_SIZE_MAX = LIMIT(128 * 1024, 1024),
     STREAM_PARTS = 4,          /* The change stream may crowd out this part of the cache, */
     STREAM_KEPT = 1024 * 1024, /* and keeps these bytes even if no key can be evicted. */
     TRIMMED_MAX = 64 * 1024,   /* entries that one command removes from it */

@@ -57,6 +57,7 @@ static void put_request(struct buf *out, const struct slice *words, size_t count
 static void put_set(struct cache_client *client, struct buf *out)
 {
     struct simulation *simulation = client->link.simulation;
+    const uint64_t size_max = LIMIT(client->room / VALUE_PARTS, VALUE_SIZE_MAX / 2);
     const uint64_t number = simulation_draw(simulation, 0, KEYS - 1);
     const bool lasts = number < LASTING_KEYS;
     char key[KEY_SIZE];
@@ -66,8 +67,7 @@ static void put_set(struct cache_client *client, struct buf *out)
     (void)snprintf(seconds, sizeof seconds, "%u",
                    (unsigned)simulation_draw(simulation, 100000, 200000));
     workload_fill(&value, simulation->step,
-                  lasts ? VALUE_HEADER
-                        : simulation_draw(simulation, VALUE_HEADER, client->room / VALUE_PARTS));
+                  lasts ? VALUE_HEADER : simulation_draw(simulation, VALUE_HEADER, size_max));
     const struct slice words[] = {slice_of_string("SET"), slice_of_string(key), buf_slice(&value),
                                   slice_of_string("EX"), slice_of_string(seconds)};
     put_request(out, words, lasts ? 3 : 5);

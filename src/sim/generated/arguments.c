@@ -41,7 +41,6 @@ void generate_key(struct generator *generator, const char *group, struct buf *ou
 {
     static const char typed[] = "string bitmap hyperloglog hash list set sorted-set geo stream";
     const size_t begin = out->size;
-    buf_print(out, "%s", generator->prefix);
     if (group == NULL || strstr(typed, group) == NULL) {
         group = generate_one_in(generator, 2) ? NULL : generator->focus;
     }

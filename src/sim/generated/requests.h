@@ -14,7 +14,6 @@
 
 struct generator {
     struct prng *random;
-    const char *prefix; /* of all keys */
     const char *focus;  /* the group of commands that is preferred; NULL: none */
     size_t key_number;  /* All keys have this number, minus 1; 0: random numbers. */
     uint64_t now_ms;    /* approximate cluster time, for absolute expiries */

@@ -113,24 +113,25 @@ static void put_compare(struct run *run, struct buf *out)
     }
 }
 
-static void put_txn(struct run *run, size_t depth, struct buf *out);
+static void put_txn(struct run *run, size_t depth, bool may_write, struct buf *out);
 
-static void put_operation(struct run *run, size_t depth, struct buf *out)
+static void put_operation(struct run *run, size_t depth, bool may_write, struct buf *out)
 {
     static const enum etcd_kind kinds[] = {ETCD_RANGE, ETCD_RANGE,        ETCD_RANGE, ETCD_PUT,
                                            ETCD_PUT,   ETCD_DELETE_RANGE, ETCD_TXN};
     const size_t count = sizeof kinds / sizeof kinds[0] - (depth == TXN_NESTING_MAX);
-    const enum etcd_kind kind = kinds[generate_below(&run->generator, count)];
+    const enum etcd_kind kind =
+        may_write ? kinds[generate_below(&run->generator, count)] : ETCD_RANGE;
     const size_t begin = protobuf_begin(out, 1 + (uint32_t)kind);
     if (kind == ETCD_TXN) {
-        put_txn(run, depth + 1, out);
+        put_txn(run, depth + 1, may_write, out);
     } else {
         (kind == ETCD_RANGE ? put_range : kind == ETCD_PUT ? put_put : put_delete)(run, out);
     }
     protobuf_end(out, begin);
 }
 
-static void put_txn(struct run *run, size_t depth, struct buf *out)
+static void put_txn(struct run *run, size_t depth, bool may_write, struct buf *out)
 {
     for (uint32_t field = TXN_COMPARE; field <= TXN_FAILURE; field++) {
         const size_t most = generate_one_in(&run->generator, 6) ? ETCD_OPERATIONS_MAX + 1 : 2;
@@ -139,7 +140,7 @@ static void put_txn(struct run *run, size_t depth, struct buf *out)
             if (field == TXN_COMPARE) {
                 put_compare(run, out);
             } else {
-                put_operation(run, depth, out);
+                put_operation(run, depth, may_write, out);
             }
             protobuf_end(out, begin);
         }
@@ -177,7 +178,7 @@ static void put_request(struct run *run, enum etcd_call_number number, struct bu
     case ETCD_CALL_TXN:
     case ETCD_CALL_TXN_WITHOUT_PUTS:
     case ETCD_CALL_TXN_READ:
-        put_txn(run, 0, out);
+        put_txn(run, 0, number != ETCD_CALL_TXN_READ, out);
         break;
     case ETCD_CALL_COMPACT:
         protobuf_put_number(out, 1, generate_below(generator, next_revision(run) + 1));

@@ -249,7 +249,7 @@ static const struct step *choose_step(struct run *run)
 void run_steps(struct slice seeds, struct observer *observer, bool traces)
 {
     struct run run = {
-        .generator = {.random = &run.random, .prefix = ""},
+        .generator = {.random = &run.random},
         .observer = observer,
         .traces = traces,
         .time_ms = UINT64_C(1800000000000),

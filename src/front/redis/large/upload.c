@@ -21,9 +21,8 @@ size_t large_size_max(const struct kvapp_node *node)
     const uint64_t least = 2 * memory_limit_share(&node->memory, STRING_SIZE_MAX / 2);
     const uint64_t of_free = node->memory.available / HELD_COPIES;
     const uint64_t size = of_free > least ? of_free : least;
-    return size > STRING_SIZE_MAX         ? STRING_SIZE_MAX
-           : size > RESP_REQUEST_SIZE_MAX ? size
-                                          : RESP_REQUEST_SIZE_MAX;
+    const uint64_t at_least_usual = size > RESP_REQUEST_SIZE_MAX ? size : RESP_REQUEST_SIZE_MAX;
+    return at_least_usual < STRING_SIZE_MAX ? at_least_usual : STRING_SIZE_MAX;
 }
 
 /* Hands a write to the leader, which may be this server. Returns false if there is no way to it. */

@@ -1,0 +1,314 @@
+#include "sim/generated/generated_client.h"
+
+#include "base/memory.h"
+#include "base/number.h"
+#include "commands/call.h"
+#include "kv/kv.h"
+#include "sim/change_clients.h"
+#include "sim/generated/requests.h"
+#include "sim/memory_faults.h"
+#include "sim/redis_link.h"
+#include "sim/redis_replies.h"
+#include "sim/reference_log.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+enum {
+    DATABASE = 8,
+    PATIENCE_US = 8 * 1000 * 1000,
+    PAUSE_US_MAX = 200 * 1000,
+    ROUNDS_MAX = 200, /* in a run */
+    ROUND_SIZE_MAX = 4 * COMMAND_SIZE_MAX,
+};
+
+/* Its arguments are requests, each after the number of its words. */
+static const char script[] =
+    "local replies, i = {}, 1 while i <= #ARGV do "
+    "replies[#replies + 1] = redis.pcall(unpack(ARGV, i + 1, i + ARGV[i])) "
+    "i = i + ARGV[i] + 1 end return replies";
+
+enum round { ROUND_SELECT, ROUND_PIPELINE, ROUND_TRANSACTION };
+
+struct generated_client {
+    struct redis_link link;
+    struct prng random;
+    struct generator generator;
+    size_t round_count;
+    bool has_selected;
+    enum round round;
+    size_t replies_left; /* of the present round */
+    /* Each transaction increments one counter first, and another one last. Their value must be: */
+    uint64_t count_min; /* the transactions that were acknowledged */
+    uint64_t count_max; /* those that were not refused */
+};
+
+/* ---- requests ---- */
+
+static void put_request(struct generated_client *client, struct slice words, struct buf *out)
+{
+    struct reader reader = reader_of(words);
+    buf_print(out, "*%zu\r\n", reader_count_sized(reader));
+    while (reader.left > 0) {
+        const struct slice word = reader_sized(&reader);
+        buf_print(out, "$%zu\r\n", word.size);
+        buf_append_slice(out, word);
+        buf_append(out, "\r\n", 2);
+    }
+    client->replies_left++;
+}
+
+static void put_line(struct generated_client *client, const char *line, struct buf *out)
+{
+    buf_print(out, "%s\r\n", line);
+    client->replies_left++;
+}
+
+/* Appends the words of a request that only uses keys of the selected database. */
+static void draw_words(struct generated_client *client, bool may_block, struct buf *words)
+{
+    const struct command_row *row;
+    do {
+        row = generate_row(&client->generator);
+    } while ((command_row_fixed_keys(row).first == 0 && (row->flags & ROW_MOVABLE_KEYS) == 0) ||
+             ((row->flags & ROW_BLOCKING) != 0 && !may_block) || strcmp(row->name, "move") == 0);
+    const bool is_copy = strcmp(row->name, "copy") == 0;
+    generate_request(&client->generator, row, is_copy ? "key newkey [REPLACE]" : row->syntax,
+                     words);
+}
+
+static size_t draw_count(struct generated_client *client)
+{
+    const size_t most = generate_one_in(&client->generator, 4) ? 2 * BATCH_COUNT_MAX : 6;
+    return 1 + generate_below(&client->generator, most);
+}
+
+static void put_script(struct generated_client *client, struct buf *out)
+{
+    struct buf all = {0};
+    struct buf words = {0};
+    struct buf count = {0};
+    buf_put_sized(&all, slice_of_string("EVAL"));
+    buf_put_sized(&all, slice_of_string(script));
+    buf_put_sized(&all, slice_of_string("0"));
+    for (size_t left = draw_count(client); left > 0 && all.size < ROUND_SIZE_MAX; left--) {
+        buf_clear(&words);
+        buf_clear(&count);
+        draw_words(client, true, &words);
+        buf_print(&count, "%zu", reader_count_sized(reader_of(buf_slice(&words))));
+        buf_put_sized(&all, buf_slice(&count));
+        buf_append_slice(&all, buf_slice(&words));
+    }
+    put_request(client, buf_slice(&all), out);
+    buf_done(&count);
+    buf_done(&words);
+    buf_done(&all);
+}
+
+static void put_requests(struct generated_client *client, struct buf *out)
+{
+    const bool has_scripts = generate_one_in(&client->generator, 3);
+    struct buf words = {0};
+    for (size_t left = draw_count(client); left > 0 && out->size < ROUND_SIZE_MAX; left--) {
+        if (has_scripts && generate_one_in(&client->generator, 2)) {
+            put_script(client, out);
+        } else {
+            buf_clear(&words);
+            draw_words(client, client->round == ROUND_TRANSACTION, &words);
+            put_request(client, buf_slice(&words), out);
+        }
+    }
+    buf_done(&words);
+}
+
+static void put_round(struct generated_client *client, struct buf *out)
+{
+    struct generator *generator = &client->generator;
+    if (client->round_count++ % 32 == 0) {
+        generate_focus(generator);
+    }
+    generator->now_ms = kv_time_ms(client->link.simulation->reference_log->reference);
+    client->round = generate_one_in(generator, 2) ? ROUND_TRANSACTION : ROUND_PIPELINE;
+    if (client->round == ROUND_PIPELINE) {
+        put_requests(client, out);
+        return;
+    }
+    put_line(client, "MULTI", out);
+    put_line(client, "INCR first", out);
+    put_requests(client, out);
+    put_line(client, "INCR last", out);
+    put_line(client, "EXEC", out);
+    client->count_max++;
+}
+
+static void next(struct sim_event *event)
+{
+    struct generated_client *client = CONTAINER_OF(event, struct generated_client, link.next);
+    struct simulation *simulation = client->link.simulation;
+    if (simulation->workload->quiet || client->replies_left > 0 ||
+        client->round_count == ROUNDS_MAX) {
+        return;
+    }
+    struct buf out = {0};
+    if (client->has_selected) {
+        put_round(client, &out);
+    } else {
+        client->round = ROUND_SELECT;
+        client->replies_left = 1;
+        buf_print(&out, "SELECT %d\r\n", DATABASE);
+    }
+    SIMULATION_TRACE(simulation, "generated client", "sends %zu requests, %zu bytes",
+                     client->replies_left, out.size);
+    redis_link_send(&client->link, buf_slice(&out));
+    sim_world_schedule_in(simulation->world, &client->link.timeout, PATIENCE_US);
+    buf_done(&out);
+}
+
+static void end_round(struct generated_client *client)
+{
+    struct simulation *simulation = client->link.simulation;
+    client->replies_left = 0;
+    sim_world_cancel(simulation->world, &client->link.timeout);
+    if (!simulation->workload->quiet) {
+        sim_world_schedule_in(simulation->world, &client->link.next,
+                              simulation_draw(simulation, 0, PAUSE_US_MAX));
+    }
+}
+
+static void on_lost(struct redis_link *link)
+{
+    struct generated_client *client = CONTAINER_OF(link, struct generated_client, link);
+    client->has_selected = false;
+    end_round(client);
+}
+
+/* ---- checks ---- */
+
+static uint64_t counter(const struct generated_client *client, const char *key)
+{
+    const struct command get = {
+        .operation = OPERATION_GET, .database = DATABASE, .key = slice_of_string(key)};
+    struct reply reply;
+    uint64_t count = 0;
+    kv_query(client->link.simulation->reference_log->reference, &get, REPLY_SIZE_MAX, &reply);
+    CHECK(reply.status == KV_ERR_NOT_FOUND || number_parse_digits(reply.data, &count));
+    return count;
+}
+
+static void check_counters(const struct generated_client *client)
+{
+    const uint64_t first = counter(client, "first");
+    const uint64_t last = counter(client, "last");
+    if (first != last || first < client->count_min || first > client->count_max) {
+        simulation_fail(client->link.simulation, "exactly-once",
+                        "%" PRIu64 " generated transactions have begun and %" PRIu64
+                        " have ended; their replies allow %" PRIu64 " to %" PRIu64,
+                        first, last, client->count_min, client->count_max);
+    }
+}
+
+static void take_last_reply(struct generated_client *client, const struct redis_reply *reply)
+{
+    if (client->round == ROUND_SELECT) {
+        client->has_selected = reply->kind == '+';
+    } else if (client->round == ROUND_TRANSACTION) {
+        client->count_min += reply->kind == '*';
+        client->count_max -= reply->kind == '-' && !redis_reply_starts_with(reply, "UNKNOWN");
+        check_counters(client);
+    }
+    end_round(client);
+}
+
+/* Returns the size of the first reply with all of its elements, or 0 if it is incomplete. */
+static size_t decode(struct generated_client *client, struct slice bytes,
+                     struct redis_reply *ret_reply)
+{
+    size_t used = 0;
+    for (int64_t left = 1; left > 0; left--) {
+        struct redis_reply value;
+        size_t size = 0;
+        const int err =
+            redis_reply_decode(slice_of(bytes.data + used, bytes.size - used), &value, &size);
+        if (err == KV_ERR_MALFORMED) {
+            simulation_fail(client->link.simulation, "redis",
+                            "the reply to a generated request is malformed");
+        }
+        if (err != 0) {
+            return 0;
+        }
+        *ret_reply = used == 0 ? value : *ret_reply;
+        left += value.kind == '*' && !value.null ? value.number : 0;
+        used += size;
+    }
+    return used;
+}
+
+static size_t on_received(struct redis_link *link, struct slice bytes)
+{
+    struct generated_client *client = CONTAINER_OF(link, struct generated_client, link);
+    struct redis_reply reply = {0};
+    const size_t size = decode(client, bytes, &reply);
+    if (size == 0 || link->must_close) {
+        return size;
+    }
+    if (reply.kind == '-') {
+        SIMULATION_TRACE(link->simulation, "generated client", "%.*s", (int)reply.text.size,
+                         (const char *)reply.text.data);
+    }
+    if (client->replies_left == 0) {
+        simulation_fail(link->simulation, "redis", "generated requests got too many replies");
+    } else if (--client->replies_left == 0) {
+        take_last_reply(client, &reply);
+    }
+    return size;
+}
+
+bool generated_client_applied(struct generated_client *client, struct slice entry)
+{
+    struct command command;
+    if (client == NULL || command_decode(entry, &command) != 0) {
+        return false;
+    }
+    struct reader batch = reader_of(command.commands);
+    (void)command_next(&batch, &command);
+    const bool is_own = command.database == DATABASE || command.operation == OPERATION_PART ||
+                        command.operation == OPERATION_DROP_PARTS ||
+                        command.operation == OPERATION_JOIN;
+    if (is_own) {
+        check_counters(client);
+    }
+    if (command.operation == OPERATION_JOIN) {
+        simulation_reached(client->link.simulation, REACHED_JOINED_PARTS);
+    }
+    return is_own;
+}
+
+/* ---- the client ---- */
+
+/* The checks of full memory, uploads and the change stream need a model of all keys. */
+struct generated_client *generated_client_new(struct simulation *simulation)
+{
+    struct workload *workload = simulation->workload;
+    if (!KVAPP_TINY || simulation->options->calm || memory_faults_are_drawn(simulation->memory) ||
+        workload->upload_client != NULL || change_clients_are_used(workload->change_clients)) {
+        return NULL;
+    }
+    struct generated_client *client = memory_new(1, sizeof *client);
+    prng_init(&client->random, prng_next(&simulation->chance));
+    client->generator = (struct generator){.random = &client->random};
+    redis_link_init(&client->link, workload, 18, 0);
+    client->link.on_received = on_received;
+    client->link.on_lost = on_lost;
+    client->link.next.run = next;
+    redis_link_boot(&client->link);
+    redis_link_pause(&client->link);
+    return client;
+}
+
+void generated_client_free(struct generated_client *client)
+{
+    if (client != NULL) {
+        redis_link_done(&client->link);
+        free(client);
+    }
+}
