@@ -27,7 +27,8 @@ static void set_off(struct slice bytes, const char *place)
     volatile bool forever = true;
     CHECK(!names(bytes, place, "check"));
     if (names(bytes, place, "segfault")) {
-        *(volatile int *)(uintptr_t)(forever ? 8 : 16) = 1;
+        volatile uintptr_t unmapped = 8; /* Otherwise the compiler rejects the store. */
+        *(volatile int *)unmapped = 1;
     }
     while (names(bytes, place, "loop") && forever) {
     }

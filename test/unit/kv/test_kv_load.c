@@ -84,7 +84,7 @@ static const char *error_of(struct driver *driver, const char *line)
 {
     static char text[256];
     const struct reply_value value = value_of(execute_line(driver, line));
-    const struct slice error = value.kind == VALUE_ERROR ? value.bytes : slice_of(NULL, 0);
+    const struct slice error = value.kind == VALUE_ERROR ? value.bytes : slice_of_string("");
     (void)snprintf(text, sizeof text, "%.*s", (int)error.size, (const char *)error.data);
     return text;
 }
