@@ -70,7 +70,8 @@ def a_transaction_of_any_size_that_needs_too_much_memory_has_no_effect(env: Envi
             reply = transaction(one, [["SET", "first", 1]] + bitmaps(count))
             expect_refused(reply, b"EXECABORT Transaction discarded because of: OOM", "EXEC")
         expect_unharmed(cluster, one, 0)
-        expect_equal(transaction(one, bitmaps(40)), [0] * 40, "a transaction that fits")
+        # The leader learns only with their next reports that the members have memory again.
+        wait_until(lambda: transaction(one, bitmaps(40)) == [0] * 40, 10, "a transaction that fits")
 
 
 @case()
