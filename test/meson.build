@@ -5,6 +5,8 @@ tap = environment({'CMOCKA_MESSAGE_OUTPUT': 'TAP'})
 # Debian's own interpreter: another one in PATH may lack the xxhash module.
 python = find_program('/usr/bin/python3')
 
+fs = import('fs')
+
 # The arguments of every program that uses lib/tap.py.
 binaries = ['--kvapp', kvapp, '--release', meson.project_source_root() / 'build' / 'kvapp']
 

@@ -1,11 +1,12 @@
 # Regular backups, and buckets: test/e2e/test_backup.py has single ones, restore and recover.
-foreach name, how : {'regular': {'timeout': 300}, 'bucket': {'timeout': 240}}
+foreach file : [
+    'test_bucket.py', 'test_regular.py',
+]
     test(
-        'backup-' + name,
+        'backup-' + fs.stem(file).substring(5),
         python,
-        args: [files('test_@0@.py'.format(name)), binaries],
+        args: [files(file), binaries],
         protocol: 'tap',
         suite: 'cases',
-        timeout: how['timeout'],
     )
 endforeach

@@ -12,27 +12,14 @@ compat_program = executable(
     link_with: kvapp_library,
     dependencies: threads,
 )
-compat = {
-    'program': {'timeout': 60, 'depends': [compat_program]},
-    'samples': {'timeout': 120, 'depends': [compat_replay]},
-    'surface': {'timeout': 60},
-    # Builds the released versions first, and so starts before all others.
-    'upgrade': {'timeout': 1800, 'full': true, 'priority': 40},
-}
-foreach name, how : compat
+foreach name, suites : {'program': [], 'samples': [], 'surface': [], 'upgrade': ['releases']}
     test(
         'compat-' + name,
         python,
-        args: [
-            files('test_@0@.py'.format(name)),
-            '--kvapp', kvapp,
-            '--release', meson.project_source_root() / 'build' / 'kvapp',
-            '--io', 'portable',
-        ],
-        depends: how.get('depends', []),
+        # One variant for all cases, since old versions have no network threads.
+        args: [files('test_@0@.py'.format(name)), binaries, '--io', 'portable'],
+        depends: [compat_program, compat_replay],
         protocol: 'tap',
-        suite: ['cases'] + (how.get('full', false) ? ['releases'] : []),
-        timeout: how['timeout'],
-        priority: how.get('priority', 0),
+        suite: ['cases'] + suites,
     )
 endforeach

@@ -1,54 +1,21 @@
-# The whole program, on each backend. The long ones start first, so that none waits at the end.
-# `quick` names the one backend with which it is among the quick tests, too.
-e2e = {
-    'failures': {'timeout': 300, 'priority': 30, 'quick': 'portable'},
-    'abuse': {'timeout': 240, 'priority': 20},
-    'snapshot': {'timeout': 300, 'priority': 25},
-    'catch_up': {'timeout': 100, 'priority': 12},
-    'network': {'timeout': 90, 'priority': 6},
-    'forward': {'timeout': 60, 'priority': 5, 'quick': 'portable'},
-    'config': {'timeout': 90, 'priority': 5, 'quick': 'portable'},
-    'options': {'timeout': 240, 'priority': 15},
-    'full': {'timeout': 240, 'priority': 14},
-    'memory': {'timeout': 120, 'priority': 12},
-    'full_replies': {'timeout': 120, 'priority': 8, 'quick': 'portable'},
-    'backup': {'timeout': 300, 'priority': 18},
-    'paths': {'timeout': 60, 'priority': 5, 'quick': 'portable'},
-    'signals': {'timeout': 60, 'priority': 5, 'quick': 'portable'},
-    'repair': {'timeout': 240, 'priority': 14},
-    'two_clusters': {'timeout': 180, 'priority': 6},
-    'inspect': {'timeout': 180, 'priority': 12},
-    'members': {'timeout': 300, 'priority': 22},
-    'basic': {'timeout': 180, 'priority': 10, 'quick': 'portable'},
-    'reads': {'timeout': 180, 'priority': 10},
-    'commands': {'timeout': 60, 'priority': 5, 'quick': 'portable'},
-    'service': {'timeout': 60, 'priority': 5, 'quick': 'portable'},
-    'completion': {'timeout': 60, 'priority': 5, 'quick': 'portable'},
-    'shell': {'timeout': 120, 'priority': 5},
-    'types': {'timeout': 60, 'priority': 5, 'quick': 'portable'},
-    'lock': {'timeout': 120, 'priority': 5},
-    'embed': {'timeout': 120, 'priority': 5, 'quick': 'portable'},
-    'client_tls': {'timeout': 120, 'priority': 6},
-    'cert': {'timeout': 60, 'priority': 5, 'quick': 'portable'},
-    'http': {'timeout': 180, 'priority': 8},
-    'metrics': {'timeout': 120, 'priority': 5, 'quick': 'portable'},
-    'tls': {'timeout': 120, 'priority': 8},
-    'health': {'timeout': 90, 'priority': 5, 'quick': 'uring'},
-    'elections': {'timeout': 60, 'priority': 5, 'quick': 'uring'},
-    'audit': {'timeout': 60, 'priority': 5, 'quick': 'portable'},
-    'monitoring': {'timeout': 60, 'priority': 5, 'quick': 'portable'},
-    'trace': {'timeout': 60, 'priority': 5, 'quick': 'portable'},
-    'top': {'timeout': 90, 'priority': 5, 'quick': 'portable'},
-}
+# The whole program, as real processes.
 storage_tool = executable('storage_tool', 'storage_tool.c', dependencies: [storage, kv])
-foreach name, how : e2e
+foreach file : [
+    'test_abuse.py', 'test_audit.py', 'test_backup.py', 'test_basic.py', 'test_catch_up.py',
+    'test_cert.py', 'test_client_tls.py', 'test_commands.py', 'test_completion.py',
+    'test_config.py', 'test_elections.py', 'test_embed.py', 'test_failures.py', 'test_forward.py',
+    'test_full.py', 'test_full_replies.py', 'test_health.py', 'test_http.py', 'test_inspect.py',
+    'test_lock.py', 'test_members.py', 'test_memory.py', 'test_metrics.py', 'test_monitoring.py',
+    'test_network.py', 'test_options.py', 'test_paths.py', 'test_reads.py', 'test_repair.py',
+    'test_service.py', 'test_shell.py', 'test_signals.py', 'test_snapshot.py', 'test_tls.py',
+    'test_top.py', 'test_trace.py', 'test_two_clusters.py', 'test_types.py',
+]
     test(
-        'e2e-' + name,
+        'e2e-' + fs.stem(file).substring(5),
         python,
-        args: [files('test_@0@.py'.format(name)), binaries],
+        args: [files(file), binaries],
         depends: [storage_tool, example_lock, example_queue, example_embed, kvapp_library, manual_files],
         protocol: 'tap',
         suite: 'cases',
-        timeout: how['timeout'],
     )
 endforeach

@@ -1,18 +1,13 @@
 # etcd's API on real servers, with Debian's etcdctl and plain HTTP. etcd.py has what the tests share.
-foreach name, how : {
-    'gateway': {'timeout': 120},
-    'auth': {'timeout': 240},
-    'cluster': {'timeout': 240},
-    'services': {'timeout': 300},
-    'trouble': {'timeout': 420},
-    'grpc': {'timeout': 240},
-}
+foreach file : [
+    'test_auth.py', 'test_cluster.py', 'test_gateway.py', 'test_grpc.py', 'test_services.py',
+    'test_trouble.py',
+]
     test(
-        'etcd-' + name,
+        'etcd-' + fs.stem(file).substring(5),
         python,
-        args: [files('test_@0@.py'.format(name)), binaries],
+        args: [files(file), binaries],
         protocol: 'tap',
         suite: 'cases',
-        timeout: how['timeout'],
     )
 endforeach

@@ -18,7 +18,7 @@ test(
 # kvapp with all deliberate bugs, of which one is chosen at run time. Only the files with mutations are
 # compiled again, and the linker prefers them to their copies in the libraries. Reading the header
 # makes Meson search again when a mutation is added.
-import('fs').read('../../src/base/mutation.h')
+fs.read('../../src/base/mutation.h')
 mutated_sources = run_command(
     'grep', '-rl', '--include=*.c', 'MUTATION(', meson.project_source_root() / 'src',
     check: true,
