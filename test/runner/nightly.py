@@ -77,9 +77,8 @@ def commands_to_repeat(job: Job) -> list[str]:
     with open(os.path.join(LOGS, job.name + ".log"), encoding="utf-8", errors="replace") as file:
         log = file.read()
     commands = re.findall(r"to repeat: (.*)", log)
-    if job.name.startswith("simulator"):
-        simulator = "./dev sim --tiny " if job.name == "simulator_tiny" else "./dev sim "
-        commands += [simulator + words for words in re.findall(r"replay +\S+ sim (.*)", log)]
+    commands += ["./dev sim " + words for words in re.findall(r"^replay +\S+ sim (.*)", log, re.M)
+                 if job.name.startswith("simulator")]
     return list(dict.fromkeys(commands)) or [job.repeat]
 
 

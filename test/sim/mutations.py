@@ -2,7 +2,7 @@
 """
 Do the tests find bugs? Activates each deliberate bug of src/base/mutation.h in kvapp-mutant, a
 release binary without raft_check, and runs the simulator with random seeds until a check fails. For
-what the simulator lacks, CAUGHT_BY names an end-to-end case. If a bug survives, a check is missing.
+some bugs, CAUGHT_BY names an end-to-end case instead. If a bug survives, a check is missing.
 
     mutations.py                     all of them, as a table
     mutations.py NAME...             these
@@ -26,9 +26,9 @@ HEADER = os.path.join(ROOT, "src", "base", "mutation.h")
 # The time limit for one bug, in one process.
 SECONDS = 300
 SEED_LAST = 10**9
-# A minute or two each: not in rotation.
-SLOW = ["ignore_sync_error", "no_step_down"]
-# The simulator has no etcd clients.
+# These need too many seeds for the rotation.
+SLOW = ["ignore_sync_error", "no_step_down", "stop_at_once", "void_unasked"]
+# What an end-to-end case catches instead of the simulator.
 CAUGHT_BY = {
     "watch_misses_deletes": ("etcd/test_services.py", "watches_of_one_stream_get_their_own_events"),
     "watch_keeps_permission": ("etcd/test_auth.py", "a_watch_ends_with_its_permission"),
