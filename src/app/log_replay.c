@@ -4,7 +4,6 @@
 #include "node/quarantine/crash_record.h"
 #include "node/quarantine/explain.h"
 
-#include <fcntl.h>
 #include <inttypes.h>
 #include <signal.h>
 #include <stdio.h>
@@ -100,18 +99,6 @@ static _Noreturn void fail(const struct log_replay *replay, enum crash_cause cau
     _exit(EXIT_FAILURE);
 }
 
-static uint64_t resident_bytes(void)
-{
-    char text[96] = "";
-    const int file = open("/proc/self/statm", O_RDONLY | O_CLOEXEC);
-    if (file >= 0) {
-        (void)!read(file, text, sizeof text - 1);
-        (void)close(file);
-    }
-    const uint64_t pages = strtoull(text + strcspn(text, " "), NULL, 10);
-    return pages * (uint64_t)getpagesize();
-}
-
 static const char *on_tick(struct io_guard *guard, uint32_t ms, bool is_blocked)
 {
     struct log_replay *replay = CONTAINER_OF(guard, struct log_replay, guard);
@@ -123,7 +110,7 @@ static const char *on_tick(struct io_guard *guard, uint32_t ms, bool is_blocked)
     if (replay->limit_ms != 0 && replay->entry_ms >= replay->limit_ms) {
         fail(replay, CRASH_TIMEOUT);
     }
-    if (resident_bytes() > replay->memory_max) {
+    if (io_resident_bytes() > replay->memory_max) {
         fail(replay, CRASH_MEMORY);
     }
     return NULL;
@@ -146,7 +133,7 @@ static uint64_t memory_max(void)
     io_memory(NULL, &memory);
     uint64_t most = UINT64_MAX;
     for (size_t i = 0; i < memory.limit_count; i++) {
-        const uint64_t limit = resident_bytes() + memory.limits[i].available / 8 * 7;
+        const uint64_t limit = io_resident_bytes() + memory.limits[i].available / 8 * 7;
         most = limit < most ? limit : most;
     }
     return most;

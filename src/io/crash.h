@@ -41,9 +41,12 @@ struct io_guard {
 bool io_guard_start(struct io_guard *guard);
 void io_guard_stop(struct io_guard *guard);
 
-/* For a dying process: writes a few bytes to a stream immediately, without waiting. If an earlier
- * send is incomplete, the receiver gets a corrupt stream. */
+/* For a process that is about to die: writes a few bytes to a stream immediately, without waiting.
+ * If an earlier send is incomplete, the receiver gets a corrupt stream. */
 void io_send_before_crash(struct io *io, struct io_stream *stream, struct slice bytes);
+
+/* Returns the resident memory of this process; 0 if unknown. Async-signal-safe. */
+uint64_t io_resident_bytes(void);
 
 /* Returns how many processes the kernel's OOM killer has killed since the boot; 0 if unknown. */
 uint64_t io_oom_kills(void);

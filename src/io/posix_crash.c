@@ -163,6 +163,7 @@ static void on_timer(int number, siginfo_t *info, void *context)
     struct guard_state *state = guard->backend;
     const bool is_wall = info->si_value.sival_int == TICK_WALL;
     const bool has_run = state->has_run;
+    const int errno_before = errno;
     state->has_run = !is_wall;
     const char *reason = is_wall && has_run
                              ? NULL
@@ -171,6 +172,7 @@ static void on_timer(int number, siginfo_t *info, void *context)
         last_words("kvapp: watchdog: %s", reason);
         (void)raise(SIGABRT);
     }
+    errno = errno_before;
 }
 
 static bool start_timer(struct guard_state *state, clockid_t clock, enum tick tick, long ms)
@@ -232,6 +234,18 @@ void io_send_before_crash(struct io *io, struct io_stream *stream, struct slice 
         const struct slice sent = stream->tls == NULL ? bytes : tls_encrypt_now(stream->tls, bytes);
         (void)send(fd, sent.data, sent.size, MSG_DONTWAIT | MSG_NOSIGNAL);
     }
+}
+
+uint64_t io_resident_bytes(void)
+{
+    char text[96] = "";
+    const int file = open("/proc/self/statm", O_RDONLY | O_CLOEXEC);
+    if (file >= 0) {
+        (void)!read(file, text, sizeof text - 1);
+        (void)close(file);
+    }
+    const uint64_t pages = strtoull(text + strcspn(text, " "), NULL, 10);
+    return pages * (uint64_t)getpagesize();
 }
 
 uint64_t io_oom_kills(void)

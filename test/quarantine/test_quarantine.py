@@ -223,8 +223,9 @@ for each in ("check", "segfault", "loop", "allocate"):
     add_case("with_a_member_down_the_operator_voids_the_bug_" + each, operator_voids, kind=each)
 
 
-@case(timeout=90)
-def a_write_that_the_oom_killer_ends_is_voided(env: Environment) -> None:
+@contextlib.contextmanager
+def small_containers(env: Environment) -> Iterator[Callable[[Server], None]]:
+    """Yields a function that moves one of three servers into a control group of 128 MiB."""
     if is_sanitized(env):
         raise Skip("a sanitizer has a heap of its own")
     groups = [make_group("kvapp-quarantine-%d-%d" % (os.getpid(), number), 128 * MIB)
@@ -238,11 +239,34 @@ def a_write_that_the_oom_killer_ends_is_voided(env: Environment) -> None:
     try:
         if None in groups:
             raise Skip("no control group can be made")
-        survive_write(env, 3, "allocate", enter_group)
+        yield enter_group
     finally:
         for group in filter(None, groups):
             with contextlib.suppress(OSError):
                 os.rmdir(group)
+
+
+@case(timeout=90)
+def a_write_that_the_oom_killer_ends_is_voided(env: Environment) -> None:
+    with small_containers(env) as enter_group:
+        survive_write(env, 3, "allocate", enter_group)
+
+
+@case(timeout=60)
+def different_requests_that_hit_one_bug_are_voided_together(env: Environment) -> None:
+    cluster = start(env)
+    leader = cluster.wait_leader()
+    with supervised(cluster) as supervisor, contextlib.ExitStack() as stack:
+        clients = [stack.enter_context(resp.Connection(leader.client_address)) for _ in range(5)]
+        for client in clients:
+            client.ask("PING")
+        leader.pause()
+        for number, client in enumerate(clients):
+            client.send(resp.encode("HSET", number, "field", "execute:check"))
+        leader.resume()
+        wait_until(lambda: "is void" in leader.log(), RESUME_S, "the entries are voided")
+        wait_for_writes(cluster.servers)
+        expect(max(supervisor.deaths.values()) == 2, "deaths", supervisor.deaths)
 
 
 @case(timeout=60)
@@ -393,10 +417,12 @@ def kills_and_stops_under_load_blame_nothing(env: Environment) -> None:
 
 # ---- requests that are not logged ----
 
-def crash_once(cluster: Cluster, request: Sequence[Any]) -> None:
+def crash_once(cluster: Cluster, request: Sequence[Any],
+               prepare: Callable[[Server], None] = lambda _: None) -> None:
     """The client retries at the next server as soon as its connection breaks."""
     leader = cluster.wait_leader()
-    with supervised(cluster) as supervisor:
+    with supervised(cluster, prepare) as supervisor:
+        time.sleep(1.5)  # until the servers have read their memory limits
         expect_equal(attempt(leader, request, timeout=30), None, "the first reply")
         for server in cluster.servers:
             if server is not leader:
@@ -422,6 +448,23 @@ def a_read_crashes_only_one_server_if_members_use_tls(env: Environment) -> None:
 @case(timeout=60)
 def an_endless_read_crashes_only_one_server(env: Environment) -> None:
     crash_once(start(env, 3, WATCHDOG), ("HGET", "key", "execute:loop"))
+
+
+@case(timeout=60)
+def a_read_that_the_oom_killer_ends_crashes_only_one_server(env: Environment) -> None:
+    with small_containers(env) as enter_group:
+        crash_once(start(env), ("HGET", "key", "execute:allocate"), enter_group)
+
+
+@case(timeout=60)
+def a_read_that_waits_for_memory_crashes_only_one_server(env: Environment) -> None:
+    prepare = preparation(env, "allocate")
+    crash_once(start(env), ("HGET", "key", "execute:allocate"), prepare)
+
+
+@case(timeout=60)
+def a_blocking_command_crashes_only_one_server(env: Environment) -> None:
+    crash_once(start(env), ("BLPOP", "execute:check", 1))
 
 
 @case(timeout=60)

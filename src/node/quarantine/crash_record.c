@@ -85,9 +85,10 @@ void crash_record_open(struct crash_record *record, const struct crash_record_st
     if (has_sample || record->running_index != 0) {
         const struct evidence evidence =
             has_sample ? record->sample : (struct evidence){.index = record->running_index};
-        crash_record_add_death(record,
-                               start->oom_kills > record->oom_kills ? CRASH_MEMORY : CRASH_KILLED,
-                               &evidence, start->wall_ms);
+        /* The count of OOM kills is that of the whole machine, so it is no evidence by itself. */
+        const bool is_oom = has_sample && record->has_grown && start->oom_kills > record->oom_kills;
+        crash_record_add_death(record, is_oom ? CRASH_MEMORY : CRASH_KILLED, &evidence,
+                               start->wall_ms);
     }
     if (record->environment != start->environment) {
         crash_record_allow_retry(record); /* The bug may be fixed, or there is more memory. */

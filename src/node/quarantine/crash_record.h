@@ -44,12 +44,13 @@ struct crash_record {
     volatile uint64_t finished_index; /* the highest entry that was ever applied here */
     volatile uint32_t doubts;         /* about finished_index: bits of enum doubt */
     volatile uint32_t has_sample;
-    struct evidence sample; /* of a long call, for a death that no handler sees */
-    uint64_t environment;   /* hash of the executable and the memory limits */
-    uint64_t oom_kills;     /* io_oom_kills while the last process was alive */
-    uint64_t crash_count;   /* deaths for which a request was blamed */
-    uint32_t has_news;      /* `last` has not been logged yet */
-    struct crash last;      /* the newest crash for which a request was blamed */
+    volatile uint32_t has_grown; /* The sampled call has allocated much memory. */
+    struct evidence sample;      /* of a long call, for a death that no handler sees */
+    uint64_t environment;        /* hash of the executable and the memory limits */
+    uint64_t oom_kills;          /* io_oom_kills while the last process was alive */
+    uint64_t crash_count;        /* deaths for which a request was blamed */
+    uint32_t has_news;           /* `last` has not been logged yet */
+    struct crash last;           /* the newest crash for which a request was blamed */
     struct crash entry;
     struct crash request;
     struct suspects suspects;

@@ -97,11 +97,11 @@ void quarantine_send_reports(struct quarantine *quarantine)
 
 /* The client retries at another server as soon as its connection breaks, long before this server
  * has restarted. The state machine may be corrupt, so the report proves nothing about it. */
-void quarantine_send_last_report(const struct quarantine *quarantine)
+void quarantine_send_warning(const struct quarantine *quarantine, const struct suspects *suspects)
 {
     const struct shared *shared = quarantine->shared;
     struct quarantine_report report = {.doubts = DOUBTS_ALL};
-    suspects_report(&quarantine->record->suspects, io_wall_ms(shared->io), &report);
+    suspects_report(suspects, io_wall_ms(shared->io), &report);
     uint8_t bytes[QUARANTINE_REPORT_SIZE_MAX];
     struct buf frame = {.data = bytes, .capacity = sizeof bytes}; /* The heap may be corrupt. */
     quarantine_report_encode(&report, &frame);

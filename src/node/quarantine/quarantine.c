@@ -114,7 +114,7 @@ void quarantine_on_death(struct quarantine *quarantine, enum crash_cause cause,
                          const struct evidence *evidence)
 {
     crash_record_add_death(quarantine->record, cause, evidence, io_wall_ms(quarantine->shared->io));
-    quarantine_send_last_report(quarantine);
+    quarantine_send_warning(quarantine, &quarantine->record->suspects);
 }
 
 /* ---- the next entry ---- */

@@ -13,6 +13,7 @@ struct admin_request;
 struct core;
 struct kvapp_node;
 struct level;
+struct memory_limit;
 struct reads;
 struct request;
 struct shared;
@@ -31,6 +32,7 @@ struct quarantine {
     struct state_machine *machine;
     const struct level *level;
     const struct reads *reads;
+    const struct memory_limit *memory;
 
     struct crash_record *record; /* `private_record` until the file is mapped, or if that fails */
     struct crash_record private_record;
@@ -143,8 +145,8 @@ bool quarantine_find_report(const struct quarantine *quarantine, uint64_t id,
                             struct quarantine_report *ret_report);
 /* Sends this server's report if that is due. */
 void quarantine_send_reports(struct quarantine *quarantine);
-/* Writes it directly to the sockets. Called by signal handlers. */
-void quarantine_send_last_report(const struct quarantine *quarantine);
+/* Writes a report with these suspects directly to the sockets. For signal handlers. */
+void quarantine_send_warning(const struct quarantine *quarantine, const struct suspects *suspects);
 int quarantine_received(struct quarantine *quarantine, uint64_t from, struct slice payload);
 /* Leader: offers a snapshot to members that are held at an entry which this server has applied. */
 void quarantine_offer_snapshots(struct kvapp_node *node);

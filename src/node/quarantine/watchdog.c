@@ -4,9 +4,13 @@
 
 #include <signal.h>
 
-/* A command is sampled once its turn has taken this long. Most turns are shorter, and cost nothing.
- */
-enum { SAMPLE_AFTER_MS = 20 };
+enum {
+    SAMPLE_AFTER_MS = 20,         /* Most commands and turns are shorter, and are never sampled. */
+    GROWTH_MIN = 8 * 1024 * 1024, /* A call that has allocated this much may cause an OOM kill. */
+    WARNING_TURN_SHARE = 4,       /* of the time for which a command may block the server */
+    WARNING_MEMORY_SHARE = 6,     /* of the limit; a full cache evicts less than that for a reply */
+    WARNING_MS = 20 * 1000,       /* for how long the others refuse a request after a warning */
+};
 
 /* Decodes the entry or read that the state machine executes. Returns false if it has no command. */
 static bool call_of(const struct state_machine *machine, struct command *ret_call)
@@ -82,6 +86,50 @@ static bool is_sample_due(uint64_t before_ms, uint64_t ms)
     return before_ms / SAMPLE_AFTER_MS < ((before_ms / SAMPLE_AFTER_MS) ^ (ms / SAMPLE_AFTER_MS));
 }
 
+/*
+ * Warns the other servers of a read that is about to kill this one, since the OOM killer leaves no
+ * time for that, and a client may time out and retry before the watchdog fires. No legitimate read
+ * takes half of the free memory, or blocks the server for seconds.
+ */
+static void warn_of_read(struct quarantine *quarantine, uint64_t growth)
+{
+    struct watchdog *watchdog = &quarantine->watchdog;
+    const uint64_t turn_limit_ms = quarantine->shared->options->watchdog_ms / WATCHDOG_TURN_SHARE;
+    const struct memory_limit *memory = quarantine->memory;
+    const bool is_doomed =
+        (growth >= GROWTH_MIN && growth >= memory->available / 2 &&
+         growth >= memory->own.size / WARNING_MEMORY_SHARE) ||
+        (turn_limit_ms != 0 && watchdog->turn_ms >= turn_limit_ms / WARNING_TURN_SHARE);
+    if (is_doomed && !watchdog->has_warned) {
+        const struct evidence evidence = present_evidence(quarantine);
+        const uint64_t wall_ms = io_wall_ms(quarantine->shared->io);
+        struct suspects suspects = {0};
+        for (size_t i = 0; i < EVIDENCE_LEVELS; i++) {
+            suspects_add(&suspects, evidence.fingerprints[i], wall_ms + WARNING_MS);
+        }
+        quarantine_send_warning(quarantine, &suspects);
+        watchdog->has_warned = true;
+    }
+}
+
+/* Follows the memory that the present call has allocated since its first tick. */
+static void watch_memory(struct quarantine *quarantine, bool is_first_tick)
+{
+    struct watchdog *watchdog = &quarantine->watchdog;
+    const uint64_t resident = io_resident_bytes();
+    if (is_first_tick || resident < watchdog->resident_before) {
+        watchdog->resident_before = resident;
+    }
+    watchdog->has_warned = watchdog->has_warned && !is_first_tick;
+    const uint64_t growth = resident - watchdog->resident_before;
+    if (quarantine->record->has_grown != (growth >= GROWTH_MIN)) {
+        quarantine->record->has_grown = growth >= GROWTH_MIN;
+    }
+    if (is_in_machine(quarantine) && quarantine->machine->is_query) {
+        warn_of_read(quarantine, growth);
+    }
+}
+
 static const char *on_tick(struct io_guard *guard, uint32_t ms, bool is_blocked)
 {
     struct quarantine *quarantine = CONTAINER_OF(guard, struct quarantine, watchdog.guard);
@@ -97,6 +145,7 @@ static const char *on_tick(struct io_guard *guard, uint32_t ms, bool is_blocked)
         pauser->busy_ms += ms;
         call_ms = pauser->busy_ms;
     }
+    watch_memory(quarantine, call_ms <= ms);
     if (is_sample_due(call_ms > ms ? call_ms - ms : 0, call_ms)) {
         sample(quarantine);
     }

@@ -19,6 +19,8 @@ struct watchdog {
     bool is_started;
     volatile bool has_fired;
     volatile uint32_t turn_ms; /* time in commands during this turn */
+    uint64_t resident_before;  /* memory of the process at the first tick of the present call */
+    bool has_warned;           /* the other servers of the present call */
 };
 
 void watchdog_start(struct quarantine *quarantine);
