@@ -17,6 +17,7 @@ enum {
     RESTART_US_MAX = 3 * SECOND_US / 2,
     FIX_US_MAX = 25 * SECOND_US,      /* until a bug of only some servers is fixed */
     OPERATOR_US_MAX = 15 * SECOND_US, /* until an operator voids an entry without proof */
+    AWAY_US_MAX = 12 * SECOND_US,
     HEAL_SECONDS = 120,
     ALL_SERVERS = (1 << SERVERS_MAX) - 1,
 };
@@ -34,6 +35,7 @@ struct crash_faults {
     bool is_open;     /* The entry is neither applied nor voided yet. */
     uint64_t help_us; /* when the bug is fixed, or with ALL_SERVERS an operator steps in */
     bool is_forced;
+    bool hides_witness;  /* The first server that applies the entry is killed, and stays away. */
     bool ends_with_hold; /* It is fixed when the leader logs a HOLD, so that both race. */
     bool is_void;
     bool has_struck; /* in the present turn */
@@ -88,6 +90,7 @@ static void plant(struct crash_faults *faults, const struct server *server)
     faults->is_open = true;
     faults->is_forced = false;
     faults->is_void = false;
+    faults->hides_witness = prng_chance(&faults->chance, 1, 2);
     faults->ends_with_hold = prng_chance(&faults->chance, 1, 3);
     faults->help_us = now_us(faults) +
                       prng_between(&faults->chance, 1,
@@ -167,10 +170,18 @@ void crash_faults_before_turn(struct crash_faults *faults, struct server *server
 
 bool crash_faults_after_turn(struct crash_faults *faults, struct server *server)
 {
-    if (!faults->has_struck) {
+    const bool has_struck = faults->has_struck;
+    faults->has_struck = false;
+    if (faults->hides_witness && faults->victims != 0 && !faults->simulation->healed &&
+        !faults->simulation->quiet && server->disk == NULL &&
+        server->view.applied >= faults->index) {
+        faults->hides_witness = false;
+        cluster_crash(server, SIM_CRASH_KILL, prng_between(&faults->chance, 1, AWAY_US_MAX));
+        return true;
+    }
+    if (!has_struck) {
         return false;
     }
-    faults->has_struck = false;
     SIMULATION_TRACE(faults->simulation, server->name, "crashes in entry %" PRIu64, faults->index);
     /* It has no fingerprint, because the clients' checks do not expect refusals. */
     const struct evidence evidence = {.index = faults->index, .label.name = "a planted bug"};

@@ -16,7 +16,8 @@ void crash_faults_free(struct crash_faults *faults);
 bool crash_faults_are_drawn(const struct crash_faults *faults);
 
 void crash_faults_before_turn(struct crash_faults *faults, struct server *server);
-/* Kills the server if it has hit the bug in this turn, and then returns true. */
+/* Kills the server if it has hit the bug in this turn, or is to disappear with the only evidence
+ * that the entry was applied. Then returns true. */
 bool crash_faults_after_turn(struct crash_faults *faults, struct server *server);
 
 /* Returns the entry of which it is still open whether it will be applied or voided; 0: none. */
