@@ -37,6 +37,7 @@ struct committed {
     struct model_reply reply; /* the correct reply */
     bool claimed;             /* a client got this entry's reply */
     bool is_void;             /* Its command is never executed. */
+    bool is_forced;           /* An operator has voided it, because it crashes every server. */
 };
 
 struct reference_log {

@@ -20,7 +20,7 @@ import resp
 from certificates import Authority
 from cluster import Cluster, Environment, Server, check_all_there
 from container import make_group
-from tap import Skip, case, expect, expect_equal, run, wait_until
+from tap import Skip, case, expect, expect_equal, release_of, run, wait_until
 
 MIB = 1024 * 1024
 RESTART_S = 1.0
@@ -34,14 +34,16 @@ def planted(env: Environment) -> str:
     return os.path.join(os.path.dirname(env.binary), "test", "quarantine", "kvapp_planted")
 
 
-def is_sanitized(env: Environment) -> bool:
-    with open(planted(env), "rb") as file:
-        return b"__asan_init" in file.read()
+def use_release(env: Environment) -> None:
+    """For cases about memory: a sanitizer has a heap of its own, and needs unlimited addresses."""
+    env.binary = release_of(env)
+    if not os.path.exists(planted(env)):
+        raise Skip("the release build has no kvapp_planted")
 
 
-def limit_addresses(server: Server) -> None:
+def limit_allocations(server: Server) -> None:
     """Allocations beyond this limit fail, so that an entry waits for memory."""
-    resource.prlimit(server.process.pid, resource.RLIMIT_AS, (400 * MIB, resource.RLIM_INFINITY))
+    resource.prlimit(server.process.pid, resource.RLIMIT_DATA, (300 * MIB, resource.RLIM_INFINITY))
 
 
 class Supervisor:
@@ -143,9 +145,8 @@ def poison(kind: str) -> tuple[str, ...]:
 def preparation(env: Environment, kind: str) -> Callable[[Server], None]:
     if kind != "allocate":
         return lambda _: None
-    if is_sanitized(env):
-        raise Skip("a sanitizer needs unlimited addresses")
-    return limit_addresses
+    use_release(env)
+    return limit_allocations
 
 
 def expect_refused_everywhere(supervisor: Supervisor, request: Sequence[Any]) -> None:
@@ -226,8 +227,7 @@ for each in ("check", "segfault", "loop", "allocate"):
 @contextlib.contextmanager
 def small_containers(env: Environment) -> Iterator[Callable[[Server], None]]:
     """Yields a function that moves one of three servers into a control group of 128 MiB."""
-    if is_sanitized(env):
-        raise Skip("a sanitizer has a heap of its own")
+    use_release(env)
     groups = [make_group("kvapp-quarantine-%d-%d" % (os.getpid(), number), 128 * MIB)
               for number in range(3)]
 

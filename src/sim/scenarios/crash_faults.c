@@ -37,8 +37,7 @@ struct crash_faults {
     bool is_forced;
     bool hides_witness;  /* The first server that applies the entry is killed, and stays away. */
     bool ends_with_hold; /* It is fixed when the leader logs a HOLD, so that both race. */
-    bool is_void;
-    bool has_struck; /* in the present turn */
+    bool has_struck;     /* in the present turn */
 };
 
 struct crash_faults *crash_faults_new(struct simulation *simulation)
@@ -89,7 +88,6 @@ static void plant(struct crash_faults *faults, const struct server *server)
         is_everywhere ? ALL_SERVERS : (uint32_t)prng_between(&faults->chance, 1, ALL_SERVERS - 1);
     faults->is_open = true;
     faults->is_forced = false;
-    faults->is_void = false;
     faults->hides_witness = prng_chance(&faults->chance, 1, 2);
     faults->ends_with_hold = prng_chance(&faults->chance, 1, 3);
     faults->help_us = now_us(faults) +
@@ -115,14 +113,19 @@ static void trap(struct state_machine *machine, void *context)
     if (server->muted || server->disk != NULL || machine->entry_command.size == 0) {
         return;
     }
-    if (machine->index <= log->committed_count && log->committed[machine->index].is_void) {
+    const struct committed *committed =
+        machine->index <= log->committed_count ? &log->committed[machine->index] : NULL;
+    /* A member that was absent during an operator's VOID may still try the entry, and crashes. */
+    const bool is_forced = committed != NULL && committed->is_forced;
+    if (committed != NULL && committed->is_void && !is_forced) {
         simulation_fail(simulation, "void", "%s executes entry %" PRIu64 ", which is void",
                         server->name, machine->index);
     }
     if (may_plant(faults, server)) {
         plant(faults, server);
     }
-    if (machine->index == faults->index && (faults->victims & 1u << server->number) != 0) {
+    if (is_forced ||
+        (machine->index == faults->index && (faults->victims & 1u << server->number) != 0)) {
         faults->has_struck = true;
         fiber_pause(machine->fiber); /* The process dies at the end of this turn. */
     }
@@ -162,8 +165,10 @@ void crash_faults_before_turn(struct crash_faults *faults, struct server *server
                node->quarantine.held.index == faults->index) {
         force_void(faults, &node->quarantine);
     }
+    const struct reference_log *log = faults->simulation->reference_log;
     const uint64_t held = crash_record_held_index(node->quarantine.record);
-    if (held != 0 && (held != faults->index || (faults->victims == 0 && !faults->is_void))) {
+    if (held != 0 && !log->committed[held].is_void &&
+        (held != faults->index || faults->victims == 0)) {
         crash_record_allow_retry(node->quarantine.record); /* as a new executable does */
     }
 }
@@ -182,9 +187,10 @@ bool crash_faults_after_turn(struct crash_faults *faults, struct server *server)
     if (!has_struck) {
         return false;
     }
-    SIMULATION_TRACE(faults->simulation, server->name, "crashes in entry %" PRIu64, faults->index);
+    const uint64_t index = server->node->machine.index;
+    SIMULATION_TRACE(faults->simulation, server->name, "crashes in entry %" PRIu64, index);
     /* It has no fingerprint, because the clients' checks do not expect refusals. */
-    const struct evidence evidence = {.index = faults->index, .label.name = "a planted bug"};
+    const struct evidence evidence = {.index = index, .label.name = "a planted bug"};
     crash_record_add_death(server->node->quarantine.record, CRASH_CHECK, &evidence, 0);
     cluster_crash(server, SIM_CRASH_KILL, prng_between(&faults->chance, 1, RESTART_US_MAX));
     return true;
@@ -222,8 +228,8 @@ void crash_faults_decided(struct crash_faults *faults, const struct decision *de
         return;
     }
     simulation_reached(simulation, faults->is_forced ? REACHED_VOID_FORCED : REACHED_VOID);
+    simulation->reference_log->committed[first].is_forced = faults->is_forced;
     faults->is_open = false;
-    faults->is_void = true;
     fix(faults);
 }
 
