@@ -15,7 +15,8 @@
  *
  * A batch with a session has no replies in it, since sessions store little data. Its reply says how
  * many commands succeeded, so a retry gets the same reply. If a guard failed and nothing but guards
- * was executed, the status is KV_ERR_CONDITION.
+ * was executed, the status is KV_ERR_CONDITION. From LEVEL_BUDGETS on, the discarded replies still
+ * use up the room, because only the room limits the work and growth of commands like XREADGROUP.
  */
 #include "base/limits.h"
 #include "commands/executor/fork_notes.h"
@@ -211,6 +212,8 @@ void batch_execute(struct store *store, const struct command *batch, struct repl
         tally_add(&tally, command.operation, &one);
         if (replies != NULL) {
             batch_add_reply(replies, &one);
+        } else if (executor_has_budget(store)) {
+            room -= EMPTY_REPLY_SIZE + one.data.size;
         }
         const bool fails = command.operation == OPERATION_GUARD && one.status != 0;
         const uint64_t count = 1 + (fails ? batch_skip(&command, &commands, replies) : 0);

@@ -268,6 +268,31 @@ static void the_weight_is_near_the_memory_and_survives_a_snapshot(void **state)
     kv_free(loaded);
 }
 
+/* Each XREADGROUP adds a pending entry for every entry that it returns. */
+static void a_transaction_in_a_session_does_no_more_than_its_replies_allow(void **state)
+{
+    enum { GROUPS = 100, ENTRIES = 10000 };
+    struct driver *driver = *state;
+    struct buf commands = {0};
+    char line[64];
+    for (int i = 0; i < ENTRIES; i++) {
+        (void)execute_line(driver, "xadd stream * field value");
+    }
+    for (int i = 0; i < GROUPS; i++) {
+        (void)snprintf(line, sizeof line, "xgroup|create create stream %d 0", i);
+        (void)execute_line(driver, line);
+        (void)snprintf(line, sizeof line, "xreadgroup group %d consumer streams stream >", i);
+        add_call(&commands, line);
+    }
+    struct command batch = batch_of(&commands, 0, allowing(driver, MB));
+    batch.session = open_session(driver);
+    batch.sequence = 1;
+    const uint64_t weight = kv_weight(driver->kv);
+    assert_in_range(apply(driver, batch).count, 1, GROUPS / 4);
+    assert_in_range(kv_weight(driver->kv) - weight, 1, 20 * MB);
+    buf_done(&commands);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, begin, end)
 
 int main(void)
@@ -282,6 +307,7 @@ int main(void)
         TEST(a_cache_keeps_the_upload_of_a_join_for_the_retry),
         TEST(clients_cannot_choose_a_budget),
         TEST(a_write_whose_reply_does_not_fit_is_undone),
+        TEST(a_transaction_in_a_session_does_no_more_than_its_replies_allow),
         TEST(the_weight_is_near_the_memory_and_survives_a_snapshot),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
