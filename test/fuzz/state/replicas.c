@@ -13,9 +13,10 @@
 enum {
     /* A loaded tree may split its leaves at other places than the original. */
     MEMORY_TOLERANCE = 2048,
-    /* Writes that only grow in proportion to their size are not checked against the budget. */
+    /* Only writes that can grow far beyond their request and reply are checked against the budget.
+     */
     GROWTH_PER_BYTE = 4,
-    GROWTH_TOLERANCE = 2 * RUN_SIZE_MAX, /* A small collection may become two trees. */
+    GROWTH_TOLERANCE = 4096, /* A HyperLogLog becomes dense, or a small collection two trees. */
 };
 
 static const struct kv_options options = {
@@ -103,6 +104,12 @@ static size_t request_size(const struct command *command, struct slice entry)
                : entry.size;
 }
 
+/* XREADGROUP stores what it returns, and must work when memory is full. */
+static size_t reply_size(const struct command *command, const struct reply *reply)
+{
+    return command->session != 0 && command->commands.size > 0 ? REPLY_SIZE_MAX : reply->data.size;
+}
+
 /* ---- entries ---- */
 
 /* The digest without sessions and uploads, which a failed command may change. */
@@ -152,7 +159,7 @@ struct reply apply_bytes(struct run *run, struct slice entry)
         check_same_reply(&command, &reply, &second);
         if (is_growth_limited(run, &command)) {
             check_growth(&command.budget, weight_before, kv_weight(run->leader),
-                         request_size(&command, entry));
+                         request_size(&command, entry) + reply_size(&command, &reply));
         }
     }
     if (!may_change && !has_side_effects) {

@@ -28,7 +28,10 @@ static void describe(const struct map *map, const struct item *item, struct buf 
     if (item != NULL && !map_is_expired(map, item) && !has_only_expired_fields(map, item)) {
         buf_put_u8(out, item->type & ITEM_TYPE);
         buf_put_u64(out, item->facts.expires_ms);
-        dump_value(item, map->time_ms, dump_type(item, map->time_ms), out);
+        /* The usual form of a hash depends on fields that have expired but are still stored. */
+        const bool is_hash = (item->type & ITEM_TYPE) == TYPE_HASH;
+        dump_value(item, map->time_ms, is_hash ? RDB_HASH_EXPIRING : dump_type(item, map->time_ms),
+                   out);
     }
 }
 
@@ -144,32 +147,37 @@ static bool log_effects(struct run *run, const struct kv *fork)
 
 /* ---- a script ---- */
 
-static void call(struct run *run, struct kv *fork, enum origin origin)
+/* Returns the size of the reply. */
+static size_t call(struct run *run, struct kv *fork, enum origin origin)
 {
     struct batch batch = {0};
+    struct reply reply = {0};
     batch_add_request(run, &batch, fork, origin);
     if (batch.count > 0) {
         const struct command command = batch_command(&batch, 0);
         const uint64_t before = map_digest(kv_map(fork));
-        struct reply reply;
         kv_fork_execute(fork, command.commands, origin == FROM_SCRIPT, &reply);
         const bool may_change = check_reply(run, &command, &reply, LOCAL_REPLY_SIZE_MAX);
         CHECK(may_change || kv_fork_refusal(fork) != NULL || map_digest(kv_map(fork)) == before);
         batch_render(run, &batch, &command, &reply);
     }
     batch_done(&batch);
+    return reply.data.size;
 }
 
-static void run_script(struct run *run, struct kv *fork)
+/* Returns the size of all replies. */
+static size_t run_script(struct run *run, struct kv *fork)
 {
     struct generator *generator = &run->generator;
     /* A transaction that contains a script also runs its other commands on the fork. */
     const bool is_in_transaction = generate_one_in(generator, 4);
+    size_t size = 0;
     const size_t most = generate_one_in(generator, 6) ? 3 * BATCH_COUNT_MAX : 6;
     for (size_t left = 1 + generate_below(generator, most); left > 0; left--) {
         const bool is_own = !is_in_transaction || generate_one_in(generator, 2);
-        call(run, fork, is_own ? FROM_SCRIPT : FROM_CLIENT_WITHOUT_UPLOADS);
+        size += call(run, fork, is_own ? FROM_SCRIPT : FROM_CLIENT_WITHOUT_UPLOADS);
     }
+    return size;
 }
 
 void step_script(struct run *run)
@@ -179,14 +187,15 @@ void step_script(struct run *run)
     struct kv *fork = kv_fork(run->leader);
     kv_fork_limit(fork, &budget);
     kv_fork_begin(fork, run->time_ms);
-    run_script(run, fork);
+    const size_t replies_size = run_script(run, fork);
     CHECK(kv_digest(run->leader) == digest);
     if (kv_fork_refusal(fork) != NULL) {
         run_reached(run, EVENT_SCRIPT_REFUSED);
         kv_free(fork);
         return;
     }
-    check_growth(&budget, kv_weight(run->leader), kv_weight(fork), kv_fork_effects(fork).size);
+    check_growth(&budget, kv_weight(run->leader), kv_weight(fork),
+                 kv_fork_effects(fork).size + replies_size);
     /* A renamed change stream gets entries that the fork lacks. */
     const bool may_rename = settings_digest(kv_map(fork)) != settings_digest(kv_map(run->leader));
     if (log_effects(run, fork) && !may_rename) {
