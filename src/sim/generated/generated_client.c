@@ -288,15 +288,15 @@ bool generated_client_applied(struct generated_client *client, struct slice entr
 /* The checks of full memory, uploads and the change stream need a model of all keys. */
 struct generated_client *generated_client_new(struct simulation *simulation)
 {
-    struct workload *workload = simulation->workload;
     if (!KVAPP_TINY || simulation->options->calm || memory_faults_are_drawn(simulation->memory) ||
-        workload->upload_client != NULL || change_clients_are_used(workload->change_clients)) {
+        simulation->workload->upload_client != NULL ||
+        change_clients_are_used(simulation->workload->change_clients)) {
         return NULL;
     }
     struct generated_client *client = memory_new(1, sizeof *client);
     prng_init(&client->random, prng_next(&simulation->chance));
     client->generator = (struct generator){.random = &client->random};
-    redis_link_init(&client->link, workload, 18, 0);
+    redis_link_init(&client->link, simulation->workload, 18, 0);
     client->link.on_received = on_received;
     client->link.on_lost = on_lost;
     client->link.next.run = next;
