@@ -10,6 +10,7 @@
  * LIMIT, these are not more than about twice as many elements as the LIMIT ends with. It needs
  * nothing for elements that keep their order.
  */
+#include "base/amounts.h"
 #include "base/number.h"
 #include "base/sorter.h"
 #include "commands/arguments.h"
@@ -429,7 +430,13 @@ static void sort(struct store *store, const struct collection *source, struct so
                  struct reply *reply)
 {
     struct chosen chosen;
-    choose(options, elements_count(&source->elements), &chosen);
+    const uint64_t size = elements_count(&source->elements);
+    choose(options, size, &chosen);
+    const uint64_t kept = least(size, 2 * (chosen.first + chosen.count));
+    if (!options->keeps_order && !scratch_fits(store, kept * entry_size(options))) {
+        reply->status = KV_ERR_REPLY_TOO_LARGE;
+        return;
+    }
     sorter_init(&chosen.sorter, entry_size(options),
                 options->is_text ? compare_texts : compare_numbers, options,
                 chosen.first + chosen.count);

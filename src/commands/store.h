@@ -17,6 +17,7 @@ struct loans;
 struct store {
     struct map map;
     size_t room;                   /* bytes that the data of the reply may have */
+    size_t scratch_max;            /* of a read: see scratch_fits; 0: no limit */
     struct work_budget work;       /* work that the command may still cause */
     struct memory_budget budget;   /* of the entry: executor.h */
     uint64_t weight_before;        /* map_weight when map.allocated was 0 */
@@ -34,5 +35,13 @@ struct store {
     bool is_joined;                /* A JOIN is being executed. */
     struct fork_notes *notes;      /* of a fork; else NULL */
 };
+
+/* Whether a command may use so many bytes while it runs, for example to sort. If not, it must end
+ * with KV_ERR_REPLY_TOO_LARGE. Only reads outside of the log have this limit, which depends on the
+ * free memory of their server. */
+static inline bool scratch_fits(const struct store *store, uint64_t size)
+{
+    return store->scratch_max == 0 || size <= store->scratch_max;
+}
 
 #endif

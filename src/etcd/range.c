@@ -58,6 +58,11 @@ void etcd_range_free(struct etcd_range *range)
     }
 }
 
+size_t etcd_range_memory(const struct etcd_range *range)
+{
+    return range->answer.selection.size + range->measure.selection.size;
+}
+
 bool etcd_range_is_plain(const struct etcd_range *range)
 {
     const struct range_request *request = &range->request;

@@ -26,6 +26,9 @@ struct map;
 struct etcd_range *etcd_range_new(struct slice request);
 void etcd_range_free(struct etcd_range *range); /* Takes NULL. */
 
+/* Returns the bytes that it keeps between steps in order to sort. */
+size_t etcd_range_memory(const struct etcd_range *range);
+
 /* Whether the request has no filter, and no order but that of ascending keys. etcd's RangeStream
  * takes no others. A sort target without an order passes, as in etcd. */
 bool etcd_range_is_plain(const struct etcd_range *range);

@@ -21,6 +21,7 @@ size_t client_buffers_of(const struct client_connection *connection)
     const struct protocol *protocol = connection->protocol;
     const bool uses_tls = connection->stream != NULL && io_tls_is_on(connection->stream);
     return send_buffer_memory(&connection->out) + connection->caller.held.capacity +
+           connection->call_memory +
            (uses_tls ? least(send_buffer_size(&connection->out), TLS_SEND_SIZE) : 0) +
            (protocol != NULL && protocol->memory != NULL ? protocol->memory(connection) : 0);
 }
@@ -52,29 +53,37 @@ bool client_buffers_are_too_large(const struct client_connection *connection)
 struct candidate {
     struct client_connection *connection;
     size_t size;
-    size_t place; /* in the list of connections, to break ties */
+    uint64_t rank; /* its size times how long it has been inactive; the highest goes first */
+    size_t place;  /* in the list of connections, to break ties */
 };
 
 static int compare_candidates(const void *one, const void *other)
 {
     const struct candidate *a = one;
     const struct candidate *b = other;
-    if (a->size != b->size) {
-        return a->size > b->size ? -1 : 1;
+    if (a->rank != b->rank) {
+        return a->rank > b->rank ? -1 : 1;
     }
     return a->place < b->place ? -1 : 1;
+}
+
+/* Returns how long the client has not read its replies, or without any, has done nothing. */
+static uint64_t inactive_us(const struct client_connection *connection, uint64_t now_us)
+{
+    const uint64_t sent_ago_us = now_us - connection->out.send_began_us;
+    if (send_buffer_size(&connection->out) > 0) {
+        return connection->out.is_sending ? sent_ago_us : 0;
+    }
+    return least(sent_ago_us, now_us - connection->active_us);
 }
 
 /* A client that waits for the server is not stalled. */
 static bool is_stalled(const struct client_connection *connection, uint64_t now_us)
 {
-    const uint64_t sent_ago_us = now_us - connection->out.send_began_us;
-    if (send_buffer_size(&connection->out) > 0) {
-        return connection->out.is_sending && sent_ago_us >= STALLED_US;
-    }
-    const bool waits_for_server =
-        connection->caller.wait == 0 && (connection->paused || connection->waiting > 0);
-    return !waits_for_server && least(sent_ago_us, now_us - connection->active_us) >= STALLED_US;
+    const bool waits_for_server = send_buffer_size(&connection->out) == 0 &&
+                                  connection->caller.wait == 0 &&
+                                  (connection->paused || connection->waiting > 0);
+    return !waits_for_server && inactive_us(connection, now_us) >= STALLED_US;
 }
 
 static void shrink(struct client_connection *connection)
@@ -133,7 +142,8 @@ static void reclaim(struct front *front, uint64_t now_us)
         const size_t size = client_buffers_of(connection);
         freed += before - size;
         if (takes_any ? size > 0 : size > SMALL_CLIENT_SIZE && is_stalled(connection, now_us)) {
-            candidates[count] = (struct candidate){connection, size, count};
+            const uint64_t rank = size * ((inactive_us(connection, now_us) + CHECK_US) / CHECK_US);
+            candidates[count] = (struct candidate){connection, size, rank, count};
             count++;
         }
     }

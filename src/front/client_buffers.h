@@ -5,8 +5,8 @@
  *     1. Idle buffers are freed.
  *     2. While memory is short or reads wait for it, stalled clients are disconnected: those that
  *        hold much, and have for three seconds neither read their replies nor sent anything.
- *     3. If memory is critical, or has been short for ten seconds, the largest clients are
- *        disconnected, stalled or not.
+ *     3. If memory is critical, or has been short for ten seconds, other clients are disconnected,
+ *        too. Those that hold the most and have been inactive longest go first.
  */
 #ifndef FRONT_CLIENT_BUFFERS_H
 #define FRONT_CLIENT_BUFFERS_H

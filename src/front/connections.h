@@ -90,6 +90,7 @@ struct client_connection {
     bool is_at_etcd_port;
     uint8_t preface_size; /* how many bytes of a preface have arrived, while there is no protocol */
     size_t unfinished;    /* bytes of a request that has not arrived completely (unfinished.h) */
+    size_t call_memory;   /* bytes that its calls of etcd's API keep: etcd_call_count_memory */
     uint64_t active_us;   /* when it last received bytes, or was resumed */
 
     /* The user: src/front/redis/login.c. */

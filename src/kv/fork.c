@@ -82,7 +82,9 @@ void kv_fork_execute(struct kv *fork, struct slice commands, bool is_for_script,
     /* A write must have the room that it will have when it is applied. */
     const size_t limited = fork->store.notes->read_room;
     const size_t read_room = limited != 0 ? limited : LOCAL_REPLY_SIZE_MAX;
-    fork->store.room = is_for_script && only_reads(commands) ? read_room : REPLY_SIZE_MAX;
+    const bool is_read = is_for_script && only_reads(commands);
+    fork->store.room = is_read ? read_room : REPLY_SIZE_MAX;
+    fork->store.scratch_max = is_read ? 2 * limited : 0;
     fork->store.reads_may_lend = true;
     fork->store.work.spent = 0;
     fork->store.notes->is_for_script = is_for_script;

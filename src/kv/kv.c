@@ -339,7 +339,13 @@ void kv_query_lending(struct kv *kv, const struct command *command, size_t reply
             break;
         }
     }
+    kv->store.scratch_max = 0;
     *ret_reply = reply;
+}
+
+void kv_limit_scratch(struct kv *kv, size_t size)
+{
+    kv->store.scratch_max = size;
 }
 
 void kv_limit_reply(struct kv *kv, size_t size)

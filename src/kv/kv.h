@@ -111,6 +111,9 @@ void kv_query(struct kv *kv, const struct command *command, size_t reply_size_ma
  * (commands/string/loans.h). */
 void kv_query_lending(struct kv *kv, const struct command *command, size_t reply_size_max,
                       bool may_lend, struct reply *ret_reply);
+/* Call it directly before a query: limits the memory that it uses beside its reply (scratch_fits).
+ */
+void kv_limit_scratch(struct kv *kv, size_t size);
 /* While a query has paused: lets its reply grow by so many bytes at most. A larger one ends the
  * query with KV_ERR_REPLY_TOO_LARGE. */
 void kv_limit_reply(struct kv *kv, size_t size);

@@ -266,7 +266,7 @@ void apply_committed(struct kvapp_node *node)
         struct reply reply;
         if (!state_digest_matches(node) ||
             kv_applied_index(node->machine.kv) >= node->core.commit_index ||
-            (node->clients.hold_us != 0 && client_memory_holds_writes(&node->clients)) ||
+            client_memory_delays_apply(&node->clients) ||
             (quarantine_is_active(&node->quarantine) && !quarantine_admits(node)) ||
             !next_entry(&node->apply, &encoded)) {
             return;

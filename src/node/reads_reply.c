@@ -6,6 +6,7 @@
 #include "node/node.h"
 
 #include "base/amounts.h"
+#include "etcd/calls.h"
 
 static uint64_t age_ms(struct reads *reads)
 {
@@ -48,15 +49,22 @@ static size_t reply_size_max(const struct request *request, const struct command
 }
 
 /* Returns false if the read has paused. */
-static bool execute(struct state_machine *machine, const struct request *request,
-                    struct slice bytes, struct reply *ret_reply)
+static bool execute(struct reads *reads, const struct request *request, struct slice bytes,
+                    struct reply *ret_reply)
 {
+    struct state_machine *machine = reads->machine;
     if (machine->present == STATE_CALL_QUERY) {
         return state_machine_go_on(machine, ret_reply);
     }
     struct command command;
     CHECK(command_decode(bytes, &command) == 0);
-    const size_t room = client_memory_reply_room(&request->caller->node->clients);
+    reads->room = client_memory_reply_room(&request->caller->node->clients);
+    /* Scratch memory is freed before the reply is copied. etcd's replies may become JSON, which
+     * makes them a third larger. */
+    kv_limit_scratch(machine->kv, (REPLY_COPIES - 1) * reads->room);
+    const size_t room = etcd_is_call(&command) && reads->room > 2 * REPLY_ROOM_MIN
+                            ? reads->room / 4 * 3
+                            : reads->room;
     return state_machine_query(machine, &command, least(room, reply_size_max(request, &command)),
                                request->takes_loans, ret_reply);
 }
@@ -75,7 +83,7 @@ static void end_read(struct reads *reads, const struct request *request, struct 
     if (starved_reads_lacked_room(&machine->command, &reply, room)) {
         state_machine_end_loans(machine);
         client_memory_release_reply(node);
-        starved_reads_add(node, request, bytes, room);
+        starved_reads_add(node, request, bytes, reads->room);
     } else {
         answer(reads, request, reply);
         client_memory_release_reply(node);
@@ -107,7 +115,7 @@ bool reads_reply_go_on(struct reads *reads)
         } else if (can_answer(reads->load, &request) &&
                    (has_begun ||
                     !quarantine_rejects(&caller->node->quarantine, &request, command))) {
-            if (!execute(reads->machine, &request, command, &reply)) {
+            if (!execute(reads, &request, command, &reply)) {
                 return false;
             }
             end_read(reads, &request, command, reply);

@@ -168,7 +168,8 @@ static int make_io(struct kvapp_node *node, char *error, size_t error_size)
 static struct client_totals measure_clients(const struct kvapp_node *node)
 {
     struct client_totals totals = client_buffers_measure(node->front);
-    totals.buffers += peers_response_backlog(node->peers) + node->reads.starved.records.size;
+    totals.forwarded = peers_response_backlog(node->peers);
+    totals.buffers += totals.forwarded + node->reads.starved.records.size;
     return totals;
 }
 

@@ -351,6 +351,10 @@ static uint64_t add_sorted(struct store *store, struct search *search, struct co
     begin_walk(search, &walk);
     while (next_in_area(store, search, &walk, &found, reply)) {
         sorter_add(&sorter, &found);
+        if (!scratch_fits(store, sorter.count * sizeof found)) {
+            reply->status = KV_ERR_REPLY_TOO_LARGE;
+            break;
+        }
     }
     if (reply->status == 0) {
         const struct found *next;

@@ -200,7 +200,8 @@ static bool sort_result(const struct store *store, struct combination *combinati
     size_t size = 0;
     while (combination_next(combination, &member)) {
         size += member.member.size + extra_size;
-        if (size > store->room) {
+        if (size > store->room ||
+            !scratch_fits(store, sorter->count * sizeof(struct sorted_member))) {
             return false;
         }
         const struct sorted_member sorted = remember(combination, &member);

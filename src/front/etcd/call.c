@@ -32,6 +32,7 @@ struct open_call {
     struct io_timer deadline;
     struct method_stats *stats;
     uint64_t started_us;
+    size_t memory; /* etcd_call_count_memory */
     bool has_message;
     bool service_waits; /* for on_room */
     bool stream_waits;  /* for resume */
@@ -129,6 +130,9 @@ static void set_over(struct open_call *open, unsigned code)
     struct io *io = open->call.node->io;
     call_stats_end(open->stats, code, io_clock_us(io) - open->started_us);
     io_timer_cancel(io, &open->deadline);
+    if (open->memory > 0) {
+        open->call.connection->call_memory -= open->memory;
+    }
     list_remove(&open->link);
     list_remove(&open->cramped);
     open->call.is_over = true;
@@ -148,6 +152,21 @@ void etcd_call_finish(struct etcd_call *call, unsigned code, const char *text)
 void call_cancel(struct etcd_call *call)
 {
     set_over(open_call_of(call), CALL_CANCELED);
+}
+
+bool etcd_call_count_memory(struct etcd_call *call, size_t size)
+{
+    struct open_call *open = open_call_of(call);
+    if (call->is_over) {
+        return false;
+    }
+    const bool grows = size > open->memory && size > SMALL_CLIENT_SIZE;
+    call->connection->call_memory += size - open->memory;
+    open->memory = size;
+    if (grows && client_memory_pressure(&call->node->clients) != PRESSURE_NONE) {
+        fail(call, ETCD_ERR_TOO_MANY_REQUESTS);
+    }
+    return !call->is_over;
 }
 
 void etcd_call_ref(struct etcd_call *call)

@@ -70,6 +70,10 @@ void etcd_call_send_more(struct etcd_call *call, struct slice piece);
  */
 bool etcd_call_has_room(struct etcd_call *call);
 
+/* Sets the bytes that the call's service keeps, which count as its client's. If they have grown
+ * while memory is short, ends the call with "too many requests". Returns false if it is over. */
+bool etcd_call_count_memory(struct etcd_call *call, size_t size);
+
 /* Ends the call behind what was sent, with a status code of gRPC. `text` is copied; NULL: none. */
 void etcd_call_finish(struct etcd_call *call, unsigned code, const char *text);
 

@@ -37,7 +37,8 @@ static bool has_failed(struct etcd_call *call, struct etcd_progress progress)
         return true;
     }
     state->has_begun = true;
-    return etcd_fail(call, progress.error);
+    return etcd_fail(call, progress.error) ||
+           !etcd_call_count_memory(call, etcd_range_memory(state->range));
 }
 
 static struct etcd_progress read_piece(struct etcd_call *call, struct slice *ret_piece)
@@ -137,7 +138,9 @@ static void stream_piece(struct etcd_call *call, const struct reply *reply)
     }
     struct slice piece;
     const struct etcd_progress progress = read_piece(call, &piece);
-    if (etcd_fail(call, progress.error)) {
+    const struct range_call *state = call->state;
+    if (etcd_fail(call, progress.error) ||
+        !etcd_call_count_memory(call, etcd_range_memory(state->range))) {
         return;
     }
     if (piece.size > 0 || progress.is_done) {

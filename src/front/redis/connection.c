@@ -201,10 +201,12 @@ void redis_stop(struct kvapp_node *node)
 
 /* ---- received bytes ---- */
 
-/* Backpressure: the client does not read its replies, or the node holds too many requests. */
+/* Backpressure: the client does not read its replies, the node holds too many requests, or memory
+ * is critical. */
 static bool must_pause(const struct client_connection *connection)
 {
-    return connection_is_clogged(connection) || node_is_busy(connection->node);
+    return connection_is_clogged(connection) || node_is_busy(connection->node) ||
+           client_memory_pressure(&connection->node->clients) == PRESSURE_CRITICAL;
 }
 
 /* Makes batches from the beginning of `bytes` until the store has one. Returns how many bytes it
@@ -365,7 +367,8 @@ static size_t memory(const struct client_connection *connection)
            pipeline_batch_memory(&redis->transaction.queued) + redis->transaction.watched.capacity +
            redis->name.capacity + redis->library.capacity + redis->library_version.capacity +
            (uploads == NULL ? 0 : uploads->part.capacity + uploads->head.capacity) +
-           (redis->pubsub == NULL ? 0 : redis->pubsub->held.capacity);
+           (redis->pubsub == NULL ? 0 : redis->pubsub->held.capacity) +
+           large_replies_memory(connection);
 }
 
 static void shrink(struct client_connection *connection)

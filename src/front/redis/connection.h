@@ -349,6 +349,9 @@ void redis_reply_without_store(struct client_connection *connection, int status)
  * back all bytes from the first one on, and fills the gaps in later turns. */
 void large_replies_add(struct client_connection *connection, struct slice gaps);
 
+/* Returns the bytes of deleted strings that stay in a cache's memory for this client's reply. */
+size_t large_replies_memory(const struct client_connection *connection);
+
 /* Removes the gaps behind the first `kept_size` bytes, since no client gets their strings. */
 void large_replies_drop(struct kvapp_node *node, struct buf *gaps, size_t kept_size);
 

@@ -142,6 +142,20 @@ static void put_exec_error(const struct writing *writing, const struct resp_writ
     buf_done(&error);
 }
 
+/* Replaces the large reply of a command such as CLIENT LIST, which starts at `begin`, with an error
+ * if a transaction's replies have used up the memory. Such commands have no effect. */
+static void limit_local_reply(const struct writing *writing, size_t begin,
+                              const struct resp_writer *writer)
+{
+    struct client_memory *memory = &writing->answered.connection->node->clients;
+    if (writer->out->size - begin > LARGE_REPLY_SIZE && writer->out->size > REPLY_ROOM_MIN &&
+        writer->out->size > client_memory_reply_room(memory)) {
+        writer->out->size = begin;
+        resp_error(writer,
+                   "OOM this server has no memory left for the reply: split the transaction");
+    }
+}
+
 static void put_exec(struct writing *writing, struct redis_request *exec,
                      const struct resp_writer *writer)
 {
@@ -170,6 +184,9 @@ static void put_exec(struct writing *writing, struct redis_request *exec,
             .out = writer->out, .version = redis_of(writing->answered.connection)->version};
         const size_t begin = writer->out->size;
         put_reply(writing, queued, &current);
+        if (queued->kind == REPLY_LOCAL) {
+            limit_local_reply(writing, begin, &current);
+        }
         count_request(writing, queued, writer->out, begin);
     }
 }

@@ -21,8 +21,9 @@ enum {
     /* Smaller processes have nothing to return, and larger ones would stall for too long. */
     TRIMMED_MIN = 16 * MIB,
     TRIMMED_MAX = 1024 * MIB,
-    TRIM_PAUSE_FACTOR = 10, /* times the duration of memory_trim */
-    HOLD_US = 100 * 1000,   /* less than an election timeout */
+    TRIM_PAUSE_FACTOR = 10,          /* times the duration of memory_trim */
+    FORWARDED_HOLD_US = 1000 * 1000, /* while a follower has not read its responses */
+    HOLD_US = 100 * 1000,            /* less than an election timeout */
 };
 
 /* More than any machine has, and safe to add to. */
@@ -32,6 +33,11 @@ void client_memory_init(struct client_memory *memory, struct kvapp_node *node)
 {
     *memory = (struct client_memory){.node = node};
     client_memory_judge(memory, &(const struct io_memory){0}, (struct client_totals){0});
+}
+
+static uint64_t critical_line(const struct client_memory *memory)
+{
+    return memory->kept / 4 * 3;
 }
 
 void client_memory_judge(struct client_memory *memory, const struct io_memory *system,
@@ -50,8 +56,8 @@ void client_memory_judge(struct client_memory *memory, const struct io_memory *s
     memory->spare = spare > guaranteed ? spare : guaranteed;
     if (memory->spare >= 0) {
         memory->pressure = PRESSURE_NONE;
-    } else if (memory->available < memory->kept / 2 ||
-               (uint64_t)-memory->spare > 2 * memory->kept) {
+    } else if (memory->available < critical_line(memory) ||
+               (uint64_t)-memory->spare > memory->kept) {
         memory->pressure = PRESSURE_CRITICAL;
     } else {
         memory->pressure = PRESSURE_SHORT;
@@ -76,15 +82,22 @@ void client_memory_read(struct client_memory *memory)
     /* Freed buffers and evicted keys stay with the C library, where the kernel counts them. */
     const bool lacks = memory->available < memory->kept + memory->kept / 2 || reads_wait ||
                        memory->pressure != PRESSURE_NONE;
-    if (lacks && now_us >= memory->trim_us && system.used >= TRIMMED_MIN &&
+    const bool is_urgent = memory->available < memory->kept;
+    const uint64_t pause_us = memory->trim_took_us * (is_urgent ? 1 : TRIM_PAUSE_FACTOR);
+    if (lacks && now_us >= memory->trimmed_us + pause_us && system.used >= TRIMMED_MIN &&
         system.used <= TRIMMED_MAX) {
         memory_trim();
         io_memory(node->io, &system);
         client_memory_judge(memory, &system, totals);
-        memory->trim_us = now_us + TRIM_PAUSE_FACTOR * (io_clock_us(node->io) - now_us);
+        memory->trimmed_us = io_clock_us(node->io);
+        memory->trim_took_us = memory->trimmed_us - now_us;
     }
     const bool is_pressed = memory->pressure != PRESSURE_NONE;
-    memory->read_us = now_us + (is_pressed || reads_wait ? PRESSED_INTERVAL_US : INTERVAL_US);
+    memory->waits_for_snapshot = node->memory.held > CLIENT_MEMORY_MIN &&
+                                 memory->available < memory->kept + memory->kept / 4;
+    const bool is_watched =
+        is_pressed || reads_wait || memory->waits_for_snapshot || totals.forwarded > 0;
+    memory->read_us = now_us + (is_watched ? PRESSED_INTERVAL_US : INTERVAL_US);
     if (is_pressed && !was_pressed) {
         memory->pressed_us = now_us;
         node->memory.read_us = 0; /* A cache starts to evict immediately. */
@@ -135,7 +148,7 @@ void client_memory_release_reply(struct kvapp_node *node)
 uint64_t client_memory_request_room(struct client_memory *memory)
 {
     (void)client_memory_pressure(memory);
-    return minus(memory->available, memory->kept / 2 + memory->allocated);
+    return minus(memory->available, critical_line(memory) + memory->allocated);
 }
 
 bool client_memory_is_tight(const struct client_memory *memory)
@@ -157,13 +170,17 @@ bool client_memory_admits(struct client_memory *memory, size_t cost)
 
 void client_memory_note_reply(struct client_memory *memory)
 {
-    memory->hold_us = io_now_us(memory->node->io) + HOLD_US;
+    memory->large_reply_us = io_now_us(memory->node->io);
 }
 
 bool client_memory_holds_writes(struct client_memory *memory)
 {
-    if (io_now_us(memory->node->io) >= memory->hold_us) {
-        memory->hold_us = 0;
+    const uint64_t since_us = io_now_us(memory->node->io) - memory->large_reply_us;
+    if (memory->large_reply_us == 0 || since_us >= FORWARDED_HOLD_US) {
+        memory->large_reply_us = 0;
+        return false;
     }
-    return memory->hold_us != 0 && client_memory_pressure(memory) != PRESSURE_NONE;
+    const bool is_pressed = client_memory_pressure(memory) != PRESSURE_NONE;
+    return (is_pressed && since_us < HOLD_US) ||
+           (memory->totals.forwarded > 0 && memory->available < 4 * memory->kept);
 }

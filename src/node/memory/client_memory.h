@@ -3,7 +3,7 @@
  * keeps requests and replies from using it up, so that the kernel never kills the server.
  *
  *     free memory   0 ─── critical ───┬─── short ───┬─── enough ───┬────────────►
- *                                  kept / 2        kept         reserve
+ *                                 3/4 kept         kept         reserve
  *
  *     enough     a reply may use a third of the spare memory; larger reads wait (starved_reads.h)
  *     short      only small requests and replies proceed, and stalled clients are disconnected
@@ -13,7 +13,7 @@
  * bytes that the main thread allocates, and asks the kernel again when they reach half of the spare
  * memory. Each such reading also adds up the buffers of all clients. Half of that sum counts as
  * used once more, because buffers grow by doubling and the kernel does not see untouched pages.
- * This also caps what clients can take from a full cache: less than twice the reserve.
+ * This also caps what clients can take from a full cache: about twice the reserve.
  *
  * Clients may always hold CLIENT_MEMORY_MIN, so a server still answers when other programs have
  * taken all memory. Only the system's limits count here: exceeding `maxmemory` kills nothing.
@@ -43,17 +43,20 @@ enum memory_pressure {
 /* Bytes that the clients of a server hold. */
 struct client_totals {
     uint64_t buffers;     /* requests and replies */
+    uint64_t forwarded;   /* the part of them that other servers have yet to read */
     uint64_t connections; /* the fixed cost of their connections */
 };
 
 struct client_memory {
     struct kvapp_node *node;
-    uint64_t allocated; /* bytes that the main thread has allocated since the last reading */
-    uint64_t step;      /* the value of `allocated` at which the next reading is due */
-    uint64_t read_us;   /* when it is due at the latest */
-    uint64_t trim_us;   /* the earliest time for the next memory_trim */
-    uint64_t hold_us;   /* see client_memory_holds_writes */
-    uint64_t wanted;    /* bytes that a cache should free beyond the reserve, for a waiting read */
+    uint64_t allocated;      /* bytes that the main thread has allocated since the last reading */
+    uint64_t step;           /* the value of `allocated` at which the next reading is due */
+    uint64_t read_us;        /* when it is due at the latest */
+    uint64_t trimmed_us;     /* when memory_trim last returned, */
+    uint64_t trim_took_us;   /* and how long it took */
+    uint64_t large_reply_us; /* client_memory_note_reply; 0: that was long ago */
+    bool waits_for_snapshot; /* see client_memory_delays_apply */
+    uint64_t wanted; /* bytes that a cache should free beyond the reserve, for a waiting read */
 
     /* At the last reading: */
     struct client_totals totals;
@@ -112,5 +115,16 @@ void client_memory_note_reply(struct client_memory *memory);
  * or are disconnected. Returns whether they wait now.
  */
 bool client_memory_holds_writes(struct client_memory *memory);
+
+/*
+ * Whether committed entries must wait: for the reason above, or because a cache's snapshot keeps
+ * evicted keys in memory. The leader slows down new writes for that, but a follower that catches up
+ * has old ones to apply.
+ */
+static inline bool client_memory_delays_apply(struct client_memory *memory)
+{
+    return memory->waits_for_snapshot ||
+           (memory->large_reply_us != 0 && client_memory_holds_writes(memory));
+}
 
 #endif

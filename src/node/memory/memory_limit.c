@@ -22,9 +22,9 @@ enum {
     FORGET_US = 10 * 1000 * 1000,
     OVER_US =
         10 * 1000 * 1000, /* how long after the last rejected put puts count as accepted again */
-    /* A reply of 4 MiB to a write is in three buffers, and a read needs as much beside it. */
-    SMALL_RESERVE = 24 * 1024 * 1024,
-    SMALL_RESERVE_PARTS = 4, /* of a limit beyond MEMORY_OVERHEAD, if that is less */
+    /* At a follower, a reply of 4 MiB to a write is in six buffers at once. */
+    SMALL_RESERVE = 32 * 1024 * 1024,
+    SMALL_RESERVE_PARTS = 3, /* of a limit beyond MEMORY_OVERHEAD, if that is less */
 };
 
 void memory_limit_init(struct memory_limit *limit)
@@ -78,7 +78,10 @@ static uint64_t state_max(const struct io_memory_limit *one, uint64_t reserve, u
         return state + freed + (one->available - reserve);
     }
     const uint64_t missing = reserve - one->available;
-    const uint64_t step = minus(one->available, reserve / KEPT_PARTS);
+    /* A reserve that was raised for clients must stay theirs, except for its last quarter. */
+    const bool is_raised = reserve > one->size / RESERVE_PARTS;
+    const uint64_t kept = is_raised ? reserve - reserve / KEPT_PARTS : reserve / KEPT_PARTS;
+    const uint64_t step = minus(one->available, kept);
     if (step == 0 || freed <= missing) {
         return minus(state, missing);
     }

@@ -12,7 +12,7 @@
  * much memory the others have used. The state may grow until only the reserve is left of a limit.
  * The reserve is for this server's buffers, snapshots and a restart, so it is a tenth of its
  * smallest limit: a small container needs little of a large machine that others fill. Containers
- * below 240 MiB keep more, since requests do not shrink with them (client_memory.h). A state
+ * below 320 MiB keep more, since requests do not shrink with them (client_memory.h). A state
  * smaller than a tenth of the free memory may always grow. --memory-max may be used up completely,
  * because the machine has more.
  *

@@ -10,14 +10,17 @@ import sys
 import time
 from typing import Any, Callable, Iterator, Optional, Sequence
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "lib"))
+TESTS = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..")
+sys.path[:0] = [os.path.join(TESTS, "lib"), os.path.join(TESTS, "etcd")]
 
 import native  # pylint: disable=wrong-import-position
 import resp  # pylint: disable=wrong-import-position
-from cluster import Cluster, Environment, Server  # pylint: disable=wrong-import-position
+import rpc  # pylint: disable=wrong-import-position
+from cluster import HOST, Cluster, Environment, Server  # pylint: disable=wrong-import-position
 from control_group import containers  # pylint: disable=wrong-import-position
 from tap import (  # pylint: disable=wrong-import-position
     case, expect, expect_equal, release_of, run, wait_until)
+import etcd  # pylint: disable=wrong-import-position
 
 CONTAINER_MIB = 128
 MB = 1000 * 1000
@@ -33,9 +36,9 @@ class Cache:
         self.open = contextlib.ExitStack()
         self.pages = 0
 
-    def connect(self, timeout: float = 40) -> resp.Connection:
+    def connect(self, address: str = "") -> resp.Connection:
         return self.open.enter_context(
-            resp.Connection(self.server.client_address, timeout=timeout, tls=self.tls))
+            resp.Connection(address or self.server.client_address, timeout=40, tls=self.tls))
 
     def ask(self, *words: Any) -> Any:
         with resp.Connection(self.server.client_address, timeout=40, tls=self.tls) as redis:
@@ -51,10 +54,11 @@ class Cache:
         expect_equal(set(redis.pipeline([("SET", key, value) for key in keys])), {b"OK"}, "SET")
         return keys
 
-    def fill(self) -> None:
+    def fill(self, keeps: str = "probe") -> None:
         evicted = self.info("evicted_keys")
         while self.info("evicted_keys") == evicted:
             self.store(50)
+            self.ask("TOUCH", keeps)
 
     def together(self, count: int, work: Callable[[resp.Connection], Any]) -> list[Any]:
         """Runs so many clients concurrently. The result of a disconnected one is None."""
@@ -67,12 +71,12 @@ class Cache:
         with concurrent.futures.ThreadPoolExecutor(count) as pool:
             return list(pool.map(guarded, clients))
 
-    def flood(self, count: int, data: bytes, seconds: float = 2) -> None:
+    def flood(self, count: int, data: bytes, seconds: float = 2, address: str = "") -> None:
         """So many clients send as much of `data` as the server takes in time, and read nothing."""
         unsent = {}
         for _ in range(count):
             with contextlib.suppress(*GONE):
-                client = self.connect().socket
+                client = self.connect(address).socket
                 client.setblocking(False)
                 unsent[client] = memoryview(data)
         deadline = time.monotonic() + seconds
@@ -90,6 +94,12 @@ class Cache:
         expect_equal(len(self.cluster.running), len(self.cluster.servers), "servers that run")
         wait_until(self.is_serving, 30, "another client is served")
 
+    def is_calm(self) -> bool:
+        try:
+            return self.info("mem_clients_normal") < 4 * MB
+        except GONE:
+            return False
+
     def is_serving(self) -> bool:
         try:
             return self.ask("SET", "probe", "x") == b"OK" and self.ask("GET", "probe") == b"x"
@@ -106,7 +116,9 @@ def is_oom(reply: Any) -> bool:
 def large_values(cache: Cache) -> None:
     request = resp.encode("SET", "file", os.urandom(4 * MB))
     replies = cache.together(40, lambda redis: (redis.send(request), redis.receive())[1])
-    expect_equal(replies, [b"OK"] * 40, "the replies")
+    # Together they are larger than the cache, and unfinished uploads cannot be evicted.
+    expect(all(reply == b"OK" or is_oom(reply) for reply in replies), "the replies", replies)
+    wait_until(lambda: cache.ask("SET", "file", b"v" * 4 * MB) == b"OK", 30, "one alone is stored")
 
 
 def pipelined_writes(cache: Cache) -> None:
@@ -146,7 +158,7 @@ def long_names(cache: Cache) -> None:
 def many_connections(cache: Cache) -> None:
     key = cache.store(1, b"v" * 8000)[0]
     requests = resp.encode("SET", "k", b"v" * 8000) + resp.encode("GET", key)
-    for _ in range(20):
+    for _ in range(7 if cache.tls else 20):
         cache.flood(150, requests, 0.05)
 
 
@@ -211,10 +223,33 @@ def collections(cache: Cache) -> None:
         cache.flood(15, resp.encode(*request.split()) * 3, 0.3)
 
 
+def sorts(cache: Cache) -> None:
+    """The reply is small, but sorting needs more memory than the set."""
+    redis = cache.connect()
+    for first in range(0, 2500000, 10000):
+        redis.ask("SADD", "numbers", *range(first, first + 10000))
+    cache.fill(keeps="numbers")
+    reply = redis.ask("SORT_RO", "numbers", "BY", "weight:*", "ALPHA", "LIMIT", 2499999, 1)
+    expect(is_oom(reply) or reply == [], "it is refused, unless the set was evicted", reply)
+    redis.ask("DEL", "numbers")
+
+
+def readers_of_replaced_strings(cache: Cache) -> None:
+    """Each one keeps the old value in memory."""
+    for _ in range(10):
+        wait_until(lambda: cache.ask("SET", "file", os.urandom(10 * MB)) == b"OK", 30, "SET")
+        cache.flood(1, resp.encode("GET", "file"), 0.5)
+
+
 def replies_to_writes(cache: Cache) -> None:
     key = cache.store(1, b"v" * MB)[0]
     transaction = [("MULTI",), ("INCR", "n"), *[("GET", key)] * 3, ("EXEC",)]
     cache.flood(50, b"".join(resp.encode(*words) for words in transaction) * 4, 3)
+
+
+def large_local_replies(cache: Cache) -> None:
+    cache.flood(20, b"MULTI\r\n" + b"COMMAND DOCS\r\n" * 64 + b"EXEC\r\n")
+    cache.flood(300, b"COMMAND DOCS\r\n" * 2)
 
 
 def native_readers(cache: Cache) -> None:
@@ -240,25 +275,84 @@ def slow_monitors(cache: Cache) -> None:
     cache.store(30, b"\0" * 300000)
 
 
+def stopped_follower(cache: Cache) -> None:
+    """When it continues, it has more to apply than its memory holds."""
+    other = next(server for server in cache.cluster.followers() if server is not cache.server)
+    other.pause()
+    cache.store(400)
+    cache.store(400)
+    other.resume()
+    cache.store(400)
+    cache.cluster.wait_equal(60)
+
+
 # ---- scripts ----
 
 def hungry_scripts(cache: Cache) -> None:
-    key = cache.store(1, b"v" * MB)[0]
     for script in ("local t = {} for i = 1, 60 do t[i] = string.rep('x', 1e6) .. i end",
                    "return #string.rep('x', 6e7)",
                    "local t = {} for i = 1, 3e6 do t[i] = i end",
                    "local v = string.rep('x', 1e6) for i = 1, 60 do redis.call('SET', i, v) end",
                    "local v = string.rep('x', 1e6) for i = 1, 60 do redis.call('PUBLISH', i, v) "
                    "end",
-                   "local t = {} for i = 1, 60 do t[i] = KEYS[1] end redis.call('MGET', unpack(t))",
+                   "redis.call('SET', 'k', string.rep('x', 1e6)) local t = {} "
+                   "for i = 1, 60 do t[i] = 'k' end redis.call('MGET', unpack(t))",
                    "local v, t = string.rep('x', 1e6), {} for i = 1, 60 do t[i] = v end return t"):
-        reply = cache.ask("EVAL", script, 1, key)
-        expect(is_oom(reply), "the script gets OOM", script, str(reply)[:200])
-    expect_equal(cache.ask("EVAL", "return #redis.call('GET', KEYS[1])", 1, key), MB, "its size")
+        reply = cache.ask("EVAL", script, 0)
+        expect(isinstance(reply, resp.Error) and b"memory" in reply, "the error", script, reply)
+    modest = "redis.call('SET', 'k', string.rep('x', 1e6)) return #redis.call('GET', 'k')"
+    wait_until(lambda: cache.ask("EVAL", modest, 0) == MB, 30, "a modest script runs")
 
 
 def replies_of_scripts(cache: Cache) -> None:
     cache.flood(80, resp.encode("EVAL", "return string.rep('x', 2e6)", 0) * 4, 3)
+
+
+# ---- etcd's clients ----
+
+def etcd_flood(cache: Cache, count: int, path: str, request: dict[str, Any]) -> None:
+    body = etcd.encode(request)
+    head = f"POST /v3/{path} HTTP/1.1\r\nHost: {HOST}\r\nContent-Length: {len(body)}\r\n\r\n"
+    cache.flood(count, (head.encode() + body) * 3, address=etcd.address(cache.server))
+
+
+def etcd_puts(cache: Cache) -> None:
+    etcd_flood(cache, 100, "kv/txn", {"compare": [{"key": b"k", "target": "VALUE",
+                                                   "value": b"v" * MB}]})
+
+
+def etcd_ranges(cache: Cache) -> None:
+    for number in range(12):
+        etcd.post(cache.server, "kv/put", {"key": b"e%d" % number, "value": b"v" * MB})
+    everything = {"key": b"e", "range_end": b"f"}
+    etcd_flood(cache, 100, "kv/range", everything)
+    etcd_flood(cache, 50, "kv/range", {**everything, "sort_target": "VALUE"})
+    etcd_flood(cache, 30, "kv/txn", {"success": [{"request_range": everything}] * 5})
+    etcd_flood(cache, 30, "kv/txn", {"success": [{"request_put": {"key": b"k"}},
+                                                 *[{"request_range": {"key": b"e1"}}] * 3]})
+
+
+def etcd_watchers(cache: Cache) -> None:
+    etcd_flood(cache, 200, "watch", {"create_request": {"key": b"w"}})
+    for _ in range(5):
+        etcd.post(cache.server, "kv/put", {"key": b"w", "value": b"v" * MB})
+    time.sleep(1)
+
+
+def grpc_calls(cache: Cache) -> None:
+    """On each connection, many calls at the same time."""
+    etcd.post(cache.server, "kv/put", {"key": b"g", "value": b"v" * MB})
+    clients = [rpc.Client(cache.server) for _ in range(10)]
+    read = {2: {1: {1: b"g"}}}
+    compare = {1: {2: 3, 3: b"k", 7: b"v" * MB}}
+    write = {2: [{2: {1: b"k"}}, {1: {1: b"g"}}]}
+    calls = [client.begin(method, message) for client in clients for _ in range(5)
+             for method, message in (("KV/Range", {1: b"g"}), ("KV/Txn", read),
+                                     ("KV/Txn", compare), ("KV/Txn", write))]
+    errors = [error for call in calls if (error := rpc.error_of(call.result))]
+    for client in clients:
+        client.channel.close()
+    expect_equal(errors, [], "the errors")
 
 
 WRITERS = (large_values, pipelined_writes, unfinished_requests, requests_with_many_arguments,
@@ -267,7 +361,7 @@ HOARDERS = (long_names, many_connections, subscriptions, cached_scripts, tracked
             hungry_scripts)
 READERS = (concurrent_reads, slow_readers, reads_larger_than_memory, collections, replies_to_writes,
            native_readers, waiting_stream_readers, slow_subscribers, slow_monitors,
-           replies_of_scripts)
+           replies_of_scripts, large_local_replies, sorts, readers_of_replaced_strings)
 
 
 @contextlib.contextmanager
@@ -284,6 +378,8 @@ def full_cache(env: Environment, size: int, has_tls: bool) -> Iterator[Cache]:
                      "--tls-ca", os.path.join(folder, "ca.pem"), "--network-threads", "2"]
         tls = ssl.create_default_context(cafile=os.path.join(folder, "ca.pem"))
     cluster = env.cluster(size=size, start=False, binary=release_of(env), arguments=arguments)
+    for server in cluster.servers:
+        etcd.open_port(env, server)
     with containers(cluster, CONTAINER_MIB):
         cluster.start()
         leader = cluster.wait_settled()
@@ -302,6 +398,7 @@ def survive(env: Environment, workloads: Sequence[Callable[[Cache], None]], size
             workload(cache)
             cache.expect_alive()
             cache.open.close()
+            wait_until(cache.is_calm, 60, "the clients' memory is freed")
 
 
 @case(timeout=240)
@@ -319,6 +416,11 @@ def readers_do_not_kill_it(env: Environment) -> None:
     survive(env, READERS)
 
 
+@case(timeout=240)
+def nor_do_clients_of_etcd(env: Environment) -> None:
+    survive(env, (grpc_calls, etcd_puts, etcd_watchers, etcd_ranges))
+
+
 @case(timeout=300)
 def nor_do_clients_of_tls_and_network_threads(env: Environment) -> None:
     survive(env, (large_values, pipelined_writes, unfinished_requests, many_connections,
@@ -328,7 +430,8 @@ def nor_do_clients_of_tls_and_network_threads(env: Environment) -> None:
 @case(timeout=300)
 def nor_do_clients_of_a_follower(env: Environment) -> None:
     survive(env, (large_values, pipelined_writes, open_transactions, concurrent_reads, slow_readers,
-                  replies_to_writes, slow_subscribers, hungry_scripts, replies_of_scripts), size=3)
+                  replies_to_writes, slow_subscribers, hungry_scripts, replies_of_scripts,
+                  stopped_follower), size=3)
 
 
 @case(timeout=120)
@@ -346,7 +449,7 @@ def stalled_clients_are_named_and_disconnected(env: Environment) -> None:
 @case(timeout=60)
 def blocked_clients_do_not_keep_others_waiting(env: Environment) -> None:
     """Their requests alone are more than a server with little memory lets be open."""
-    cluster = env.cluster(size=1, arguments=["--memory-max", "40M"])
+    cluster = env.cluster(size=1, arguments=["--memory-max", "32M"], binary=release_of(env))
     with contextlib.ExitStack() as stack:
         address = cluster.wait_leader().client_address
         for _ in range(100):

@@ -1,5 +1,6 @@
 /* How large the state may become: the limit that a server finds on its machine, and the member
  * whose limit counts. */
+#include "node/memory/client_memory.h"
 #include "node/memory/memory_limit.h"
 
 #include <setjmp.h>
@@ -208,6 +209,40 @@ static void the_member_with_the_least_memory_decides(void **context)
     assert_int_equal(limit.nearest.id, 3);
 }
 
+/* Returns the pressure in a container of `size` MiB whose clients hold `buffers` MiB. */
+static enum memory_pressure pressure(uint64_t size, uint64_t available, uint64_t buffers)
+{
+    const struct io_memory system = {
+        .limit_count = 1,
+        .limits = {{.kind = IO_MEMORY_GROUP, .size = size * MIB, .available = available * MIB}},
+    };
+    struct client_memory memory = {0};
+    client_memory_judge(&memory, &system, (struct client_totals){.buffers = buffers * MIB});
+    return memory.pressure;
+}
+
+static void clients_are_slowed_down_before_they_are_disconnected(void **context)
+{
+    (void)context;
+    assert_int_equal(pressure(128, 28, 4), PRESSURE_NONE);
+    assert_int_equal(pressure(128, 17, 15), PRESSURE_SHORT);
+    assert_int_equal(pressure(128, 5, 27), PRESSURE_CRITICAL);
+}
+
+static void clients_cannot_make_a_cache_evict_all_its_keys(void **context)
+{
+    (void)context;
+    const uint64_t reserve = memory_limit_reserve((uint64_t)1000 * MIB) / MIB;
+    assert_int_not_equal(pressure(1000, reserve, 2 * reserve), PRESSURE_NONE);
+}
+
+static void small_clients_are_served_while_other_programs_use_all_memory(void **context)
+{
+    (void)context;
+    assert_int_equal(pressure(1000, 0, 1), PRESSURE_NONE);
+    assert_int_equal(pressure(100000, 500, 100), PRESSURE_NONE);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -222,6 +257,9 @@ int main(void)
         cmocka_unit_test(a_small_server_stops_before_a_large_machine_has_nothing_left),
         cmocka_unit_test(without_known_limits_there_is_no_limit),
         cmocka_unit_test(the_member_with_the_least_memory_decides),
+        cmocka_unit_test(clients_are_slowed_down_before_they_are_disconnected),
+        cmocka_unit_test(clients_cannot_make_a_cache_evict_all_its_keys),
+        cmocka_unit_test(small_clients_are_served_while_other_programs_use_all_memory),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -352,12 +352,25 @@ static size_t partial_size(const struct client_connection *connection)
 
 static size_t memory(const struct client_connection *connection)
 {
-    return gateway_of(connection)->unread.capacity + gateway_of(connection)->text.capacity;
+    const struct gateway *gateway = gateway_of(connection);
+    return gateway->unread.capacity + gateway->text.capacity + gateway->response.part.capacity +
+           gateway->response.json.capacity;
+}
+
+static void shrink(struct client_connection *connection)
+{
+    struct gateway *gateway = gateway_of(connection);
+    buf_shrink(&gateway->text, 0);
+    buf_shrink(&gateway->response.part, 0);
+    buf_shrink(&gateway->response.json, 0);
 }
 
 static int take(struct client_connection *connection, struct slice bytes)
 {
     buf_append_slice(&gateway_of(connection)->unread, bytes);
+    if (connection->node->clients.pressure == PRESSURE_CRITICAL) {
+        return FRAME_READER_PAUSE;
+    }
     proceed(gateway_of(connection));
     return takes_more(connection) && !node_is_busy(connection->node) ? 0 : FRAME_READER_PAUSE;
 }
@@ -387,4 +400,5 @@ const struct protocol gateway_protocol = {
     .takes_more = takes_more,
     .partial_size = partial_size,
     .memory = memory,
+    .shrink = shrink,
 };

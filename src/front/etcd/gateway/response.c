@@ -88,6 +88,7 @@ static void send_chunk(struct response *response)
     }
     connection_reply_end(response->connection);
     buf_clear(&response->json);
+    buf_shrink(&response->json, 8 * CHUNK_SIZE);
 }
 
 /* ---- errors ---- */

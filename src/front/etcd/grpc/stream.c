@@ -107,13 +107,19 @@ static size_t hand_over(struct grpc_stream *stream, struct slice bytes)
     return at;
 }
 
+static uint64_t kept_max(const struct kvapp_node *node)
+{
+    const uint64_t most = (KEPT_MAX / KEPT) * memory_limit_share(&node->memory, KEPT);
+    return most > KEPT ? most : KEPT;
+}
+
 static void keep(struct grpc_stream *stream, struct slice bytes)
 {
     struct grpc_streams *streams = stream->streams;
     if (stream->call == NULL || bytes.size == 0) {
         return;
     }
-    if (streams->kept > KEPT_MAX) {
+    if (streams->kept > kept_max(streams->connection->node)) {
         etcd_call_finish(stream->call, etcd_error_code(ETCD_ERR_TOO_MANY_REQUESTS),
                          etcd_error_text(ETCD_ERR_TOO_MANY_REQUESTS));
         return;
@@ -153,7 +159,7 @@ static void acknowledge_parts(struct grpc_streams *streams)
         struct grpc_stream *stream = CONTAINER_OF(at, struct grpc_stream, receiving);
         if (!stream->waits_for_room) {
             acknowledge(stream);
-            if (streams->kept > KEPT) {
+            if (streams->kept > memory_limit_share(&streams->connection->node->memory, KEPT)) {
                 return;
             }
         }

@@ -43,6 +43,7 @@ struct large_replies {
     struct list waiting; /* struct large_reply; the first one has the next turn */
     struct caller caller;
     size_t question_count;
+    size_t count; /* of struct large_reply */
 };
 
 static size_t gap_count(const struct large_reply *reply)
@@ -74,6 +75,7 @@ void large_replies_add(struct client_connection *connection, struct slice gaps)
     const bool is_new = redis->large_reply == NULL;
     if (is_new) {
         redis->large_reply = memory_new(1, sizeof *redis->large_reply);
+        node->front->redis->large_replies->count++;
     }
     struct large_reply *reply = redis->large_reply;
     size_t moved = 0;
@@ -103,6 +105,17 @@ void large_replies_drop(struct kvapp_node *node, struct buf *gaps, size_t kept_s
     }
 }
 
+/* A loan costs memory only after its key has changed, and then the trees are larger than the state.
+ * Which loan causes that is not known, so all get an equal part. */
+size_t large_replies_memory(const struct client_connection *connection)
+{
+    const struct memory_limit *limit = &connection->node->memory;
+    return redis_of(connection)->large_reply == NULL
+               ? 0
+               : (limit->beside_state - limit->held) /
+                     connection->front->redis->large_replies->count;
+}
+
 static void forget(struct client_connection *connection)
 {
     struct large_reply *reply = redis_of(connection)->large_reply;
@@ -113,6 +126,7 @@ static void forget(struct client_connection *connection)
     list_remove(&reply->link);
     buf_done(&reply->gaps);
     free(reply);
+    connection->node->front->redis->large_replies->count--;
     redis_of(connection)->large_reply = NULL;
 }
 
