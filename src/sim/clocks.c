@@ -158,7 +158,7 @@ void clocks_check_entry(struct clocks *clocks, struct record *record, const stru
     count(clocks);
     record->stamp = stamp_now(clocks, time_ms);
     record->stamp.leaderless_us = lost_before(clocks, record, previous);
-    record->stamp.is_begin = redis_scripts_wrote(record->encoded);
+    record->stamp.is_begin = redis_scripts_wrote(simulation->workload, record->encoded);
     if (record->membership != NULL && !quorums_tolerates(record->membership, clocks->jumped)) {
         clocks->majority_jumped = true;
     }

@@ -4,6 +4,7 @@
 #include "base/number.h"
 #include "commands/call.h"
 #include "commands/functions.h"
+#include "sim/generated/generated_client.h"
 #include "sim/redis_pipeline.h"
 #include "sim/reference_log.h"
 #include "sim/script_clients.h"
@@ -150,7 +151,7 @@ static bool read_entry(const struct command *command, int64_t *ret_number)
     return true;
 }
 
-bool redis_scripts_wrote(struct slice encoded)
+bool redis_scripts_wrote(const struct workload *workload, struct slice encoded)
 {
     struct entry entry;
     size_t size = 0;
@@ -161,7 +162,8 @@ bool redis_scripts_wrote(struct slice encoded)
     return command_decode(entry_command(entry.kind, entry.payload), &command) == 0 &&
            (command.operation == OPERATION_PURGE || (command.options & OPTION_CONTINUES) != 0 ||
             read_entry(&command, &number) || script_clients_wrote(&command) ||
-            upload_client_scripted(&command));
+            upload_client_scripted(&command) ||
+            generated_client_wrote(workload->generated_client, &command));
 }
 
 bool redis_scripts_applied(struct workload *workload, uint64_t index, const struct command *command)

@@ -29,7 +29,7 @@ void redis_scripts_add(struct redis_pipeline *pipeline);
 uint64_t redis_scripts_loaded(const struct command *command);
 
 /* Whether an encoded log entry has the effects of a script. */
-bool redis_scripts_wrote(struct slice encoded);
+bool redis_scripts_wrote(const struct workload *workload, struct slice encoded);
 
 /* Checks an applied entry. Returns false if it is not from a script. */
 bool redis_scripts_applied(struct workload *workload, uint64_t index,

@@ -263,24 +263,27 @@ static size_t on_received(struct redis_link *link, struct slice bytes)
     return size;
 }
 
+bool generated_client_wrote(const struct generated_client *client, const struct command *command)
+{
+    struct command first = *command;
+    struct reader batch = reader_of(command->commands);
+    (void)command_next(&batch, &first);
+    return client != NULL &&
+           (first.database == DATABASE || first.operation == OPERATION_PART ||
+            first.operation == OPERATION_DROP_PARTS || first.operation == OPERATION_JOIN);
+}
+
 bool generated_client_applied(struct generated_client *client, struct slice entry)
 {
     struct command command;
-    if (client == NULL || command_decode(entry, &command) != 0) {
+    if (command_decode(entry, &command) != 0 || !generated_client_wrote(client, &command)) {
         return false;
     }
-    struct reader batch = reader_of(command.commands);
-    (void)command_next(&batch, &command);
-    const bool is_own = command.database == DATABASE || command.operation == OPERATION_PART ||
-                        command.operation == OPERATION_DROP_PARTS ||
-                        command.operation == OPERATION_JOIN;
-    if (is_own) {
-        check_counters(client);
-    }
+    check_counters(client);
     if (command.operation == OPERATION_JOIN) {
         simulation_reached(client->link.simulation, REACHED_JOINED_PARTS);
     }
-    return is_own;
+    return true;
 }
 
 /* ---- the client ---- */

@@ -16,6 +16,9 @@
 struct generated_client *generated_client_new(struct simulation *simulation);
 void generated_client_free(struct generated_client *client);
 
+/* Whether a logged command is this client's, or has the effects of its script. */
+bool generated_client_wrote(const struct generated_client *client, const struct command *command);
+
 /* Returns whether the entry that was just committed is this client's. */
 bool generated_client_applied(struct generated_client *client, struct slice entry);
 
