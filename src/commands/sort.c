@@ -14,6 +14,7 @@
 #include "base/number.h"
 #include "base/sorter.h"
 #include "commands/arguments.h"
+#include "commands/executor/executor.h"
 #include "commands/list_commands.h"
 #include "values/hash_fields.h"
 #include "values/sorted_set.h"
@@ -425,6 +426,23 @@ static void put(struct store *store, const struct sort_options *options, struct 
 
 /* ---- the commands ---- */
 
+/* Whether there is memory for `size` bytes of entries. In a log entry, what exceeds the servers'
+ * reserve for it must fit the memory budget. Returns false with the status set. */
+static bool can_sort(struct store *store, const struct sort_options *options, uint64_t size,
+                     struct reply *reply)
+{
+    enum { RESERVED_SIZE = 8 * 1024 * 1024 };
+    const uint64_t excess = minus(size, RESERVED_SIZE);
+    if (options->destination.data != NULL) {
+        return growth_fits(store, excess, reply);
+    }
+    if (excess > growth_left(store) || !scratch_fits(store, size)) {
+        reply->status = KV_ERR_REPLY_TOO_LARGE;
+        return false;
+    }
+    return true;
+}
+
 /* Sorts the source, and returns or stores the result. */
 static void sort(struct store *store, const struct collection *source, struct sort_options *options,
                  struct reply *reply)
@@ -433,8 +451,7 @@ static void sort(struct store *store, const struct collection *source, struct so
     const uint64_t size = elements_count(&source->elements);
     choose(options, size, &chosen);
     const uint64_t kept = least(size, 2 * (chosen.first + chosen.count));
-    if (!options->keeps_order && !scratch_fits(store, kept * entry_size(options))) {
-        reply->status = KV_ERR_REPLY_TOO_LARGE;
+    if (!options->keeps_order && !can_sort(store, options, kept * entry_size(options), reply)) {
         return;
     }
     sorter_init(&chosen.sorter, entry_size(options),

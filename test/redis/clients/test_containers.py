@@ -231,6 +231,9 @@ def sorts(cache: Cache) -> None:
     cache.fill(keeps="numbers")
     reply = redis.ask("SORT_RO", "numbers", "BY", "weight:*", "ALPHA", "LIMIT", 2499999, 1)
     expect(is_oom(reply) or reply == [], "it is refused, unless the set was evicted", reply)
+    reply = redis.ask("SORT", "numbers", "BY", "weight:*", "ALPHA", "LIMIT", 2499999, 1,
+                      "STORE", "last")
+    expect(is_oom(reply) or reply in (0, 1), "the same in the log", reply)
     redis.ask("DEL", "numbers")
 
 
