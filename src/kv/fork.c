@@ -39,6 +39,8 @@ void kv_fork_begin(struct kv *fork, uint64_t time_ms)
     map->applied++;
     map->changes.is_written = false;
     map->time_ms = time_ms > map->time_ms ? time_ms : map->time_ms;
+    /* As the entry will: a hash whose fields have all expired is a key until it is removed. */
+    (void)map_purge(map, EXPIRED_PER_ENTRY);
     buf_clear(&fork->store.notes->batches);
     fork->store.notes->count = 0;
     fork->store.notes->all_count = 0;

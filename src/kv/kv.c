@@ -26,9 +26,6 @@
 #include <stdlib.h>
 
 enum {
-    /* Expired keys that one entry removes, which takes about 30 µs. An entry that is no batch
-     * creates fewer keys than that. PURGE removes expired keys that accumulate. */
-    EXPIRED_PER_ENTRY = 16,
     /* Expired keys that one PURGE removes, which takes two or three milliseconds. */
     PURGE_LIMIT_MAX = LIMIT(1000, 24),
 };

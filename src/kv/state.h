@@ -8,6 +8,10 @@
 #include "kv/kv.h"
 #include "kv/session.h"
 
+/* Expired keys that one entry removes, which takes about 30 µs. An entry that is no batch creates
+ * fewer keys than that. PURGE removes expired keys that accumulate. */
+enum { EXPIRED_PER_ENTRY = 16 };
+
 /* What may be asked while a call is suspended. */
 struct kv_figures {
     uint64_t applied;

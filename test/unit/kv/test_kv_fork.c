@@ -1,5 +1,5 @@
 /* A fork of the state machine: its writes, and what it notes of them. */
-#include "kv_driver.h"
+#include "kv_words.h"
 
 #include <stdio.h>
 
@@ -100,6 +100,22 @@ static void the_effects_make_the_store_equal_to_the_fork(void **state)
     assert_int_equal(kv_digest(world->driver.kv), kv_digest(world->fork));
 }
 
+static void a_hash_whose_fields_have_expired_is_gone_on_the_fork_too(void **state)
+{
+    struct world *world = *state;
+    (void)execute_line(&world->driver, "hset hash field value");
+    (void)execute_line(&world->driver, "hpexpire hash 10 fields 1 field");
+    (void)put(&world->driver, "target", "old");
+    world->driver.time_ms += 20;
+    fork_store(world);
+    add(world, (struct command){
+                   .operation = OPERATION_RENAME, .key = text("hash"), .target = text("target")});
+    add(world, put_of("a", "1"));
+    execute(world);
+    assert_int_equal(apply_effects(world), 1);
+    assert_int_equal(map_digest(kv_map(world->driver.kv)), map_digest(kv_map(world->fork)));
+}
+
 static void only_writes_that_change_something_are_effects(void **state)
 {
     struct world *world = *state;
@@ -152,6 +168,7 @@ int main(void)
 #define TEST(name) cmocka_unit_test_setup_teardown(name, begin, end)
     const struct CMUnitTest tests[] = {
         TEST(the_effects_make_the_store_equal_to_the_fork),
+        TEST(a_hash_whose_fields_have_expired_is_gone_on_the_fork_too),
         TEST(only_writes_that_change_something_are_effects),
         TEST(effects_that_do_not_fit_one_batch_become_several),
     };
