@@ -67,23 +67,17 @@ static int compare_candidates(const void *one, const void *other)
     return a->place < b->place ? -1 : 1;
 }
 
-/* Returns how long the client has not read its replies, or without any, has done nothing. */
+/* Returns how long the client has not read its replies, or without any, has done nothing. Time in
+ * which it waits for the server does not count. */
 static uint64_t inactive_us(const struct client_connection *connection, uint64_t now_us)
 {
     const uint64_t sent_ago_us = now_us - connection->out.send_began_us;
     if (send_buffer_size(&connection->out) > 0) {
         return connection->out.is_sending ? sent_ago_us : 0;
     }
-    return least(sent_ago_us, now_us - connection->active_us);
-}
-
-/* A client that waits for the server is not stalled. */
-static bool is_stalled(const struct client_connection *connection, uint64_t now_us)
-{
-    const bool waits_for_server = send_buffer_size(&connection->out) == 0 &&
-                                  connection->caller.wait == 0 &&
-                                  (connection->paused || connection->waiting > 0);
-    return !waits_for_server && inactive_us(connection, now_us) >= STALLED_US;
+    const bool waits_for_server =
+        connection->caller.wait == 0 && (connection->paused || connection->waiting > 0);
+    return waits_for_server ? 0 : least(sent_ago_us, now_us - connection->active_us);
 }
 
 static void shrink(struct client_connection *connection)
@@ -141,8 +135,9 @@ static void reclaim(struct front *front, uint64_t now_us)
         shrink(connection);
         const size_t size = client_buffers_of(connection);
         freed += before - size;
-        if (takes_any ? size > 0 : size > SMALL_CLIENT_SIZE && is_stalled(connection, now_us)) {
-            const uint64_t rank = size * ((inactive_us(connection, now_us) + CHECK_US) / CHECK_US);
+        const uint64_t idle_us = inactive_us(connection, now_us);
+        if (takes_any ? size > 0 : size > SMALL_CLIENT_SIZE && idle_us >= STALLED_US) {
+            const uint64_t rank = size * ((idle_us + CHECK_US) / CHECK_US);
             candidates[count] = (struct candidate){connection, size, rank, count};
             count++;
         }

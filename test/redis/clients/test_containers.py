@@ -274,8 +274,11 @@ def slow_subscribers(cache: Cache) -> None:
 
 
 def slow_monitors(cache: Cache) -> None:
+    """One line for all of them can make memory critical, and then the writer may be closed, too."""
     cache.flood(100, resp.encode("MONITOR"), 0.5)
-    cache.store(30, b"\0" * 300000)
+    requests = [("SET", "zeros:%d" % number, b"\0" * 300000) for number in range(30)]
+    [replies] = cache.together(1, lambda redis: redis.pipeline(requests))
+    expect(replies in (None, [b"OK"] * 30), "the replies", replies)
 
 
 def stopped_follower(cache: Cache) -> None:
