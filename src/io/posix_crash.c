@@ -42,7 +42,7 @@ struct guard_state {
     timer_t timers[TICKS];
     size_t timer_count;
     bool has_run; /* The thread has used CPU time since the last wall tick. */
-    uint8_t stack[HANDLER_STACK_SIZE];
+    _Alignas(16) uint8_t stack[HANDLER_STACK_SIZE];
 };
 
 /* A signal handler has no other way to find its context. */
