@@ -190,13 +190,13 @@ int64_t stream_count_up_to(const struct stream *stream, struct stream_id id)
     if (order > 0 || !is_whole || order_first > 0) {
         return ENTRIES_READ_UNKNOWN;
     }
-    return (int64_t)(stream->added - stream->length) + (order_first == 0);
+    return (int64_t)(stream->added - stream->length + (order_first == 0));
 }
 
 void group_advance(const struct stream *stream, struct stream_group *group, struct stream_id id)
 {
     if (group->entries_read != ENTRIES_READ_UNKNOWN && !has_gap(stream, id)) {
-        group->entries_read++;
+        group->entries_read = (int64_t)((uint64_t)group->entries_read + 1); /* It may wrap. */
     } else if (stream->added > 0) {
         group->entries_read = stream_count_up_to(stream, id);
     }
@@ -208,7 +208,7 @@ bool group_lag(const struct stream *stream, const struct stream_group *group, in
     const bool is_known =
         group->entries_read != ENTRIES_READ_UNKNOWN && !has_gap(stream, group->last);
     const int64_t read = is_known ? group->entries_read : stream_count_up_to(stream, group->last);
-    *ret_lag = stream->added == 0 ? 0 : (int64_t)stream->added - read;
+    *ret_lag = stream->added == 0 ? 0 : (int64_t)(stream->added - (uint64_t)read);
     return stream->added == 0 || read != ENTRIES_READ_UNKNOWN;
 }
 
