@@ -66,6 +66,7 @@ static void evaluate_with_library(struct slice program, struct buf *answer)
 {
     lua_State *lua = luaL_newstate();
     luaL_openlibs(lua);
+    (void)lua_gc(lua, LUA_GCSTOP, 0); /* lua_strings.c does not support incremental collection. */
     assert_int_equal(luaL_loadbuffer(lua, (const char *)program.data, program.size, "@user_script"),
                      0);
     assert_int_equal(lua_pcall(lua, 0, 1, 0), 0);
