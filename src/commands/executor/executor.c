@@ -1,5 +1,6 @@
 #include "commands/executor/executor.h"
 
+#include "base/amounts.h"
 #include "base/pause.h"
 #include "commands/call.h"
 #include "commands/executor/fork_notes.h"
@@ -18,11 +19,6 @@ enum {
     FREED_NODES = 64,       /* between two pause points, */
     FREED_WORK = 20 * 1000, /* and how long that takes */
 };
-
-static uint64_t minus(uint64_t from, uint64_t what)
-{
-    return from > what ? from - what : 0;
-}
 
 /* ---- kinds of commands ---- */
 
