@@ -57,6 +57,7 @@ class FixedPorts:
     """In place of the random ones of a test: waits until no other test has them."""
 
     def __init__(self, free_ports, ports):
+        assert all(port in library.RECORDED_PORTS for port in ports)
         self.ports = list(ports)
         lock = os.open(os.path.join(free_ports.folder, str(ports[0])), os.O_CREAT | os.O_RDWR,
                        0o600)

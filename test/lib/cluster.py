@@ -32,6 +32,8 @@ PORT_FIRST = int(os.environ.get("KVAPP_TEST_PORT", "25000"))
 PORT_COUNT = 1000
 CLIENT_OFFSET = 1000
 HTTP_OFFSET = 2000
+# The recorded data directories of test/compat name these ports, so no other test may get them.
+RECORDED_PORTS = range(27300, 27330)
 HOST = "127.0.0.1"
 
 # Twice those of fast mode: three servers under a sanitizer, next to another test's, may well be
@@ -105,6 +107,8 @@ class Ports:
 
     def take(self):
         for port in random.Random().sample(range(PORT_FIRST, PORT_FIRST + PORT_COUNT), PORT_COUNT):
+            if any(port + offset in RECORDED_PORTS for offset in (0, CLIENT_OFFSET, HTTP_OFFSET)):
+                continue
             lock = os.open(os.path.join(self.folder, str(port)), os.O_CREAT | os.O_RDWR, 0o600)
             try:
                 fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
