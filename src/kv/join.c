@@ -53,7 +53,7 @@ void join_execute(struct store *store, const struct command *join, struct reply 
     const struct upload upload = upload_decode(join->value);
     struct buf bytes = {0};
     int err = upload_read(&store->map, &upload, &bytes) ? 0 : KV_ERR_UPLOAD_GONE;
-    /* A cache keeps the upload for a retry, but the commands may count on its memory. */
+    /* A cache keeps the upload for a retry, so its size is added to the budget instead. */
     const bool may_retry = store->budget.evictable > 0;
     if (may_retry) {
         store->budget.weight_max += upload.size;

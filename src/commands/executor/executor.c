@@ -14,10 +14,10 @@ enum {
      */
     SHORT_ROOM = REPLY_SIZE_MAX / 2,
     SHORT_GROWTH = 2 * COMMAND_SIZE_MAX,
-    /* So many commands that are not heavy cannot use up the work of a transaction. */
+    /* A transaction with at most this many light commands gets no savepoint. */
     LIGHT_COUNT_MAX = LIMIT(256, 0),
-    FREED_NODES = 64,       /* between two pause points, */
-    FREED_WORK = 20 * 1000, /* and how long that takes */
+    FREED_NODES = 64,       /* garbage nodes freed between two pause points */
+    FREED_WORK = 20 * 1000, /* the work of freeing them */
 };
 
 /* ---- kinds of commands ---- */
@@ -49,8 +49,8 @@ static bool is_heavy(const struct command *command)
                : operation_has(command->operation, IS_HEAVY);
 }
 
-/* A savepoint may take as much memory as the state, and deletes must work when it is full. So they
- * count only if there is so much. */
+/* Whether the transaction needs a savepoint. A savepoint may double the state's memory, and deletes
+ * must work when memory is full, so light deletes count only if a second state would fit. */
 static bool may_exceed_budget(const struct store *store, const struct command *transaction)
 {
     const bool counts_deletes = growth_left(store) > map_weight(&store->map);
@@ -179,7 +179,7 @@ void executor_write(struct store *store, const struct command *command, struct r
         write_and_check(store, command, reply);
     }
     if (reply->data.size > store->room) {
-        /* A command has ignored a large limit. Its effect stays, but its result is lost. */
+        /* The reply overflowed without a savepoint: the effect stays, but the result is lost. */
         *reply = (struct reply){.status = KV_ERR_OUTCOME_UNKNOWN};
     }
 }
