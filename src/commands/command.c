@@ -70,7 +70,8 @@ static void read_budget(struct reader *reader, struct memory_budget *budget)
  *
  *     PART(flag, whether the command has it, how it is written, how it is read)
  *
- * The expressions use the variables `command`, `out` and `reader` of the functions below.
+ * The expressions use the variables `command`, `out` and `reader` of the functions below. A
+ * plain GET or SET has none of the later parts, so one comparison skips them all.
  */
 #define SLICE_PART(PART, flag, field)                                                              \
     PART(flag, command->field.size != 0, buf_put_sized(out, command->field),                       \
@@ -82,14 +83,15 @@ static void read_budget(struct reader *reader, struct memory_budget *budget)
     PART(flag, command->field != 0, buf_put_u32(out, command->field),                              \
          command->field = reader_u32(reader))
 
-#define COMMAND_PARTS(PART)                                                                        \
+#define FIRST_PARTS(PART)                                                                          \
     PART(COMMAND_SESSION, command->session != 0, put_session(command, out),                        \
          read_session(reader, command))                                                            \
     PART(COMMAND_EXPECT, command->has_expected, buf_put_u64(out, command->expected_revision),      \
          read_expected(reader, command))                                                           \
     U32_PART(PART, COMMAND_LIMIT, limit)                                                           \
     SLICE_PART(PART, COMMAND_KEY, key)                                                             \
-    SLICE_PART(PART, COMMAND_VALUE, value)                                                         \
+    SLICE_PART(PART, COMMAND_VALUE, value)
+#define LATER_PARTS(PART)                                                                          \
     SLICE_PART(PART, COMMAND_END, end)                                                             \
     SLICE_PART(PART, COMMAND_PREFIX, prefix)                                                       \
     U32_PART(PART, COMMAND_OPTIONS, options)                                                       \
@@ -118,20 +120,27 @@ static void read_budget(struct reader *reader, struct memory_budget *budget)
 static unsigned command_parts(const struct command *command)
 {
     unsigned parts = 0;
-    COMMAND_PARTS(PART_FLAG)
+    FIRST_PARTS(PART_FLAG)
+    LATER_PARTS(PART_FLAG)
     return parts;
 }
 
 static void put_parts(const struct command *command, unsigned parts, struct buf *out)
 {
-    COMMAND_PARTS(PART_PUT)
+    FIRST_PARTS(PART_PUT)
+    if (parts >= COMMAND_END) {
+        LATER_PARTS(PART_PUT)
+    }
 }
 
 /* Parts that are missing stay empty. */
 static inline __attribute__((always_inline)) void read_parts(struct reader *reader, unsigned parts,
                                                              struct command *command)
 {
-    COMMAND_PARTS(PART_READ)
+    FIRST_PARTS(PART_READ)
+    if (parts >= COMMAND_END) {
+        LATER_PARTS(PART_READ)
+    }
 }
 
 /* ---- commands ---- */
