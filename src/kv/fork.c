@@ -52,7 +52,7 @@ void kv_fork_limit(struct kv *fork, const struct memory_budget *budget)
 {
     fork->store.budget = *budget;
     fork->store.weight_before = map_weight(&fork->store.map);
-    fork->store.map.counts_allocated = true;
+    fork->store.map.keeps_old_root = true;
 }
 
 const struct reply *kv_fork_refusal(const struct kv *fork)

@@ -290,7 +290,7 @@ void map_put_typed(struct map *map, struct item_place *place, struct slice key, 
                    unsigned type, uint64_t expires_ms, uint64_t fields_ms)
 {
     struct item item = {.key = key, .value = value, .fields_ms = fields_ms, .type = (uint8_t)type};
-    if (map->counts_allocated) {
+    if (map->keeps_old_root) {
         count_allocated(map, place, &item);
     }
     put(map, place, &item, expires_ms);
@@ -329,7 +329,7 @@ void map_update_trees(struct map *map, struct item_place *place, const struct it
     note_use(map, &item);
     item.fields_ms = fields_ms;
     item.value = slice_of(trees, sizeof *trees);
-    if (map->counts_allocated && item_weight(&item) > item_weight(&place->item)) {
+    if (map->keeps_old_root && item_weight(&item) > item_weight(&place->item)) {
         map->allocated += item_weight(&item) - item_weight(&place->item);
     }
     item.digest = compute_digest(&item, false);
@@ -341,7 +341,7 @@ void map_change_byte(struct map *map, struct item_place *place, size_t at, uint8
 {
     struct item item = *items_own_value(&map->database->items, place, &map->garbage);
     CHECK(item.type == TYPE_STRING && at < item.value.size);
-    if (map->counts_allocated) {
+    if (map->keeps_old_root) {
         count_allocated(map, place, &item);
     }
     map->database->items_digest -= digest_of(&item);

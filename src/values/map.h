@@ -74,9 +74,9 @@ struct map {
     uint64_t applied; /* index of the log entry that is being applied: the revision of its writes */
     uint64_t time_ms; /* cluster time */
     struct setting settings[SETTINGS];
-    /* While previous roots are kept, as by a savepoint or a fork, overwriting a value frees
-     * nothing. `allocated` is then the weight of what writes have allocated. */
-    bool counts_allocated;
+    /* A transaction's savepoint or a fork keeps the old root, so that all writes can be undone.
+     * Overwriting a value then frees nothing, and `allocated` is the weight of what was written. */
+    bool keeps_old_root;
     uint64_t allocated;
     struct usage *usage; /* when keys were used, which is no part of the state; or NULL */
     bool notes_usage;    /* Writes are noted there. Those of a fork are not. */

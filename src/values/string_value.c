@@ -1,5 +1,6 @@
 #include "values/string_value.h"
 
+#include "base/amounts.h"
 #include "base/memory.h"
 #include "base/pause.h"
 #include "values/collection.h"
@@ -8,11 +9,6 @@
 #include <stdlib.h>
 
 static const uint8_t zeros[STRING_BLOCK_SIZE];
-
-static size_t least(size_t a, size_t b)
-{
-    return a < b ? a : b;
-}
 
 /* ---- reading ---- */
 

@@ -158,7 +158,7 @@ static bool ends_early(const struct command *batch, const struct reply *one, boo
  * before it, or the caller undoes that. */
 static bool fails_batch(const struct store *store, const struct reply *one)
 {
-    const bool has_savepoint = store->map.counts_allocated;
+    const bool has_savepoint = store->map.keeps_old_root;
     return store->notes == NULL &&
            (reply_lacks_memory(one) || (one->status == KV_ERR_TOO_MUCH_WORK && has_savepoint));
 }

@@ -76,7 +76,7 @@ static uint64_t weight_in_use(const struct store *store)
 {
     const uint64_t weight = map_weight(&store->map);
     const uint64_t with_kept =
-        store->map.counts_allocated ? store->weight_before + store->map.allocated : 0;
+        store->map.keeps_old_root ? store->weight_before + store->map.allocated : 0;
     return weight > with_kept ? weight : with_kept;
 }
 
@@ -101,8 +101,8 @@ bool growth_fits(struct store *store, uint64_t weight, struct reply *reply)
         return true;
     }
     const uint64_t in_use = weight_in_use(store);
-    refuse_growth(store, in_use + weight,
-                  store->map.counts_allocated ? store->weight_before : in_use, reply);
+    refuse_growth(store, in_use + weight, store->map.keeps_old_root ? store->weight_before : in_use,
+                  reply);
     return false;
 }
 
@@ -152,7 +152,7 @@ static void write_and_check(struct store *store, const struct command *command, 
         return;
     }
     const bool may_grow = executor_has_budget(store) && one_needs_space(command);
-    const bool is_undone_whole = store->map.counts_allocated;
+    const bool is_undone_whole = store->map.keeps_old_root;
     const bool is_near_ceiling =
         may_grow && !is_undone_whole && is_heavy(command) && growth_left(store) < SHORT_GROWTH;
     if (is_near_ceiling || (command->operation == OPERATION_CALL && store->room < SHORT_ROOM)) {
@@ -173,7 +173,7 @@ static void write_and_check(struct store *store, const struct command *command, 
 
 void executor_write(struct store *store, const struct command *command, struct reply *reply)
 {
-    if (command->operation == OPERATION_PUT && !store->map.counts_allocated) {
+    if (command->operation == OPERATION_PUT && !store->map.keeps_old_root) {
         operation_write(store, command, reply); /* the shortest path for the commonest write */
     } else {
         write_and_check(store, command, reply);
@@ -199,7 +199,7 @@ run_transaction(struct store *store, const struct command *batch, struct reply *
     struct savepoint savepoint;
     store->weight_before = map_weight(&store->map);
     store->map.allocated = 0;
-    store->map.counts_allocated = true;
+    store->map.keeps_old_root = true;
     savepoint_begin(&savepoint, &store->map);
     batch_execute(store, batch, reply);
     if (reply_lacks_memory(reply) || reply->status == KV_ERR_TOO_MUCH_WORK) {
@@ -207,7 +207,7 @@ run_transaction(struct store *store, const struct command *batch, struct reply *
     } else {
         savepoint_release(&savepoint, &store->map);
     }
-    store->map.counts_allocated = false;
+    store->map.keeps_old_root = false;
 }
 
 void executor_run(struct store *store, const struct command *command, struct reply *reply)

@@ -4,6 +4,14 @@
 #include "commands/call.h"
 #include "commands/string/bitmap.h"
 
+static const struct item *find_item(const struct map *map, unsigned database, struct slice key,
+                                    struct item *room)
+{
+    return map != NULL && database < map->database_count
+               ? items_get(&map->databases[database].items, key, room)
+               : NULL;
+}
+
 /* ---- BITOP ---- */
 
 static uint64_t growth_of_command(const struct map *map, struct slice bytes)
@@ -13,8 +21,8 @@ static uint64_t growth_of_command(const struct map *map, struct slice bytes)
         !command_is_bitop(&call)) {
         return 0;
     }
-    if (map == NULL || call.database >= map->database_count) {
-        return map == NULL ? UINT64_MAX : 0;
+    if (map == NULL) {
+        return UINT64_MAX;
     }
     struct reader arguments = reader_of(call.arguments);
     const bool fills_gaps = slice_is_word(reader_sized(&arguments), "not");
@@ -22,8 +30,7 @@ static uint64_t growth_of_command(const struct map *map, struct slice bytes)
     uint64_t stored = 0;
     for ((void)reader_sized(&arguments); arguments.left > 0;) {
         struct item room;
-        const struct item *item =
-            items_get(&map->databases[call.database].items, reader_sized(&arguments), &room);
+        const struct item *item = find_item(map, call.database, reader_sized(&arguments), &room);
         if (item != NULL && item->type == TYPE_LARGE_STRING) {
             const struct string_value string = string_value_of(item);
             size = string.size > size ? string.size : size;
@@ -57,7 +64,8 @@ uint64_t bitop_growth(const struct map *map, struct slice write)
     if (operation == OPERATION_CALL || command_decode(write, &batch) != 0) {
         return growth_of_command(map, write);
     }
-    /* The work budget lets a batch make no more than its largest result, and a few megabytes. */
+    /* The largest result is enough. Below LEVEL_BUDGETS the work budget stops a batch after it, and
+     * from then on the entry's memory budget limits the sum. */
     uint64_t most = 0;
     for (struct reader commands = reader_of(batch.commands); commands.left > 0;) {
         const uint64_t growth = growth_of_command(map, reader_sized(&commands));
@@ -71,9 +79,7 @@ uint64_t bitop_growth(const struct map *map, struct slice write)
 static uint64_t stored_weight(const struct map *map, unsigned database, struct slice key)
 {
     struct item room;
-    const struct item *item = map != NULL && database < map->database_count
-                                  ? items_get(&map->databases[database].items, key, &room)
-                                  : NULL;
+    const struct item *item = find_item(map, database, key, &room);
     return item == NULL ? 0 : item_weight(item);
 }
 
