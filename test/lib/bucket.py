@@ -67,8 +67,11 @@ class Handler(http.server.BaseHTTPRequestHandler):
         key = b"AWS4" + bucket.secret.encode()
         for part in scope.split("/") + [text]:
             key = hmac.digest(key, part.encode(), "sha256")
-        needed = {name.lower() for name in self.headers if name.lower().startswith("x-amz-")}
-        if key.hex() != signature or not needed | {"host"} <= set(names.split(";")):
+        needed = {name for name in map(str.lower, self.headers)
+                  if name in ("host", "content-md5", "content-type") or name.startswith("x-amz-")}
+        if not needed <= set(names.split(";")):
+            raise Refusal(403, "AccessDenied")
+        if key.hex() != signature:
             raise Refusal(403, "SignatureDoesNotMatch")
 
     def read_body(self):

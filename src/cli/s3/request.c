@@ -27,12 +27,6 @@ enum {
     SILENCE_S = 60, /* without a byte in either direction */
     BLOCK_SIZE = 256 * 1024,
     TEXT_SIZE_MAX = 16 * 1024 * 1024,
-    MD5_SIZE = 16,
-};
-
-struct checksums {
-    uint8_t sha256[S3_SHA256_SIZE];
-    char md5[2 * MD5_SIZE]; /* in Base64, for buckets with object locks; empty: none */
 };
 
 struct attempt {
@@ -79,7 +73,7 @@ static bool read_block(struct s3 *s3, const struct s3_request *request, uint64_t
     return true;
 }
 
-static bool add_up(struct s3 *s3, const struct s3_request *request, struct checksums *sums)
+static bool add_up(struct s3 *s3, const struct s3_request *request, struct s3_checksums *sums)
 {
     EVP_MD_CTX *sha256 = EVP_MD_CTX_new();
     EVP_MD_CTX *md5 = EVP_MD_CTX_new();
@@ -98,8 +92,8 @@ static bool add_up(struct s3 *s3, const struct s3_request *request, struct check
         done += block.size;
         buf_clear(&block);
     }
-    uint8_t digest[MD5_SIZE];
-    *sums = (struct checksums){0};
+    uint8_t digest[S3_MD5_SIZE];
+    *sums = (struct s3_checksums){0};
     (void)EVP_DigestFinal(sha256, sums->sha256, NULL);
     if (has_md5 && EVP_DigestFinal(md5, digest, NULL) == 1) {
         (void)EVP_EncodeBlock((uint8_t *)sums->md5, digest, sizeof digest);
@@ -110,15 +104,13 @@ static bool add_up(struct s3 *s3, const struct s3_request *request, struct check
     return done == request->size;
 }
 
-static void put_head(const struct attempt *attempt, const struct checksums *sums, struct buf *out)
+static void put_head(const struct attempt *attempt, const struct s3_checksums *sums,
+                     struct buf *out)
 {
     const struct s3_request *request = attempt->request;
-    s3_signature_put_head(&attempt->s3->settings, &request->target, sums->sha256, time(NULL), out);
+    s3_signature_put_head(&attempt->s3->settings, &request->target, sums, time(NULL), out);
     if (request->target.method[0] == 'P') {
         buf_print(out, "content-length: %" PRIu64 "\r\n", request->text.size + request->size);
-    }
-    if (sums->md5[0] != '\0') {
-        buf_print(out, "content-md5: %s\r\n", sums->md5);
     }
     if (request->first_bytes > 0) {
         buf_print(out, "range: bytes=0-%zu\r\n", request->first_bytes - 1);
@@ -271,7 +263,7 @@ static void wait_until_closed(struct attempt *attempt)
 }
 
 /* Returns whether a whole response has come. */
-static bool exchange(struct s3 *s3, struct s3_request *request, const struct checksums *sums)
+static bool exchange(struct s3 *s3, struct s3_request *request, const struct s3_checksums *sums)
 {
     struct attempt attempt = {
         .s3 = s3,
@@ -409,7 +401,7 @@ static bool has_succeeded(const struct s3_request *request)
 
 bool s3_request_run(struct s3 *s3, struct s3_request *request)
 {
-    struct checksums sums;
+    struct s3_checksums sums;
     if (!add_up(s3, request, &sums)) {
         return false;
     }

@@ -47,16 +47,6 @@ static void put_target(const struct s3_settings *settings, const struct s3_targe
     }
 }
 
-static void put_headers(const struct s3_settings *settings, const char *body_hash,
-                        const char *moment, const char *line_end, struct buf *out)
-{
-    buf_print(out, "host:%s%sx-amz-content-sha256:%s%sx-amz-date:%s%s", settings->authority,
-              line_end, body_hash, line_end, moment, line_end);
-    if (settings->values[S3_TOKEN] != NULL) {
-        buf_print(out, "x-amz-security-token:%s%s", settings->values[S3_TOKEN], line_end);
-    }
-}
-
 /* Replaces the key by the HMAC of the text. */
 static void mix(struct buf *key, struct slice text)
 {
@@ -94,30 +84,41 @@ static void put_authorization(const struct s3_settings *settings, const char *mo
 }
 
 void s3_signature_put_head(const struct s3_settings *settings, const struct s3_target *target,
-                           const uint8_t body_hash[S3_SHA256_SIZE], time_t now, struct buf *out)
+                           const struct s3_checksums *sums, time_t now, struct buf *out)
 {
-    const char *names = settings->values[S3_TOKEN] == NULL
-                            ? "host;x-amz-content-sha256;x-amz-date"
-                            : "host;x-amz-content-sha256;x-amz-date;x-amz-security-token";
     char body[HEX_SIZE];
     char moment[sizeof "20261222T130000Z"];
     struct tm parts;
-    (void)hex_of(body_hash, body);
     (void)strftime(moment, sizeof moment, "%Y%m%dT%H%M%SZ", gmtime_r(&now, &parts));
+    /* Sorted by name. A header without a value is not sent. */
+    const struct s3_parameter headers[] = {
+        {"content-md5", sums->md5[0] == '\0' ? NULL : sums->md5}, {"host", settings->authority},
+        {"x-amz-content-sha256", hex_of(sums->sha256, body)},     {"x-amz-date", moment},
+        {"x-amz-security-token", settings->values[S3_TOKEN]},
+    };
 
     struct buf canonical = {0};
     buf_print(&canonical, "%s\n", target->method);
     put_target(settings, target, "\n", &canonical);
     buf_put_u8(&canonical, '\n');
-    put_headers(settings, body, moment, "\n", &canonical);
-    buf_print(&canonical, "\n%s\n%s", names, body);
-
     buf_print(out, "%s ", target->method);
     put_target(settings, target, target->query[0].name == NULL ? "" : "?", out);
     buf_print(out, " HTTP/1.1\r\n");
-    put_headers(settings, body, moment, "\r\n", out);
+
+    struct buf names = {0};
+    for (size_t i = 0; i < sizeof headers / sizeof headers[0]; i++) {
+        if (headers[i].value != NULL) {
+            buf_print(&names, "%s%s", names.size == 0 ? "" : ";", headers[i].name);
+            buf_print(&canonical, "%s:%s\n", headers[i].name, headers[i].value);
+            buf_print(out, "%s: %s\r\n", headers[i].name, headers[i].value);
+        }
+    }
+    buf_put_u8(&names, 0);
+    buf_print(&canonical, "\n%s\n%s", (const char *)names.data, body);
+
     buf_print(out, "authorization: ");
-    put_authorization(settings, moment, names, buf_slice(&canonical), out);
+    put_authorization(settings, moment, (const char *)names.data, buf_slice(&canonical), out);
     buf_print(out, "\r\n");
+    buf_done(&names);
     buf_done(&canonical);
 }

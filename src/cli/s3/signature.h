@@ -7,7 +7,7 @@
 
 #include <time.h>
 
-enum { S3_SHA256_SIZE = 32, S3_PARAMETERS_MAX = 3 };
+enum { S3_SHA256_SIZE = 32, S3_MD5_SIZE = 16, S3_PARAMETERS_MAX = 3 };
 
 struct s3_parameter {
     const char *name; /* NULL: there are no more */
@@ -20,9 +20,15 @@ struct s3_target {
     struct s3_parameter query[S3_PARAMETERS_MAX]; /* sorted by name; not encoded */
 };
 
-/* Appends the request line and the signed headers, each with its line end. `body_hash` is the
- * SHA-256 of the body, which the server compares with what it has received. */
+/* Of a request's body. The server compares them with what it has received. */
+struct s3_checksums {
+    uint8_t sha256[S3_SHA256_SIZE];
+    char md5[2 * S3_MD5_SIZE]; /* in Base64, for buckets with Object Lock; empty: none */
+};
+
+/* Appends the request line and the signed headers, each with its line end. Amazon refuses a request
+ * with an unsigned Content-MD5, Content-Type or x-amz-* header, so callers must not add any. */
 void s3_signature_put_head(const struct s3_settings *settings, const struct s3_target *target,
-                           const uint8_t body_hash[S3_SHA256_SIZE], time_t now, struct buf *out);
+                           const struct s3_checksums *sums, time_t now, struct buf *out);
 
 #endif
