@@ -97,6 +97,8 @@ def tame_times(make, name, words):
             name in (b"set", b"getex", b"hello") and before in (b"ex", b"px")
         if relative and words[place].isdigit() and 0 < int(words[place]) < LONG:
             words[place] = b"%d" % make.random.randrange(LONG, 100 * LONG)
+    if name == b"restore" and len(words) > 2 and words[2].isdigit() and int(words[2]) > 2 ** 62:
+        words[2] = b"%d" % 2 ** 62  # Redis 7.0 lets the sum overflow, and deletes the key.
     timeout = TIMEOUT_AT.get(name, len(words))
     if -len(words) < timeout < len(words) and is_long(words[timeout]):
         words[timeout] = b"0.01"

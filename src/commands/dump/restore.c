@@ -198,8 +198,7 @@ static bool translate_restore(struct translation *translation)
         return translation_fail(translation, "ERR Invalid TTL value, must be >= 0");
     }
     if (!options.is_absolute && ttl > INT64_MAX - (int64_t)translation->context->now_ms) {
-        options.is_absolute = true; /* Redis takes the sum for a time in the past. */
-        ttl = 1;
+        return translation_fail(translation, "ERR invalid expire time in 'restore' command");
     }
     char expiry[INTEGER_TEXT_SIZE_MAX + 1];
     char *begin = number_write_before(expiry + sizeof expiry, ttl);
