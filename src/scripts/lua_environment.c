@@ -118,6 +118,18 @@ static int change_table(lua_State *lua)
     return call_original(lua);
 }
 
+/* getmetatable. The real metatable of a protected table would let scripts remove the protection, so
+ * they get an empty one that is protected, too. */
+static int get_metatable(lua_State *lua)
+{
+    if (!is_protected(lua)) {
+        return call_original(lua);
+    }
+    lua_newtable(lua);
+    protect_table(lua);
+    return 1;
+}
+
 /* ---- the whole environment ---- */
 
 static void open_library(lua_State *lua, lua_CFunction open, const char *name)
@@ -161,6 +173,7 @@ static void open_libraries(lua_State *lua)
     bound_libraries(lua);
     replace_function(lua, "_G", "rawset", change_table);
     replace_function(lua, "_G", "setmetatable", change_table);
+    replace_function(lua, "_G", "getmetatable", get_metatable);
 }
 
 int open_environment(lua_State *lua)

@@ -245,6 +245,24 @@ static enum effects_result put_effects(struct script_state *state, struct buf *e
     return EFFECTS_LOGGED;
 }
 
+/* Applies the flags of a function, or of a script with a shebang. Returns false, after appending an
+ * error, if they do not allow it to run now. */
+static bool apply_flags(struct script_state *state, struct lua_script *script, bool may_write,
+                        bool may_fill, const struct resp_writer *writer)
+{
+    if (script->read_only && may_write) {
+        resp_error(writer, "ERR Can not execute a script with write flag using *_ro command.");
+        return false;
+    }
+    if (state->is_full && may_write && !may_fill) {
+        resp_error(writer, "OOM command not allowed when used memory > 'maxmemory'.");
+        return false;
+    }
+    script->read_only = !may_write;
+    state->may_fill = may_fill;
+    return true;
+}
+
 /* Finds the function that the request calls, and puts it into the script. Returns false if it
  * cannot be called; then it has appended an error. */
 static bool find_function(struct script_state *state, struct lua_script *script,
@@ -255,29 +273,22 @@ static bool find_function(struct script_state *state, struct lua_script *script,
         resp_error(writer, "ERR Function not found");
         return false;
     }
-    const bool may_write = (function.flags & FUNCTION_NO_WRITES) == 0;
-    if (script->read_only && may_write) {
-        resp_error(writer, "ERR Can not execute a script with write flag using *_ro command.");
-        return false;
-    }
-    state->may_fill = (function.flags & FUNCTION_ALLOW_OOM) != 0;
-    if (state->is_full && may_write && !state->may_fill) {
-        resp_error(writer, "OOM command not allowed when used memory > 'maxmemory'.");
-        return false;
-    }
-    script->read_only = !may_write;
     script->function = function.name;
     script->text = function.text;
-    return true;
+    return apply_flags(state, script, (function.flags & FUNCTION_NO_WRITES) == 0,
+                       (function.flags & FUNCTION_ALLOW_OOM) != 0, writer);
 }
 
-/* Reads the flags in the first line of a script. */
-static void read_header(struct script_state *state, struct lua_script *script)
+/* As find_function, for a script. Without a shebang, each of its commands is checked instead. */
+static bool read_header(struct script_state *state, struct lua_script *script,
+                        const struct resp_writer *writer)
 {
     struct script_header header;
     (void)script_header_read(script->text, NULL, &header);
-    script->read_only = script->read_only || header.is_read_only;
-    state->may_fill = header.may_fill_memory;
+    state->may_fill = false;
+    return header.size == 0 ||
+           apply_flags(state, script, !header.is_read_only && !script->read_only,
+                       header.may_fill_memory, writer);
 }
 
 /* Runs a script or a function. Returns false if the state must not be used any more. */
@@ -289,12 +300,9 @@ static bool answer_script(struct lua_interpreter *interpreter, struct script_sta
         resp_error(writer, "NOPERM the user of the script does not exist any more");
         return true;
     }
-    if (!caller->calls_function) {
-        read_header(state, script);
-    } else if (!find_function(state, script, writer)) {
-        return true;
-    }
-    return lua_interpreter_run(interpreter, script, state, writer);
+    const bool may_run = caller->calls_function ? find_function(state, script, writer)
+                                                : read_header(state, script, writer);
+    return !may_run || lua_interpreter_run(interpreter, script, state, writer);
 }
 
 bool script_answer(struct lua_interpreter *interpreter, struct script_state *state,

@@ -155,6 +155,9 @@ def clients_of_redis_are_refused_as_by_redis(env):
                          "a script that has written before")
             expect_equal(redis.ask("EVAL", "#!lua flags=allow-oom\n" + put_it, 1, "k"), b"OK",
                          "a script with the flag allow-oom")
+            expect_equal(redis.ask("EVAL", "#!lua\nreturn 1", 0).code, "OOM", "a shebang")
+            for header in ("", "#!lua flags=no-writes\n"):
+                expect_equal(redis.ask("EVAL", header + "return 1", 0), 1, "a script that reads")
             answers = redis.pipeline([("SET", "other", "x"), ("DEL", "k"), ("PING",)])
             expect_equal([getattr(answer, "code", answer) for answer in answers],
                          ["OOM", 1, b"PONG"], "a pipeline")

@@ -286,8 +286,14 @@ static void a_script_leaves_no_setting_behind(void **state)
 static void library_tables_are_read_only(void **state)
 {
     static const char *const changes[] = {
-        "loadstring('cjson.x = 1')()", "loadstring('string.rep = nil')()", "rawset(_G, 'a', 1)",
-        "setmetatable(redis, {})",     "(function() x = 1 end)()",
+        "loadstring('cjson.x = 1')()",
+        "loadstring('string.rep = nil')()",
+        "rawset(_G, 'a', 1)",
+        "setmetatable(redis, {})",
+        "(function() x = 1 end)()",
+        "rawset(getmetatable(_G), '__newindex', nil)",
+        "loadstring('getmetatable(_G).__index = {}')()",
+        "loadstring('getmetatable(redis).__newindex = nil')()",
     };
     for (size_t i = 0; i < sizeof changes / sizeof changes[0]; i++) {
         const char *answer = evaluate(*state, changes[i]);
