@@ -5,6 +5,7 @@
 #include "commands/call.h"
 #include "commands/operations.h"
 #include "commands/rendering.h"
+#include "values/usage.h"
 
 enum {
     FORM_SAME_KEY = 1 << 0, /* flag in reply_form: RENAME or RENAMENX names the same key twice */
@@ -85,6 +86,9 @@ static bool copy_value(struct store *store, const struct command *command, bool 
             (item_weight(item) > freed && !growth_fits(store, item_weight(item) - freed, reply))) {
             return false;
         }
+        if (target != NULL) { /* As in Redis, the target counts as deleted and created. */
+            event_note(&store->map, EVENT_NEW, "new", command->target);
+        }
         map_put_copy(&store->map, &place, command->target, item, item->facts.expires_ms);
     }
     reply->revision = store->map.applied;
@@ -103,11 +107,13 @@ void key_rename(struct store *store, const struct command *command, struct reply
     event_silence(&store->map); /* Subscribers get the events in the other order. */
     if (copy_value(store, command, may_replace, reply) && !is_same) {
         map_select(&store->map, command->database);
+        const uint64_t uses = usage_save(&store->map, command->key);
         struct item room;
         map_delete(&store->map, map_find(&store->map, command->key, &room));
         event_note(&store->map, EVENT_GENERIC, from, command->key);
         map_select(&store->map, command_target_database(command));
         event_note(&store->map, EVENT_GENERIC, to, command->target);
+        usage_inherit(&store->map, command->target, uses);
     }
 }
 

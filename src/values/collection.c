@@ -9,6 +9,7 @@
 #include "values/sorted_set.h"
 #include "values/stream.h"
 #include "values/string_value.h"
+#include "values/usage.h"
 
 /* The digest of a stream's members is multiplied by this, so that it differs from that of the same
  * elements in the other tree. */
@@ -359,10 +360,12 @@ uint64_t collection_replace(struct map *map, struct collection *collection)
     const struct item *item = map_find(map, collection->key, &room);
     const uint64_t count = elements_count(&collection->elements);
     map->event.is_replacing = item != NULL && count > 0;
+    const uint64_t uses = map->event.is_replacing ? usage_save(map, collection->key) : 0;
     if (item != NULL) {
         map_delete(map, item);
     }
     collection_close(map, collection);
+    usage_inherit(map, collection->key, uses);
     map->event.is_replacing = false;
     return count;
 }

@@ -499,6 +499,7 @@ void map_swap(struct map *map, unsigned first, unsigned second)
     map->databases[second] = before;
     map_select(map, first);
     note_all(map);
+    usage_swap(map, first, second);
     changes_note_swap(map, first, second);
     if (map_has_change_stream(map) && (first == 0) != (second == 0)) {
         const unsigned numbers[] = {first, second};

@@ -2,6 +2,7 @@
 
 #include "base/hash.h"
 #include "base/memory.h"
+#include "values/map.h"
 
 #include <stdlib.h>
 
@@ -263,5 +264,72 @@ void usage_restore(struct usage *usage, unsigned database, struct slice key, int
         const uint64_t age =
             ((uint64_t)idle_s < most_s ? (uint64_t)idle_s : most_s) * 1000 / TICK_MS;
         *entry = entry_of(hash_of(*entry), tick_of(*entry) - age, *entry & COUNTER_MAX);
+    }
+}
+
+/* ---- keys that move ---- */
+
+static uint64_t with_hash(uint64_t entry, uint64_t hash)
+{
+    return entry_of(hash, tick_of(entry), entry & COUNTER_MAX);
+}
+
+uint64_t usage_save(const struct map *map, struct slice key)
+{
+    const uint64_t *entry =
+        map->notes_usage ? find(map->usage, hash_of_key(map_selected(map), key)) : NULL;
+    return entry == NULL ? 0 : *entry;
+}
+
+void usage_inherit(const struct map *map, struct slice key, uint64_t saved)
+{
+    if (saved != 0 && map->notes_usage && map->usage->count > 0) {
+        const uint64_t entry = with_hash(saved, hash_of_key(map_selected(map), key));
+        usage_deleted(map->usage, map_selected(map), key, map->time_ms);
+        merge_entry(map->usage, used_at(map->usage, entry, map->time_ms / TICK_MS, true));
+    }
+}
+
+/* Exchanges the entries that a name has in two databases. */
+static void swap_entries(struct usage *usage, const unsigned databases[2], struct slice key)
+{
+    const uint64_t hashes[] = {hash_of_key(databases[0], key), hash_of_key(databases[1], key)};
+    uint64_t taken[2] = {0};
+    for (size_t i = 0; i < 2; i++) {
+        uint64_t *entry = find(usage, hashes[i]);
+        if (entry != NULL) {
+            taken[i] = *entry;
+            *entry = 0;
+        }
+    }
+    for (size_t i = 0; i < 2; i++) {
+        if (taken[i] != 0) {
+            merge_entry(usage, with_hash(taken[i], hashes[1 - i]));
+        }
+    }
+}
+
+void usage_swap(const struct map *map, unsigned first, unsigned second)
+{
+    const unsigned databases[] = {first, second};
+    for (size_t i = 0; i < 2 && first != second; i++) {
+        const struct items *items = &map->databases[databases[i]].items;
+        struct elements_place place;
+        struct item room;
+        struct item twin;
+        const struct item *item;
+        items_seek(items, slice_of(NULL, 0), &place);
+        while ((item = items_next(items, &place, &room)) != NULL) {
+            /* A name that is in both databases is exchanged only once. */
+            const bool is_done =
+                i == 1 && items_get(&map->databases[first].items, item->key, &twin) != NULL;
+            if (!map->notes_usage || map->usage->swaps_left == 0) {
+                return;
+            }
+            map->usage->swaps_left--;
+            if (!is_done) {
+                swap_entries(map->usage, databases, item->key);
+            }
+        }
     }
 }

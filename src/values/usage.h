@@ -18,6 +18,8 @@
 #include "base/prng.h"
 #include "values/settings.h"
 
+struct map;
+
 enum { USAGE_NEWS_MAX = 128 * 1024 }; /* bytes */
 
 /* A zeroed struct has no table, and knows no key. */
@@ -33,6 +35,7 @@ struct usage {
     uint64_t log_factor;
     uint64_t decay_ms; /* for each step of the counter; 0: it never falls */
     struct prng chance;
+    size_t swaps_left; /* keys that usage_swap may still move, which limits its time */
 };
 
 struct key_use {
@@ -62,6 +65,19 @@ void usage_add(struct usage *usage, unsigned database, struct slice key);
 void usage_written(struct usage *usage, unsigned database, struct slice key, uint64_t time_ms,
                    bool is_new);
 void usage_deleted(struct usage *usage, unsigned database, struct slice key, uint64_t time_ms);
+
+/* The next three functions are for commands that move or recreate keys. They do nothing unless the
+ * map notes uses. */
+
+/* Returns what is known of a key in the selected database, or 0. */
+uint64_t usage_save(const struct map *map, struct slice key);
+
+/* Gives a key of the selected database, which was just written, the result of usage_save. That
+ * counts as a use. */
+void usage_inherit(const struct map *map, struct slice key, uint64_t saved);
+
+/* Lets the uses follow the keys of two databases that were just exchanged. */
+void usage_swap(const struct map *map, unsigned first, unsigned second);
 
 /* Replaces what is known of a key, for RESTORE. A negative number leaves its part as it is. */
 void usage_restore(struct usage *usage, unsigned database, struct slice key, int64_t idle_s,

@@ -8,7 +8,8 @@ enum {
     TABLE_SHARES = 2, /* of memory_limit_share: a fortieth of the limit */
     TABLE_SIZE_MAX = 64 * 1024 * 1024,
     INTERVAL_US = 100 * 1000,
-    QUIET_US = 1000 * 1000, /* between messages without news, which tell of a new table */
+    QUIET_US = 1000 * 1000,      /* between messages without news, which tell of a new table */
+    SWAPS_PER_TURN = 100 * 1000, /* keys that keep their uses in a SWAPDB: some 20 ms */
     PLACES_PER_MESSAGE = USAGE_NEWS_MAX / sizeof(uint64_t),
 };
 
@@ -183,6 +184,7 @@ void key_uses_step(struct kvapp_node *node)
     (void)key_uses_now(node);
     const uint64_t share = memory_limit_share(&node->memory, TABLE_SIZE_MAX / TABLE_SHARES);
     usage_resize(&uses->usage, TABLE_SHARES * share);
+    uses->usage.swaps_left = SWAPS_PER_TURN;
     kv_use_table(node->machine.kv, &uses->usage);
     const uint64_t quiet_us = io_now_us(node->io) - uses->sent_us;
     const uint64_t held = node->memory.held;

@@ -201,7 +201,12 @@ def uses(address):
             "OBJECT FREQ key", "SET key w", "OBJECT FREQ key", "DEL key", "HSET key f v",
             "HGET key f", "OBJECT FREQ key", "OBJECT FREQ none")
         connection.ask("RESTORE", "key", 0, dump, "REPLACE", "FREQ", 100)
-        ask("OBJECT FREQ key")
+        ask("OBJECT FREQ key", "SET other v", "RENAME key other", "OBJECT FREQ other",
+            "RENAMENX other key", "OBJECT FREQ key", "SADD set a", "SUNIONSTORE key set",
+            "OBJECT FREQ key", "SORT set ALPHA STORE key", "OBJECT FREQ key", "MOVE key 1",
+            "SET key v", "SELECT 1", "OBJECT FREQ key", "SWAPDB 0 1", "OBJECT FREQ key", "SELECT 0",
+            "OBJECT FREQ key", "EVAL return(redis.call('RENAME','key','last')) 0",
+            "OBJECT FREQ last")
     return told
 
 
