@@ -328,6 +328,25 @@ def only_writes_behind_a_read_of_a_pipeline_outdate_its_copy(env):
 
 
 @case()
+def an_invalidation_follows_the_reply_of_its_exec(env):
+    cluster = env.cluster()
+    cluster.wait_leader()
+    invalidation = [b"invalidate", [b"a"]]
+    for address in cluster.client_addresses:
+        with resp.Connection(address, protocol=3) as client:
+            client.pipeline([("MSET", "a", 1, "b", 2), ("CLIENT", "TRACKING", "ON")])
+            client.ask("GET", "a")
+            client.send(b"SET c 1\r\nMULTI\r\nINCR a\r\nGET b\r\nEXEC\r\nGET a\r\n")
+            expect_equal([client.receive() for _ in range(7)][4:], [[2, b"2"], invalidation, b"2"],
+                         "in a pipeline")
+            for line in ("MULTI", "INCR a", "GET a"):
+                client.ask(*line.split())
+            expect_equal([client.ask("EXEC"), client.receive()], [[3, b"3"], invalidation], "alone")
+            resp.ask(address, "DEL", "a")
+            expect_equal(client.receive(), invalidation, "the key is tracked again")
+
+
+@case()
 def every_server_tells_its_own_clients(env):
     cluster = env.cluster()
     addresses = cluster.client_addresses

@@ -61,7 +61,7 @@ struct tracking {
     struct buf unchecked;
     uint64_t told_index;  /* of the newest entry whose written keys were told, */
     struct slice written; /* and these keys, until the next entry: kv_take_written */
-    bool is_told_early;   /* That was before the replies that are being written. */
+    bool is_told_early;   /* That is before the copies of the present batch enter the table. */
     uint64_t goal_index;  /* the entry that must be applied before the state counts as new again */
     uint64_t fresh_ms; /* when the state was last new, or clients were told to forget everything */
     bool is_cut_off;   /* Clients were told to forget everything, and no leader was found since. */

@@ -15,6 +15,14 @@ static struct tracking *tracking_of(const struct kvapp_node *node)
 
 /* ---- requests ---- */
 
+/* An EXEC has a batch of its own, so that its invalidations can come right after its reply. */
+static bool is_exec_of_reader(const struct redis_connection *redis)
+{
+    const struct command_row *row = redis->request.form.row;
+    return redis->tracking != NULL && !redis->tracking->is_broadcast && row != NULL &&
+           redis_id(row) == REDIS_EXEC;
+}
+
 enum redis_taken tracking_before(struct client_connection *connection, struct resp_request *request,
                                  const struct resp_writer *writer)
 {
@@ -22,6 +30,9 @@ enum redis_taken tracking_before(struct client_connection *connection, struct re
     struct redis_request *record = &redis_of(connection)->request;
     (void)request;
     (void)writer;
+    if (is_exec_of_reader(redis_of(connection)) && redis_of(connection)->batch.command_count > 0) {
+        return REDIS_NEXT_BATCH;
+    }
     record->is_tracked =
         client != NULL && !client->is_broadcast && client->is_opt_in == client->has_chosen &&
         ((record->form.row->flags & ROW_READS) != 0 || redis_runs_script(record->form.row));
@@ -32,13 +43,14 @@ enum redis_taken tracking_before(struct client_connection *connection, struct re
 void tracking_taken(struct client_connection *connection, const struct resp_request *request,
                     const struct resp_writer *writer)
 {
-    const struct redis_connection *redis = redis_of(connection);
+    struct redis_connection *redis = redis_of(connection);
     const struct command_row *row = redis->request.form.row;
     struct tracking_client *client = redis->tracking;
     (void)writer;
     if (client == NULL) {
         return;
     }
+    redis->batch.is_complete = redis->batch.is_complete || is_exec_of_reader(redis);
     const bool is_of_client = row != NULL && strncmp(row->name, "client|", 7) == 0;
     if (is_of_client && redis->request.is_uncounted && redis_id(row) == REDIS_CLIENT_CACHING) {
         client->has_chosen = client->has_chosen ||
@@ -71,7 +83,19 @@ static uint64_t entry_of(const struct redis_answered *answered)
     return is_logged ? answered->reply->revision : 0;
 }
 
-/* If the client reads behind a write, it must hear of that write before it gets the new copy. */
+/* Whether the only commands of the batch are those of a transaction. */
+static bool is_transaction(const struct redis_answered *answered)
+{
+    size_t first = 0;
+    while (first + 1 < answered->count && answered->requests[first].form.count == 0) {
+        first++;
+    }
+    const struct redis_request *exec = &answered->requests[first];
+    return exec->kind == REPLY_EXEC && first + 1 + exec->queued_count == answered->count;
+}
+
+/* If the client reads after a write, the invalidation of that write must not remove the new copy
+ * from the table. In a pipeline it is sent before the replies; after an EXEC, as in Redis. */
 void tracking_before_replies(const struct redis_answered *answered)
 {
     struct kvapp_node *node = answered->connection->node;
@@ -87,7 +111,7 @@ void tracking_before_replies(const struct redis_answered *answered)
         tracking->is_told_early = has_written && has_copy(&answered->requests[i]);
         has_written = has_written || may_write(&answered->requests[i]);
     }
-    if (tracking->is_told_early) {
+    if (tracking->is_told_early && !is_transaction(answered)) {
         tracking_written(node, entry_of(answered), &answered->connection->caller);
     }
 }
@@ -198,6 +222,9 @@ void tracking_after_replies(const struct redis_answered *answered)
         !redis->tracking->is_no_loop) {
         /* This server lags behind, so it cannot tell what the client has just changed. */
         tracking_tell(redis->tracking, slice_of(NULL, 0));
+    }
+    if (tracking->is_told_early && is_transaction(answered)) {
+        tracking_written(node, index, &answered->connection->caller);
     }
     if (redis->tracking->is_broadcast) {
         return;
