@@ -2,6 +2,9 @@
  * Asks for the stream's entries page by page, and pauses when there are none. Each page begins with
  * the last entry of the page before it. If that one is missing, the stream has been trimmed past
  * it.
+ *
+ * In a burst, such as when many keys expire together, the server makes changes faster than they can
+ * be printed. So each step fetches more changes than it prints, and the rest wait in a backlog.
  */
 #include "cli/range/commands_watch.h"
 
@@ -15,16 +18,17 @@
 
 enum {
     PAUSE_MS_MIN = 5, /* The pause doubles while nothing changes. */
-    PAUSE_MS_MAX = 100,
+    PAUSE_MS_MAX = 25,
     RETRY_MS = 500,
     NS_PER_MS = 1000000,
     ID_TEXT_SIZE = 48,
+    PAGE_ENTRIES_MIN = 250, /* So many of the longest keys fit a reply. */
+    PAGE_ENTRIES_MAX = 16000,
+    PRINTED_PER_STEP = 1000,
+    BACKLOG_SIZE_MAX = 256 * 1024 * 1024, /* bytes: a few million changes */
 };
 
-static const char page_size[] = "250"; /* So many of the longest keys fit a reply. */
-
-static const char cure[] =
-    "turn it on with a Redis client: redis-cli -p 9080 config set changes-stream changes";
+static const char remedy[] = "turn it on: kvapp client config set changes-stream changes";
 
 struct change_id {
     uint64_t revision;
@@ -46,8 +50,11 @@ struct watch {
     struct buf stream;      /* its key */
     struct change_id place; /* the next page begins here; 0-0: the stream was empty */
     struct change_id next;  /* Earlier changes are not printed. */
-    uint64_t left;          /* changes until --limit is reached */
-    bool is_stopped;        /* The last entry says that the stream was turned off. */
+    struct buf backlog;     /* changes to print: each a struct change, and its event and key */
+    size_t printed;         /* bytes of the backlog */
+    unsigned page_entries;
+    uint64_t left;   /* changes until --limit is reached */
+    bool is_stopped; /* The last entry says that the stream was turned off. */
 };
 
 static bool is_before(struct change_id a, struct change_id b)
@@ -105,9 +112,11 @@ static struct change next_change(const struct kvapp_reply *reply, size_t *cursor
 
 /* Calls XRANGE or XREVRANGE. */
 static int ask_range(struct watch *watch, const char *command, struct change_id from,
-                     const char *to, const char *count, struct kvapp_reply *ret_reply)
+                     const char *to, unsigned entries, struct kvapp_reply *ret_reply)
 {
     char id[ID_TEXT_SIZE];
+    char count[INTEGER_TEXT_SIZE_MAX];
+    (void)snprintf(count, sizeof count, "%u", entries);
     (void)snprintf(id, sizeof id, "%" PRIu64 "-%" PRIu64, from.revision, from.number);
     const struct kvapp_word words[] = {
         {command, strlen(command)}, {watch->stream.data, watch->stream.size},
@@ -170,6 +179,33 @@ static void print_text(struct output *output, const struct change *change)
     (void)fputc('\n', output->out);
 }
 
+static void add_to_backlog(struct watch *watch, const struct change *change)
+{
+    buf_append(&watch->backlog, change, sizeof *change);
+    buf_append_slice(&watch->backlog, change->event);
+    buf_append_slice(&watch->backlog, change->key);
+}
+
+static void print_backlog(struct watch *watch, size_t count_max)
+{
+    struct output *output = &watch->cli->output;
+    struct reader backlog = reader_of(buf_slice(&watch->backlog));
+    (void)reader_bytes(&backlog, watch->printed);
+    for (size_t i = 0; i < count_max && backlog.left > 0 && !cli_is_interrupted(watch->cli); i++) {
+        struct change change;
+        memcpy(&change, reader_bytes(&backlog, sizeof change).data, sizeof change);
+        change.event = reader_bytes(&backlog, change.event.size);
+        change.key = reader_bytes(&backlog, change.key.size);
+        (output->json ? print_json : print_text)(output, &change);
+    }
+    watch->printed = watch->backlog.size - backlog.left;
+    if (watch->printed > backlog.left) {
+        memmove(watch->backlog.data, backlog.at, backlog.left);
+        watch->backlog.size = backlog.left;
+        watch->printed = 0;
+    }
+}
+
 /* Says why the changes cannot be followed. `error` is the word for programs. */
 __attribute__((format(printf, 3, 4))) static enum exit_status
 give_up(struct output *output, const char *error, const char *format, ...)
@@ -210,7 +246,7 @@ static enum exit_status show_error(struct watch *watch, int status)
 
 /* ---- following ---- */
 
-static enum exit_status show_page(struct watch *watch, const struct kvapp_reply *reply)
+static enum exit_status take_page(struct watch *watch, const struct kvapp_reply *reply)
 {
     struct output *output = &watch->cli->output;
     size_t cursor = 0;
@@ -219,10 +255,11 @@ static enum exit_status show_page(struct watch *watch, const struct kvapp_reply 
         const struct change change = next_change(reply, &cursor);
         if (i == 0 && watch->place.revision != 0 && is_before(watch->place, change.id) &&
             !slice_is_word(change.event, "reset")) {
+            print_backlog(watch, SIZE_MAX);
             return give_up(output, "trimmed",
                            "the stream of changes has been trimmed past revision %" PRIu64
                            ", and is complete from revision %" PRIu64
-                           " on; read the keys again, or keep more changes: redis-cli -p 9080 "
+                           " on; read the keys again, or keep more changes: kvapp client "
                            "config set changes-stream-length N",
                            watch->next.revision, change.id.revision + (change.id.number > 0));
         }
@@ -233,7 +270,7 @@ static enum exit_status show_page(struct watch *watch, const struct kvapp_reply 
         }
         watch->next = (struct change_id){change.id.revision, change.id.number + 1};
         if (change.key.size == 0 || slice_has_prefix(change.key, watch->prefix)) {
-            (output->json ? print_json : print_text)(output, &change);
+            add_to_backlog(watch, &change);
             watch->left--;
         }
     }
@@ -247,13 +284,27 @@ static bool is_outage(int status)
     return strcmp(kind, "raft") == 0 || strcmp(kind, "network") == 0;
 }
 
-/* Prints the next page, and says how long to pause after it. `pause_ms` has the last pause. */
+/* Asks for the next page, with as many entries as fit a reply. */
+static int ask_page(struct watch *watch, struct kvapp_reply *ret_reply)
+{
+    int status = ask_range(watch, "xrange", watch->place, "+", watch->page_entries, ret_reply);
+    while (status == KV_ERR_REPLY_TOO_LARGE && watch->page_entries > PAGE_ENTRIES_MIN) {
+        watch->page_entries /= 2;
+        status = ask_range(watch, "xrange", watch->place, "+", watch->page_entries, ret_reply);
+    }
+    return status;
+}
+
+/* Fetches the next page, and says how long to pause after it. `pause_ms` has the last pause. */
 static enum exit_status step(struct watch *watch, uint64_t *pause_ms)
 {
     struct cli *cli = watch->cli;
     const struct change_id before = watch->place;
     struct kvapp_reply reply;
-    const int status = ask_range(watch, "xrange", before, "+", page_size, &reply);
+    const int status = ask_page(watch, &reply);
+    if (status != 0) {
+        print_backlog(watch, SIZE_MAX);
+    }
     if (cli_is_interrupted(cli)) {
         return EXIT_DONE;
     }
@@ -268,14 +319,17 @@ static enum exit_status step(struct watch *watch, uint64_t *pause_ms)
     if (status != 0) {
         return show_error(watch, status);
     }
-    const enum exit_status exit_status = show_page(watch, &reply);
+    const enum exit_status exit_status = take_page(watch, &reply);
     const bool has_moved = is_before(before, watch->place);
     if (exit_status == EXIT_DONE && !has_moved && watch->is_stopped) {
+        print_backlog(watch, SIZE_MAX);
         return give_up(&cli->output, "off",
-                       "the stream of changes was turned off, or has got another name; %s", cure);
+                       "the stream of changes was turned off, or has got another name; %s", remedy);
     }
     const uint64_t longer_ms = *pause_ms == 0 ? PAUSE_MS_MIN : 2 * *pause_ms;
-    *pause_ms = has_moved ? 0 : longer_ms < PAUSE_MS_MAX ? longer_ms : PAUSE_MS_MAX;
+    const bool is_busy = has_moved || watch->backlog.size > 0;
+    *pause_ms = is_busy ? 0 : longer_ms < PAUSE_MS_MAX ? longer_ms : PAUSE_MS_MAX;
+    watch->page_entries = is_busy ? watch->page_entries : PAGE_ENTRIES_MAX;
     return exit_status;
 }
 
@@ -286,7 +340,10 @@ static enum exit_status follow(struct watch *watch)
     uint64_t pause_ms = 0;
     while (exit_status == EXIT_DONE && watch->left > 0 && fflush(cli->output.out) == 0 &&
            cli_wait_until(cli, clock_now_ns() + pause_ms * NS_PER_MS)) {
-        exit_status = step(watch, &pause_ms);
+        if (watch->backlog.size < BACKLOG_SIZE_MAX) {
+            exit_status = step(watch, &pause_ms);
+        }
+        print_backlog(watch, watch->left == 0 ? SIZE_MAX : PRINTED_PER_STEP);
     }
     interrupt_forget(); /* Ctrl-C is how one leaves. */
     return exit_status;
@@ -298,7 +355,7 @@ static int find_place(struct watch *watch, uint64_t from)
     const struct change_id end = {from - 1, UINT64_MAX};
     struct kvapp_reply reply;
     size_t cursor = 0;
-    const int status = ask_range(watch, "xrevrange", end, "-", "1", &reply);
+    const int status = ask_range(watch, "xrevrange", end, "-", 1, &reply);
     watch->place = watch->next = (struct change_id){from, 0};
     if (status == 0 && next_value(&reply, &cursor).count > 0) {
         watch->place = next_change(&reply, &cursor).id;
@@ -314,7 +371,7 @@ static enum exit_status run(struct watch *watch, uint64_t from)
     struct output *output = &watch->cli->output;
     int status = ask_name(watch->cli, &watch->stream);
     if (status == 0 && watch->stream.size == 0) {
-        return give_up(output, "off", "the cluster keeps no stream of changes; %s", cure);
+        return give_up(output, "off", "the cluster keeps no stream of changes; %s", remedy);
     }
     status = status != 0 ? status : find_place(watch, from);
     if (status != 0) {
@@ -334,6 +391,7 @@ enum exit_status commands_watch_run(struct cli *cli, const struct cli_call *call
     const struct options *options = call->options;
     struct watch watch = {
         .cli = cli,
+        .page_entries = PAGE_ENTRIES_MAX,
         .prefix = call->count == 0 ? slice_of(NULL, 0) : call->arguments[0],
         .left = options_given(options, OPTION_LIMIT) ? options_number(options, OPTION_LIMIT)
                                                      : UINT64_MAX,
@@ -341,5 +399,6 @@ enum exit_status commands_watch_run(struct cli *cli, const struct cli_call *call
     const enum exit_status exit_status =
         run(&watch, options_given(options, OPTION_FROM) ? options_number(options, OPTION_FROM) : 0);
     buf_done(&watch.stream);
+    buf_done(&watch.backlog);
     return exit_status;
 }

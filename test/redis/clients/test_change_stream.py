@@ -133,6 +133,27 @@ def watch_begins_with_the_next_change_and_ends_with_the_stream(env):
     expect(b"turned off" in err and process.returncode == 1, "the end", err)
 
 
+@case(timeout=60)
+def watch_reads_ahead_in_a_burst_and_with_the_longest_keys(env):
+    """Only a few lines fit the pipe, so the stream is trimmed before the others are printed."""
+    cluster = with_stream(env, 1)
+    fill = "for i = 1, ARGV[2] do redis.call('SET', ARGV[1] .. i, 'v') end"
+    ask(cluster, "CONFIG", "SET", "changes-stream-length", 12000)
+    with subprocess.Popen([env.binary, "client", "--cluster", cluster.text, "watch", "--limit",
+                           "21500"], stdout=subprocess.PIPE, stderr=subprocess.PIPE,
+                          env=environment_of()) as process:
+        try:
+            process.stderr.readline()
+            ask(cluster, "EVAL", fill, 0, "short" * 20, 10000)
+            process.stdout.readline()
+            ask(cluster, "EVAL", fill, 0, "more", 10000)
+            ask(cluster, "EVAL", fill, 0, "long" * 1000, 1500)
+            expect_equal(1 + len(process.stdout.readlines()), 21500, "lines")
+            expect_equal(process.wait(10), 0, "exit status")
+        finally:
+            process.kill()
+
+
 @case()
 def watch_says_why_it_cannot_follow(env):
     cluster = env.cluster(1)
