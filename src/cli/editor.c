@@ -195,14 +195,20 @@ void editor_free(struct editor *editor)
     free(editor);
 }
 
-/* Rules of users may contain passwords, which the file must not keep. */
+/* The file must not keep passwords, not even those of commands that only Redis clients have. */
 static bool may_have_password(const char *line)
 {
     static const char blanks[] = " \t";
     const char *command = line + strspn(line, blanks);
     const char *subcommand = command + strcspn(command, blanks);
     subcommand += strspn(subcommand, blanks);
-    return strncasecmp(command, "acl", 3) == 0 && strncasecmp(subcommand, "setuser", 7) == 0;
+    if (strncasecmp(command, "acl", 3) == 0) {
+        return strncasecmp(subcommand, "setuser", 7) == 0;
+    }
+    const bool has_options =
+        strncasecmp(command, "config", 6) == 0 || strncasecmp(command, "hello", 5) == 0;
+    return strncasecmp(command, "auth", 4) == 0 ||
+           (has_options && (strcasestr(line, "pass") != NULL || strcasestr(line, "auth") != NULL));
 }
 
 enum editor_event editor_next(struct editor *editor, const char *prompt, struct slice *ret_line)

@@ -335,13 +335,23 @@ void audit_expect_admin(struct client_connection *connection, const struct reque
     expect(connection, request, 0, false, record);
 }
 
+/* The error of ACL SETUSER quotes the failed rule, which may be the hash of a password. */
+static void put_error(struct buf *record, struct slice error)
+{
+    static const char quoted[] = "ERR Error in ACL SETUSER modifier '!";
+    if (slice_has_prefix(error, slice_of_string(quoted))) {
+        error = slice_of_string("ERR the user does not have the password that was to be removed");
+    }
+    audit_text(record, "error", error);
+}
+
 static void put_outcome(struct buf *record, const struct reply *reply, bool is_call)
 {
     struct reader values = reader_of(reply->data);
     struct reply_value value;
     if (is_call && reply->status == 0 && values.left > 0 && reply_value_next(&values, &value) &&
         value.kind == VALUE_ERROR) {
-        audit_text(record, "error", value.bytes);
+        put_error(record, value.bytes);
     } else if (reply->status == 0) {
         audit_number(record, "revision", reply->revision);
     } else {

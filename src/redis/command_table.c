@@ -7,7 +7,6 @@
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/number.h"
-#include "base/secret.h"
 #include "commands/translation.h"
 
 #include <stdio.h>
@@ -272,49 +271,4 @@ bool redis_parse_number(struct slice argument, uint64_t *ret_number)
     }
     *ret_number = (uint64_t)number;
     return true;
-}
-
-/* ---- passwords ---- */
-
-/* Whether the argument is one of the `count` behind an option. */
-static bool follows(const struct slice *arguments, size_t place, const char *option, size_t count)
-{
-    for (size_t distance = 1; distance <= count && distance < place; distance++) {
-        if (redis_argument_is(arguments[place - distance], option)) {
-            return true;
-        }
-    }
-    return false;
-}
-
-bool redis_is_secret(const struct slice *arguments, size_t place)
-{
-    /* COMMAND GETKEYS and ACL DRYRUN have another request as their arguments. */
-    size_t outer = 0;
-    if (place > 2 && redis_argument_is(arguments[0], "command")) {
-        outer = 2;
-    } else if (place > 3 && redis_argument_is(arguments[0], "acl") &&
-               redis_argument_is(arguments[1], "dryrun")) {
-        outer = 3;
-    }
-    arguments += outer;
-    place -= outer;
-    const struct slice name = arguments[0];
-    if (place == 0 || redis_argument_is(name, "auth")) {
-        return place > 0;
-    }
-    if (redis_argument_is(name, "acl")) {
-        return place > 1 && (redis_argument_is(arguments[1], "setuser") ||
-                             redis_argument_is(arguments[1], "deluser"));
-    }
-    if (redis_argument_is(name, "hello")) {
-        return follows(arguments, place, "auth", 2);
-    }
-    const bool has_settings =
-        redis_argument_is(name, "migrate") || redis_argument_is(name, "module") ||
-        redis_argument_is(name, "replicaof") || redis_argument_is(name, "slaveof") ||
-        redis_argument_is(name, "sentinel") ||
-        (redis_argument_is(name, "config") && !redis_argument_is(arguments[1], "get"));
-    return has_settings && (follows(arguments, place, "auth2", 2) ||
-                            secret_is_setting(arguments[place - 1], arguments[place]));
 }

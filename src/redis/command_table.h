@@ -163,10 +163,6 @@ size_t redis_keys(const struct command_row *row, const struct resp_request *requ
  * 16384. */
 unsigned redis_slot(struct slice key);
 
-/* Whether an argument may be a password of this or another server, which nobody else may see. It
- * looks at no argument behind `place`, and the request may be wrong. */
-bool redis_is_secret(const struct slice *arguments, size_t place);
-
 /* ---- describing commands: cmd_command.c, argument_spec.c ---- */
 
 /* Answers HELP of a container. */

@@ -5,6 +5,7 @@
 #include "redis/slowlog.h"
 
 #include "base/memory.h"
+#include "redis/secrets.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -51,8 +52,10 @@ static size_t put_arguments(const struct slow_request *slow, struct buf *out)
 {
     const struct resp_request *request = &slow->request;
     const size_t shown = request->count > ARGUMENTS_MAX ? ARGUMENTS_MAX - 1 : request->count;
+    const struct request_secrets secrets =
+        slow->is_about_keys ? (struct request_secrets){0} : request_secrets_of(request);
     for (size_t i = 0; i < shown; i++) {
-        const bool is_secret = !slow->is_about_keys && redis_is_secret(request->arguments, i);
+        const bool is_secret = !slow->is_about_keys && request_secrets_have(&secrets, i);
         put_argument(is_secret ? slice_of_string("(redacted)") : request->arguments[i], out);
     }
     if (shown == request->count) {
@@ -78,17 +81,11 @@ static void remove_oldest(struct slowlog *slowlog)
     free(entry);
 }
 
-void slowlog_add(struct slowlog *slowlog, const struct slow_request *request, size_t entries_max)
+/* Adds the newest entry, and removes the oldest ones beyond `entries_max`. */
+static void append(struct slowlog *slowlog, struct slow_entry *entry, size_t entries_max)
 {
-    struct slow_entry *entry = memory_new(1, sizeof *entry);
     entry->id = slowlog->next_id++;
-    entry->time_s = request->time_s;
-    entry->duration_us = request->duration_us;
-    (void)buf_reserve(&entry->texts, USUAL_SIZE + request->steps.size);
-    entry->argument_count = put_arguments(request, &entry->texts);
-    buf_put_sized(&entry->texts, slice_of_string(request->address));
-    buf_put_sized(&entry->texts, request->name);
-    buf_append_slice(&entry->texts, request->steps);
+    entry->newer = NULL;
     entry->older = slowlog->newest;
     if (slowlog->newest == NULL) {
         slowlog->oldest = entry;
@@ -97,9 +94,32 @@ void slowlog_add(struct slowlog *slowlog, const struct slow_request *request, si
     }
     slowlog->newest = entry;
     slowlog->count++;
-    while (slowlog->count > entries_max) {
+    while (slowlog->oldest != NULL && slowlog->count > entries_max) {
         remove_oldest(slowlog);
     }
+}
+
+void slowlog_add(struct slowlog *slowlog, const struct slow_request *request, size_t entries_max)
+{
+    struct slow_entry *entry = memory_new(1, sizeof *entry);
+    entry->time_s = request->time_s;
+    entry->duration_us = request->duration_us;
+    (void)buf_reserve(&entry->texts, USUAL_SIZE + request->steps.size);
+    entry->argument_count = put_arguments(request, &entry->texts);
+    buf_put_sized(&entry->texts, slice_of_string(request->address));
+    buf_put_sized(&entry->texts, request->name);
+    buf_append_slice(&entry->texts, request->steps);
+    append(slowlog, entry, entries_max);
+}
+
+void slowlog_move(struct slowlog *to, struct slowlog *from, size_t entries_max)
+{
+    while (from->oldest != NULL) {
+        struct slow_entry *entry = from->oldest;
+        from->oldest = entry->newer;
+        append(to, entry, entries_max);
+    }
+    *from = (struct slowlog){0};
 }
 
 void slowlog_clear(struct slowlog *slowlog)

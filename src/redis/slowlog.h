@@ -33,6 +33,9 @@ void slowlog_clear(struct slowlog *slowlog);
 /* Adds an entry without passwords, and removes the oldest ones beyond `entries_max`. */
 void slowlog_add(struct slowlog *slowlog, const struct slow_request *request, size_t entries_max);
 
+/* Moves all entries to the end of another log, as slowlog_add would add them. */
+void slowlog_move(struct slowlog *to, struct slowlog *from, size_t entries_max);
+
 /* Appends SLOWLOG GET's reply: at most `count` entries. With `has_steps`, each entry has a seventh
  * element, which not all clients would understand: the steps, with the microseconds behind each. */
 void slowlog_put(const struct slowlog *slowlog, size_t count, bool has_steps,

@@ -1,5 +1,6 @@
 """The record of who did what (--audit): which events it has, with their outcome, and its file."""
 
+import hashlib
 import json
 import os
 import re
@@ -131,8 +132,11 @@ def a_command_that_failed_has_its_error(env):
         redis.ask("LPUSH", "a", "1")
         redis.pipeline([("LPUSH", "a", "1"), ("LPUSH", "b", "1")])
         redis.ask("ACL", "DELUSER", "default")
-    errors = [event.get("error", "").split(" ")[0] for event in read(cluster, path)]
-    expect_equal(errors, ["", "WRONGTYPE", "WRONGTYPE", "", "ERR"], "errors")
+        redis.ask("ACL", "SETUSER", "default", "<secret")
+    errors = [event.get("error", "") for event in read(cluster, path)]
+    expect_equal([error.split(" ")[0] for error in errors],
+                 ["", "WRONGTYPE", "WRONGTYPE", "", "ERR", "ERR"], "errors")
+    expect(hashlib.sha256(b"secret").hexdigest() not in errors[-1], "no hash", errors[-1])
 
 
 @case()

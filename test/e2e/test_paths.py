@@ -148,7 +148,8 @@ def the_history_has_no_passwords(env):
     cluster = env.cluster(size=1)
     path = os.path.join(env.folder, "history")
     with Terminal(env, cluster, env.folder, KVAPP_HISTORY=path) as terminal:
-        for line in ("get planet", "ACL  SetUser late >their-secret", "quit"):
+        for line in ("get planet", "ACL  SetUser late >their-secret", "auth late",
+                     "config set requirepass late", "quit"):
             terminal.wait_for(PROMPT)
             terminal.type(line + "\n")
         terminal.wait_for("Goodbye!")

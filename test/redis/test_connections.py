@@ -215,6 +215,23 @@ def monitor_shows_what_redis_shows(env):
 
 
 @case()
+def monitor_and_slowlog_hide_the_passwords_of_scripts(env):
+    cluster = env.cluster(size=1, arguments=("--slowlog-log-slower-than", "0"))
+    address = cluster.wait_leader().client_address
+    library = "#!lua name=a\nredis.register_function('f', function() %s end)"
+    lines = [shlex.join(words) for words in [
+        ("EVAL", "return redis.call('AUTH', 'secret')", "0"),
+        ("EVAL_RO", 'return redis.pcall ( "hello", 3, "auth", "me", ARGV[1])', "0", "secret"),
+        ("SCRIPT", "LOAD", "redis.call([[ACL]], 'SETUSER', 'me', '>secret')"),
+        ("FUNCTION", "LOAD", library % "server.call('config', 'set', 'requirepass', 'secret')"),
+        ("MULTI",), ("EVAL", "redis.call('MIGRATE', 'h', 1, 'k', 0, 1, 'AUTH', 'secret')", "0"),
+        ("EXEC",), ("EVAL", "return redis.call('HGET', 'hello', 'auth')", "0")]]
+    for text in repr(shown(address, lines)), repr(resp.ask(address, "SLOWLOG", "GET", -1)):
+        expect("secret" not in text, "no password", text)
+        expect("return redis.call(" in text, "other scripts are shown", text)
+
+
+@case()
 def clients_that_monitor_may_do_what_redis_allows(env):
     expect_alike(env, lambda address: told(address, MONITORS))
 

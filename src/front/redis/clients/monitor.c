@@ -11,6 +11,7 @@
 #include "front/front.h"
 #include "front/redis/login.h"
 #include "node/node.h"
+#include "redis/secrets.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -66,10 +67,11 @@ static void put_request(const struct kvapp_node *node, uint8_t database, const c
 {
     /* Quoting makes a byte up to four. */
     const size_t size_max = memory_limit_share(&node->memory, 4 * RESP_REQUEST_SIZE_MAX) / 4;
+    const struct request_secrets secrets = request_secrets_of(request);
     buf_print(out, "[%u %s]", database, client);
     for (size_t i = 0; i < request->count; i++) {
         buf_put_u8(out, ' ');
-        if (redis_is_secret(request->arguments, i)) {
+        if (request_secrets_have(&secrets, i)) {
             buf_print(out, "\"(redacted)\"");
         } else if (out->size + request->arguments[i].size <= size_max) {
             put_quoted(request->arguments[i], out);
