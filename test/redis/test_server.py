@@ -79,6 +79,41 @@ def info_has_the_fields_that_tools_draw(env):
 
 
 @case()
+def info_has_the_average_time_to_live(env):
+    def average_s() -> float:
+        return int(re.search(r"avg_ttl=(\d+)", info(connection, "keyspace")["db0"])[1]) / 1000
+
+    fill = "for i = 1, ARGV[2] do redis.call('SET', ARGV[1] .. i, 'v', unpack(ARGV, 3)) end"
+    with resp.Connection(env.cluster(size=1).wait_leader().client_address) as connection:
+        connection.ask("EVAL", fill, 0, "a", 5000)
+        expect_equal(average_s(), 0, "without an expiry")
+        connection.pipeline([("SET", "b", "v", "EX", 1000), ("SET", "c", "v", "EX", 3000)])
+        expect(1980 < average_s() <= 2000, "of two keys", average_s())
+        connection.ask("EVAL", fill, 0, "d", 3000, "EX", 1000)
+        connection.ask("EVAL", fill, 0, "e", 1000, "EX", 5000)
+        expect(1600 < average_s() < 2400, "of a sample", average_s())
+
+
+@case()
+def times_that_overflow_are_refused_and_keep_the_key(env):
+    huge = 2 ** 63 - 1
+    with resp.Connection(env.cluster(size=1).wait_leader().client_address) as connection:
+        connection.pipeline([("SET", "k", "v"), ("HSET", "h", "f", "v")])
+        dump = connection.ask("DUMP", "k")
+        for words in [("RESTORE", "k", huge, dump, "REPLACE"), ("PEXPIRE", "k", huge),
+                      ("EXPIREAT", "k", huge), ("SET", "k", "w", "PX", huge),
+                      ("PSETEX", "k", huge, "w"), ("GETEX", "k", "PX", huge),
+                      ("MSETEX", 1, "k", "w", "PX", huge),
+                      ("HPEXPIRE", "h", huge, "FIELDS", 1, "f"),
+                      ("HGETEX", "h", "PX", huge, "FIELDS", 1, "f"),
+                      ("HSETEX", "h", "PX", huge, "FIELDS", 1, "f", "w")]:
+            expect(b"invalid expire time" in connection.ask(*words), "an error", words)
+        expect_equal(connection.pipeline([("GET", "k"), ("HGET", "h", "f")]), [b"v", b"v"])
+        expect_equal(connection.ask("RESTORE", "k", huge, dump, "REPLACE", "ABSTTL"), b"OK")
+        expect_equal(connection.ask("PEXPIRETIME", "k"), huge, "the latest expiry")
+
+
+@case()
 def info_selects_sections_as_redis(env):
     redis = differential.RedisServer(env.ports.take(), env.folder)
     own = {b"# Raft", b"# Kvapp"}
@@ -178,6 +213,23 @@ def the_time_that_a_client_waits_is_not_slow(env):
         admin.pipeline([("CONFIG", "SET", "slowlog-log-slower-than", 50000),
                         ("DEBUG", "SLEEP", 0.1)])
         expect_equal(admin.ask("SLOWLOG", "GET")[0][3], [b"DEBUG", b"SLEEP", b"0.1"], "a slow one")
+        for line in ("SLOWLOG RESET", "MULTI", "DEBUG SLEEP 0.2", "EXEC"):
+            admin.ask(*line.split())
+        expect_equal([entry[3] for entry in admin.ask("SLOWLOG", "GET")],
+                     [[b"DEBUG", b"SLEEP", b"0.2"]], "a slow one in a transaction")
+
+
+@case()
+def slowlog_has_a_blocking_command_after_the_push_that_served_it(env):
+    address = env.cluster(size=1, arguments=EVERYTHING_IS_SLOW).wait_leader().client_address
+    with resp.Connection(address) as admin, resp.Connection(address) as worker:
+        worker.send(resp.encode("BLPOP", "list", 0))
+        wait_until(lambda: info(admin, "clients")["blocked_clients"] == "1", 10, "it waits")
+        for line in ("MULTI", "LPUSH list a", "SLOWLOG RESET", "EXEC"):
+            admin.ask(*line.split())
+        worker.receive()
+        expect_equal([entry[3] for entry in admin.ask("SLOWLOG", "GET", 2)],
+                     [[b"BLPOP", b"list", b"0"], [b"SLOWLOG", b"RESET"]], "the newest entries")
 
 
 @case()

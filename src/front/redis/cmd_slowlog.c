@@ -1,4 +1,9 @@
-/* SLOWLOG and KV.SLOWLOG: the requests of Redis clients that took long (slowlog.h). */
+/*
+ * SLOWLOG and KV.SLOWLOG: the requests of Redis clients that took long (slowlog.h).
+ *
+ * A BLPOP that has waited is answered before the push that served it (node/waits/held_replies.h),
+ * although it is executed after the push. Its entry waits in `served_slowlog` to keep that order.
+ */
 #include "front/front.h"
 #include "front/redis/execute.h"
 #include "node/node.h"
@@ -6,6 +11,14 @@
 #include "base/number.h"
 
 enum { COUNT_DEFAULT = 10 };
+
+/* Returns the log with all of its entries. */
+static struct slowlog *complete_log(const struct kvapp_node *node)
+{
+    struct redis_server *server = node->front->redis;
+    slowlog_move(&server->slowlog, &server->served_slowlog, node->options.slowlog_entries);
+    return &server->slowlog;
+}
 
 /* `place`: of the argument that says how many entries the client wants */
 static void put_entries(const struct client_connection *connection,
@@ -19,7 +32,7 @@ static void put_entries(const struct client_connection *connection,
         return;
     }
     /* -1 stands for all, and becomes the largest number. */
-    slowlog_put(&connection->node->front->redis->slowlog, (size_t)count, has_steps, writer);
+    slowlog_put(complete_log(connection->node), (size_t)count, has_steps, writer);
 }
 
 static void cmd_slowlog_get(struct client_connection *connection,
@@ -49,14 +62,17 @@ static void cmd_slowlog_len(struct client_connection *connection,
                             const struct resp_request *request, const struct resp_writer *writer)
 {
     (void)request;
-    resp_integer(writer, (int64_t)connection->node->front->redis->slowlog.count);
+    resp_integer(writer, (int64_t)complete_log(connection->node)->count);
 }
 
 static void cmd_slowlog_reset(struct client_connection *connection,
                               const struct resp_request *request, const struct resp_writer *writer)
 {
     (void)request;
-    slowlog_clear(&connection->node->front->redis->slowlog);
+    /* The commands that a transaction has served come after its SLOWLOG RESET. */
+    slowlog_clear(redis_of(connection)->is_executing_local
+                      ? &connection->node->front->redis->slowlog
+                      : complete_log(connection->node));
     resp_status(writer, "OK");
 }
 
@@ -104,6 +120,9 @@ static void after_replies(const struct redis_answered *answered)
     struct resp_decoder decoder = {0};
     io_stream_peer(answered->connection->stream, address);
     put_steps(answered, &steps);
+    struct redis_server *server = node->front->redis;
+    const bool is_served =
+        redis->timeline.waited_us > 0 && !list_empty(&node->waits.queue.held.all);
     for (size_t i = 0; i < answered->count; i++) {
         const struct redis_request *request = &answered->requests[i];
         if (request->is_uncounted || request->is_rejected) {
@@ -115,15 +134,20 @@ static void after_replies(const struct redis_answered *answered)
                 .request = pipeline_batch_arguments(&redis->batch, request, &decoder),
                 .is_about_keys =
                     request->kind == REPLY_STORE &&
-                    (request->form.row->flags & (ROW_CHANGES_USERS | ROW_CHANGES_SETTINGS)) == 0,
+                    (request->form.row->flags &
+                     (ROW_CHANGES_USERS | ROW_CHANGES_SETTINGS | ROW_HAS_LIBRARY)) == 0,
                 .time_s = io_wall_ms(node->io) / 1000,
                 .duration_us = duration_us,
                 .address = address,
                 .name = buf_slice(&redis->name),
                 .steps = buf_slice(&steps),
             };
-            slowlog_add(&node->front->redis->slowlog, &slow, options->slowlog_entries);
+            slowlog_add(is_served ? &server->served_slowlog : &server->slowlog, &slow,
+                        options->slowlog_entries);
         }
+    }
+    if (!is_served) {
+        (void)complete_log(node);
     }
     resp_decoder_done(&decoder);
     buf_done(&steps);
@@ -131,7 +155,7 @@ static void after_replies(const struct redis_answered *answered)
 
 static void done(struct kvapp_node *node)
 {
-    slowlog_clear(&node->front->redis->slowlog);
+    slowlog_clear(complete_log(node));
 }
 
 const struct redis_feature slowlog_feature = {.done = done, .after_replies = after_replies};

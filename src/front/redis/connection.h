@@ -114,6 +114,7 @@ struct redis_connection {
     uint64_t active_us;       /* when the batch began, or when its replies were written */
     uint64_t write_index;     /* of the newest write that was answered */
     bool is_executing_local;  /* A queued request is executed within EXEC. */
+    uint64_t sleep_us;        /* of such a DEBUG SLEEP, which counts for the batch's duration */
 
     /* What the client has set, and what CLIENT LIST tells. */
     unsigned version; /* of the protocol */
@@ -189,7 +190,10 @@ struct redis_server {
     uint64_t request_count;
     struct command_stats_table command_stats;
     struct server_stats stats;
+    /* What INFO last found, for the time in which a long command makes the keys unreadable. */
+    uint64_t average_ttl_ms[DATABASES];
     struct slowlog slowlog;
+    struct slowlog served_slowlog; /* blocking commands that are not in `slowlog` yet */
     struct accounts accounts;
     struct user_discovery discovery;
     struct acl_log acl_log;
@@ -348,6 +352,10 @@ void redis_reply_without_store(struct client_connection *connection, int status)
 /* The replies that are being written to the connection have these gaps (struct reply_gap). Holds
  * back all bytes from the first one on, and fills the gaps in later turns. */
 void large_replies_add(struct client_connection *connection, struct slice gaps);
+
+/* Follower: whether the batch, with the request that is being added, returns a large string. Call
+ * it for each request of a batch that the leader would run like a script. */
+bool large_replies_expected(const struct redis_connection *redis);
 
 /* Returns the bytes of deleted strings that stay in a cache's memory for this client's reply. */
 size_t large_replies_memory(const struct client_connection *connection);

@@ -1,5 +1,6 @@
 #include "front/redis/info.h"
 
+#include "base/prng.h"
 #include "base/version.h"
 #include "front/front.h"
 #include "front/redis/execute.h"
@@ -181,15 +182,54 @@ void info_cpu(struct kvapp_node *node, struct buf *out)
               (double)process.system_us / 1e6, (double)process.user_us / 1e6);
 }
 
+/* Estimates the mean time to live of the keys that have one from a sample, as Redis does. The
+ * result is exact for a few keys. */
+static uint64_t average_ttl_ms(const struct items *items, uint64_t now_ms)
+{
+    enum { SAMPLE_SIZE = 128, PROBES_MAX = 2048 };
+    const uint64_t candidates = items->expiring + items->of_fields;
+    const uint64_t for_sample = 1 + candidates / SAMPLE_SIZE;
+    const uint64_t for_probes = candidates > PROBES_MAX ? items_count(items) / PROBES_MAX : 1;
+    const uint64_t stride = for_sample > for_probes ? for_sample : for_probes;
+    struct prng chance;
+    prng_init(&chance, candidates);
+    double sum_ms = 0;
+    uint64_t count = 0;
+    for (uint64_t rank = 0; items->expiring > 0 && rank < items_count(items);
+         rank += prng_between(&chance, 1, 2 * stride - 1)) {
+        struct elements_place place;
+        struct item room;
+        elements_seek(&items->elements, rank, &place);
+        if (!elements_skip_to_expiring(&items->elements, &place)) {
+            break;
+        }
+        rank = elements_rank(&items->elements, &place);
+        const uint64_t expires_ms = items_at(items, &place, &room)->facts.expires_ms;
+        if (expires_ms > now_ms) {
+            sum_ms += (double)(expires_ms - now_ms);
+            count++;
+        }
+    }
+    const double average_ms = count == 0 ? 0 : sum_ms / (double)count;
+    return average_ms < (double)INT64_MAX ? (uint64_t)average_ms : INT64_MAX;
+}
+
 void info_keyspace(struct kvapp_node *node, struct buf *out)
 {
+    const struct map *map = kv_map(node->machine.kv);
+    uint64_t *averages_ms = node->front->redis->average_ttl_ms;
     for (unsigned i = 0; i < DATABASES; i++) {
         const struct kv_key_counts counts = kv_database_counts(node->machine.kv, i);
-        if (counts.stored > 0) {
-            buf_print(out,
-                      "db%u:keys=%" PRIu64 ",expires=%" PRIu64 ",avg_ttl=0,subexpiry=%" PRIu64
-                      "\r\n",
-                      i, counts.stored, counts.expiring, counts.of_fields);
+        if (counts.stored == 0) {
+            continue;
         }
+        if (map != NULL) {
+            averages_ms[i] =
+                average_ttl_ms(&map->databases[i].items, cluster_clock_now_ms(&node->clock));
+        }
+        buf_print(out,
+                  "db%u:keys=%" PRIu64 ",expires=%" PRIu64 ",avg_ttl=%" PRIu64 ",subexpiry=%" PRIu64
+                  "\r\n",
+                  i, counts.stored, counts.expiring, averages_ms[i], counts.of_fields);
     }
 }

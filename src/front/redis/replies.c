@@ -86,6 +86,8 @@ static void put_local(struct writing *writing, const struct redis_request *reque
         redis->is_executing_local = request->form.count == 0;
         redis_execute(redis->connection, request->form.row, &arguments, writer);
         redis->is_executing_local = false;
+        writing->answered.duration_us += redis->sleep_us;
+        redis->sleep_us = 0;
     }
     resp_decoder_done(&decoder);
 }

@@ -47,6 +47,7 @@ static void debug_sleep(struct client_connection *connection, const struct resp_
     connection->node->front->redis->asleep_until_ms =
         shared_now_ms(&connection->node->shared) + (uint64_t)(seconds * 1000);
     if (redis->is_executing_local) { /* EXEC must not wait. */
+        redis->sleep_us = (uint64_t)(seconds * 1e6);
         resp_status(writer, "OK");
     } else {
         static const struct redis_wait sleeping = {.is_over = is_awake, .end = wake_up};
