@@ -237,6 +237,14 @@ static bool hold(struct kvapp_node *node, struct forwarded *forwarded, const str
     return true;
 }
 
+/* Ends a request with the reply that was kept. */
+static void end_applied(struct kvapp_node *node, struct forwarded *forwarded)
+{
+    struct result result = {0};
+    CHECK(reply_decode(buf_slice(&forwarded->reply), &result.reply) == 0);
+    end(node, forwarded, &result);
+}
+
 static int take_response(struct kvapp_node *node, uint64_t from, struct slice payload)
 {
     struct forward_response response;
@@ -267,7 +275,14 @@ static int take_response(struct kvapp_node *node, uint64_t from, struct slice pa
         timeline_add_remote(forwarded->client.timeline, response.steps, io_now_us(node->io));
     }
     request_note(&forwarded->client, STEP_LEADER_ANSWERED, from);
-    if (!hold(node, forwarded, &response.reply)) {
+    if (response.reply.data.size >= LOAN_SIZE && is_traceable(forwarded) &&
+        forward_prefers_own_reply(node, forwarded, &response.reply)) {
+        if (forwarded->has_loans) {
+            give_up_leader(node, forwarded, 0);
+        } else {
+            end_applied(node, forwarded);
+        }
+    } else if (!hold(node, forwarded, &response.reply)) {
         end(node, forwarded, &result);
     }
     return 0;
@@ -298,14 +313,6 @@ static bool leader_answers(struct kvapp_node *node, const struct forwarded *forw
            forward_has_way(node);
 }
 
-/* Ends a request with the reply that was kept. */
-static void end_applied(struct kvapp_node *node, struct forwarded *forwarded)
-{
-    struct result result = {0};
-    CHECK(reply_decode(buf_slice(&forwarded->reply), &result.reply) == 0);
-    end(node, forwarded, &result);
-}
-
 const struct caller *forward_applied(struct kvapp_node *node, struct slice payload,
                                      const struct reply *reply)
 {
@@ -321,6 +328,7 @@ const struct caller *forward_applied(struct kvapp_node *node, struct slice paylo
         result.reply.data = reply->status == 0 ? logged.answer : slice_of(NULL, 0);
     }
     if (forwarded->held_index != 0) {
+        forward_take_own_reply(node, forwarded, reply);
         request_note(&forwarded->client, STEP_APPLIED, node->config.id);
         end_applied(node, forwarded);
     } else if (forwarded->client.is_script && reply->status == 0 && logged.answer.size == 0) {

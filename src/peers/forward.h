@@ -19,6 +19,7 @@ struct forwarded {
     uint64_t term;       /* in which alone the leader may log it; 0: in any one */
     uint64_t skips;      /* node->apply.skips at that time */
     bool is_applied;     /* The leader still has to answer. */
+    bool has_loans;      /* `reply` is the leader's, and this server prefers its own. */
     uint64_t held_index; /* not 0: the leader has answered, and this entry is not applied here */
     struct buf
         reply; /* of the log or of the leader, encoded; empty: this server does not know it */
@@ -120,6 +121,17 @@ void forward_respond(struct caller *caller, const struct request *request,
  */
 enum { OUT_OF_MEMORY_SIZE = 256 };
 const char *out_of_memory_sentence(const struct result *result, char ret_text[OUT_OF_MEMORY_SIZE]);
+
+/* ---- forward_loans.c ---- */
+
+/* Returns true if the leader's reply has loans, and the client is to get this server's reply
+ * instead. That is in forwarded->reply, or not known yet if forwarded->has_loans is set. */
+bool forward_prefers_own_reply(struct kvapp_node *node, struct forwarded *forwarded,
+                               const struct reply *of_leader);
+
+/* The entry is applied here: replaces the kept reply of the leader if that has loans. */
+void forward_take_own_reply(struct kvapp_node *node, struct forwarded *forwarded,
+                            const struct reply *own);
 
 /* ---- forward_admin.c ---- */
 

@@ -31,6 +31,10 @@ void forward_respond(struct caller *caller, const struct request *request,
         timeline_free(request->timeline);
         return;
     }
+    if (!list_empty(&node->machine.loans.lent) && request->tag != 0) {
+        /* The follower may wait until it has applied the entry: forward_loans.c. */
+        reads_announce_commit(&node->reads, kv_applied_index(node->machine.kv));
+    }
     char text[OUT_OF_MEMORY_SIZE];
     const char *sentence = out_of_memory_sentence(result, text);
     struct forward_response response = {

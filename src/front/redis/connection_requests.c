@@ -139,7 +139,8 @@ bool redis_batch_has_room(const struct redis_connection *redis, size_t commands_
             commands_size <= PIPELINE_BATCH_BYTES_MAX && (record->traits & TRAIT_OVERTAKES) == 0 &&
             ((batch->traits | record->traits) & TRAIT_UPLOADS) == 0 &&
             (((batch->traits | record->traits) & TRAITS_OF_FORK) == 0 ||
-             leader_runs(redis->connection->node, batch->traits, record->traits)));
+             (leader_runs(redis->connection->node, batch->traits, record->traits) &&
+              !large_replies_expected(redis))));
 }
 
 static enum redis_taken take_for_store(struct client_connection *connection,

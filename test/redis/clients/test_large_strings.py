@@ -215,6 +215,28 @@ def a_client_is_disconnected_if_the_rest_of_its_reply_dies_with_the_leader(env):
             pass
 
 
+@case(timeout=60)
+def a_follower_completes_large_replies_to_writes_when_the_leader_dies(env):
+    cluster = env.cluster()
+    leader, follower = cluster.wait_leader(), cluster.followers()[0]
+    get = ("GET", "k")
+    pipelines = [[("INCR", "n"), get], [("RPUSH", "list", 1), get], [("GETEX", "k", "EX", 900)],
+                 [NOTHING, get], [get, NOTHING], [("MULTI",), ("INCR", "n"), get, ("EXEC",), get],
+                 [("COPY", "k", "copy"), ("GETDEL", "copy")]]
+    with connect(follower) as connection:
+        value = store(connection, "k", 12 * MIB)
+        connection.ask("STRLEN", "k")
+    readers = [connect(follower) for _ in pipelines]
+    for reader, requests in zip(readers, pipelines):
+        reader.send(b"".join(resp.encode(*words) for words in requests))
+        while len(reader.received) < 1000:
+            resp.Connection.more(reader, time.monotonic() + 10)
+    leader.kill()
+    for reader, requests in zip(readers, pipelines):
+        with reader:
+            expect(value in [reader.receive() for _ in requests], "the whole value", requests)
+
+
 @case()
 def gaps_need_no_memory_and_a_result_that_does_not_fit_is_refused(env):
     cluster = env.cluster(arguments=["--memory-max", "400M"], binary=release_of(env))

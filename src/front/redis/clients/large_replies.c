@@ -6,15 +6,17 @@
  *     the client has read enough ─┬─ this server has the loan ──────────────────► next piece
  *                                 └─ the leader has it ─► question ─► response ─► next piece
  *
- * So a client needs three pieces of memory at most, however slowly it reads. The reply has begun
- * when a piece turns out to be lost, with the server that had the loan. Then the connection is
- * closed.
+ * So a client needs three pieces of memory at most, however slowly it reads. If the server that has
+ * the loan dies, the reply cannot be completed, and the connection is closed. A follower therefore
+ * uses its own loans where it can: see large_replies_expected and peers/forward_loans.c.
  */
 #include "base/memory.h"
+#include "commands/call.h"
 #include "front/front.h"
 #include "front/redis/connection.h"
 #include "node/node.h"
 #include "redis/translate.h"
+#include "scripts/script.h"
 #include "wire/forward.h"
 
 #include <inttypes.h>
@@ -176,6 +178,65 @@ static struct loan_question next_question(const struct large_reply *reply)
                 : left < LOAN_PIECE_MAX ? (uint32_t)left
                                         : LOAN_PIECE_MAX,
     };
+}
+
+/* ---- requests that return large strings ---- */
+
+static bool returns_large_string(const struct map *map, struct slice bytes)
+{
+    struct command command;
+    if (script_is_request(bytes) || command_decode(bytes, &command) != 0 ||
+        (operation_is_write(command.operation) && (command.options & OPTION_RETURN) == 0)) {
+        return false;
+    }
+    struct command_keys keys;
+    struct slice key;
+    for (command_keys_begin(&keys, &command); command_keys_next(&keys, &key);) {
+        struct item room;
+        const struct item *item = keys.database < map->database_count
+                                      ? items_get(&map->databases[keys.database].items, key, &room)
+                                      : NULL;
+        if (item != NULL && item->type == TYPE_LARGE_STRING) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Checks the last `size` bytes of a batch's commands. */
+static bool has_large_reply(const struct map *map, const struct pipeline_batch *batch, size_t size)
+{
+    struct reader commands = {0};
+    if (size > 0) {
+        commands = reader_of(slice_of(batch->commands.data + batch->commands.size - size, size));
+    }
+    while (commands.left > 0) {
+        if (returns_large_string(map, reader_sized(&commands))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* The log has only the effects of such a batch, so a follower could not make the reply itself. */
+bool large_replies_expected(const struct redis_connection *redis)
+{
+    const struct kvapp_node *node = redis->connection->node;
+    const struct map *map = kv_map(node->machine.kv);
+    uint64_t large_strings = 0;
+    for (unsigned i = 0; map != NULL && i < map->database_count && i < DATABASES; i++) {
+        large_strings += map->databases[i].large_strings;
+    }
+    if (large_strings == 0 || raft_role(node->core.raft) == RAFT_LEADER) {
+        return false;
+    }
+    const struct pipeline_batch *batch = &redis->batch;
+    const struct pipeline_batch *queued = &redis->transaction.queued;
+    const bool was_checked = (batch->traits & TRAITS_OF_FORK) != 0 && batch->store_count > 1;
+    return has_large_reply(map, batch,
+                           was_checked ? redis->request.commands_size
+                                       : pipeline_batch_commands_size(batch)) ||
+           has_large_reply(map, queued, pipeline_batch_commands_size(queued));
 }
 
 /* ---- loans of this server ---- */

@@ -1,0 +1,103 @@
+/*
+ * The leader's reply to a forwarded write may have loans in place of large strings
+ * (commands/string/loans.h). They would be lost with the leader while the client reads. So the
+ * follower waits until it has applied the entry, uses its own reply, and ends the leader's loans.
+ */
+#include "peers/forward.h"
+
+#include "node/node.h"
+#include "peers/peers.h"
+#include "wire/forward.h"
+
+enum { EMPTY_REPLY_SIZE = 32 }; /* of a reply without data in the reply to a batch */
+
+/* Reads the next loan from the replies to a batch. Returns false if there is none. */
+static bool next_loan(struct reader *replies, struct loan *ret_loan)
+{
+    struct reply reply;
+    while (replies->left > 0 && reply_decode(reader_sized(replies), &reply) == 0) {
+        if (reply.is_loan && loan_decode(reply.data, ret_loan)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* The reply may be that to a single command, whose value could look like a list of replies. */
+static bool may_have_loans(const struct reply *reply)
+{
+    struct reader replies = reader_of(reply->data);
+    struct loan loan;
+    return reply->is_loan ||
+           (reply->data.size > reply->count * EMPTY_REPLY_SIZE && next_loan(&replies, &loan));
+}
+
+/* A question for the end of a loan ends it. No request has the tag 0, so the response is ignored.
+ */
+static void end_loan(struct kvapp_node *node, const struct loan *loan)
+{
+    struct send_buffer *out = peers_send_buffer(node->peers, loan->server);
+    if (out == NULL) {
+        return; /* The loan expires. */
+    }
+    const struct loan_question question = {
+        .number = loan->number, .last = loan->number, .offset = loan->size};
+    struct buf bytes = {0};
+    loan_question_encode(&question, &bytes);
+    const struct forward_request request = {.command = buf_slice(&bytes)};
+    forward_request_encode(&request, send_buffer_begin(out));
+    send_buffer_end(out);
+    buf_done(&bytes);
+}
+
+static void end_loans(struct kvapp_node *node, const struct reply *of_leader,
+                      const struct reply *own)
+{
+    if (slice_equal(of_leader->data, own->data)) {
+        return; /* A client's value only looks like a list of replies. */
+    }
+    struct loan loan;
+    if (of_leader->is_loan && loan_decode(of_leader->data, &loan)) {
+        end_loan(node, &loan);
+        return;
+    }
+    for (struct reader replies = reader_of(of_leader->data); next_loan(&replies, &loan);) {
+        end_loan(node, &loan);
+    }
+}
+
+static struct reply kept_reply(const struct forwarded *forwarded)
+{
+    struct reply reply;
+    CHECK(reply_decode(buf_slice(&forwarded->reply), &reply) == 0);
+    return reply;
+}
+
+bool forward_prefers_own_reply(struct kvapp_node *node, struct forwarded *forwarded,
+                               const struct reply *of_leader)
+{
+    if (forwarded->client.is_script || !may_have_loans(of_leader) || reads_need_leader(node)) {
+        return false;
+    }
+    if (forwarded->is_applied) {
+        const struct reply own = kept_reply(forwarded);
+        end_loans(node, of_leader, &own);
+        return true;
+    }
+    forwarded->is_applied = true;
+    forwarded->has_loans = true;
+    forwarded->held_index = UINT64_MAX; /* Not every reply names its entry. */
+    reply_encode(of_leader, &forwarded->reply);
+    return true;
+}
+
+void forward_take_own_reply(struct kvapp_node *node, struct forwarded *forwarded,
+                            const struct reply *own)
+{
+    if (forwarded->has_loans) {
+        const struct reply of_leader = kept_reply(forwarded);
+        end_loans(node, &of_leader, own);
+        buf_clear(&forwarded->reply);
+        reply_encode(own, &forwarded->reply);
+    }
+}
