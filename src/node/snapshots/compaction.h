@@ -1,6 +1,6 @@
 /* Removes the beginning of the log: compaction.c. */
-#ifndef NODE_COMPACTION_H
-#define NODE_COMPACTION_H
+#ifndef NODE_SNAPSHOTS_COMPACTION_H
+#define NODE_SNAPSHOTS_COMPACTION_H
 
 struct core;
 struct kvapp_node;

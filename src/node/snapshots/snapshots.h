@@ -1,8 +1,8 @@
 /*
  * Snapshots of this server's state: how they are made, and loaded again.
  */
-#ifndef NODE_SNAPSHOTS_H
-#define NODE_SNAPSHOTS_H
+#ifndef NODE_SNAPSHOTS_SNAPSHOTS_H
+#define NODE_SNAPSHOTS_SNAPSHOTS_H
 
 #include "io/io.h"
 #include "kv/kv.h"
