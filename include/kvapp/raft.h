@@ -194,6 +194,9 @@ enum raft_event_type {
     RAFT_TRANSFER_ASKED,  /* transfer leadership to another voter */
     RAFT_STEP_DOWN_ASKED, /* step down, even if no other server can take over */
     RAFT_ABSTAINED,       /* like RAFT_TICKED, but a follower must not start an election */
+    /* Optional, before the first message: the driver knows from before a restart that the log is
+     * committed up to an entry. The term in which it learned that must be durable. */
+    RAFT_COMMIT_RECALLED,
 };
 
 struct raft_compacted {
@@ -228,8 +231,9 @@ struct raft_event {
     union {
         const struct raft_message *message; /* RAFT_RECEIVED; borrowed for the step */
         uint64_t propose_count;             /* RAFT_PROPOSED: entries last_index + 1 ... */
-        uint64_t read_tag; /* RAFT_READ_ASKED: a number for the read, greater than all before */
-        uint64_t ticket;   /* RAFT_STORED */
+        uint64_t read_tag;     /* RAFT_READ_ASKED: a number for the read, greater than all before */
+        uint64_t ticket;       /* RAFT_STORED */
+        uint64_t commit_index; /* RAFT_COMMIT_RECALLED */
         struct raft_compacted compacted;
         struct raft_snapshot_ended snapshot_ended;
         struct raft_installed installed;
@@ -404,6 +408,7 @@ void raft_free(struct raft *raft);
  *                      entries. Or the compacted entries are not committed, not durable or in no
  *                      snapshot. Or the membership is impossible, changes nothing, or needs a joint
  *                      one with too many members. Or the transfer's target is not another voter.
+ *                      Or a recalled commit index is not new, not in the log, or comes too late.
  *   KV_ERR_NO_MEMORY
  */
 int raft_step(struct raft *raft, const struct raft_event *event, struct raft_effects *ret_effects);

@@ -198,6 +198,13 @@ static int leader_request_check(const struct raft *raft, const struct raft_event
     return event->propose_count <= raft_room(raft) ? 0 : KV_ERR_BUSY;
 }
 
+static int recalled_commit_check(const struct raft *raft, uint64_t index)
+{
+    const bool is_early = raft->role == RAFT_FOLLOWER && raft->leader == 0;
+    return is_early && raft->commit_index < index && index <= raft->durable.index ? 0
+                                                                                  : KV_ERR_INVALID;
+}
+
 /* Returns 0 if the event can be handled. Changes nothing. */
 static int event_check(const struct raft *raft, const struct raft_event *event)
 {
@@ -215,6 +222,8 @@ static int event_check(const struct raft *raft, const struct raft_event *event)
         return snapshot_check_compacted(raft, &event->compacted);
     case RAFT_INSTALLED:
         return snapshot_check_installed(raft, &event->installed);
+    case RAFT_COMMIT_RECALLED:
+        return recalled_commit_check(raft, event->commit_index);
     case RAFT_TICKED:
     case RAFT_ABSTAINED:
     case RAFT_STORED:
@@ -295,6 +304,10 @@ static void dispatch(struct raft *raft, const struct raft_event *event)
     case RAFT_STEP_DOWN_ASKED:
         transfer_before_step_down(raft);
         role_step_down(raft);
+        break;
+    case RAFT_COMMIT_RECALLED:
+        commit_to(raft, event->commit_index);
+        raft->verified = raft->commit_index;
         break;
     }
 }
