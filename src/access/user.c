@@ -153,15 +153,20 @@ bool user_is_open(const struct user *user)
 
 bool user_accepts(const struct user *user, struct slice password)
 {
+    char hash[PASSWORD_HASH_SIZE + 1];
+    password_hash(password, hash);
+    return user_accepts_hash(user, hash);
+}
+
+bool user_accepts_hash(const struct user *user, const char *hash)
+{
     if ((user->flags & USER_ON) == 0) {
         return false;
     }
     if ((user->flags & USER_NO_PASSWORD) != 0) {
         return true;
     }
-    char hash[PASSWORD_HASH_SIZE + 1];
     bool is_right = false;
-    password_hash(password, hash);
     for (size_t at = 0; at < user->passwords.size; at += PASSWORD_HASH_SIZE) {
         is_right = is_same_hash(user->passwords.data + at, hash) || is_right;
     }

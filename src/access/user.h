@@ -84,6 +84,8 @@ void password_hash(struct slice password, char ret_hash[PASSWORD_HASH_SIZE + 1])
 
 /* Whether somebody may log in as the user with this password. */
 bool user_accepts(const struct user *user, struct slice password);
+/* The same for the result of password_hash. */
+bool user_accepts_hash(const struct user *user, const char *hash);
 
 /* Whether any password is right. */
 bool user_is_open(const struct user *user);

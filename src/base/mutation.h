@@ -56,8 +56,12 @@ enum mutation {
     MUTATION_write_without_permission = 42, /* any etcd user may write any key */
     MUTATION_lease_ends_early = 43,         /* the TTL of an etcd lease counts as milliseconds */
     MUTATION_evict_changed_key = 44,        /* evict a key that was written after it was chosen */
-    MUTATION_keep_used_upload = 45,   /* an upload remains after a command has taken its value */
-    MUTATION_unstreamed_deletes = 46, /* leave deletions out of the change stream */
+    MUTATION_keep_used_upload = 45,    /* an upload remains after a command has taken its value */
+    MUTATION_unstreamed_deletes = 46,  /* leave deletions out of the change stream */
+    MUTATION_serve_before_replay = 47, /* a restarted server answers from its snapshot */
+    MUTATION_keep_old_login = 48, /* a login without a leader outlasts the change of its password */
+    MUTATION_messages_overtake = 49,    /* the leader's messages overtake earlier ones in the log */
+    MUTATION_lock_without_waiting = 50, /* etcd's Lock does not wait for earlier holders */
 };
 
 /* Whether this bug is active. For the .c files of libraries. An unknown name is a compile error. */

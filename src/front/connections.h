@@ -20,6 +20,7 @@
 struct account;
 struct client_connection;
 struct front;
+struct unconfirmed_login;
 
 struct command_counts {
     uint64_t reads;
@@ -100,6 +101,7 @@ struct client_connection {
     bool has_logged_in;    /* with a password or certificate that was checked */
     bool must_log_in;      /* The client can do nothing else, and the server keeps little for it. */
     uint64_t login_due_ms; /* all but Redis: when a login may be answered; 0: none waits */
+    struct unconfirmed_login *unconfirmed; /* a login that is checked again; or NULL */
     uint64_t user_changed_us; /* when this server last applied a change of the user; 0: never */
 };
 

@@ -55,8 +55,8 @@ struct native_logins {
     /* Whether the user has changed since the request was checked. */
     bool (*has_old_rights)(struct client_connection *connection, const struct request *request);
     /* Whether a client of the HTTP port may see what INFO tells, and with `keys` also the names of
-     * all keys; `user` is empty if it sent no login. Returns 0, KV_ERR_LOGIN, KV_ERR_FORBIDDEN, or
-     * FRAME_READER_RETRY as above. */
+     * all keys; `user` is empty if it sent no login. Returns 0, KV_ERR_LOGIN, KV_ERR_FORBIDDEN,
+     * KV_ERR_NO_LEADER if the server has not caught up, or FRAME_READER_RETRY as above. */
     int (*may_watch)(struct client_connection *connection, struct slice user, struct slice password,
                      bool keys);
 };

@@ -128,10 +128,11 @@ static void end_entry(struct kvapp_node *node, struct reply reply)
         orphaned_writes_applied(&node->orphaned_writes, &entry, &reply);
     }
     apply_count_keys(&node->apply, is_client);
-    if (kv_last_events(node->machine.kv).size > 0) {
+    if (kv_last_events(node->machine.kv).size > 0 && !replay_is_old(&node->replay, &entry)) {
         node->shared.callbacks->notify(node, kv_last_events(node->machine.kv));
     }
     if (kv_last_events(node->machine.kv).size > 0 || kv_has_new_changes(node->machine.kv) ||
+        entry.kind == ENTRY_PUBLISHING ||
         etcd_call_of(entry_command(entry.kind, entry.payload)) != 0) {
         reads_announce_commit(&node->reads, entry.index); /* Clients of followers may wait. */
     }

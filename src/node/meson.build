@@ -4,7 +4,7 @@ node_lib = static_library(
     'disk_full.c', 'follower_reads.c', 'health.c', 'latency_monitor.c', 'leadership_transfer.c',
     'level.c', 'log.c', 'node.c',
     'orphaned_writes.c', 'pending_writes.c', 'propose.c', 'read_delay.c', 'reads.c',
-    'reads_reply.c', 'request.c', 'request_queue.c',
+    'reads_reply.c', 'replay.c', 'request.c', 'request_queue.c',
     'state_machine.c', 'state_digest.c', 'step.c', 'tls.c', 'write_delay.c',
     'write_phases.c', 'etcd_duties.c',
     'members/membership.c', 'members/membership_plan.c', 'members/other_cluster.c',

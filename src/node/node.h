@@ -46,6 +46,7 @@
 #include "node/propose.h"
 #include "node/quarantine/quarantine.h"
 #include "node/reads.h"
+#include "node/replay.h"
 #include "node/shared.h"
 #include "node/snapshots/compaction.h"
 #include "node/snapshots/snapshots.h"
@@ -108,6 +109,7 @@ struct kvapp_node {
 
     struct state_machine machine;
     struct apply apply;
+    struct replay replay;
     struct quarantine quarantine;
     struct digests digest;
     struct cluster_clock clock;

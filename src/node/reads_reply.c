@@ -15,14 +15,19 @@ static uint64_t age_ms(struct reads *reads)
                                          : shared_now_ms(reads->shared) - reads->fresh_ms;
 }
 
-/* Whether the read needs the state machine. A state that is being loaded answers nothing; only
- * stale reads can get here then. */
-static bool can_answer(const struct snapshot_load *load, const struct request *request)
+/* Fails a stale read while the state is being loaded or replayed. Other reads have waited. */
+static bool can_answer(const struct reads *reads, const struct request *request)
 {
-    if (load->has_dropped_state) {
+    if (reads->load->has_dropped_state) {
         request_fail(request, KV_ERR_BUSY, NULL);
+        return false;
     }
-    return !load->has_dropped_state;
+    if (!replay_is_done(&request->caller->node->replay) &&
+        reads_kind(reads, request->reads) == READ_STALE) {
+        request_fail(request, KV_ERR_NO_LEADER, replay_sentence);
+        return false;
+    }
+    return true;
 }
 
 static void answer(struct reads *reads, const struct request *request, struct reply reply)
@@ -112,7 +117,7 @@ bool reads_reply_go_on(struct reads *reads)
         if (!has_begun && (caller->held.size > 0 || !takes_replies(caller))) {
             request = request_park(&request);
             request_append(&caller->held, &request, command);
-        } else if (can_answer(reads->load, &request) &&
+        } else if (can_answer(reads, &request) &&
                    (has_begun ||
                     !quarantine_rejects(&caller->node->quarantine, &request, command))) {
             if (!execute(reads, &request, command, &reply)) {

@@ -304,7 +304,11 @@ int step_message(struct kvapp_node *node, const struct raft_message *message, st
         write_phases_acknowledged(&node->write_phases,
                                   (struct acknowledgement){message->from, index, now_us});
     }
-    return handle(node, &event, entries);
+    const int err = handle(node, &event, entries);
+    if (err == 0 && message->type == RAFT_APPEND_REQUEST) {
+        replay_note_append(&node->replay, message);
+    }
+    return err;
 }
 
 void step_compacted(struct kvapp_node *node, uint64_t index)

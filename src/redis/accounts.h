@@ -35,6 +35,7 @@ struct accounts {
     size_t count;
     uint64_t digest; /* of the users in the state from which they were made */
     bool is_certain; /* That state was not older than the server's start. */
+    bool is_known;   /* The same, or it had all that this server had applied before its start. */
 };
 
 void accounts_init(struct accounts *accounts, const struct redis_index *index);

@@ -129,6 +129,7 @@ static void on_loaded(struct kvapp_node *node)
     node->core.leaderless_ms = shared_now_ms(&node->shared);
     TRACE(&node->trace, TRACE_INFO, "serving clients at %s, members at %s",
           node->config.client_address, node->config.address);
+    replay_start(node);
     step_start(node);
     peers_update(node);
     join_verify(node);

@@ -213,6 +213,7 @@ static void connect_parts(struct kvapp_node *node)
     node->snapshot = (struct snapshot){.shared = shared, .core = core, .machine = machine};
     node->apply = (struct apply){
         .shared = shared, .core = core, .machine = machine, .quarantine = &node->quarantine};
+    node->replay = (struct replay){.shared = shared, .core = core};
     node->quarantine = (struct quarantine){.shared = shared,
                                            .core = core,
                                            .machine = machine,

@@ -203,6 +203,7 @@ static void run_stages(struct kvapp_node *node)
     free_deleted(node);
     starved_reads_step(node);
     reads_reply_ready(node);
+    replay_step(node);
     pending_writes_expire(node);
     reads_expire(node);
     forward_expire(node);

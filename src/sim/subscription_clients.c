@@ -105,6 +105,9 @@ static size_t take_push(struct subscription_clients *clients, struct slice bytes
         if (err == KV_ERR_INCOMPLETE) {
             return 0;
         }
+        if (err == 0 && i == 0 && redis_reply_starts_with(&parts[0], "CLUSTERDOWN")) {
+            return size; /* The server has not caught up, and closes the connection. */
+        }
         if (err != 0 || (i == 0 && (parts[0].kind != '*' || parts[0].number != PARTS))) {
             simulation_fail(clients->simulation, "subscription", "a subscriber gets %.*s",
                             (int)bytes.size, (const char *)bytes.data);

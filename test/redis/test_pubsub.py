@@ -241,6 +241,49 @@ def a_script_publishes_when_its_changes_are_committed(env):
         expect_equal(subscriber.messages(2), [b"m", b"then m"], "of the transaction")
 
 
+ORDER = "redis.call('SET', 'order', ARGV[1]) redis.call('PUBLISH', 'c', ARGV[1]) return 1"
+
+
+def publish_orders(client: resp.Connection, numbers: range, padding: int = 0) -> None:
+    requests = [("EVAL", ORDER, 0, b"%d" % number + b" " * padding) for number in numbers]
+    expect_equal(client.pipeline(requests), [1] * len(numbers), "the replies of the scripts")
+
+
+@case(timeout=60)
+def a_restarted_server_publishes_nothing_that_is_older_than_its_subscribers(env):
+    cluster = connected(env)
+    leader, server = cluster.wait_settled(), cluster.followers()[0]
+    with resp.Connection(leader.client_address) as client:
+        expect_equal(client.ask("CONFIG", "SET", "notify-keyspace-events", "KA"), b"OK")
+        publish_orders(client, range(200))
+        cluster.wait_equal()
+        server.terminate()
+        publish_orders(client, range(200, 400))  # The server misses these.
+    cluster.stop()
+    server.start()
+    wait_until(server.status, 10, "it serves")
+    with Subscriber(server, "c", "__keyspace@0__:order") as subscriber:
+        leader.start()
+        with resp.Connection(cluster.wait_settled().client_address) as client:
+            publish_orders(client, range(400, 401))
+        expect_equal(subscriber.messages(2), [b"set", b"400"], "its first messages")
+
+
+@case(timeout=60)
+def messages_of_scripts_keep_their_order_after_a_pause_of_the_server(env):
+    cluster = connected(env)
+    leader, server = cluster.wait_settled(), cluster.followers()[0]
+    with Subscriber(server, "c") as subscriber, resp.Connection(leader.client_address) as client:
+        server.pause()
+        for first in range(0, 120, 10):  # The leader drops some of these 12 MB for the server.
+            publish_orders(client, range(first, first + 10), 100000)
+        server.resume()
+        for number in range(120, 220):
+            publish_orders(client, range(number, number + 1))
+        expect_equal([int(message) for message in subscriber.messages(220)], list(range(220)))
+        expect(subscriber.is_silent(), "no message comes twice")
+
+
 PUBLISH_KEY = "return redis.call(ARGV[1], redis.call('GET', KEYS[1]), redis.call('GET', KEYS[2]))"
 
 

@@ -11,6 +11,7 @@
 #include "base/protobuf.h"
 #include "etcd/errors.h"
 #include "front/etcd/etcd_front.h"
+#include "front/etcd/submit.h"
 #include "front/etcd/transport.h"
 #include "front/front.h"
 #include "node/node.h"
@@ -21,6 +22,7 @@
 enum {
     CALLS_SIZE_MAX = 256 * 1024 * 1024, /* bytes of all calls, without their messages */
     CALL_COST = 1024,                   /* about what a call and its stream take */
+    REPLAY_WAIT_MS = 3000, /* how long a call waits for the replay of a restarted server */
 };
 
 struct open_call {
@@ -210,12 +212,25 @@ void etcd_call_send_more(struct etcd_call *call, struct slice piece)
     }
 }
 
+static bool is_too_early(const struct etcd_call *call)
+{
+    return !replay_is_done(&call->node->replay) && !call->method->works_before_replay;
+}
+
+static bool waits_for_replay(const struct open_call *open)
+{
+    const struct kvapp_node *node = open->call.node;
+    return is_too_early(&open->call) && !(open->call.needs_leader && etcd_lacks_leader(node)) &&
+           io_now_us(node->io) < open->started_us + 1000 * REPLAY_WAIT_MS;
+}
+
 /* Under memory pressure, services send nothing, since their messages may be large. The client's own
  * messages are still taken, so that leases stay alive. */
 static bool is_free(struct open_call *open, bool is_for_service)
 {
     struct kvapp_node *node = open->call.node;
-    if (is_for_service && client_memory_pressure(&node->clients) != PRESSURE_NONE) {
+    if (waits_for_replay(open) ||
+        (is_for_service && client_memory_pressure(&node->clients) != PRESSURE_NONE)) {
         calls_of(node)->has_more_room = true; /* Each turn asks again. */
         return false;
     }
@@ -256,7 +271,9 @@ void call_take_message(struct etcd_call *call, struct slice message)
         return; /* The first one may have had its effect, so an error would mislead. */
     }
     open->has_message = true;
-    if (protobuf_is_message(message)) {
+    if (is_too_early(call)) {
+        fail(call, call->needs_leader ? ETCD_ERR_NO_LEADER : ETCD_ERR_TIMEOUT);
+    } else if (protobuf_is_message(message)) {
         call->method->on_message(call, message);
     } else {
         fail(call, ETCD_ERR_MALFORMED);

@@ -22,8 +22,11 @@ struct etcd_method {
     const char *path;    /* as gRPC has it: "/etcdserverpb.KV/Range" */
     bool takes_stream;   /* The client may send any number of messages; else exactly one. */
     bool returns_stream; /* The same for the server. */
-    size_t state_size;   /* bytes of call->state, which begin as zeros */
-    unsigned operation;  /* tells methods apart that share their functions */
+    /* It checks permissions and reads the state only after a linearizable read, or never. Other
+     * methods get no message before the replay is done (node/replay.h). */
+    bool works_before_replay;
+    size_t state_size;  /* bytes of call->state, which begin as zeros */
+    unsigned operation; /* tells methods apart that share their functions */
     /* Takes a message that has passed protobuf_is_message. Its bytes are borrowed. */
     void (*on_message)(struct etcd_call *call, struct slice message);
     /* takes_stream: the client sends no more messages. NULL: the call goes on. */

@@ -131,6 +131,8 @@ static bool write_allowed_page(struct client_connection *connection,
                             "INFO"
                           : "this page needs the name and the password of a user who may run INFO",
                       ret_page);
+    } else if (err == KV_ERR_NO_LEADER) {
+        write_refusal(503, replay_sentence, ret_page);
     } else if (err != 0) {
         write_refusal(403,
                       http_page_has_keys(request->path)

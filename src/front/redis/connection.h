@@ -154,6 +154,7 @@ struct user_discovery {
     uint64_t leader_ms;          /* when to ask the leader again */
     bool has_same_users;         /* The leader's users equalled those in the state here, */
     uint64_t same_digest;        /* which then had this users_digest. */
+    uint64_t confirmed_ms;       /* The accounts have every change from before this time. */
 };
 
 /* What the leader has told this server of the entries that its followers have. */

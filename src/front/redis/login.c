@@ -1,5 +1,7 @@
 #include "front/redis/login.h"
 
+#include "base/memory.h"
+#include "base/mutation.h"
 #include "commands/users.h"
 #include "front/front.h"
 #include "front/native/native.h"
@@ -7,7 +9,21 @@
 #include "node/node.h"
 #include "peers/forward.h"
 
-enum { DISCOVERY_MS = 1000 /* how long clients wait until a new server knows the users */ };
+#include <stdlib.h>
+
+enum {
+    DISCOVERY_MS = 1000,  /* how long clients wait until a new server knows the users */
+    LAG_HEARTBEATS = 100, /* A server lags if no read has confirmed its state for so long. */
+};
+
+/* A login that was checked against users which may have been out of date. */
+struct unconfirmed_login {
+    uint64_t time_ms;
+    bool is_deferred; /* It was not checked at all: login_defer. */
+    char hash[PASSWORD_HASH_SIZE + 1];
+    size_t name_size;
+    uint8_t name[];
+};
 
 struct accounts *login_accounts(const struct client_connection *connection)
 {
@@ -21,9 +37,15 @@ bool login_is_missing(const struct client_connection *connection)
     return !connection->has_logged_in && !user_is_open(connection->account->user);
 }
 
+bool login_knows_users(const struct client_connection *connection)
+{
+    return login_accounts(connection)->is_known;
+}
+
 bool login_is_certain(const struct client_connection *connection)
 {
-    return connection->has_logged_in || login_accounts(connection)->is_certain;
+    return login_knows_users(connection) &&
+           (connection->has_logged_in || login_accounts(connection)->is_certain);
 }
 
 const char login_unlearned_sentence[] =
@@ -33,6 +55,18 @@ bool login_discovery_is_late(const struct kvapp_node *node)
 {
     const uint64_t since_ms = node->front->redis->discovery.since_ms;
     return since_ms != 0 && shared_now_ms(&node->shared) - since_ms > DISCOVERY_MS;
+}
+
+bool login_awaits_users(const struct kvapp_node *node)
+{
+    return replay_is_awaited(&node->replay) ||
+           (node->core.leader != 0 && !login_discovery_is_late(node));
+}
+
+static void forget_unconfirmed(struct client_connection *connection)
+{
+    free(connection->unconfirmed);
+    connection->unconfirmed = NULL;
 }
 
 static void set_account(struct client_connection *connection, struct account *account)
@@ -59,6 +93,7 @@ static struct account *find_certified(const struct client_connection *connection
 void login_reset(struct client_connection *connection)
 {
     struct account *certified = find_certified(connection);
+    forget_unconfirmed(connection);
     connection->has_logged_in = certified != NULL;
     set_account(connection,
                 certified != NULL ? certified : accounts_default(login_accounts(connection)));
@@ -66,12 +101,56 @@ void login_reset(struct client_connection *connection)
 
 void login_close(struct client_connection *connection)
 {
+    forget_unconfirmed(connection);
     account_unref(connection->account);
     connection->account = NULL;
     connection->user = NULL;
 }
 
+static void log_in_as(struct client_connection *connection, struct account *account)
+{
+    /* Nobody has checked a password of `default` while it has none. */
+    connection->has_logged_in =
+        account != accounts_default(login_accounts(connection)) || !user_is_open(account->user);
+    set_account(connection, account);
+}
+
 /* ---- changed users ---- */
+
+/* Checks an unconfirmed login against the users as they are now. Returns false if it is wrong. */
+static bool check_login_again(struct client_connection *connection)
+{
+    struct unconfirmed_login *login = connection->unconfirmed;
+    const struct slice name = slice_of(login->name, login->name_size);
+    struct account *account = accounts_find(login_accounts(connection), name);
+    const bool is_right = account != NULL && user_accepts_hash(account->user, login->hash);
+    if (!login->is_deferred) {
+        /* As in Redis, a password that changes after the login does not end the connection. */
+        return is_right || MUTATION(keep_old_login) ||
+               login->time_ms < connection->node->front->redis->discovery.confirmed_ms;
+    }
+    login->is_deferred = !login_knows_users(connection);
+    if (is_right) {
+        log_in_as(connection, account);
+    } else {
+        connection->has_logged_in = false;
+        set_account(connection, accounts_default(login_accounts(connection)));
+    }
+    if (!login->is_deferred && is_right) {
+        login_record(connection, name, true);
+    } else if (!login->is_deferred) {
+        login_note_wrong(connection, name);
+    }
+    return is_right || login->is_deferred;
+}
+
+static void end_connection(struct client_connection *connection)
+{
+    if (connection->protocol == &redis_protocol) {
+        redis_of(connection)->is_ending = true;
+    }
+    connection_end(connection);
+}
 
 /* Gives a connection the present rules of its user. */
 static void renew(struct client_connection *connection)
@@ -89,16 +168,42 @@ static void renew(struct client_connection *connection)
         connection->user_changed_us = io_now_us(connection->node->io);
     }
     if (now != before && (is_deleted || (redis != NULL && !features_may_listen(redis, now)))) {
-        if (redis != NULL) {
-            redis->is_ending = true;
-        }
-        connection_end(connection);
+        end_connection(connection);
         return;
     }
     set_account(connection, now);
     if (now != before && redis != NULL) {
         redis->transaction.has_new_rules = redis->mode == REDIS_MODE_MULTI;
         login_check_waiting(connection);
+    }
+}
+
+/* Only known users can tell whether a certificate names one of them. */
+static void begin_again(struct client_connection *connection)
+{
+    login_reset(connection);
+    if (connection->protocol == &redis_protocol) {
+        struct redis_connection *redis = redis_of(connection);
+        redis->batch.has_old_rights = !pipeline_batch_is_empty(&redis->batch);
+        redis->transaction.has_new_rules = redis->mode == REDIS_MODE_MULTI;
+    }
+}
+
+static void renew_all(struct kvapp_node *node, bool were_known)
+{
+    const struct list *clients = &node->front->connections;
+    for (const struct list *at = clients->next; at != clients; at = at->next) {
+        struct client_connection *client = CONTAINER_OF(at, struct client_connection, link);
+        if (client->account == NULL || client->stream == NULL || client->closing) {
+            continue;
+        }
+        if (!were_known && client->unconfirmed == NULL) {
+            begin_again(client);
+        } else if (client->unconfirmed != NULL && !check_login_again(client)) {
+            end_connection(client);
+            continue;
+        }
+        renew(client);
     }
 }
 
@@ -210,6 +315,7 @@ void login_update(struct kvapp_node *node)
     }
     struct redis_server *server = node->front->redis;
     const bool was_certain = server->accounts.is_certain;
+    const bool was_known = server->accounts.is_known;
     if (!server->discovery.is_done) {
         discover(node);
     }
@@ -218,15 +324,13 @@ void login_update(struct kvapp_node *node)
     server->accounts.is_certain =
         discovery->is_done ||
         (discovery->has_same_users && discovery->same_digest == server->accounts.digest);
-    if (!has_changed && was_certain == server->accounts.is_certain) {
-        return;
+    server->accounts.is_known = server->accounts.is_certain || replay_is_done(&node->replay);
+    if (has_changed || was_certain != server->accounts.is_certain ||
+        was_known != server->accounts.is_known) {
+        renew_all(node, was_known);
     }
-    const struct list *clients = &node->front->connections;
-    for (const struct list *at = clients->next; at != clients; at = at->next) {
-        struct client_connection *client = CONTAINER_OF(at, struct client_connection, link);
-        if (client->account != NULL && client->stream != NULL && !client->closing) {
-            renew(client);
-        }
+    if (node->reads.fresh_ms != UINT64_MAX) {
+        server->discovery.confirmed_ms = node->reads.fresh_ms;
     }
 }
 
@@ -242,6 +346,43 @@ void login_record(const struct client_connection *connection, struct slice name,
     audit_end(connection, record);
 }
 
+/* Whether a password may have changed without this server's knowledge. */
+static bool may_have_old_users(const struct kvapp_node *node)
+{
+    const uint64_t fresh_ms = node->reads.fresh_ms;
+    return node->core.leader == 0 || fresh_ms == UINT64_MAX ||
+           shared_now_ms(&node->shared) >
+               fresh_ms + LAG_HEARTBEATS * (uint64_t)node->config.timing.heartbeat_ms;
+}
+
+static void keep_unconfirmed(struct client_connection *connection, struct slice name,
+                             struct slice password)
+{
+    struct unconfirmed_login *login = memory_new(1, sizeof *login + name.size);
+    login->time_ms = shared_now_ms(&connection->node->shared);
+    password_hash(password, login->hash);
+    login->name_size = name.size;
+    if (name.size > 0) {
+        memcpy(login->name, name.data, name.size);
+    }
+    forget_unconfirmed(connection);
+    connection->unconfirmed = login;
+}
+
+void login_defer(struct client_connection *connection, struct slice name, struct slice password)
+{
+    struct kvapp_node *node = connection->node;
+    keep_unconfirmed(connection, name, password);
+    connection->unconfirmed->is_deferred = true;
+    (void)check_login_again(connection);
+    if (login_is_missing(connection)) {
+        /* A status request tells whether the password was right, so guessing must be slow. */
+        char peer[ADDRESS_SIZE_MAX];
+        io_stream_peer(connection->stream, peer);
+        (void)guesses_add(&node->front->redis->guesses, peer, shared_now_ms(&node->shared));
+    }
+}
+
 bool login_try(struct client_connection *connection, struct slice name, struct slice password)
 {
     const struct accounts *accounts = login_accounts(connection);
@@ -253,11 +394,11 @@ bool login_try(struct client_connection *connection, struct slice name, struct s
     if (!connection->front->is_http) {
         login_record(connection, name, true);
     }
-    struct account *account = accounts_find(accounts, name);
-    /* Nobody has checked a password of `default` while it has none. */
-    connection->has_logged_in =
-        account != accounts_default(accounts) || !user_is_open(account->user);
-    set_account(connection, account);
+    forget_unconfirmed(connection);
+    log_in_as(connection, accounts_find(accounts, name));
+    if (connection->has_logged_in && may_have_old_users(connection->node)) {
+        keep_unconfirmed(connection, name, password);
+    }
     return true;
 }
 

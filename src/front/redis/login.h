@@ -27,6 +27,10 @@ bool login_forward(const struct request *request, struct slice command);
 void login_init(struct kvapp_node *node);
 void login_done(struct kvapp_node *node);
 
+/* Whether the users are at least as new as those that this server had before its start. Until then
+ * they decide only who may diagnose the server: node/replay.h. */
+bool login_knows_users(const struct client_connection *connection);
+
 /* Whether the rights of the connection are those of the present users. A server that has just
  * started may have old ones. */
 bool login_is_certain(const struct client_connection *connection);
@@ -34,6 +38,8 @@ bool login_is_certain(const struct client_connection *connection);
 /* Whether the server asks for the present users for so long that clients should not wait any more.
  * The leader may never answer, for example if the cluster refuses a server whose disk was wiped. */
 bool login_discovery_is_late(const struct kvapp_node *node);
+/* Whether a request that needs better users should wait for them, instead of failing. */
+bool login_awaits_users(const struct kvapp_node *node);
 extern const char login_unlearned_sentence[]; /* what its clients are told */
 
 /* Whether the connection has to log in before it can do anything else. */
@@ -41,6 +47,10 @@ bool login_is_missing(const struct client_connection *connection);
 
 /* Makes the connection that of the user, and returns whether the password is right. */
 bool login_try(struct client_connection *connection, struct slice name, struct slice password);
+
+/* Takes a login that is checked when the users are known; the connection ends if it is wrong then.
+ * Meanwhile the connection has the permissions that the old users give to this login. */
+void login_defer(struct client_connection *connection, struct slice name, struct slice password);
 
 /* Records a login for the audit. */
 void login_record(const struct client_connection *connection, struct slice name, bool is_right);

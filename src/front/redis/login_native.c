@@ -259,6 +259,22 @@ static bool is_harmless(const struct kvapp_node *node, const struct frame *frame
              (admin.verb == ADMIN_VOID && quarantine_is_held(&node->quarantine))));
 }
 
+static bool needs_newer_users(const struct client_connection *connection, const struct frame *frame)
+{
+    const struct kvapp_node *node = connection->node;
+    if (!login_knows_users(connection)) {
+        /* A login that the old users refuse may be right. */
+        return !is_harmless(node, frame) ||
+               (connection->unconfirmed != NULL && login_is_missing(connection));
+    }
+    return !login_is_certain(connection) && node->core.leader != 0 && !is_harmless(node, frame);
+}
+
+static void retry_soon(struct client_connection *connection)
+{
+    connection->login_due_ms = shared_now_ms(&connection->node->shared) + 1;
+}
+
 static int check(struct client_connection *connection, const struct frame *frame,
                  struct login_refusal *ret_refusal)
 {
@@ -269,10 +285,9 @@ static int check(struct client_connection *connection, const struct frame *frame
         return 0;
     }
     connection->login_due_ms = 0;
-    const bool is_uncertain =
-        !login_is_certain(connection) && node->core.leader != 0 && !is_harmless(node, frame);
-    if (is_uncertain && !login_discovery_is_late(node)) {
-        connection->login_due_ms = shared_now_ms(&node->shared) + 1;
+    const bool is_uncertain = needs_newer_users(connection, frame);
+    if (replay_delays_status(node) || (is_uncertain && login_awaits_users(node))) {
+        retry_soon(connection);
         return FRAME_READER_RETRY;
     }
     *ret_refusal = (struct login_refusal){.request_id = reader_u64(&payload)}; /* It comes first. */
@@ -303,6 +318,29 @@ static bool has_old_rights(struct client_connection *connection, const struct re
 
 /* ---- logging in ---- */
 
+/* Takes a login while the users are not known. An error would make the client give up, without
+ * asking for the status or trying another server. So the reply is an empty name. */
+static bool log_in_early(struct client_connection *connection, struct slice user,
+                         struct slice password, const char **ret_name)
+{
+    const struct kvapp_node *node = connection->node;
+    const uint64_t delay_ms = login_delay_ms(connection);
+    if (replay_delays_status(node) || (node->core.leader != 0 && !login_discovery_is_late(node))) {
+        retry_soon(connection);
+        return false;
+    }
+    if (delay_ms > 0 && connection->login_due_ms == 0) {
+        connection->login_due_ms = shared_now_ms(&node->shared) + delay_ms;
+        return false;
+    }
+    connection->login_due_ms = 0;
+    if (user.size > 0) {
+        login_defer(connection, user, password);
+    }
+    *ret_name = "";
+    return true;
+}
+
 /* See struct native_logins. After earlier wrong passwords, checks the password only when the delay
  * is over. Otherwise checks it at once, and a wrong one again after SECOND_LOOK_MS. */
 static bool log_in(struct client_connection *connection, struct slice user, struct slice password,
@@ -311,7 +349,11 @@ static bool log_in(struct client_connection *connection, struct slice user, stru
     const uint64_t now_ms = shared_now_ms(&connection->node->shared);
     const bool is_delay_over = connection->login_due_ms != 0 && now_ms >= connection->login_due_ms;
     const bool only_asks = user.size == 0;
+    if (!login_knows_users(connection) && !connection->front->is_http) {
+        return log_in_early(connection, user, password, ret_name);
+    }
     if (only_asks) {
+        connection->login_due_ms = 0;
         *ret_name = login_is_missing(connection) ? NULL : connection->account->name;
         return true;
     }
@@ -349,6 +391,17 @@ static int may_watch(struct client_connection *connection, struct slice user, st
     tried.request.row = find_row(&tried, "info");
     const char *name;
     size_t place;
+    /* Without a state, the page itself says that the server is loading. */
+    const bool is_early =
+        keys && connection->node->machine.kv != NULL && !login_knows_users(connection);
+    if (replay_delays_status(connection->node) ||
+        (is_early && login_awaits_users(connection->node))) {
+        retry_soon(connection);
+        return FRAME_READER_RETRY;
+    }
+    if (is_early) {
+        return KV_ERR_NO_LEADER;
+    }
     login_reset(connection);
     if (!login_is_missing(connection) && check_request(&tried, &place) == USER_MAY &&
         (!keys || knows_prefix(&tried, all_keys, KEY_READ))) {

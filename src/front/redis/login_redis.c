@@ -27,22 +27,77 @@ static void note_refusal(struct client_connection *connection, const char *reaso
     buf_done(&client);
 }
 
-/* Whether only the present users can tell if the request is allowed, and this server does not know
- * them yet. */
-static bool must_know_users(const struct client_connection *connection,
-                            const struct command_row *row)
+/* Finds user and password in an AUTH or HELLO. */
+static bool find_credentials(const struct command_row *row, const struct resp_request *request,
+                             struct slice *ret_name, struct slice *ret_password)
 {
+    size_t place = redis_id(row) == REDIS_AUTH ? 1 : 2;
+    while (redis_id(row) == REDIS_HELLO && place < request->count &&
+           !argument_is(request, place, "auth")) {
+        place++;
+    }
+    place += redis_id(row) == REDIS_HELLO;
+    if (place + 2 <= request->count) {
+        *ret_name = request->arguments[place];
+        *ret_password = request->arguments[place + 1];
+        return true;
+    }
+    *ret_name = slice_of_string(user_default_name);
+    *ret_password = request->arguments[request->count - 1];
+    return redis_id(row) == REDIS_AUTH;
+}
+
+static bool is_login(const struct command_row *row, const struct resp_request *request)
+{
+    struct slice name;
+    struct slice password;
+    return (redis_id(row) == REDIS_AUTH || redis_id(row) == REDIS_HELLO) &&
+           find_credentials(row, request, &name, &password);
+}
+
+/* Whether the command makes the connection listen to others, or publishes. */
+static bool is_about_messages(const struct command_row *row)
+{
+    return (row->flags & ROW_PUBSUB) != 0 || strcmp(row->name, "client|tracking") == 0;
+}
+
+/* Whether only the present users can tell if the request is allowed, and this server does not know
+ * them yet. Without a leader, it goes by the users that it had before its start. */
+static bool must_know_users(const struct client_connection *connection,
+                            const struct command_row *row, const struct resp_request *request)
+{
+    if (is_login(row, request)) {
+        return !login_knows_users(connection);
+    }
     /* Commands for the store wait later: may_use_batch. */
-    const bool is_risky = (row->flags & ROW_ADMIN) != 0 && !redis_needs_store(row);
-    return is_risky && !login_is_certain(connection) && connection->node->core.leader != 0;
+    const bool is_risky =
+        ((row->flags & ROW_ADMIN) != 0 && !redis_needs_store(row)) || is_about_messages(row);
+    return is_risky && !login_is_certain(connection) &&
+           (connection->node->core.leader != 0 || !login_knows_users(connection));
+}
+
+/* Whether the request waits for newer users. Logins and subscriptions also wait for the first
+ * leader after a start, so that they miss no new password and no message. */
+static bool waits_for_users(const struct client_connection *connection,
+                            const struct command_row *row, const struct resp_request *request)
+{
+    const struct kvapp_node *node = connection->node;
+    if (login_accounts(connection)->is_certain) {
+        return false;
+    }
+    const bool needs_them = must_know_users(connection, row, request) || is_login(row, request) ||
+                            is_about_messages(row);
+    return replay_delays_status(node) || (needs_them && login_awaits_users(node));
 }
 
 /* Whether a connection with limits may make the request. If not, appends the error. */
 static bool is_allowed(struct client_connection *connection, const struct command_row *row,
                        const struct resp_request *request, const struct resp_writer *writer)
 {
-    if (must_know_users(connection, row)) {
+    if (must_know_users(connection, row, request)) {
         resp_error(writer, "CLUSTERDOWN %s", login_unlearned_sentence);
+        /* Libraries subscribe again after a lost connection, but not after an error. */
+        redis_of(connection)->is_ending |= is_about_messages(row);
         return false;
     }
     const char *abort =
@@ -77,8 +132,7 @@ static bool is_allowed(struct client_connection *connection, const struct comman
     return false;
 }
 
-/* Checks a request of a connection with limits. A command of operators waits until this server
- * knows the present users. */
+/* Checks a request of a connection with limits. */
 static enum redis_taken check(struct client_connection *connection, struct resp_request *request,
                               const struct resp_writer *writer)
 {
@@ -88,8 +142,8 @@ static enum redis_taken check(struct client_connection *connection, struct resp_
     if (connection->limits == NULL) {
         return REDIS_NOT_HANDLED;
     }
-    if (must_know_users(connection, row) && !login_discovery_is_late(connection->node)) {
-        return redis_delay(connection, &one_turn, 0);
+    if (waits_for_users(connection, row, request)) {
+        return redis_delay(connection, &one_turn, shared_now_ms(&connection->node->shared) + 1);
     }
     return is_allowed(connection, row, request, writer) ? REDIS_NOT_HANDLED : REDIS_REJECTED;
 }
@@ -209,26 +263,6 @@ bool login_with(struct client_connection *connection, const struct resp_request 
     note_refusal(connection, "auth", request->arguments[0], name);
     resp_error(writer, "WRONGPASS invalid username-password pair or user is disabled.");
     return false;
-}
-
-/* Finds user and password in an AUTH or HELLO. */
-static bool find_credentials(const struct command_row *row, const struct resp_request *request,
-                             struct slice *ret_name, struct slice *ret_password)
-{
-    size_t place = redis_id(row) == REDIS_AUTH ? 1 : 2;
-    while (redis_id(row) == REDIS_HELLO && place < request->count &&
-           !argument_is(request, place, "auth")) {
-        place++;
-    }
-    place += redis_id(row) == REDIS_HELLO;
-    if (place + 2 <= request->count) {
-        *ret_name = request->arguments[place];
-        *ret_password = request->arguments[place + 1];
-        return true;
-    }
-    *ret_name = slice_of_string(user_default_name);
-    *ret_password = request->arguments[request->count - 1];
-    return redis_id(row) == REDIS_AUTH;
 }
 
 static void end_delay(struct client_connection *connection)

@@ -9,6 +9,7 @@
 #define NODE_QUARANTINE_CRASH_RECORD_H
 
 #include "node/quarantine/suspects.h"
+#include "node/replay.h"
 
 enum crash_cause {
     CRASH_NONE,
@@ -54,6 +55,7 @@ struct crash_record {
     struct crash entry;
     struct crash request;
     struct suspects suspects;
+    struct replay_mark mark; /* has a checksum, and is kept after a reboot */
 };
 
 /* What a process knows when it starts. */

@@ -9,7 +9,7 @@
 #include <inttypes.h>
 
 enum {
-    RECORD_FORMAT = 1, /* Raise it whenever struct crash_record changes. */
+    RECORD_FORMAT = 2, /* Raise it whenever struct crash_record changes. */
     RECORD_SIZE = 4096,
     STARVED_MS = 5000,
     PERIOD_MS = 1000,

@@ -23,8 +23,11 @@ static void on_request(struct etcd_call *call, struct slice request)
 }
 
 static const struct etcd_method methods[] = {
-    {.path = "/grpc.health.v1.Health/Check", .on_message = on_request},
-    {.path = "/grpc.health.v1.Health/Watch", .returns_stream = true, .on_message = on_request},
+    {.path = "/grpc.health.v1.Health/Check", .works_before_replay = true, .on_message = on_request},
+    {.path = "/grpc.health.v1.Health/Watch",
+     .returns_stream = true,
+     .works_before_replay = true,
+     .on_message = on_request},
 };
 
 const struct etcd_service etcd_health_service = {methods, sizeof methods / sizeof methods[0]};

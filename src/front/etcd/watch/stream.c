@@ -388,6 +388,7 @@ static const struct etcd_method watch_method = {
     .path = "/etcdserverpb.Watch/Watch",
     .takes_stream = true,
     .returns_stream = true,
+    .works_before_replay = true,
     .state_size = sizeof(struct watch_stream),
     .on_message = on_request,
     .on_room = on_room,

@@ -216,6 +216,9 @@ void tracking_written(struct kvapp_node *node, uint64_t index, const struct call
     struct tracking *tracking = tracking_of(node);
     tracking->written = kv_take_written(node->machine.kv, WRITES_FOR_COPIES);
     tracking->told_index = index;
+    if (index <= node->replay.marked_index) {
+        tracking->written = slice_of(NULL, 0); /* Every copy is newer than a replayed entry. */
+    }
     tracking_tell_readers(node, writer);
     for (struct reader reader = reader_of(tracking->written); reader.left > 0;) {
         (void)reader_u8(&reader);

@@ -483,6 +483,7 @@ void pubsub_step(struct kvapp_node *node)
 {
     struct pubsub *pubsub = pubsub_of(node);
     pubsub->work = 0;
+    script_messages_step(node);
     publish_queued(node);
     pubsub_peers_step(node);
     send_messages(node);

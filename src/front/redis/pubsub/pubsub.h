@@ -96,14 +96,6 @@ void pubsub_send(struct pubsub_client *client, struct slice bytes);
 uint64_t pubsub_publish(struct kvapp_node *node, enum channel_kind kind, struct slice channel,
                         struct slice message);
 
-/* Where a queued message comes from. That decides who gets it. */
-enum message_source {
-    FROM_SCRIPT,  /* or a PUBLISH of this server: for the subscribers of all servers */
-    FROM_HERE,    /* for those of this server */
-    FROM_LOG,     /* for those of this server that had subscribed before the message's entry */
-    FROM_NOWHERE, /* for nobody, since subscribers have the message from the log */
-};
-
 /* Queues a message. `sender`: the server that has sent it, and waits for progress; 0: none. */
 void pubsub_queue(struct kvapp_node *node, enum message_source source, uint64_t sender,
                   const struct publication *publication);

@@ -34,9 +34,7 @@ static bool has_subscribers(const struct kvapp_node *node)
 
 void pubsub_notify(struct kvapp_node *node, struct slice events)
 {
-    /* A restarted server applies old entries again. */
-    if (kv_applied_index(node->machine.kv) <= node->apply.recovered_index ||
-        !has_subscribers(node)) {
+    if (!has_subscribers(node)) {
         return;
     }
     const uint32_t classes = kv_notify(node->machine.kv);

@@ -309,12 +309,12 @@ static void take_part(struct kvapp_node *node, uint64_t from, const struct publi
     struct pubsub_remote *remote = find_remote(pubsub_of(node), from);
     struct publication whole = {.position = part->position, .kind = part->kind};
     if (remote == NULL || !add_part(remote, part) || part->is_continued) {
-        pubsub_queue(node, FROM_NOWHERE, from, &whole);
+        script_messages_receive(node, FROM_NOWHERE, from, &whole);
         return;
     }
     whole.channel = buf_slice(&remote->channel);
     whole.message = buf_slice(&remote->message);
-    pubsub_queue(node, FROM_HERE, from, &whole);
+    script_messages_receive(node, FROM_HERE, from, &whole);
     drop_parts(remote);
 }
 
@@ -325,8 +325,7 @@ static int take_publication(struct kvapp_node *node, uint64_t from, struct slice
     if (err == 0 && (publication.is_continued || publication.continues)) {
         take_part(node, from, &publication);
     } else if (err == 0) {
-        const bool is_new = script_messages_receive(node, &publication);
-        pubsub_queue(node, is_new ? FROM_HERE : FROM_NOWHERE, from, &publication);
+        script_messages_receive(node, FROM_HERE, from, &publication);
     }
     return err;
 }

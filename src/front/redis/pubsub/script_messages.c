@@ -10,13 +10,16 @@
 #include <stdlib.h>
 
 enum {
-    RECEIVED_MAX = 64 * 1024, /* messages that a server remembers while it lags behind */
-    KEPT_SIZE = 16 * 1024,    /* bytes that the empty list of them may keep */
+    WAIT_MS = 500, /* After this time, a Publication is left to the log, and others go on. */
+    KEPT_SIZE = 16 * 1024, /* bytes that the empty buffer of Publications may keep */
 };
 
-struct message_id {
-    uint64_t index;
-    uint64_t number;
+/* A Publication that waits. Its channel and its text follow. */
+struct waiting_message {
+    enum message_source source;
+    uint64_t sender;
+    uint64_t received_ms;
+    struct publication publication; /* Only the sizes of its slices are valid. */
 };
 
 static struct script_messages *messages_of(const struct kvapp_node *node)
@@ -71,64 +74,84 @@ struct slice script_messages_stage(struct kvapp_node *node, struct buf *messages
     return buf_slice(messages);
 }
 
-/* ---- each logged message once ---- */
+/* ---- each logged message once, and in order ---- */
 
-static struct message_id oldest_received(const struct script_messages *messages)
+/* Returns whether a logged message is newer than all before it, and makes it the newest. */
+static bool take_if_new(struct script_messages *messages, const struct publication *publication)
 {
-    struct message_id id = {.index = UINT64_MAX};
-    if (messages->received_at < messages->received.size) {
-        memcpy(&id, messages->received.data + messages->received_at, sizeof id);
+    const struct message_id newest = messages->newest;
+    if (publication->index < newest.index ||
+        (publication->index == newest.index && publication->number <= newest.number)) {
+        return false;
     }
-    return id;
-}
-
-static void forget_oldest(struct script_messages *messages)
-{
-    messages->received_at += sizeof(struct message_id);
-    if (messages->received_at >= messages->received.size / 2) {
-        buf_consume(&messages->received, messages->received_at);
-        buf_shrink(&messages->received, KEPT_SIZE);
-        messages->received_at = 0;
-    }
-}
-
-bool script_messages_receive(struct kvapp_node *node, const struct publication *publication)
-{
-    struct script_messages *messages = messages_of(node);
-    const struct message_id id = {publication->index, publication->number};
-    if (id.index <= kv_applied_index(node->machine.kv)) {
-        return id.index == 0;
-    }
-    if (messages->received.size - messages->received_at == RECEIVED_MAX * sizeof id) {
-        messages->forgotten_index = oldest_received(messages).index;
-        forget_oldest(messages);
-    }
-    /* A message of a deposed leader may come after those of the next one. */
-    size_t at = messages->received.size;
-    struct message_id before;
-    (void)buf_extend(&messages->received, sizeof id);
-    for (; at > messages->received_at; at -= sizeof id) {
-        memcpy(&before, messages->received.data + at - sizeof id, sizeof id);
-        if (before.index <= id.index) {
-            break;
-        }
-        memcpy(messages->received.data + at, &before, sizeof id);
-    }
-    memcpy(messages->received.data + at, &id, sizeof id);
+    messages->newest = (struct message_id){publication->index, publication->number};
     return true;
 }
 
-/* Whether the leader has sent this message of the entry that is applied. */
-static bool was_received(struct script_messages *messages, const struct publication *publication)
+/* Whether the next entries of the log will be applied here soon. */
+static bool follows_log(const struct kvapp_node *node)
 {
-    struct message_id id = oldest_received(messages);
-    while (id.index < publication->index ||
-           (id.index == publication->index && id.number < publication->number)) {
-        forget_oldest(messages);
-        id = oldest_received(messages);
+    return !node->disk_full.has_ignored_entries && !peers_receive_snapshot(node) &&
+           node->load.kv == NULL && !quarantine_is_held(&node->quarantine) &&
+           !state_machine_lacks_memory(&node->machine) && !MUTATION(messages_overtake);
+}
+
+/* Queues a Publication, or returns false if it has to wait. The log has brought its messages up to
+ * the entry `logged_index`. */
+static bool pass_on(struct kvapp_node *node, const struct waiting_message *message,
+                    uint64_t logged_index)
+{
+    const struct publication *publication = &message->publication;
+    const bool is_left_to_log = publication->index > logged_index && follows_log(node);
+    if (is_left_to_log && shared_now_ms(&node->shared) < message->received_ms + WAIT_MS) {
+        return false;
     }
-    return publication->index <= messages->forgotten_index ||
-           (id.index == publication->index && id.number == publication->number);
+    const bool is_new =
+        publication->index == 0 || (!is_left_to_log && take_if_new(messages_of(node), publication));
+    pubsub_queue(node, is_new ? message->source : FROM_NOWHERE, message->sender, publication);
+    return true;
+}
+
+static void pass_on_waiting(struct kvapp_node *node, uint64_t logged_index)
+{
+    struct script_messages *messages = messages_of(node);
+    while (messages->waiting_at < messages->waiting.size) {
+        struct waiting_message message;
+        struct publication *publication = &message.publication;
+        const uint8_t *record = messages->waiting.data + messages->waiting_at;
+        memcpy(&message, record, sizeof message);
+        publication->channel.data = record + sizeof message;
+        publication->message.data = publication->channel.data + publication->channel.size;
+        if (!pass_on(node, &message, logged_index)) {
+            break;
+        }
+        messages->waiting_at +=
+            sizeof message + publication->channel.size + publication->message.size;
+    }
+    if (messages->waiting_at > 0 && messages->waiting_at >= messages->waiting.size / 2) {
+        buf_consume(&messages->waiting, messages->waiting_at);
+        buf_shrink(&messages->waiting, KEPT_SIZE);
+        messages->waiting_at = 0;
+    }
+}
+
+/* The sender gets no progress for what waits, so it limits the size of `waiting`. */
+void script_messages_receive(struct kvapp_node *node, enum message_source source, uint64_t sender,
+                             const struct publication *publication)
+{
+    struct buf *waiting = &messages_of(node)->waiting;
+    const struct waiting_message message = {source, sender, shared_now_ms(&node->shared),
+                                            *publication};
+    if (waiting->size > 0 || !pass_on(node, &message, kv_applied_index(node->machine.kv))) {
+        buf_append(waiting, &message, sizeof message);
+        buf_append_slice(waiting, publication->channel);
+        buf_append_slice(waiting, publication->message);
+    }
+}
+
+void script_messages_step(struct kvapp_node *node)
+{
+    pass_on_waiting(node, kv_applied_index(node->machine.kv));
 }
 
 void script_messages_applied(struct kvapp_node *node, const struct entry *entry)
@@ -138,11 +161,14 @@ void script_messages_applied(struct kvapp_node *node, const struct entry *entry)
     struct publication publication = {.index = entry->index};
     held_replies_release_scripts(&node->waits.queue);
     forward_release_scripts(node);
+    pass_on_waiting(node, entry->index - 1);
+    const bool has_audience = node->front->redis->pubsub.subscriptions.table.count > 0 &&
+                              !replay_is_old(&node->replay, entry);
     for (; next_message(&reader, &publication); publication.number++) {
+        const bool is_new = take_if_new(messages_of(node), &publication);
         if (is_own) {
             pubsub_queue(node, FROM_SCRIPT, 0, &publication);
-        } else if (!was_received(messages_of(node), &publication) &&
-                   node->front->redis->pubsub.subscriptions.table.count > 0) {
+        } else if (is_new && has_audience) {
             pubsub_queue(node, FROM_LOG, 0, &publication);
         }
     }
@@ -157,5 +183,5 @@ void script_messages_init(struct kvapp_node *node)
 void script_messages_done(struct kvapp_node *node)
 {
     caller_done(&messages_of(node)->caller);
-    buf_done(&messages_of(node)->received);
+    buf_done(&messages_of(node)->waiting);
 }

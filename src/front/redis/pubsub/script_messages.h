@@ -3,10 +3,13 @@
  * script's entry is committed. So the entry has the messages, too, and they can take two ways:
  *
  *     the leader applies the entry ──► Publication ──► a server with subscribers
- *     that server applies the entry ──► the messages that it has not got that way
+ *     that server applies the entry itself
  *
- * The first way is the quick one, and also reaches a server that lags behind. A message is known by
- * the index of its entry and its number there, so subscribers get it once.
+ * A message is known by the index of its entry and its number there, and is delivered only if it is
+ * newer than the last one. The first way loses messages in a partition or a pause, and the log
+ * still has them. So a Publication waits until its entry is applied, and later Publications wait
+ * behind it. It is delivered only if the log does not bring it: when a snapshot replaces the entry,
+ * or while the server cannot store or apply entries.
  *
  * Messages are not logged if a member is too old for that, or if those of one request have more
  * than LOGGED_MESSAGES_SIZE_MAX bytes. Then there is only the first way.
@@ -19,13 +22,24 @@
 
 struct entry;
 
+/* Where a queued message comes from. That decides who gets it. */
+enum message_source {
+    FROM_SCRIPT,  /* or a PUBLISH of this server: for the subscribers of all servers */
+    FROM_HERE,    /* for those of this server */
+    FROM_LOG,     /* for those of this server that had subscribed before the message's entry */
+    FROM_NOWHERE, /* for nobody, since subscribers have the message from the log */
+};
+
+struct message_id {
+    uint64_t index;
+    uint64_t number;
+};
+
 struct script_messages {
-    struct caller caller; /* of scripts whose messages are not logged */
-    /* The messages that have come before their entries were applied, the oldest first, from
-     * `received_at` on: struct message_id. */
-    struct buf received;
-    size_t received_at;
-    uint64_t forgotten_index; /* There were too many: all up to this entry count as received. */
+    struct caller caller;     /* of scripts whose messages are not logged */
+    struct message_id newest; /* the last logged message that was delivered or skipped */
+    struct buf waiting;       /* Publications of other servers, as records */
+    size_t waiting_at;        /* the oldest record */
 };
 
 void script_messages_init(struct kvapp_node *node);
@@ -42,7 +56,11 @@ struct slice script_messages_stage(struct kvapp_node *node, struct buf *messages
 /* See `publish` in node/callbacks.h. */
 void script_messages_applied(struct kvapp_node *node, const struct entry *entry);
 
-/* Another server has sent a message. Returns false if subscribers have it from the log. */
-bool script_messages_receive(struct kvapp_node *node, const struct publication *publication);
+/* Queues a Publication of another server, behind those that wait. */
+void script_messages_receive(struct kvapp_node *node, enum message_source source, uint64_t sender,
+                             const struct publication *publication);
+
+/* Queues the Publications that need not wait any longer. */
+void script_messages_step(struct kvapp_node *node);
 
 #endif
