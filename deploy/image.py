@@ -34,8 +34,8 @@ AUTHORITIES = "/usr/share/ca-certificates/mozilla/*.crt"
 BUNDLE = "etc/public-authorities.pem"
 CONFIG = {
     "User": "%d:%d" % (USER, USER),
-    "Env": ["PATH=/bin", "KVAPP_DATA_DIR=/data", "KVAPP_LISTEN=0.0.0.0:8080",
-            "KVAPP_HTTP_HOST=0.0.0.0", "AWS_CA_BUNDLE=/" + BUNDLE],
+    "Env": ["PATH=/bin", "KVAPP_DATA_DIR=/data", "KVAPP_LISTEN=[::]:8080",
+            "KVAPP_HTTP_HOST=::", "AWS_CA_BUNDLE=/" + BUNDLE],
     "Entrypoint": ["kvapp"],
     "Cmd": ["server"],
     "WorkingDir": "/",

@@ -1,5 +1,5 @@
 # Made from deploy/chart by ./dev manifests. docs/KUBERNETES.md explains both.
-# Checksum of the chart: 0a7b29332e853175d39708fc20f3b0ca2d6b6a052ad37ebb73652eed48227e49
+# Checksum of the chart: 2e96ff8896443c92823d1cfa5d8dfafe3141d1a1d6312b4c0a9904b59fb79bdb
 ---
 # Source: kvapp/templates/servers.yaml
 apiVersion: policy/v1
@@ -182,9 +182,24 @@ spec:
             - name: KVAPP_DATA_DIR
               value: /data
             - name: KVAPP_HTTP_HOST
-              value: 0.0.0.0
+              value: '::'
+            - name: KVAPP_HTTP_NAMES
+              value: |-
+                $(POD_NAME),
+                $(POD_NAME).kvapp-members,
+                $(POD_NAME).kvapp-members.$(NAMESPACE),
+                $(POD_NAME).kvapp-members.$(NAMESPACE).svc,
+                $(POD_NAME).kvapp-members.$(NAMESPACE).svc.cluster.local,
+                kvapp-members,
+                kvapp-members.$(NAMESPACE),
+                kvapp-members.$(NAMESPACE).svc,
+                kvapp-members.$(NAMESPACE).svc.cluster.local,
+                kvapp,
+                kvapp.$(NAMESPACE),
+                kvapp.$(NAMESPACE).svc,
+                kvapp.$(NAMESPACE).svc.cluster.local
             - name: KVAPP_LISTEN
-              value: 0.0.0.0:8080
+              value: '[::]:8080'
             - name: KVAPP_REPLACE_LOST
               value: "yes"
           securityContext:

@@ -69,7 +69,8 @@ service: # for clients
   annotations: {}
   spec: {} # more fields, such as loadBalancerSourceRanges
 
-ipv6: false # true, if pods have IPv6 addresses, with or without IPv4
+ipv6: false # true gives the services both IPv4 and IPv6 addresses in a dual-stack cluster
+clusterDomain: cluster.local # the DNS domain of the Kubernetes cluster
 
 ingress: # for the web page
   enabled: false

@@ -248,6 +248,10 @@ struct kvapp_node_options {
     /* With `handle_signals`: the process aborts when one command has used this much CPU time, or a
      * sixth of it without a pause, so that the command can be quarantined [60000; 0: never]. */
     uint64_t watchdog_ms;
+    /* More host names for which the HTTP port and etcd's gateway answer, separated by commas.
+     * "*.example.com" matches all names in that domain, and "*" every name [NULL: only the names in
+     * the other options and in the certificate]. */
+    const char *http_names;
 };
 
 /* ---- changing options while the node runs ---- */

@@ -202,7 +202,8 @@ static bool take_names(struct cert_run *run, const char *list)
          at += strspn(at, separators)) {
         char host[ADDRESS_SIZE_MAX];
         const size_t size = strcspn(at, separators);
-        (void)snprintf(host, sizeof host, "%.*s", (int)size, at);
+        const int bracket = size > 2 && at[0] == '[' && at[size - 1] == ']'; /* IPv6 */
+        (void)snprintf(host, sizeof host, "%.*s", (int)size - 2 * bracket, at + bracket);
         if (size >= sizeof host || !certificate_names_add(run->more_names, host)) {
             (void)fprintf(stderr,
                           "kvapp cert: --names: \"%s\" is no host name or IP address: write it "

@@ -135,14 +135,13 @@ static bool make_question(const struct options *options, const char *page,
 
 /* ---- asking ---- */
 
-/* Connects to an address of this machine. "All addresses" means the loopback address here. */
-static int connect_to(const struct question *question)
+static int connect_to_host(const char *host, const char *port)
 {
     const struct timeval wait = {.tv_sec = WAIT_S};
     const struct addrinfo hints = {.ai_socktype = SOCK_STREAM, .ai_flags = AI_NUMERICSERV};
     struct addrinfo *found = NULL;
     int file = -1;
-    if (getaddrinfo(question->host, question->port, &hints, &found) != 0) {
+    if (getaddrinfo(host, port, &hints, &found) != 0) {
         return -1;
     }
     for (const struct addrinfo *at = found; at != NULL && file < 0; at = at->ai_next) {
@@ -156,6 +155,15 @@ static int connect_to(const struct question *question)
     }
     freeaddrinfo(found);
     return file;
+}
+
+/* "All addresses" means a loopback address here. That of IPv6 is missing in many containers. */
+static int connect_to(const struct question *question)
+{
+    const int file = connect_to_host(question->host, question->port);
+    return file < 0 && strcmp(question->host, "::") == 0
+               ? connect_to_host("127.0.0.1", question->port)
+               : file;
 }
 
 static size_t exchange_plain(int file, const char *request, char answer[ANSWER_SIZE])
@@ -224,8 +232,12 @@ static int ask(const struct options *options, const char *page)
         return PROBE_USAGE;
     }
     const bool by_tls = question.options.tls == KVAPP_TLS_REQUIRE;
+    char address[ADDRESS_SIZE_MAX + PORT_SIZE + 4];
+    (void)snprintf(address, sizeof address,
+                   strchr(question.host, ':') != NULL ? "[%s]:%s" : "%s:%s", question.host,
+                   question.port);
     if (!exchange(&question, by_tls, answer)) {
-        (void)fprintf(stderr, "no server answers at %s:%s\n", question.host, question.port);
+        (void)fprintf(stderr, "no server answers at %s\n", address);
         return PROBE_NO;
     }
     /* CONFIG SET may have changed the option tls since the start. */
@@ -239,8 +251,8 @@ static int ask(const struct options *options, const char *page)
     }
     const char *body = strstr(answer, "\r\n\r\n");
     if (body == NULL) {
-        (void)fprintf(stderr, "the server at %s:%s accepts connections, but does not answer\n",
-                      question.host, question.port);
+        (void)fprintf(stderr, "the server at %s accepts connections, but does not answer\n",
+                      address);
         return PROBE_NO;
     }
     (void)fputs(body + 4, stdout);

@@ -11,6 +11,8 @@
 STATIC_CHECK(sizeof(struct sockaddr_in6) <= sizeof((struct io_address *)0)->bytes,
              "an address holds either kind of socket address");
 
+enum { MAPPED_PREFIX_SIZE = 12 };
+
 static bool port_in_range(const char *digits)
 {
     unsigned value = 0;
@@ -45,6 +47,17 @@ bool address_split(const char *host_port, char ret_host[ADDRESS_SIZE_MAX],
     ret_host[length] = 0;
     memcpy(ret_port, port, digits + 1);
     return true;
+}
+
+const char *address_without_brackets(const char *host, char room[ADDRESS_SIZE_MAX])
+{
+    const size_t size = strlen(host);
+    if (size <= 2 || size >= ADDRESS_SIZE_MAX || host[0] != '[' || host[size - 1] != ']') {
+        return host;
+    }
+    memcpy(room, host + 1, size - 2);
+    room[size - 2] = '\0';
+    return room;
 }
 
 static bool add_number(const char *host, const char *port, struct io_addresses *addresses)
@@ -129,8 +142,12 @@ void address_text(const struct io_address *address, char ret_text[ADDRESS_SIZE_M
     } else if (address->size >= sizeof(struct sockaddr_in6)) {
         struct sockaddr_in6 in6;
         memcpy(&in6, address->bytes, sizeof in6);
-        (void)inet_ntop(AF_INET6, &in6.sin6_addr, host, sizeof host);
-        (void)snprintf(ret_text, ADDRESS_SIZE_MAX, "[%s]:%u", host, ntohs(in6.sin6_port));
+        /* A socket that listens at :: sees IPv4 clients as ::ffff:a.b.c.d. */
+        const bool is_mapped = IN6_IS_ADDR_V4MAPPED(&in6.sin6_addr);
+        const uint8_t *bytes = in6.sin6_addr.s6_addr + (is_mapped ? MAPPED_PREFIX_SIZE : 0);
+        (void)inet_ntop(is_mapped ? AF_INET : AF_INET6, bytes, host, sizeof host);
+        (void)snprintf(ret_text, ADDRESS_SIZE_MAX, is_mapped ? "%s:%u" : "[%s]:%u", host,
+                       ntohs(in6.sin6_port));
     } else {
         (void)snprintf(ret_text, ADDRESS_SIZE_MAX, "unknown");
     }

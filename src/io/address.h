@@ -13,6 +13,9 @@ enum { PORT_TEXT_SIZE_MAX = 6 };
 bool address_split(const char *host_port, char ret_host[ADDRESS_SIZE_MAX],
                    char ret_port[PORT_TEXT_SIZE_MAX]);
 
+/* Returns "::1" for "[::1]", by way of `room`, and any other host as it is. */
+const char *address_without_brackets(const char *host, char room[ADDRESS_SIZE_MAX]);
+
 /* Returns the addresses of an IP address or of localhost, which has two. Returns false for other
  * names. */
 bool address_known(const char *host_port, struct io_addresses *ret_addresses);

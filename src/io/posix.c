@@ -212,15 +212,39 @@ static int bind_and_listen(int fd, const struct io_address *address, struct io_a
     return 0;
 }
 
+/* The address :: means all addresses of both families, whatever net.ipv6.bindv6only says. On a
+ * kernel without IPv6, `address` becomes 0.0.0.0. */
+static int socket_for_listening(struct io_address *address)
+{
+    const int fd = socket_of_family(address, SOCK_NONBLOCK);
+    struct sockaddr_in6 in6;
+    memcpy(&in6, address->bytes, sizeof in6);
+    if (in6.sin6_family != AF_INET6 || !IN6_IS_ADDR_UNSPECIFIED(&in6.sin6_addr)) {
+        return fd;
+    }
+    if (fd == -EAFNOSUPPORT) {
+        const struct sockaddr_in in = {.sin_family = AF_INET, .sin_port = in6.sin6_port};
+        *address = (struct io_address){.size = sizeof in};
+        memcpy(address->bytes, &in, sizeof in);
+        return socket_of_family(address, SOCK_NONBLOCK);
+    }
+    if (fd >= 0) {
+        const int off = 0;
+        (void)setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &off, sizeof off);
+    }
+    return fd;
+}
+
 int socket_listen(struct socket_listener *listener, struct io *io, const struct io_address *address,
                   struct io_accept *accept)
 {
-    int fd = socket_of_family(address, SOCK_NONBLOCK);
+    struct io_address local = *address;
+    int fd = socket_for_listening(&local);
     if (fd < 0) {
         return fd;
     }
     struct io_address bound = {.size = 0};
-    int err = bind_and_listen(fd, address, &bound);
+    int err = bind_and_listen(fd, &local, &bound);
     if (err != 0) {
         (void)close(fd);
         return err;

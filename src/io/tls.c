@@ -267,6 +267,12 @@ unsigned io_tls_flaws(const struct io_tls *tls, char *text, size_t size)
     return flaws;
 }
 
+bool io_tls_has_name(const struct io_tls *tls, const char *name)
+{
+    X509 *certificate = SSL_CTX_get0_certificate(tls->context);
+    return certificate != NULL && tls_has_name(certificate, name);
+}
+
 /* Finds a member that `present` accepts and `next` does not. */
 static int check_members(const struct io_tls *present, const struct io_tls *next,
                          struct io_tls_members *members, char *reason, size_t reason_size)

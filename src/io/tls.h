@@ -44,6 +44,9 @@ enum io_tls_flaw {
  * with its cure, or "". */
 unsigned io_tls_flaws(const struct io_tls *tls, char *text, size_t size);
 
+/* Whether this side's certificate is valid for this host name or IP address. */
+bool io_tls_has_name(const struct io_tls *tls, const char *name);
+
 /* The other servers of a cluster, which go on with their own files. */
 struct io_tls_members {
     const struct io_stream *streams[MEMBERS_MAX]; /* with TLS, that this server has connected */

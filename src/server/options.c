@@ -340,13 +340,21 @@ static int take_http(const struct kvapp_node_options *options, struct node_confi
                        "https://example.com/kvapp/, without a login, a query or a wildcard");
         return KV_ERR_INVALID;
     }
+    if (options->http_names != NULL && !http_host_take_names(options->http_names, config)) {
+        (void)snprintf(error, error_size,
+                       "--http-names takes host names without a scheme or a port, such as "
+                       "db.example.com,*.lb.example.com, and at most %zu bytes of them",
+                       sizeof config->http_names - 1);
+        return KV_ERR_INVALID;
+    }
     const char *host = options->http_host == NULL ? "" : options->http_host;
     if (options->http_host != NULL && options->http_host[0] == '\0') {
         default_http_host(config, config->monitoring_host);
         return 0;
     }
-    return copy_text("host of the HTTP port", host, config->monitoring_host,
-                     sizeof config->monitoring_host, error, error_size);
+    char bare[ADDRESS_SIZE_MAX];
+    return copy_text("host of the HTTP port", address_without_brackets(host, bare),
+                     config->monitoring_host, sizeof config->monitoring_host, error, error_size);
 }
 
 static int check_etcd(const struct kvapp_node_options *options, char *error, size_t error_size)

@@ -42,9 +42,10 @@ static bool has_same_port(const char *one, const char *other)
 
 /* What another member means for a server that listens at a loopback address. */
 enum neighbour {
-    NEIGHBOUR_NEAR,  /* It is at such an address, too, or its address is not known. */
-    NEIGHBOUR_FAR,   /* It is on another machine. */
-    NEIGHBOUR_RIVAL, /* It is at another address of this machine, with the same port. */
+    NEIGHBOUR_NEAR,     /* It is at such an address, too, or its address is not known. */
+    NEIGHBOUR_FAR,      /* It is on another machine. */
+    NEIGHBOUR_FAR_IPV6, /* The same, and it has only IPv6 addresses. */
+    NEIGHBOUR_RIVAL,    /* It is at another address of this machine, with the same port. */
 };
 
 static enum neighbour look_at(struct kvapp_node *node, const char *member)
@@ -54,9 +55,15 @@ static enum neighbour look_at(struct kvapp_node *node, const char *member)
         io_resolve(node->io, member, &addresses) != 0 || all_are_loopback(&addresses)) {
         return NEIGHBOUR_NEAR;
     }
-    return has_same_port(member, node->config.address) && io_is_own_address(&addresses.at[0])
-               ? NEIGHBOUR_RIVAL
-               : NEIGHBOUR_FAR;
+    if (has_same_port(member, node->config.address) && io_is_own_address(&addresses.at[0])) {
+        return NEIGHBOUR_RIVAL;
+    }
+    for (size_t i = 0; i < addresses.count; i++) {
+        if (address_family(&addresses.at[i]) == AF_INET) {
+            return NEIGHBOUR_FAR;
+        }
+    }
+    return NEIGHBOUR_FAR_IPV6;
 }
 
 static enum neighbour look_at_all(struct kvapp_node *node)
@@ -95,12 +102,12 @@ void own_name_check(struct kvapp_node *node, const struct io_addresses *addresse
               "/etc/hosts of this machine says that %s is %s, where the other members do not reach "
               "this server: remove that line, or use --listen with the address that they know",
               host, own);
-    } else if (found == NEIGHBOUR_FAR) {
-        node->server->listens_everywhere = true;
+    } else if (found != NEIGHBOUR_NEAR) {
+        node->server->everywhere = found == NEIGHBOUR_FAR ? "0.0.0.0" : "[::]";
         TRACE(&node->trace, TRACE_WARN,
               "/etc/hosts of this machine says that %s is %s, where the other members do not reach "
-              "this server: it listens at 0.0.0.0:%s, which is all addresses of this machine; "
+              "this server: it listens at %s:%s, which is all addresses of this machine; "
               "--listen chooses one",
-              host, own, port);
+              host, own, node->server->everywhere, port);
     }
 }

@@ -66,11 +66,11 @@ static void wait_for_address(struct kvapp_node *node, const struct port *port, c
     char number[PORT_TEXT_SIZE_MAX] = "";
     (void)address_split(port->address, host, number);
     const bool takes_port = strcmp(port->host_option, "--listen") == 0;
-    TRACE(
-        &node->trace, TRACE_WARN,
-        "%s the %s address %s yet: the server waits for it; with %s 0.0.0.0%s%s it starts without",
-        why, port->name, port->address, port->host_option, takes_port ? ":" : "",
-        takes_port ? number : "");
+    TRACE(&node->trace, TRACE_WARN,
+          "%s the %s address %s yet: the server waits for it; with %s %s%s%s it starts without",
+          why, port->name, port->address, port->host_option,
+          port->address[0] == '[' ? "[::]" : "0.0.0.0", takes_port ? ":" : "",
+          takes_port ? number : "");
     io_timer_set(node->io, &node->server->listen_again, io_now_us(node->io) + LATE_PAUSE_US);
 }
 
@@ -102,11 +102,11 @@ static int open_port(struct kvapp_node *node, const struct port *port, char *err
         own_name_check(node, &resolved);
     }
     const bool is_http = port->listen == http_listen || port->listen == http_listen_for_browsers;
-    if (!is_http && node->server->listens_everywhere) {
+    if (!is_http && node->server->everywhere != NULL) {
         char number[PORT_TEXT_SIZE_MAX];
         char everywhere[ADDRESS_SIZE_MAX];
         CHECK(address_split(port->address, everywhere, number));
-        (void)snprintf(everywhere, sizeof everywhere, "0.0.0.0:%s", number);
+        (void)snprintf(everywhere, sizeof everywhere, "%s:%s", node->server->everywhere, number);
         CHECK(io_address_parse(everywhere, &resolved.at[0]) == 0);
         resolved.count = 1;
     }

@@ -18,7 +18,7 @@ struct server_state {
     struct io_timer listen_again; /* set while an address of this server does not exist yet */
     size_t ports_open;            /* how many of the ports for members and clients are open */
     uint32_t browser_port;        /* the second HTTP port, if browsers refuse the first one */
-    bool listens_everywhere;      /* see own_name.c */
+    const char *everywhere;       /* "0.0.0.0" or "[::]" to listen at, or NULL: see own_name.c */
     bool signal_started;
     bool owns_io;
     bool in_step;      /* The program's callbacks are being called. */

@@ -132,6 +132,16 @@ def numbers_and_truth_values_stay_as_they_were_written(_env):
 
 
 @case()
+def servers_know_the_names_of_their_pod_and_services(_env):
+    server = pods({"clusterDomain": "corp.example", "options": {"http-names": ["a.example", "b"]}})
+    names = re.split(r",\s*", variables(server["server"])["KVAPP_HTTP_NAMES"])
+    hosts = ("$(POD_NAME).kvapp-members", "kvapp-members", "kvapp")
+    ends = ("", ".$(NAMESPACE)", ".$(NAMESPACE).svc", ".$(NAMESPACE).svc.corp.example")
+    expect_equal(set(names), {"$(POD_NAME)", "a.example", "b"}
+                 | {host + end for host in hosts for end in ends}, "the names")
+
+
+@case()
 def long_names_that_differ_at_their_end_still_differ(_env):
     names = [{one["metadata"]["name"] for one in objects(MONITORED, release="x" * 52 + end)}
              for end in "ab"]

@@ -328,7 +328,7 @@ def web_pages_cannot_read_it_by_a_name_of_their_own(env):
                          ("localhost.evil.example", 421), (":80", 421)):
         status, headers, body = ask(server, "/status", headers={"Host": host})
         expect_equal(status, wanted, "Host: " + host)
-        expect(status == 200 or b"--http-host" in body, "the cure", body)
+        expect(status == 200 or b"--http-names" in body, "the remedy", body)
         expect("Access-Control-Allow-Origin" not in headers, "CORS")
     text = talk(server, b"GET http://evil.example/status HTTP/1.0\r\n\r\n")
     expect_equal(statuses(text), [421], "in the target")

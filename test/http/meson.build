@@ -9,3 +9,11 @@ test(
     protocol: 'tap',
     env: tap,
 )
+
+test(
+    'http-names',
+    python,
+    args: [files('test_names.py'), binaries],
+    protocol: 'tap',
+    suite: 'cases',
+)

@@ -73,7 +73,23 @@ tls-key: /tls/{{ $files.clientKey }}
 
 {{- define "kvapp.serverOptions" -}}
 {{- $chart := include "kvapp.chartOptions" . | fromYaml }}
-{{- mergeOverwrite $chart (include "kvapp.options" . | fromYaml) | toYaml }}
+{{- $options := mergeOverwrite $chart (include "kvapp.options" . | fromYaml) }}
+{{- $names := list (include "kvapp.httpNames" .) (get $options "http-names") }}
+{{- set $options "http-names" (compact $names | join ",") | toYaml }}
+{{- end }}
+
+{{- /* Every name by which the cluster's DNS leads to a server: its pod's, and both services' */ -}}
+{{- define "kvapp.httpNames" -}}
+{{- $name := include "kvapp.name" . }}
+{{- $domain := .Values.clusterDomain | default "cluster.local" | trimAll "." }}
+{{- $names := list "$(POD_NAME)" }}
+{{- range $host := list (print "$(POD_NAME)." $name "-members") (print $name "-members") $name }}
+{{- $names = append $names $host }}
+{{- range list "" ".svc" (print ".svc." $domain) }}
+{{- $names = append $names (print $host ".$(NAMESPACE)" .) }}
+{{- end }}
+{{- end }}
+{{- join ",\n" $names }}
 {{- end }}
 
 {{- /* How the HTTP port of the servers is asked */ -}}
@@ -86,8 +102,8 @@ tls-key: /tls/{{ $files.clientKey }}
 {{- define "kvapp.chartOptions" -}}
 {{ include "kvapp.commonOptions" . }}
 bind: $(POD_NAME).{{ include "kvapp.domain" . }}:8080
-listen: "{{ if .Values.ipv6 }}[::]{{ else }}0.0.0.0{{ end }}:8080"
-http-host: "{{ if .Values.ipv6 }}::{{ else }}0.0.0.0{{ end }}"
+listen: "[::]:8080"
+http-host: "::"
 data-dir: /data
 replace-lost: "yes"
 {{- if (.Values.tls).secret }}

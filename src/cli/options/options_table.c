@@ -420,7 +420,8 @@ const struct option option_table[OPTION_COUNT] = {
         {
             OF_SERVER(OPTION_TEXT),
             NAMES(HTTP_HOST, "http-host", "HOST"),
-            .help = "The address at which the HTTP port listens, such as 0.0.0.0 for all networks. "
+            .help = "The address at which the HTTP port listens, such as 0.0.0.0 for all IPv4 "
+                    "networks, or :: for IPv6, too. "
                     "Without it, 127.0.0.1, or the address of --bind if that is another one of "
                     "127.x.y.z.",
         },
@@ -442,6 +443,15 @@ const struct option option_table[OPTION_COUNT] = {
             .help = "The address at which a proxy or an Ingress shows the HTTP port, such as "
                     "https://example.com/kvapp/. The server then answers requests for this name, "
                     "and below this path.",
+        },
+    [OPTION_HTTP_NAMES] =
+        {
+            OF_SERVER(OPTION_TEXT),
+            NAMES(HTTP_NAMES, "http-names", "LIST"),
+            FIELD(http_names),
+            .help = "More host names for which the HTTP port and etcd's gateway answer, such as "
+                    "db.example.com,*.lb.example.com. * allows every name. IP addresses and the "
+                    "names in the other options and in the certificate always work.",
         },
     [OPTION_ETCD_PORT] =
         {

@@ -157,9 +157,9 @@ static bool write_page(struct client_connection *connection, const struct http_r
         write_refusal(
             421,
             "this server does not know itself by the name in the Host header: use its IP "
-            "address, or a name that is in --bind, --listen, --cluster or --http-host. Behind "
-            "a proxy or an Ingress, give the servers the address of this page with --http-url, "
-            "or let the proxy send \"Host: localhost\"",
+            "address or a name in its certificate, --bind, --listen or --cluster, or add the name "
+            "to --http-names. Behind a proxy or an Ingress, give the servers the address of this "
+            "page with --http-url, or let the proxy send \"Host: localhost\"",
             ret_page);
     } else if (request->method == HTTP_OTHER) {
         write_refusal(405, "this port only reads: use GET, HEAD or OPTIONS", ret_page);

@@ -7,6 +7,7 @@
 #include <strings.h>
 
 #define NAME_BYTES "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-._"
+#define SEPARATORS ", \t\r\n"
 
 /* Returns the size of the host in "host:port", "[::1]:port" or the same without a port. A dot at
  * its end does not count: "localhost." is the same name. */
@@ -22,11 +23,62 @@ static size_t host_size(struct slice text)
     return size - (size > 1 && text.data[size - 1] == '.');
 }
 
+/* Returns the size of a name without Kubernetes' default cluster domain. No other domain is
+ * ignored, because anybody can own a name such as kvapp.default.svc.example.com. */
+static size_t size_in_cluster(const char *name, size_t size)
+{
+    static const char end[] = ".svc.cluster.local";
+    const bool has_domain =
+        size > strlen(end) && strncasecmp(name + size - strlen(end), end, strlen(end)) == 0;
+    return has_domain ? size - strlen(".cluster.local") : size;
+}
+
+static bool is_same(const char *known, const char *name)
+{
+    size_t size = strlen(known);
+    size = size_in_cluster(known, size - (size > 1 && known[size - 1] == '.'));
+    return size == size_in_cluster(name, strlen(name)) && strncasecmp(known, name, size) == 0;
+}
+
+/* `pattern` is "*." and a domain. */
+static bool is_in_domain(const char *pattern, const char *name)
+{
+    for (const char *dot = strchr(name, '.'); dot != NULL; dot = strchr(dot + 1, '.')) {
+        if (is_same(pattern + 1, dot)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Copies the next name of a list, and advances `*list`. Returns false at the end of the list. A
+ * name that is too long becomes empty. */
+static bool next_name(const char **list, char ret_name[ADDRESS_SIZE_MAX])
+{
+    const char *name = *list + strspn(*list, SEPARATORS);
+    const size_t size = strcspn(name, SEPARATORS);
+    (void)snprintf(ret_name, ADDRESS_SIZE_MAX, "%.*s", size < ADDRESS_SIZE_MAX ? (int)size : 0,
+                   name);
+    *list = name + size;
+    return size > 0;
+}
+
+static bool is_listed(const char *list, const char *name)
+{
+    for (char known[ADDRESS_SIZE_MAX]; next_name(&list, known);) {
+        if (known[0] == '*' ? known[1] == '\0' || is_in_domain(known, name)
+                            : is_same(known, name)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static bool is_host_of(const char *address, const char *name)
 {
     char host[ADDRESS_SIZE_MAX];
     char port[PORT_TEXT_SIZE_MAX];
-    return address_split(address, host, port) && strcasecmp(host, name) == 0;
+    return address_split(address, host, port) && is_same(host, name);
 }
 
 static bool is_member(const struct kvapp_node *node, const char *name)
@@ -61,10 +113,29 @@ bool http_host_is_known(const struct kvapp_node *node, struct slice host)
     name[size] = 0;
     (void)snprintf(address, sizeof address, "%s:1", name);
     return io_address_parse(address, &ignored) == 0 || strcasecmp(name, "localhost") == 0 ||
-           strcasecmp(name, node->config.monitoring_host) == 0 ||
-           strcasecmp(name, node->config.proxy_host) == 0 ||
+           is_same(node->config.monitoring_host, name) || is_same(node->config.proxy_host, name) ||
            is_host_of(node->config.address, name) || is_host_of(node->config.listen, name) ||
-           is_host_of(node->config.join, name) || is_member(node, name);
+           is_host_of(node->config.join, name) || is_member(node, name) ||
+           is_listed(node->config.http_names, name) ||
+           (node->tls.tls != NULL && io_tls_has_name(node->tls.tls, name));
+}
+
+bool http_host_take_names(const char *list, struct node_config *config)
+{
+    const char *rest = list;
+    for (char name[ADDRESS_SIZE_MAX]; next_name(&rest, name);) {
+        const char *domain = strncmp(name, "*.", 2) == 0 ? name + 2 : name;
+        const bool is_name =
+            domain[0] != '\0' && domain[0] != '.' && strpbrk(domain, ":/*") == NULL;
+        if (!is_name && strcmp(name, "*") != 0) {
+            return false;
+        }
+    }
+    if (strlen(list) >= sizeof config->http_names) {
+        return false;
+    }
+    memcpy(config->http_names, list, strlen(list) + 1);
+    return true;
 }
 
 bool http_host_take_url(const char *url, struct node_config *config)

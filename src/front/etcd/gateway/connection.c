@@ -143,8 +143,8 @@ static void answer(struct gateway *gateway, const struct http_request *request)
     if (request->host.size > 0 && !http_host_is_known(node, request->host)) {
         response_error(response, 421, CALL_PERMISSION_DENIED,
                        "this server does not know itself by the name in the Host header: use its "
-                       "IP address or a name in --bind, --listen or --cluster, or tell it the name "
-                       "with --http-url");
+                       "IP address or a name in its certificate, --bind, --listen or --cluster, or "
+                       "add the name to --http-names");
     } else if (request->has_origin) {
         response_error(response, 403, CALL_PERMISSION_DENIED,
                        "this server takes no requests of web pages: leave out the Origin header");
