@@ -1,6 +1,6 @@
 /*
- * Leases. The end of each is a cluster time in the state, so a new leader changes nothing. A lease
- * whose end has passed exists until an entry ends it, and a keepalive before that entry renews it.
+ * Leases. The end of each is a cluster time in the state, so every leader knows it. A lease whose
+ * end has passed exists until an entry ends it, and a keepalive before that entry renews it.
  */
 #include "base/mutation.h"
 #include "base/protobuf.h"

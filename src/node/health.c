@@ -375,12 +375,17 @@ static void check_serving(struct kvapp_node *node, struct health *health)
     }
 }
 
+bool health_is_caught_up(const struct kvapp_node *node)
+{
+    const uint64_t fresh_ms = node->reads.fresh_ms;
+    const uint64_t limit_ms = FRESH_HEARTBEATS * (uint64_t)node->config.timing.heartbeat_ms;
+    return fresh_ms != UINT64_MAX && shared_now_ms(&node->shared) <= fresh_ms + limit_ms;
+}
+
 bool health_counts(const struct kvapp_node *node, char ret_text[HEALTH_SENTENCE_SIZE])
 {
     const struct raft_member *self =
         node->core.raft == NULL ? NULL : node_member(&node->core, node->config.id);
-    const uint64_t fresh_ms = node->reads.fresh_ms;
-    const uint64_t limit_ms = FRESH_HEARTBEATS * (uint64_t)node->config.timing.heartbeat_ms;
     const char *reason = NULL;
     if (node->shared.state != NODE_SERVING) {
         reason = "is starting or stopping";
@@ -390,7 +395,7 @@ bool health_counts(const struct kvapp_node *node, char ret_text[HEALTH_SENTENCE_
         reason = "has lost entries of its log, and does not vote until it has them again";
     } else if (!reaches_leader(&node->core)) {
         reason = "is not connected to a leader";
-    } else if (fresh_ms == UINT64_MAX || shared_now_ms(&node->shared) > fresh_ms + limit_ms) {
+    } else if (!health_is_caught_up(node)) {
         reason = "has not caught up with the leader";
     }
     if (reason != NULL) {

@@ -60,6 +60,10 @@ struct health {
 
 void health_check(struct kvapp_node *node, struct health *ret_health);
 
+/* Whether a linearizable read has succeeded here in the last seconds. Servers make such a read
+ * regularly, even without clients. */
+bool health_is_caught_up(const struct kvapp_node *node);
+
 /* Whether this server votes and has what was committed some seconds ago. Then another one may be
  * stopped. Otherwise writes why it does not. */
 bool health_counts(const struct kvapp_node *node, char ret_text[HEALTH_SENTENCE_SIZE]);

@@ -6,7 +6,7 @@ node_lib = static_library(
     'orphaned_writes.c', 'pending_writes.c', 'propose.c', 'read_delay.c', 'reads.c',
     'reads_reply.c', 'replay.c', 'request.c', 'request_queue.c',
     'state_machine.c', 'state_digest.c', 'step.c', 'tls.c', 'write_delay.c',
-    'write_phases.c', 'etcd_duties.c',
+    'write_phases.c', 'etcd/duties.c', 'etcd/outage.c',
     'members/membership.c', 'members/membership_plan.c', 'members/other_cluster.c',
     'memory/client_memory.c', 'memory/entry_budget.c', 'memory/eviction.c', 'memory/key_uses.c',
     'memory/memory_limit.c', 'memory/memory_refusal.c', 'memory/memory_usage.c',

@@ -29,7 +29,7 @@
 #include "node/cluster_clock.h"
 #include "node/config.h"
 #include "node/disk_full.h"
-#include "node/etcd_duties.h"
+#include "node/etcd/duties.h"
 #include "node/latency_monitor.h"
 #include "node/leadership_transfer.h"
 #include "node/level.h"

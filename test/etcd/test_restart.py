@@ -185,6 +185,8 @@ def without_its_crash_record_a_server_shows_nothing_of_its_snapshot(env: Environ
         "stale read": (lambda: stale_read(server), native.NO_LEADER),
         "Range": (lambda: gateway(server, "kv/range", SERIALIZABLE),
                   "etcdserver: request timed out"),
+        "etcd's probes": (lambda: [etcd.get(server, path + "/serializable_read")[0]
+                                   for path in ("/livez", "/readyz")], [200, 503]),
         "AUTH": (lambda: redis(server, "PING", password="old"), "CLUSTERDOWN"),
         "PUBLISH": (lambda: redis(server, "PUBLISH", "c", "m"), "CLUSTERDOWN"),
         "MONITOR": (lambda: redis(server, "MONITOR"), "CLUSTERDOWN"),

@@ -11,6 +11,8 @@ from rpc import Client, error_of, prefix
 from small_disk import fill, make_room, small_disks
 from tap import case, expect, expect_equal, release_of, run, wait_until
 
+import etcd
+
 SMALL_LOG = ["--segment-size", "4M", "--snapshot-entries", "1000000", "--snapshot-bytes", "1G"]
 VALUE = b"v" * 65536
 NO_SPACE = ("RESOURCE_EXHAUSTED", "etcdserver: mvcc: database space exceeded")
@@ -114,7 +116,7 @@ def a_full_disk_refuses_only_what_needs_space(env):
 
 @case(timeout=90)
 def a_follower_with_a_full_disk_sends_away_those_who_need_its_state(env):
-    cluster = env.cluster(arguments=SMALL_LOG, start=False)
+    cluster = etcd.cluster(env, arguments=SMALL_LOG, start=False)
     with small_disks(cluster):
         writer = start_on_small_disks(cluster)
         full = cluster.followers()[0]
@@ -134,6 +136,9 @@ def a_follower_with_a_full_disk_sends_away_those_who_need_its_state(env):
         expect_equal(error_of(changes.receive), TIMED_OUT, "a watch")
         expect_equal(error_of(waiter.result), TIMED_OUT, "a lock")
         expect(time.monotonic() - began < 15, "the calls have waited long")
+        status, checks = etcd.get(full, "/readyz")
+        expect(status == 503 and "linearizable_read failed: the disk is full" in checks, checks)
+        expect_equal(etcd.get(full, "/health?exclude=NOSPACE")[0], 503, "the status of /health")
         wait_until(lambda: count(writer, b"door/") == 1, 10, "the waiter's key has gone")
         expect_equal(keep_alives.ask({1: lease}).number(3), 600, "the TTL")
         client.put(b"a", b"")
@@ -143,6 +148,7 @@ def a_follower_with_a_full_disk_sends_away_those_who_need_its_state(env):
         client.put(b"a", b"")
         expect_equal(count(writer, b"gate/"), 1, "keys of a holder whose second call has failed")
         make_room(full)
+        wait_until(lambda: etcd.get(full, "/readyz")[0] == 200, 30, "the server is ready again")
         wait_until(lambda: error_of(count, client, b"a") is None, 30, "a read")
 
 

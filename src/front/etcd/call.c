@@ -17,6 +17,7 @@
 #include "node/node.h"
 
 #include <stdalign.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 enum {
@@ -57,6 +58,20 @@ static void fail(struct etcd_call *call, enum etcd_error error)
     etcd_call_finish(call, etcd_error_code(error), etcd_error_text(error));
 }
 
+/* Go's client logs in before it resumes a watch. It ends the watch if that fails with any text from
+ * etcd's table of errors, but retries after an Unavailable with another text. */
+static void finish_stream(const struct transport *transport, void *stream,
+                          const struct etcd_method *method, unsigned code, const char *text)
+{
+    char longer[256];
+    if (method->is_login && code == CALL_UNAVAILABLE &&
+        strcmp(text, etcd_error_text(ETCD_ERR_NO_LEADER)) != 0) {
+        (void)snprintf(longer, sizeof longer, "%s; try to log in again", text);
+        text = longer;
+    }
+    transport->finish(stream, code, text);
+}
+
 /* ---- life ---- */
 
 static void on_deadline(struct io_timer *timer)
@@ -65,10 +80,13 @@ static void on_deadline(struct io_timer *timer)
                      "context deadline exceeded");
 }
 
-static enum etcd_error refusal(const struct kvapp_node *node)
+static enum etcd_error refusal(const struct kvapp_node *node, const struct call_head *head)
 {
     if (node->shared.state != NODE_SERVING) {
         return ETCD_ERR_STOPPED;
+    }
+    if (head->needs_leader && node->core.leader == 0) {
+        return ETCD_ERR_NO_LEADER;
     }
     const uint64_t most = memory_limit_share(&node->memory, CALLS_SIZE_MAX) / CALL_COST;
     return calls_of(node)->count < most ? ETCD_OK : ETCD_ERR_TOO_MANY_REQUESTS;
@@ -86,9 +104,10 @@ struct etcd_call *call_open(struct client_connection *connection, const struct c
                             const struct transport *transport, void *stream)
 {
     struct kvapp_node *node = connection->node;
-    const enum etcd_error error = refusal(node);
+    const enum etcd_error error = refusal(node, head);
     if (error != ETCD_OK) {
-        transport->finish(stream, etcd_error_code(error), etcd_error_text(error));
+        finish_stream(transport, stream, head->method, etcd_error_code(error),
+                      etcd_error_text(error));
         return NULL;
     }
     const struct slice token = without_scheme(head->token);
@@ -147,7 +166,7 @@ void etcd_call_finish(struct etcd_call *call, unsigned code, const char *text)
     CHECK(code < CALL_STATUSES);
     if (!call->is_over) {
         set_over(open, code);
-        open->transport->finish(open->stream, code, text == NULL ? "" : text);
+        finish_stream(open->transport, open->stream, call->method, code, text == NULL ? "" : text);
     }
 }
 
@@ -221,7 +240,8 @@ static bool waits_for_replay(const struct open_call *open)
 {
     const struct kvapp_node *node = open->call.node;
     return is_too_early(&open->call) && !(open->call.needs_leader && etcd_lacks_leader(node)) &&
-           io_now_us(node->io) < open->started_us + 1000 * REPLAY_WAIT_MS;
+           (open->call.method->is_lasting ||
+            io_now_us(node->io) < open->started_us + 1000 * REPLAY_WAIT_MS);
 }
 
 /* Under memory pressure, services send nothing, since their messages may be large. The client's own
@@ -366,6 +386,17 @@ void calls_end_streams(struct calls *calls)
         at = at->next;
         if (call->method->returns_stream) {
             fail(call, ETCD_ERR_STOPPED);
+        }
+    }
+}
+
+void calls_end_without_leader(struct calls *calls)
+{
+    for (struct list *at = calls->open.next; at != &calls->open;) {
+        struct etcd_call *call = &CONTAINER_OF(at, struct open_call, link)->call;
+        at = at->next;
+        if (call->needs_leader && (call->method->returns_stream || call->method->is_lasting)) {
+            fail(call, ETCD_ERR_NO_LEADER);
         }
     }
 }

@@ -27,6 +27,8 @@ struct etcd_method {
     bool works_before_replay;
     size_t state_size;  /* bytes of call->state, which begin as zeros */
     unsigned operation; /* tells methods apart that share their functions */
+    bool is_lasting;    /* It waits for changes, and for a leader, without a time limit. */
+    bool is_login;      /* Its transient errors get texts that clients retry: see call.c. */
     /* Takes a message that has passed protobuf_is_message. Its bytes are borrowed. */
     void (*on_message)(struct etcd_call *call, struct slice message);
     /* takes_stream: the client sends no more messages. NULL: the call goes on. */

@@ -37,6 +37,9 @@ void etcd_front_step(struct kvapp_node *node)
         grpc_send_away(node);
         calls_end_streams(&etcd->calls);
     }
+    if (etcd_lacks_leader(node)) {
+        calls_end_without_leader(&etcd->calls);
+    }
     etcd_services_step(node);
     calls_step(&etcd->calls);
 }

@@ -9,7 +9,7 @@
 #include "front/etcd/rights.h"
 #include "node/node.h"
 
-enum { LISTED_PER_STEP = 5000 };
+enum { LISTED_PER_STEP = 5000, RESTART_HEARTBEATS_MAX = 40 };
 
 enum { ASKED_ID = 1, ASKED_KEYS };
 enum { LEFT_ID = 2, LEFT_TTL, LEFT_GRANTED_TTL, LEFT_KEYS };
@@ -28,7 +28,6 @@ static void on_revoke(struct etcd_call *call, struct slice request)
 /* ---- LeaseKeepAlive ---- */
 
 struct keep_alives {
-    struct etcd_lasting lasting;
     size_t unanswered;
     bool has_last;
 };
@@ -55,8 +54,6 @@ static void on_kept_alive(struct etcd_call *call, const struct reply *reply)
 static void on_keep_alive(struct etcd_call *call, struct slice request)
 {
     struct keep_alives *state = call->state;
-    (void)etcd_lasting_begin(&state->lasting, call);
-    state->lasting.only_writes = true;
     state->unanswered++;
     (void)etcd_submit_request(call, ETCD_LEASE_KEEP_ALIVE, request, on_kept_alive);
 }
@@ -67,17 +64,13 @@ static void on_last_keep_alive(struct etcd_call *call)
     finish_if_answered(call);
 }
 
-static void free_keep_alives(struct etcd_call *call)
-{
-    etcd_lasting_end(&((struct keep_alives *)call->state)->lasting);
-}
-
 /* ---- LeaseTimeToLive and LeaseLeases, whose long lists grow in steps ---- */
 
 struct listing {
     int64_t id; /* the lease that was asked for, or the last one that is listed */
     bool with_keys;
-    int64_t checked_id; /* LeaseLeases: the lease that `last_key` belongs to */
+    unsigned heartbeats; /* for which LeaseTimeToLive has waited */
+    int64_t checked_id;  /* LeaseLeases: the lease that `last_key` belongs to */
     struct buf last_key;
     struct buf fields;
 };
@@ -109,10 +102,15 @@ static void tell_time_left(struct etcd_call *call, const struct reply *reply)
 {
     struct listing *state = call->state;
     struct etcd_lease lease = {0};
+    const bool exists = etcd_lease_find(etcd_map(call->node), state->id, &lease);
+    /* Right after an outage, a lease looks expired until the leader has restarted it. */
+    if (exists && call->node->etcd_duties.outage.is_unhandled &&
+        state->heartbeats++ < RESTART_HEARTBEATS_MAX) {
+        etcd_await_turn(call, call->node->config.timing.heartbeat_ms, tell_time_left);
+        return;
+    }
     const int64_t left =
-        etcd_lease_find(etcd_map(call->node), state->id, &lease)
-            ? etcd_lease_seconds_left(&lease, cluster_clock_now_ms(&call->node->clock))
-            : -1;
+        exists ? etcd_lease_seconds_left(&lease, cluster_clock_now_ms(&call->node->clock)) : -1;
     protobuf_put_number(&state->fields, LEFT_ID, (uint64_t)state->id);
     protobuf_put_number(&state->fields, LEFT_TTL, (uint64_t)left);
     protobuf_put_number(&state->fields, LEFT_GRANTED_TTL, (uint64_t)lease.ttl);
@@ -208,8 +206,7 @@ static const struct etcd_method methods[] = {
      .returns_stream = true,
      .state_size = sizeof(struct keep_alives),
      .on_message = on_keep_alive,
-     .on_last_message = on_last_keep_alive,
-     .on_free = free_keep_alives},
+     .on_last_message = on_last_keep_alive},
     {.path = "/etcdserverpb.Lease/LeaseTimeToLive",
      .state_size = sizeof(struct listing),
      .on_message = on_time_to_live,

@@ -48,6 +48,7 @@ struct etcd_services *etcd_services_of(const struct kvapp_node *node)
 
 bool etcd_lasting_begin(struct etcd_lasting *lasting, struct etcd_call *call)
 {
+    CHECK(call->method->is_lasting);
     if (lasting->call != NULL) {
         return false;
     }
@@ -67,12 +68,7 @@ void etcd_lasting_end(struct etcd_lasting *lasting)
 static void end_lasting(struct etcd_services *services, enum etcd_error error)
 {
     for (struct list *at = services->lasting.next; at != &services->lasting; at = at->next) {
-        const struct etcd_lasting *lasting = CONTAINER_OF(at, struct etcd_lasting, link);
-        const bool goes_on = (error == ETCD_ERR_NO_LEADER && !lasting->call->needs_leader) ||
-                             (error == ETCD_ERR_TIMEOUT && lasting->only_writes);
-        if (!goes_on) {
-            (void)etcd_fail(lasting->call, error);
-        }
+        (void)etcd_fail(CONTAINER_OF(at, struct etcd_lasting, link)->call, error);
     }
 }
 
@@ -92,9 +88,7 @@ void etcd_services_step(struct kvapp_node *node)
     }
     etcd_submitter_step(&services->submitter);
     if (!list_empty(&services->lasting)) {
-        if (etcd_lacks_leader(node)) {
-            end_lasting(services, ETCD_ERR_NO_LEADER);
-        } else if (is_stuck(node)) {
+        if (is_stuck(node)) {
             end_lasting(services, ETCD_ERR_TIMEOUT);
         }
         etcd_watches_step(&services->watches);

@@ -26,13 +26,12 @@ void etcd_services_stop(struct kvapp_node *node);
 /* Returns the method with this path of gRPC, or NULL. */
 const struct etcd_method *etcd_method_named(struct slice path);
 
-/* A call that may stay open for ever, such as a stream of watches. The server ends it when it
- * stops, when it lacks a leader that the call needs, and when its full disk keeps it from getting
- * the changes that the call waits for. A zeroed struct has not begun. */
+/* A call that waits for changes without a time limit, such as a stream of watches. It outlasts any
+ * outage, unless its client requires a leader. The server ends it when it stops, and when its full
+ * disk keeps it from getting the changes. A zeroed struct has not begun. */
 struct etcd_lasting {
     struct list link;
     struct etcd_call *call;
-    bool only_writes; /* It waits for no change of this server's state. */
 };
 
 /* Returns false if it has begun before. */

@@ -12,6 +12,7 @@
 enum {
     STEPS_PER_TURN = 8, /* of long reads, which take up to a millisecond each */
     SCRATCH_KEPT = 64 * 1024,
+    REQUEST_WAIT_MS = 5000, /* plus two election timeouts, as in etcd */
 };
 
 /* A request of a call. If it has no command, the call only waits for a later turn. */
@@ -133,9 +134,20 @@ static void put_off(struct kvapp_node *node, struct pending *pending, uint64_t d
     }
 }
 
+/* Each request gets the whole time, also late in an outage. Clients retry a limited number of times
+ * without a long pause, so immediate errors would use up their retries. */
+static void set_deadline(const struct kvapp_node *node, struct pending *pending)
+{
+    pending->deadline_ms = shared_now_ms(&node->shared) + REQUEST_WAIT_MS +
+                           2 * (uint64_t)node->config.timing.election_max_ms;
+}
+
 /* Takes a request that was certainly not logged. After its deadline it ends with `status`. */
 static void send_later(struct kvapp_node *node, struct pending *pending, int status)
 {
+    if (status == KV_ERR_NO_LEADER && pending->call != NULL && pending->call->method->is_lasting) {
+        set_deadline(node, pending);
+    }
     if (shared_now_ms(&node->shared) >= pending->deadline_ms || is_unwanted(pending)) {
         end_with(pending, status);
     } else {
@@ -157,7 +169,7 @@ static void on_result(struct caller *caller, const struct request *request,
     }
     if (status == KV_ERR_NOT_LEADER && request->term != 0) {
         /* The leader was lost with the command, perhaps after a long stall. */
-        pending->deadline_ms = leader_deadline_ms(&node->core, shared_now_ms(&node->shared));
+        set_deadline(node, pending);
     }
     if (status == KV_ERR_NOT_LEADER || status == KV_ERR_NO_LEADER || status == KV_ERR_BUSY) {
         send_later(node, pending, status);
@@ -216,7 +228,7 @@ static struct pending *prepare(struct kvapp_node *node, struct etcd_call *call,
     buf_shrink(bytes, SCRATCH_KEPT);
     pending->is_read = !operation_is_write(command->operation);
     pending->reads = KVAPP_READS_LINEARIZABLE;
-    pending->deadline_ms = leader_deadline_ms(&node->core, shared_now_ms(&node->shared));
+    set_deadline(node, pending);
     return pending;
 }
 
@@ -433,6 +445,9 @@ void etcd_respond(struct etcd_call *call, int64_t revision, struct slice fields)
 
 bool etcd_fail(struct etcd_call *call, enum etcd_error error)
 {
+    if (error == ETCD_ERR_NO_LEADER && !call->needs_leader) {
+        error = ETCD_ERR_TIMEOUT;
+    }
     if (error != ETCD_OK) {
         etcd_call_finish(call, etcd_error_code(error), etcd_error_text(error));
     }

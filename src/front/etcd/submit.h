@@ -75,7 +75,8 @@ void etcd_respond(struct etcd_call *call, int64_t revision, struct slice fields)
 /* Sends the header of a response whose fields have `size` bytes: etcd_call_send_more takes them. */
 void etcd_send_header(struct etcd_call *call, int64_t revision, size_t size);
 
-/* Ends the call if `error` is one, and returns whether it is. */
+/* Ends the call if `error` is one, and returns whether it is. Clients take "no leader" as final, so
+ * those that do not require a leader get "request timed out" instead. */
 bool etcd_fail(struct etcd_call *call, enum etcd_error error);
 
 #endif

@@ -60,5 +60,8 @@ void calls_note_room(struct kvapp_node *node);
 void calls_step(struct calls *calls);
 /* Ends the calls that return a stream with "server stopped". Their clients go to another member. */
 void calls_end_streams(struct calls *calls);
+/* Ends the streams and lasting calls that require a leader with "no leader". Other calls may have
+ * a write in the log, and wait for its outcome. */
+void calls_end_without_leader(struct calls *calls);
 
 #endif

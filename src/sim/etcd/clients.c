@@ -84,6 +84,7 @@ static void start_call(struct etcd_client *client, struct etcd_request request, 
                                  .note = etcd_history_add(client->history, request),
                                  .began_us = sim_world_now(client->history->simulation->world),
                                  .is_farewell = is_farewell};
+    unary->call.needs_leader = unary->note->number % 2 == 0;
     grpc_call_start(&client->link, &unary->call, api_path(request.call));
     grpc_call_send(&client->link, &unary->call, buf_slice(&unary->note->request.bytes), true);
 }

@@ -97,8 +97,13 @@ static int on_data(nghttp2_session *session, uint8_t flags, int32_t stream, cons
 static int on_stream_closed(nghttp2_session *session, int32_t stream, uint32_t error, void *context)
 {
     (void)error;
-    (void)context;
+    const struct grpc_link *link = context;
     struct grpc_call *call = nghttp2_session_get_stream_user_data(session, stream);
+    if (call != NULL && !call->needs_leader &&
+        strcmp(call->message, "etcdserver: no leader") == 0) {
+        simulation_fail(link->link.simulation, "etcd", "a call that requires no leader gets \"%s\"",
+                        call->message);
+    }
     if (call != NULL) {
         end_call(call);
     }
@@ -173,6 +178,7 @@ void grpc_call_start(struct grpc_link *link, struct grpc_call *call, const char 
         header_of(":authority", "kvapp"),
         header_of("content-type", "application/grpc"),
         header_of("te", "trailers"),
+        header_of("hasleader", call->needs_leader ? "true" : "false"),
     };
     const nghttp2_data_provider data = {.source.ptr = call, .read_callback = on_data_wanted};
     CHECK(!call->is_open);

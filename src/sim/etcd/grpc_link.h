@@ -17,6 +17,7 @@ struct grpc_call {
     /* The user sets these two. They must neither start calls nor send. */
     void (*on_message)(struct grpc_call *call, struct slice message);
     void (*on_end)(struct grpc_call *call);
+    bool needs_leader; /* The user may set this, too: the metadata `hasleader`. */
     int status;        /* at the end; GRPC_UNAVAILABLE if the server has sent none */
     char message[200]; /* the text of an error */
     bool is_open;

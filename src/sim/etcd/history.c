@@ -76,14 +76,28 @@ static void apply_request(struct etcd_history *history, const struct record *rec
                      record->index, number, TEXT(note->answer));
 }
 
+/* After an outage, the leader logs a keepalive for each lease. */
+static void restart_lease(struct etcd_history *history, const struct record *record,
+                          struct slice request)
+{
+    buf_clear(&history->expected);
+    etcd_model_write(&history->model, API_KEEP_ALIVE, request, record, &history->expected);
+    SIMULATION_TRACE(history->simulation, "etcd", "entry %" PRIu64 " restarts a lease: %.*s",
+                     record->index, TEXT(history->expected));
+}
+
 void etcd_history_apply(struct etcd_history *history, const struct record *record,
                         const struct command *command)
 {
     struct reader arguments = reader_of(command->arguments);
+    const struct slice request = reader_sized(&arguments);
+    const bool has_client = arguments.left > 0;
     if (command->number == ETCD_CALL_END_LEASES) {
         end_leases(history, record);
+    } else if (command->number == ETCD_CALL_LEASE_KEEP_ALIVE && !has_client) {
+        restart_lease(history, record, request);
     } else if (command->number != ETCD_CALL_SWEEP) {
-        apply_request(history, record, reader_sized(&arguments));
+        apply_request(history, record, request);
     }
 }
 

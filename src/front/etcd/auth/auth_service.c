@@ -333,7 +333,11 @@ static void on_authenticate(struct etcd_call *call, struct slice request)
     }
 
 static const struct etcd_method methods[] = {
-    QUESTION("Authenticate", on_authenticate),
+    {.path = "/etcdserverpb.Auth/Authenticate",
+     .is_login = true,
+     .state_size = sizeof(struct question),
+     .on_message = on_authenticate,
+     .on_free = free_question},
     QUESTION("AuthStatus", on_status),
     QUESTION("UserGet", on_user_get),
     QUESTION("UserList", on_user_list),

@@ -29,14 +29,29 @@ static bool has_parameter(struct slice query, const char *name, const char *valu
     return false;
 }
 
+/* Returns why a linearizable read fails at this server, or NULL. Unlike the reads of Redis clients,
+ * it is not forwarded to the leader when this server lags. */
+static const char *read_failure(const struct kvapp_node *node, const struct health *health)
+{
+    if (!health->serves_reads) {
+        return node->core.leader == 0 ? "etcdserver: no leader" : "this server serves no reads";
+    }
+    if (node->disk_full.has_ignored_entries) {
+        return "the disk is full, so this server gets no new entries";
+    }
+    if (reads_need_leader(node) || !health_is_caught_up(node)) {
+        return "this server has not caught up with the leader";
+    }
+    return NULL;
+}
+
 static void write_health(struct kvapp_node *node, struct slice query, struct http_page *page)
 {
     struct health health;
-    const char *reason = "";
     health_check(node, &health);
-    if (!health.serves_reads && !has_parameter(query, "serializable", "true")) {
-        reason = "RAFT NO LEADER";
-    }
+    const char *failure =
+        has_parameter(query, "serializable", "true") ? NULL : read_failure(node, &health);
+    const char *reason = failure == NULL ? "" : node->core.leader == 0 ? "RAFT NO LEADER" : failure;
     for (size_t i = 0; i < health.count; i++) {
         if (etcd_is_nospace(&health.findings[i]) && !has_parameter(query, "exclude", "NOSPACE")) {
             reason = "ALARM NOSPACE";
@@ -55,17 +70,18 @@ static bool write_checks(struct kvapp_node *node, const struct http_request *req
     struct health health;
     health_check(node, &health);
     const struct raft_member *own = node_member(&node->core, node->config.id);
+    const bool is_live = strcmp(base, "/livez") == 0;
     const struct {
         const char *name;
         const char *failure; /* NULL: it passes */
     } checks[] = {
-        /* A server that answers here has its state, and one with a wrong state stops. */
-        {"serializable_read", NULL},
-        {"data_corruption", NULL},
-        {"linearizable_read", health.serves_reads ? NULL : "etcdserver: no leader"},
+        /* A restart would not help a server that waits for its replay, so it counts as live. */
+        {"serializable_read", is_live || replay_is_done(&node->replay) ? NULL : replay_sentence},
+        {"data_corruption", NULL}, /* A server with a wrong state stops. */
+        {"linearizable_read", read_failure(node, &health)},
         {"non_learner", own != NULL && own->voter ? NULL : "not supported for learner"},
     };
-    const size_t count = strcmp(base, "/livez") == 0 ? 1 : sizeof checks / sizeof checks[0];
+    const size_t count = is_live ? 1 : sizeof checks / sizeof checks[0];
     bool is_known = is(request->path, base);
     for (size_t i = 0; i < count; i++) {
         char path[64];

@@ -200,6 +200,7 @@ static void free_observer(struct etcd_call *call)
 static const struct etcd_method methods[] = {
     {.path = "/v3electionpb.Election/Campaign",
      .state_size = sizeof(struct contender),
+     .is_lasting = true,
      .on_message = on_campaign,
      .on_free = contest_leave},
     {.path = "/v3electionpb.Election/Proclaim", .on_message = on_proclaim},
@@ -208,6 +209,7 @@ static const struct etcd_method methods[] = {
     {.path = "/v3electionpb.Election/Observe",
      .returns_stream = true,
      .state_size = sizeof(struct observer),
+     .is_lasting = true,
      .on_message = on_observe,
      .on_room = observe_next,
      .on_free = free_observer},

@@ -29,6 +29,7 @@ static void on_unlock(struct etcd_call *call, struct slice request)
 static const struct etcd_method methods[] = {
     {.path = "/v3lockpb.Lock/Lock",
      .state_size = sizeof(struct contender),
+     .is_lasting = true,
      .on_message = on_lock,
      .on_free = contest_leave},
     {.path = "/v3lockpb.Lock/Unlock", .on_message = on_unlock},

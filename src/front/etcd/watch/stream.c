@@ -390,6 +390,7 @@ static const struct etcd_method watch_method = {
     .returns_stream = true,
     .works_before_replay = true,
     .state_size = sizeof(struct watch_stream),
+    .is_lasting = true,
     .on_message = on_request,
     .on_room = on_room,
     .on_free = on_free,

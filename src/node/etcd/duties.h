@@ -1,7 +1,8 @@
 /*
  * What the leader does for etcd's keyspace without a client. It submits these calls as a client
- * would, each of little work, and only one of a kind at a time:
+ * would, each of little work, and only one batch of a kind at a time:
  *
+ *     an outage is over (outage.h)                   ─► a keepalive for every lease
  *     the first lease has reached its end            ─► end leases
  *     compacted history is still stored              ─► sweep
  *     history takes much memory, and some is old     ─► Compact
@@ -12,19 +13,28 @@
 #ifndef NODE_ETCD_DUTIES_H
 #define NODE_ETCD_DUTIES_H
 
+#include "node/etcd/outage.h"
 #include "node/request.h"
 
-enum etcd_duty { DUTY_END_LEASES, DUTY_SWEEP, DUTY_COMPACT, ETCD_DUTIES };
+enum etcd_duty { DUTY_RESTART_LEASES, DUTY_END_LEASES, DUTY_SWEEP, DUTY_COMPACT, ETCD_DUTIES };
 
 struct etcd_duties {
     struct caller caller;
     uint64_t term;    /* in which this server was last seen to lead */
     uint64_t wake_us; /* when the next duty is due; UINT64_MAX: none is */
     struct etcd_duty_state {
-        bool is_open;     /* Its request has no result yet. */
+        size_t open;      /* its requests that have no result yet */
         uint64_t next_us; /* It waits until then. */
         uint64_t passed;  /* entries that were applied while its last request was open */
     } duties[ETCD_DUTIES];
+    struct outage outage;
+    /* The walk through all leases after an outage. No lease ends before it is complete. */
+    struct lease_restart {
+        uint64_t index;   /* It begins when this entry is applied, so that it sees every lease. */
+        uint64_t time_ms; /* Leases that were renewed since this cluster time are skipped. */
+        int64_t after;    /* the id of the last lease that it has seen */
+        uint64_t count;   /* of the keepalives so far */
+    } restart;
 };
 
 void etcd_duties_init(struct etcd_duties *duties, struct kvapp_node *node);

@@ -1,4 +1,4 @@
-#include "node/etcd_duties.h"
+#include "node/etcd/duties.h"
 
 #include "base/protobuf.h"
 #include "etcd/calls.h"
@@ -25,7 +25,11 @@ static void on_done(struct caller *caller, const struct request *request,
 {
     struct kvapp_node *node = caller->node;
     struct etcd_duty_state *duty = &node->etcd_duties.duties[request->id];
-    duty->is_open = false;
+    duty->open--;
+    if (request->id == DUTY_RESTART_LEASES && result->reply.status != 0) {
+        node->etcd_duties.restart.after = 0; /* The next walk finds this lease again. */
+        node->etcd_duties.restart.count--;
+    }
     duty->passed = request->index > request->context ? request->index - request->context - 1 : 0;
     if (result->reply.status != 0 || node->disk_full.is_full) {
         duty->next_us =
@@ -57,7 +61,7 @@ static void submit(struct kvapp_node *node, enum etcd_duty duty, enum etcd_call_
         .started_us = io_now_us(node->io),
         .size = (uint32_t)bytes.size,
     };
-    node->etcd_duties.duties[duty].is_open = true;
+    node->etcd_duties.duties[duty].open++;
     request_accept(&request);
     request_submit(&request, buf_slice(&bytes));
     node->shared.more_work = true;
@@ -78,13 +82,43 @@ static bool may_begin(struct kvapp_node *node, enum etcd_duty which)
         wake_at(&node->etcd_duties, duty->next_us);
         return false;
     }
-    return !duty->is_open;
+    return duty->open == 0;
 }
 
 static uint64_t work_of(const struct etcd_duties *duties, enum etcd_duty duty)
 {
     const uint64_t work = WORK_MIN + 2 * duties->duties[duty].passed;
     return work < WORK_MAX ? work : WORK_MAX;
+}
+
+/* Gives the next leases their whole TTL again. Ordinary keepalives do that at every feature level,
+ * and later leaders find the result in the state. */
+static void restart_leases(struct kvapp_node *node, const struct map *map)
+{
+    struct lease_restart *restart = &node->etcd_duties.restart;
+    struct etcd_lease_walk walk;
+    struct etcd_lease lease;
+    int64_t ids[WORK_MIN];
+    size_t count = 0;
+    size_t seen = 0;
+    etcd_leases_begin(&walk, map, restart->after);
+    for (; seen < WORK_MIN && etcd_leases_next(&walk, &lease); seen++) {
+        restart->after = lease.id;
+        if (lease.end_ms < restart->time_ms + 1000 * (uint64_t)lease.ttl) {
+            ids[count++] = lease.id;
+        }
+    }
+    restart->count += count;
+    for (size_t i = 0; i < count; i++) {
+        submit(node, DUTY_RESTART_LEASES, ETCD_CALL_LEASE_KEEP_ALIVE, (uint64_t)ids[i]);
+    }
+    node->etcd_duties.outage.is_unhandled = seen > 0;
+    node->shared.more_work = true;
+    if (seen == 0 && restart->count > 0) {
+        TRACE(&node->trace, TRACE_INFO,
+              "restarted the TTL of etcd's leases after an outage: %" PRIu64 " in all",
+              restart->count);
+    }
 }
 
 static void end_leases(struct kvapp_node *node, const struct map *map)
@@ -124,35 +158,45 @@ static void compact_old_history(struct kvapp_node *node, const struct map *map)
     }
 }
 
-/* Keepalives may have waited for a leader. They get the time of one election to arrive, before the
- * first lease ends. Leases keep their ends, so this does not add up over many elections. */
-static void note_term(struct kvapp_node *node)
+/* A failover that is shorter than an outage leaves the ends of leases as they are, so that frequent
+ * elections keep no lease alive. Clients get the lost time plus an election timeout to renew. */
+static void begin_leading(struct kvapp_node *node)
 {
     struct etcd_duties *duties = &node->etcd_duties;
-    if (duties->term != raft_term(node->core.raft)) {
-        duties->term = raft_term(node->core.raft);
-        duties->duties[DUTY_END_LEASES].next_us =
-            io_now_us(node->io) + 1000 * (uint64_t)node->config.timing.election_max_ms;
-    }
+    const uint64_t lost_ms = duties->outage.is_unhandled ? 0 : duties->outage.gap_ms;
+    duties->term = raft_term(node->core.raft);
+    duties->duties[DUTY_END_LEASES].next_us =
+        io_now_us(node->io) + 1000 * (lost_ms + node->config.timing.election_max_ms);
+    duties->restart = (struct lease_restart){.index = raft_last_index(node->core.raft),
+                                             .time_ms = cluster_clock_now_ms(&node->clock)};
 }
 
 void etcd_duties_step(struct kvapp_node *node)
 {
+    struct etcd_duties *duties = &node->etcd_duties;
     const struct map *map = kv_map(node->machine.kv);
-    node->etcd_duties.wake_us = UINT64_MAX;
+    const bool ends_outage = outage_step(&duties->outage, node);
+    duties->wake_us = UINT64_MAX;
     if (node->core.role != RAFT_LEADER || node->shared.state != NODE_SERVING) {
         return;
     }
-    note_term(node);
+    if (ends_outage || duties->term != raft_term(node->core.raft)) {
+        begin_leading(node);
+    }
     if (map == NULL || !etcd_is_used(map) ||
         disk_full_expiry_us(&node->disk_full) > io_now_us(node->io)) {
         return;
     }
-    if (may_begin(node, DUTY_END_LEASES)) {
+    if (duties->outage.is_unhandled) {
+        if (kv_applied_index(node->machine.kv) >= duties->restart.index &&
+            may_begin(node, DUTY_RESTART_LEASES)) {
+            restart_leases(node, map);
+        }
+    } else if (may_begin(node, DUTY_END_LEASES)) {
         end_leases(node, map);
     }
     if (may_begin(node, DUTY_SWEEP) && !etcd_is_swept(map, etcd_compacted(map))) {
-        submit(node, DUTY_SWEEP, ETCD_CALL_SWEEP, work_of(&node->etcd_duties, DUTY_SWEEP));
+        submit(node, DUTY_SWEEP, ETCD_CALL_SWEEP, work_of(duties, DUTY_SWEEP));
     }
     if (node->options.etcd_history_ms != 0 && may_begin(node, DUTY_COMPACT)) {
         compact_old_history(node, map);

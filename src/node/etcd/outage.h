@@ -1,0 +1,31 @@
+/*
+ * Detects outages: times in which this server had no leader, or did not run. Clients may not have
+ * been able to renew their leases then, so the leader restarts them (duties.h).
+ *
+ * A server that has just started cannot tell for how long there was no leader, and assumes an
+ * outage. A follower remembers an outage until one leader has had the time to handle it, because
+ * the first leader may immediately transfer its leadership.
+ */
+#ifndef NODE_ETCD_OUTAGE_H
+#define NODE_ETCD_OUTAGE_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+struct kvapp_node;
+
+struct outage {
+    bool is_unhandled;  /* A leader clears this when it has restarted the leases. */
+    uint64_t gap_ms;    /* the time before the last turn with a leader, back to the previous one */
+    uint64_t led_ms;    /* the last turn with a leader */
+    uint64_t term;      /* of that leader; 0: there was none since the start */
+    uint64_t steady_ms; /* Since then, this server has followed one leader with a loaded state. */
+};
+
+/* Call it once a turn. Returns true if an outage ends with this turn. */
+bool outage_step(struct outage *outage, const struct kvapp_node *node);
+
+/* Returns the shortest time without a leader that is an outage, and not just a failover. */
+uint64_t outage_min_ms(const struct kvapp_node *node);
+
+#endif
