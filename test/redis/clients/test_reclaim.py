@@ -86,8 +86,11 @@ def a_store_that_etcds_history_fills_says_so(env: Environment) -> None:
     with resp.Connection(cluster.wait_leader().client_address) as redis:
         limit_memory(redis)
         revision = ""
-        while (reply := redis.ask("SET", "k", "v")) == b"OK":
-            revision = call_etcd(port, "kv/put", put).get("header", {}).get("revision", revision)
+        while response := call_etcd(port, "kv/put", put):
+            revision = response["header"]["revision"]
+        number = 0  # Smaller writes still fit.
+        while (reply := redis.ask("SET", number, "v" * 2000)) == b"OK":
+            number += 1
         expect_advice(env, cluster, reply, b"etcdctl compact")
         expect(info(redis, "used_memory_etcd_history") > ROOM // 3, "INFO shows the history")
         expect(call_etcd(port, "kv/compaction", {"revision": revision}), "the compaction")
