@@ -125,6 +125,11 @@ subdir('src/app')
 subdir('src/manual')
 
 kvapp_dependencies = [base, server, cli, sim, watch, pages, storage, kv, wire, io, openssl]
+kvapp_link_args = is_static ? ['-static-pie'] + editor_static_args : []
+# Tests start thousands of processes, and relocating the sanitizers' tables would slow each start.
+if get_option('b_sanitize') == 'address,undefined'
+    kvapp_link_args += '-no-pie'
+endif
 kvapp = executable(
     'kvapp',
     app_sources,
@@ -132,7 +137,7 @@ kvapp = executable(
     implicit_include_directories: false,
     dependencies: kvapp_dependencies,
     c_args: is_static ? '-DKVAPP_STATIC' : [],
-    link_args: is_static ? ['-static-pie'] + editor_static_args : [],
+    link_args: kvapp_link_args,
     install: true,
 )
 

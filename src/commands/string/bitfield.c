@@ -150,7 +150,7 @@ static __int128 read_field(const struct string_value *value, const struct field_
     string_value_read(value, request->offset / 8, field_bytes(request), bytes);
     uint64_t bits = 0;
     for (uint64_t at = request->offset % 8; at < request->offset % 8 + request->width; at++) {
-        bits = bits << 1 | (bytes[at / 8] >> (7 - at % 8) & 1U);
+        bits = bits << 1 | ((uint64_t)bytes[at / 8] >> (7 - at % 8) & 1);
     }
     const bool is_negative = request->is_signed && (bits >> (request->width - 1) & 1) != 0;
     return is_negative ? (__int128)bits - ((__int128)1 << request->width) : (__int128)bits;

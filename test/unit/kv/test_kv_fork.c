@@ -77,7 +77,7 @@ static void the_effects_make_the_store_equal_to_the_fork(void **state)
 {
     struct world *world = *state;
     for (int i = 1000; i < 2000; i++) {
-        char key[8];
+        char key[16];
         (void)snprintf(key, sizeof key, "k%d", i);
         (void)put(&world->driver, key, "old");
     }
