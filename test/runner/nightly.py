@@ -23,6 +23,8 @@ LOGS = "build-nightly"
 SIMULATOR_SHARE = 0.05  # for the real limits, and again for tiny ones
 FUZZ_SHARE = 0.1
 RACES_SHARE = 0.05
+SOAK_SHARE = 0.02  # for each acceptance test that would otherwise run for an hour
+SOAK_S_MIN = 120
 SEEDS_PER_RUN = 10**6
 UNITS_S = {"": 1, "s": 1, "m": 60, "h": 3600}
 
@@ -53,6 +55,7 @@ def steps(budget_s: int, seed: int) -> dict[str, str]:
         "simulator": "sim " + simulation,
         "simulator_tiny": "sim --tiny " + simulation,
         "tests": "test --spread %d all" % seed,
+        "check": "check",
         "mutations": "mutations",
         "races": "races %d" % share(RACES_SHARE),
         **{name: "fuzz %d %s.c" % (share(FUZZ_SHARE / len(fuzzers)), name) for name in fuzzers},
@@ -64,10 +67,11 @@ def steps(budget_s: int, seed: int) -> dict[str, str]:
     }
 
 
-def run_step(name: str, arguments: str, seed: int, timeout_s: float) -> Result:
+def run_step(name: str, arguments: str, environment: dict[str, str], timeout_s: float) -> Result:
     log = shlex.quote(os.path.join(LOGS, name + ".log"))
+    variables = " ".join("%s=%s" % variable for variable in environment.items())
     job = Job(name, name, ["sh", "-c", "exec ./dev %s >%s 2>&1" % (arguments, log)],
-              "TEST_SEED=%d ./dev %s" % (seed, arguments), timeout_s, {"TEST_SEED": str(seed)})
+              "%s ./dev %s" % (variables, arguments), timeout_s, environment)
     [result] = Scheduler([job]).run()
     return result
 
@@ -108,13 +112,15 @@ def main() -> int:
     os.chdir(ROOT)
     os.makedirs(LOGS, exist_ok=True)
     deadline = time.monotonic() + options.budget
+    environment = {"TEST_SEED": str(options.seed),
+                   "KVAPP_SOAK_SECONDS": str(max(SOAK_S_MIN, round(options.budget * SOAK_SHARE)))}
     results: dict[str, Result] = {}
     try:
         for name, arguments in chosen.items():
             if (left_s := deadline - time.monotonic()) <= 0:
                 break
             print(time.strftime("%H:%M:%S"), "./dev", arguments)
-            results[name] = run_step(name, arguments, options.seed, left_s)
+            results[name] = run_step(name, arguments, environment, left_s)
     except KeyboardInterrupt:
         print("interrupted")
     print("\nseed %d; the output of each step is in %s/STEP.log\n" % (options.seed, LOGS))
