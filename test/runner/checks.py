@@ -21,6 +21,8 @@ CONFIGURATION = re.compile(r"\.clang-.*|test/tidy/.*\.(cfg|json|txt)|test/runner
 CPPCHECK = ["cppcheck", "-q", "--std=c11", "-D_GNU_SOURCE", '-DKVAPP_VERSION="0"', "-I", "include",
             "-I", "src", "--enable=warning,performance,portability", "--inline-suppr",
             "--error-exitcode=1", "--suppressions-list=test/tidy/cppcheck.txt"]
+# The analyzer leaves a function after this many steps instead of 225,000, in a fifth of the time.
+CI_ANALYZER = ["-Xclang", "-analyzer-config", "-Xclang", "max-nodes=30000"]
 ESLINT = ["eslint", "--no-eslintrc", "--format", "unix", "--config"]
 ENVIRONMENT = {
     # A Node.js that is not Debian's does not know where Debian keeps the modules of eslint.
@@ -87,7 +89,7 @@ def job(group: str, command: list[str], name: str = "", directory: str = ROOT) -
                TIMEOUT_S, ENVIRONMENT, directory, background=True)
 
 
-def plan(only_changed: bool) -> list[Job]:
+def plan(only_changed: bool, is_ci: bool) -> list[Job]:
     changed = changed_files() if only_changed else None
 
     def chosen(paths: list[str]) -> list[str]:
@@ -95,9 +97,11 @@ def plan(only_changed: bool) -> list[Job]:
 
     python = chosen(files("test/**/*.py", "deploy/**/*.py"))
     sources = chosen(files("src/**/*.c"))
+    # In CI, gcc has already compiled the tests for the sanitizers, with warnings as errors.
+    targets = "src/manual/kvapp" if is_ci else "all"
     jobs = [
-        job("gcc", ["sh", "-c", "ninja --quiet -k 0 && shellcheck --shell=bash src/manual/kvapp"],
-            directory=BUILD),
+        job("gcc", ["sh", "-c", "ninja --quiet -k 0 %s && shellcheck --shell=bash src/manual/kvapp"
+                    % targets], directory=BUILD),
         job("house rules", [sys.executable, "test/tidy/tidy.py", "--brief"]),
     ]
     jobs += [job(group, command + paths) for group, command, paths in [
@@ -118,6 +122,7 @@ def plan(only_changed: bool) -> list[Job]:
              for path in chosen(sorted(flags)) for words in flags[path][int(path in sources):]]
     # One file at a time: with several, version 14 takes a va_list for uninitialized.
     jobs += [job("clang-tidy", ["clang-tidy-14", "--quiet", "../" + path, "--",
-                                *flags.get(path, flags["src/app/main.c"])[0]], path, BUILD)
+                                *flags.get(path, flags["src/app/main.c"])[0],
+                                *(CI_ANALYZER if is_ci else [])], path, BUILD)
              for path in sources]
     return jobs

@@ -29,7 +29,7 @@ def parse_options() -> argparse.Namespace:
     parser.add_argument("--list", action="store_true", help="print the jobs instead of running")
     parser.add_argument("--build", default=suite.BUILD, metavar="DIR",
                         help="another build directory, which must be built already")
-    parser.add_argument("--check", choices=["all", "changed"], help=argparse.SUPPRESS)
+    parser.add_argument("--check", choices=["all", "changed", "ci"], help=argparse.SUPPRESS)
     parser.add_argument("--no-tests", action="store_true", help=argparse.SUPPRESS)
     return parser.parse_intermixed_args()
 
@@ -51,7 +51,7 @@ def main() -> int:
     sys.stdout.reconfigure(line_buffering=True)
     jobs = [] if options.no_tests else test_jobs(options)
     if options.check:
-        jobs += checks.plan(only_changed=options.check == "changed")
+        jobs += checks.plan(only_changed=options.check == "changed", is_ci=options.check == "ci")
     if options.list:
         print("\n".join(job.repeat for job in sorted(jobs, key=lambda job: job.name)))
         return 0

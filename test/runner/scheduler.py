@@ -139,7 +139,8 @@ class Scheduler:
     """Starts jobs in the given order. `slots` replaces the measured load with a fixed number."""
 
     def __init__(self, jobs: Iterable[Job], slots: int | None = None) -> None:
-        jobs = sorted(jobs, key=lambda job: job.alone)
+        # Jobs that run alone come first, when there are still background jobs for the spare time.
+        jobs = sorted(jobs, key=lambda job: not job.alone)
         self.foreground = collections.deque(job for job in jobs if not job.background)
         self.background = collections.deque(job for job in jobs if job.background)
         self.slots_min = slots or CORES
