@@ -222,10 +222,11 @@ static void give_up_leader(const struct kvapp_node *node, struct forwarded *forw
 }
 
 /* Keeps the leader's reply if the request waits until this server has applied it. The count in the
- * reply to a script is that of its changes. */
+ * reply to a script is that of its changes. A request that is not traceable, as in the first
+ * moments of a new cluster, ends at the next check of deadlines. */
 static bool hold(struct kvapp_node *node, struct forwarded *forwarded, const struct reply *reply)
 {
-    if (!forwarded->client.waits_until_applied || !is_traceable(forwarded) || reply->status != 0 ||
+    if (!forwarded->client.waits_until_applied || forwarded->client.is_read || reply->status != 0 ||
         reply->revision <= kv_applied_index(node->machine.kv) ||
         (forwarded->client.is_script && reply->count == 0) || reads_need_leader(node)) {
         return false;
