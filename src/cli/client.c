@@ -7,6 +7,7 @@
 #include "cli/commands.h"
 #include "cli/interrupt.h"
 #include "cli/options/config_file.h"
+#include "cli/options/lookalike.h"
 #include "cli/shell.h"
 #include "cli/steps.h"
 #include "cli/text_encoding.h"
@@ -194,7 +195,8 @@ static enum exit_status run_exactly(struct cli *cli, const struct options *optio
     return cli_command_run(cli, options->arguments, options->argument_count, options);
 }
 
-/* Appends each line of the text that is not empty as a word, in place. Returns their number. */
+/* Appends each line of the text that is not empty as a word, in place and without the spaces around
+ * it. Returns their number. */
 static size_t split_lines(struct buf *text, struct buf *words)
 {
     size_t count = 0;
@@ -204,12 +206,17 @@ static size_t split_lines(struct buf *text, struct buf *words)
                at[size] != '\n') {
             size++;
         }
-        const struct slice line = slice_of(at, size);
-        if (size > 0) {
+        const struct slice line = lookalike_trim(slice_of(at, size));
+        if (line.size > 0) {
+            const size_t end = (size_t)((const char *)line.data - at) + line.size;
+            if (end < size && (line.data[0] == '>' || line.data[0] == '<')) {
+                (void)fputs("Note: the space at the end of a line is not a part of the password\n",
+                            stderr);
+            }
+            at[end] = '\0';
             buf_append(words, &line, sizeof line);
             count++;
         }
-        at[size] = '\0';
         at += size + 1;
     }
     return count;
