@@ -200,7 +200,8 @@ static int read_argument_size(struct resp_decoder *decoder, struct slice bytes)
     /* The size of the request up to here, with the CR LF after the length and after the argument.
      */
     size_t taken = decoder->at + 4;
-    if (size < 0 || size > RESP_ARGUMENT_SIZE_MAX) {
+    if (size < 0 || size > RESP_ARGUMENT_SIZE_MAX ||
+        (decoder->bulk_max != 0 && (size_t)size > decoder->bulk_max)) {
         return malformed(decoder, "invalid bulk length");
     }
     if (decoder->is_stranger && size > RESP_STRANGER_ARGUMENT_SIZE_MAX) {

@@ -44,6 +44,7 @@ struct resp_decoder {
     /* The caller may set these, too: */
     size_t size_max;  /* of a request; 0: RESP_REQUEST_SIZE_MAX */
     size_t count_max; /* of arguments; a request with more is discarded, too. 0: no limit */
+    size_t bulk_max;  /* of an argument; a larger one is malformed. 0: RESP_ARGUMENT_SIZE_MAX */
     size_t usual_max; /* of an argument; a larger one is reported. 0: none is */
     bool keeps_large; /* The reported argument is decoded like others. */
 

@@ -384,6 +384,7 @@ size_t redis_fill_batch(struct client_connection *connection, struct slice bytes
     redis->active_us = io_now_us(connection->node->io);
     timeline_begin(&redis->timeline, redis->active_us);
     redis->decoder.size_max = large_size_max(connection->node);
+    redis->decoder.bulk_max = connection->node->front->redis->kept.bulk_max;
     redis->decoder.count_max = connection->node->clients.available / ARGUMENT_COST + ARGUMENTS_MIN;
     redis->decoder.usual_max = redis->part_size != 0 ? redis->part_size : VALUE_SIZE_MAX;
     while (used < bytes.size && !is_batch_complete(redis)) {

@@ -199,6 +199,20 @@ static const char *add_change(struct changes *changes, struct kvapp_setting *set
     return NULL;
 }
 
+/* Whether a client's value is the current one. Facts may be spelled differently: NO, 512mb. */
+static bool is_current(const struct parameter *parameter, struct slice value, const char *current)
+{
+    uint64_t bytes = 0;
+    uint64_t current_bytes = 0;
+    if (parameter->refusal == NULL) {
+        return slice_equal(value, slice_of_string(current));
+    }
+    return redis_argument_is(value, current) ||
+           (setting_parse_memory(value, &bytes) &&
+            setting_parse_memory(slice_of_string(current), &current_bytes) &&
+            bytes == current_bytes);
+}
+
 /* Checks the new value of one of Redis's parameters. A fact may be set to what it is, since some
  * clients do that when they connect. Returns NULL, or what is wrong. */
 static const char *change_parameter(const struct kvapp_node *node,
@@ -206,7 +220,7 @@ static const char *change_parameter(const struct kvapp_node *node,
                                     struct changes *changes)
 {
     char text[PARAMETER_SIZE_MAX];
-    if (slice_equal(value, slice_of_string(parameter_value(node, parameter, text)))) {
+    if (is_current(parameter, value, parameter_value(node, parameter, text))) {
         return NULL;
     }
     if (parameter->refusal != NULL) {

@@ -213,6 +213,13 @@ static bool is_never_stale(const struct check *check)
                         "leader"));
 }
 
+static bool is_bulk_size(const struct check *check)
+{
+    return is_size(check) &&
+           (strtoull(check->text, NULL, 10) <= RESP_ARGUMENT_SIZE_MAX ||
+            fail(check, "a string has at most 512 MiB, and an element of a collection 1 MiB"));
+}
+
 static bool is_keepalive(const struct check *check)
 {
     enum { PROBE_S = 60 }; /* io/posix.c */
@@ -338,6 +345,11 @@ static void apply_percentiles(struct redis_server *server, const char *value)
     }
 }
 
+static void apply_bulk_size(struct redis_server *server, const char *value)
+{
+    server->kept.bulk_max = strtoull(value, NULL, 10);
+}
+
 static void apply_acl_log(struct redis_server *server, const char *value)
 {
     server->acl_log.count_max = strtoull(value, NULL, 10);
@@ -363,6 +375,8 @@ static void apply_acl_log(struct redis_server *server, const char *value)
     {                                                                                              \
         .name = (called), .initial = (first), .check = is_size, .min = (lowest), .max = INT64_MAX, \
     }
+
+STATIC_CHECK(RESP_ARGUMENT_SIZE_MAX == 536870912, "that is the value of proto-max-bulk-len");
 
 static const struct kept_row rows[] = {
     {.name = "acllog-max-len",
@@ -438,6 +452,12 @@ static const struct kept_row rows[] = {
      .check = is_replicas,
      .max = INT32_MAX},
     YES_NO("no-appendfsync-on-rewrite", "no"),
+    {.name = "proto-max-bulk-len",
+     .initial = "536870912",
+     .check = is_bulk_size,
+     .min = 1024 * 1024,
+     .max = INT64_MAX,
+     .apply = apply_bulk_size},
     YES_NO("rdb-save-incremental-fsync", "yes"),
     YES_NO("rdbchecksum", "yes"),
     YES_NO("rdbcompression", "yes"),

@@ -8,6 +8,7 @@
  *     latency-tracking                   whether INFO latencystats and LATENCY HISTOGRAM show any
  *     latency-tracking-info-percentiles  what INFO latencystats shows
  *     acllog-max-len                     how many entries ACL LOG has
+ *     proto-max-bulk-len                 the size of an argument in a request
  */
 #ifndef FRONT_REDIS_SERVER_KEPT_PARAMETERS_H
 #define FRONT_REDIS_SERVER_KEPT_PARAMETERS_H
@@ -40,6 +41,7 @@ struct kept_parameters {
     struct output_limit normal;
     struct output_limit pubsub;
     int64_t clients_memory; /* bytes; negative: percent of maxmemory; 0: no limit */
+    size_t bulk_max;        /* bytes of an argument */
     bool tracks_latency;
     uint32_t percentiles[PERCENTILES_MAX]; /* in thousandths: 999 is 99.9 % */
     size_t percentile_count;

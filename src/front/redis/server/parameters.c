@@ -167,7 +167,6 @@ static void format_port(const struct kvapp_node *node, char ret_value[PARAMETER_
 
 /* ---- the parameters of Redis ---- */
 
-STATIC_CHECK(RESP_ARGUMENT_SIZE_MAX == 536870912, "that is the value of proto-max-bulk-len");
 STATIC_CHECK(DATABASES == 16, "that is the value of databases");
 
 static void format_notify(const struct kvapp_node *node, char ret_value[PARAMETER_SIZE_MAX])
@@ -212,8 +211,6 @@ static const struct parameter parameters[] = {
     {"notify-keyspace-events", .format = format_notify},
     {"port", .format = format_port,
      .refusal = "start the server with another --bind or --client-port-offset"},
-    {"proto-max-bulk-len", .value = "536870912",
-     .refusal = "a string has at most 512 MiB, and an element of a collection 1 MiB"},
     {"protected-mode", .value = "no",
      .refusal = "users (ACL SETUSER) and certificates (--tls-clients) say who may connect"},
     {"requirepass", .format = format_password},
