@@ -1,5 +1,5 @@
 # Made from deploy/chart by ./dev manifests. docs/KUBERNETES.md explains both.
-# Checksum of the chart: 2e96ff8896443c92823d1cfa5d8dfafe3141d1a1d6312b4c0a9904b59fb79bdb
+# Checksum of the chart: d7d39757c8b3aea21bea972fa88da2d9c5e7a1c9b271b1ca321275560695199b
 ---
 # Source: kvapp/templates/servers.yaml
 apiVersion: policy/v1

@@ -28,7 +28,8 @@ resources:
 clientResources: {}
 
 # More options of `kvapp server`, such as {log-format: json, snapshot-rate: 128M}. With
-# {etcd-port: 2379}, the service for clients also has that port.
+# {etcd-port: 2379}, the service for clients also has that port. For a cache:
+# {maxmemory: 768mb, maxmemory-policy: allkeys-lru}.
 options: {}
 
 tls:

@@ -252,6 +252,16 @@ struct kvapp_node_options {
      * "*.example.com" matches all names in that domain, and "*" every name [NULL: only the names in
      * the other options and in the certificate]. */
     const char *http_names;
+    /*
+     * Cluster-wide settings with the names and values of CONFIG SET, such as "maxmemory-policy" and
+     * "requirepass" [none]. The cluster applies a value if it differs from the one that was last
+     * configured in this way, so a restart does not undo a later CONFIG SET.
+     */
+    const struct kvapp_setting *cluster_settings;
+    size_t cluster_setting_count;
+    /* While this server leads, only `kvapp client upgrade finish` raises the feature level, and
+     * requests that need a higher level are refused [false: they raise it, up to level 7]. */
+    bool hold_feature_level;
 };
 
 /* ---- changing options while the node runs ---- */
@@ -289,8 +299,8 @@ struct kvapp_settings {
  * Changes options of a running node. It uses these fields and ignores all others: log_level,
  * memory_max, priority, clients_max, client_timeout_ms, redis_writes, redis_mode, redis_role,
  * slowlog_us, slowlog_entries, tracking_keys, latency_monitor_ms, snapshot_entries, snapshot_bytes,
- * snapshot_rate, all fields whose names begin with tls, and network_delay_ms and client_delay_ms of
- * `timing`.
+ * snapshot_rate, cluster_settings, hold_feature_level, all fields whose names begin with tls, and
+ * network_delay_ms and client_delay_ms of `timing`.
  *
  * A change of `tls` applies to new connections. KVAPP_TLS_REQUIRE also makes the node connect to
  * the other servers again, with TLS; it is refused unless TLS was allowed before.

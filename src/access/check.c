@@ -25,13 +25,23 @@ static bool may_run(const struct selector *selector, int command,
            (request->count > 1 && has_first_argument(selector, command, request->arguments[1]));
 }
 
-/* KV.CONFIG does what CONFIG SET does. Rules that were written for Redis forbid only the latter. */
+static bool lacks(const struct selector *selector, const struct access_commands *commands,
+                  const char *name)
+{
+    return !command_set_has(&selector->allowed,
+                            access_command_named(commands, slice_of_string(name)));
+}
+
+/* KV.CONFIG does what CONFIG SET does, and KV.CONFIGURE also what ACL SETUSER does. Rules that were
+ * written for Redis forbid only Redis's commands. */
 static bool lacks_config_set(const struct selector *selector,
                              const struct access_commands *commands, const struct command_row *row)
 {
-    return (row->flags & ROW_CHANGES_SETTINGS) != 0 && strcmp(row->name, "kv.config") == 0 &&
-           !command_set_has(&selector->allowed,
-                            access_command_named(commands, slice_of_string("config|set")));
+    if ((row->flags & ROW_CHANGES_SETTINGS) == 0 || strcmp(row->name, "kv.notify") == 0) {
+        return false;
+    }
+    return lacks(selector, commands, "config|set") ||
+           ((row->flags & ROW_CHANGES_USERS) != 0 && lacks(selector, commands, "acl|setuser"));
 }
 
 /* ---- keys ---- */

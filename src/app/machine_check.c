@@ -8,6 +8,7 @@
 #include "app/machine_check.h"
 
 #include "app/audit.h"
+#include "app/cluster_options.h"
 #include "app/inspect/inspect.h"
 #include "app/server.h"
 #include "base/memory.h"
@@ -147,6 +148,17 @@ static void check_audit(struct machine *machine)
     }
 }
 
+static void check_password(struct machine *machine)
+{
+    char sentence[OPTIONS_ERROR_SIZE];
+    struct cluster_options room;
+    struct kvapp_node_options node;
+    if (cluster_options_fill(machine->options, &room, &node, sentence, sizeof sentence) != 0) {
+        report_path(machine, OPTION_REQUIREPASS_FILE,
+                    options_string(machine->options, OPTION_REQUIREPASS_FILE), sentence);
+    }
+}
+
 static void check_tls(struct machine *machine, struct io *io)
 {
     static const enum option_id others[] = {OPTION_TLS_KEY, OPTION_TLS_CA};
@@ -182,6 +194,7 @@ size_t machine_check(const struct options *options, bool is_shared)
         }
     }
     check_audit(&machine);
+    check_password(&machine);
     struct io *io = NULL;
     const bool needs_uring = machine.node.io == KVAPP_IO_URING;
     char reason[256];

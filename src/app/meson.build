@@ -1,6 +1,7 @@
 # The program itself is made in the root's meson.build, so that it is build/kvapp.
 app_sources = files(
-    'audit.c', 'backup_file.c', 'cert.c', 'certificate.c', 'certificate_files.c', 'config_check.c',
+    'audit.c', 'backup_file.c', 'cert.c', 'certificate.c', 'certificate_files.c', 'cluster_options.c',
+    'config_check.c',
     'config_save.c', 'data_dir_replace.c', 'line_writer.c', 'log.c', 'log_replay.c', 'main.c',
     'probe.c', 'recover.c', 'recover_candidates.c', 'restore.c', 'server.c', 'server_check.c',
     'server_options.c', 'service_manager.c', 'settings.c', 'sim.c', 'sim_jobs.c', 'sim_report.c',

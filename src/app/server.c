@@ -1,12 +1,14 @@
 #include "app/server.h"
 
 #include "app/audit.h"
+#include "app/cluster_options.h"
 #include "app/log.h"
 #include "app/probe.h"
 #include "app/server_check.h"
 #include "app/service_manager.h"
 #include "app/settings.h"
 #include "base/last_words.h"
+#include "base/secret.h"
 #include "cli/options/config_file.h"
 #include "io/io.h"
 
@@ -79,6 +81,22 @@ static void explain_kubernetes(struct log_style *style, struct slice name)
     log_line(style, KVAPP_LOG_INFO, line);
 }
 
+static void warn_of_variable(struct log_style *style, struct slice name)
+{
+    const struct option *meant = options_mistyped_variable(name, OWNER_SERVER);
+    char line[512];
+    const int used = snprintf(line, sizeof line, "%.*s in the environment is not an option; ",
+                              secret_shown(name), (const char *)name.data);
+    if (meant != NULL) {
+        (void)snprintf(line + used, sizeof line - (size_t)used, "did you mean %s?",
+                       meant->environment);
+    } else {
+        (void)snprintf(line + used, sizeof line - (size_t)used,
+                       "the server ignores it, and `kvapp server --help` lists the variables");
+    }
+    log_line(style, KVAPP_LOG_WARN, line);
+}
+
 /* Explains variables that look like options. */
 static void explain_variables(struct log_style *style, enum kvapp_log_level level)
 {
@@ -91,13 +109,8 @@ static void explain_variables(struct log_style *style, enum kvapp_log_level leve
             of_kubernetes = of_kubernetes.data == NULL || same != NULL ? name : of_kubernetes;
             continue;
         }
-        const struct option *option = options_mistyped_variable(name, OWNER_SERVER);
-        if (option != NULL) {
-            char line[256];
-            (void)snprintf(line, sizeof line,
-                           "%.*s in the environment is not an option; did you mean %s?",
-                           (int)name.size, (const char *)name.data, option->environment);
-            log_line(style, KVAPP_LOG_WARN, line);
+        if (options_is_unknown_variable(name)) {
+            warn_of_variable(style, name);
         }
     }
     if (of_kubernetes.data != NULL && level >= KVAPP_LOG_INFO) {
@@ -121,6 +134,10 @@ static void explain_options(const struct options *options, enum kvapp_log_level 
     log_warnings(&options->texts, style);
     if (options->file != NULL) {
         log_warnings(&options->file->texts, style);
+    }
+    if (server_allows_tls_in_vain(options)) {
+        log_line(style, KVAPP_LOG_WARN,
+                 "--tls allow has no effect without --tls-cert: nothing is encrypted");
     }
     explain_variables(style, level);
 }
@@ -180,9 +197,11 @@ static int run(const struct options *options, struct log_style *style)
 {
     char error[SERVER_MISTAKE_SIZE] = "";
     struct kvapp_node_options node_options;
+    struct cluster_options of_cluster;
     kvapp_node_options_init(&node_options);
     if (!server_check_first(options, error, sizeof error) ||
-        server_options_fill(options, &node_options, error, sizeof error) != 0) {
+        server_options_fill(options, &node_options, error, sizeof error) != 0 ||
+        cluster_options_fill(options, &of_cluster, &node_options, error, sizeof error) != 0) {
         complain(style, "kvapp server: ", error);
         return SERVER_USAGE;
     }

@@ -196,6 +196,12 @@ static bool wants(const struct options *options, enum option_id id)
            (id != OPTION_TLS_CLIENTS || options_number(options, id) != 0);
 }
 
+bool server_allows_tls_in_vain(const struct options *options)
+{
+    return options_given(options, OPTION_TLS) && !options_given(options, OPTION_TLS_CERT) &&
+           options_number(options, OPTION_TLS) == OPTION_TLS_ALLOW;
+}
+
 /* Refuses options without which a port would be open although others say that it must not be. */
 static void check_tls(struct judge *judge)
 {
@@ -207,7 +213,7 @@ static void check_tls(struct judge *judge)
     const bool is_off =
         options_given(options, OPTION_TLS) && options_number(options, OPTION_TLS) == OPTION_TLS_OFF;
     char sentence[OPTIONS_ERROR_SIZE];
-    if (is_off || is_changing_tls(options)) {
+    if (is_off || is_changing_tls(options) || server_allows_tls_in_vain(options)) {
         return;
     }
     for (size_t i = 0; i < sizeof useless / sizeof useless[0] && !has_certificate; i++) {

@@ -31,4 +31,8 @@ bool server_check_first(const struct options *options, char *error, size_t error
 void server_check_name_variables(const struct options *options, const bool concerns[OPTION_COUNT],
                                  char *error, size_t error_size);
 
+/* Whether --tls is allow without a certificate. That opens no port which the options do not open,
+ * so it only deserves a warning. */
+bool server_allows_tls_in_vain(const struct options *options);
+
 #endif

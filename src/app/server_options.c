@@ -139,7 +139,8 @@ static void fill_monitoring(const struct options *options, struct kvapp_node_opt
     bool has_port = options_given(options, OPTION_HTTP_PORT);
     uint32_t port = (uint32_t)options_number(options, OPTION_HTTP_PORT);
     const char *host = options_string(options, OPTION_HTTP_HOST);
-    node_options->http_host = has_port && port == 0 ? NULL : host == NULL ? "" : host;
+    const bool is_off = (has_port && port == 0) || (host != NULL && options_is_no_host(host));
+    node_options->http_host = is_off ? NULL : host == NULL ? "" : host;
     node_options->http_port = port;
     node_options->log_level = log_level(options, node_options->timing.paced);
 }
@@ -191,6 +192,7 @@ int server_options_fill(const struct options *options, struct kvapp_node_options
     }
     fill_fields(options, node_options);
     node_options->timing = timing;
+    node_options->hold_feature_level = options_number(options, OPTION_HOLD_FEATURE_LEVEL) != 0;
     node_options->io = io_kind(options_number(options, OPTION_IO));
     fill_monitoring(options, node_options);
     fill_tls(options, node_options);

@@ -1,5 +1,6 @@
 #include "app/settings.h"
 
+#include "app/cluster_options.h"
 #include "app/config_reload.h"
 #include "app/config_save.h"
 #include "app/server.h"
@@ -86,7 +87,11 @@ static int use(struct settings *settings, const struct options *wanted, char *er
             next.values[i] = settings->started->values[i];
         }
     }
+    struct cluster_options of_cluster;
     int err = server_options_fill(&next, &node_options, error, error_size);
+    if (err == 0) {
+        err = cluster_options_fill(&next, &of_cluster, &node_options, error, error_size);
+    }
     if (err == 0) {
         err = kvapp_node_change_options(settings->node, &node_options, error, error_size);
     }
@@ -132,6 +137,8 @@ static const char *value_of(const struct settings *settings, const struct kvapp_
         return tls_modes[node->tls];
     case OPTION_VERBOSE:
         return node->log_level == KVAPP_LOG_DEBUG ? "yes" : "no";
+    case OPTION_HOLD_FEATURE_LEVEL:
+        return node->hold_feature_level ? "yes" : "no";
     case OPTION_MEMORY_MAX:
         return node->memory_max == 0 ? "0" : options_string(&settings->now, id);
     default:
@@ -176,7 +183,8 @@ static void set_text(char **text, const char *value)
 
 /* Returns the option that a client wants to change, and puts its new value into `changed`.
  * Returns NULL with *ret_err and a sentence if that is not possible. */
-static const struct option *find_changeable(const struct kvapp_setting *setting,
+static const struct option *find_changeable(const struct settings *settings,
+                                            const struct kvapp_setting *setting,
                                             char *changed[OPTION_COUNT], int *ret_err, char *error,
                                             size_t error_size)
 {
@@ -191,6 +199,14 @@ static const struct option *find_changeable(const struct kvapp_setting *setting,
         return NULL;
     }
     *ret_err = KV_ERR_INVALID;
+    if (option->is_cluster_wide || option == &option_table[OPTION_REQUIREPASS_FILE]) {
+        (void)snprintf(
+            error, error_size,
+            "%s is not an option of one server: set %s for the whole cluster with CONFIG "
+            "SET, or with `kvapp client config set` of version 0.5 or later",
+            option->name, option->is_cluster_wide ? "it" : setting_password_name);
+        return NULL;
+    }
     if (!option->at_run_time) {
         (void)snprintf(error, error_size,
                        "%s cannot change while the server runs; change it where the server is "
@@ -204,6 +220,9 @@ static const struct option *find_changeable(const struct kvapp_setting *setting,
                            error, error_size);
     if (*ret_err == 0) {
         set_text(&changed[option - option_table], (const char *)value.text.data);
+    }
+    for (const struct option_text *at = texts.warnings; at != NULL; at = at->next) {
+        say(settings, KVAPP_LOG_WARN, "%s", at->text);
     }
     option_texts_done(&texts);
     return *ret_err == 0 ? option : NULL;
@@ -246,7 +265,8 @@ static int change_settings(void *context, const struct kvapp_setting *wanted, si
     copy_texts(changed, settings->changed);
     for (size_t i = 0; i < count; i++) {
         int err = 0;
-        const struct option *option = find_changeable(&wanted[i], changed, &err, error, error_size);
+        const struct option *option =
+            find_changeable(settings, &wanted[i], changed, &err, error, error_size);
         if (option == NULL) {
             free_texts(changed);
             return err;
@@ -385,9 +405,14 @@ static bool file_differs(const struct settings *settings, const struct config_fi
     return (before->line == 0) != (after->line == 0) || !slice_equal(before->text, after->text);
 }
 
-static const char *shown_text(const struct option_value *value)
+static const char *shown_text(size_t id, const struct option_value *value)
 {
-    return value->text.data == NULL ? "the default" : (const char *)value->text.data;
+    if (option_table[id].is_cluster_wide && value->source == OPTION_NOT_GIVEN) {
+        return "the cluster's current value";
+    }
+    return value->text.data == NULL   ? "the default"
+           : id == OPTION_REQUIREPASS ? "(redacted)"
+                                      : (const char *)value->text.data;
 }
 
 /* Logs what a new file changes, and what it cannot change. If none of its changes has an effect,
@@ -410,7 +435,7 @@ static void report_differences(struct settings *settings, const struct options *
                     ? "configuration: %s changes from %.200s to %.200s"
                     : "configuration: %s stays %.200s until the server is restarted, then it "
                       "becomes %.200s",
-                name, shown_text(&before->values[i]), shown_text(value));
+                name, shown_text(i, &before->values[i]), shown_text(i, value));
         } else if (file->settings[i].line != 0 && file_differs(settings, file, i) &&
                    overriding(settings, i) != NULL) {
             count++;
@@ -523,7 +548,8 @@ struct settings *settings_new(const struct options *options, enum kvapp_log_leve
         .reload = reload_settings,
     };
     for (size_t i = 0; i < OPTION_COUNT; i++) {
-        if (config_file_has(&option_table[i]) || i == OPTION_CONFIG) {
+        if ((config_file_has(&option_table[i]) && !option_table[i].is_cluster_wide) ||
+            i == OPTION_CONFIG) {
             settings->sorted[settings->sorted_count++] = (enum option_id)i;
         }
     }

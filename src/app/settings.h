@@ -7,6 +7,7 @@
  *
  * A client's change overrides everything else until the server ends, or until somebody changes the
  * same option in the configuration file and sends SIGHUP. `save` writes these changes to the file.
+ * Clients read and change cluster-wide settings in the store, so these are not listed here.
  */
 #ifndef APP_SETTINGS_H
 #define APP_SETTINGS_H

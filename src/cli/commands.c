@@ -290,7 +290,7 @@ static const struct cli_command own_commands[] = {
         .help = "Print each change of the keys that begin with prefix, until Ctrl-C",
         .details = "A line has the revision, the database, the event and the key. The cluster must "
                    "keep a stream of changes, and the user needs the right to read it:\n"
-                   "    redis-cli -p 9080 config set changes-stream changes",
+                   "    kvapp client config set changes-stream changes",
         .arguments_max = 1,
         .needs_no_session = true,
         .options = OWNER_WATCH,
@@ -354,7 +354,8 @@ static const struct cli_command own_commands[] = {
     {
         .name = "config",
         .arguments = "get [pattern] | set <option> <value> | save",
-        .help = "Show or change the options of running servers; save keeps changes in their files",
+        .help =
+            "Show or change options and cluster-wide settings; save keeps options in their files",
         .arguments_min = 1,
         .arguments_max = 3,
         .options = OWNER_CLIENT_CONFIG,

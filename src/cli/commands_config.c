@@ -1,6 +1,7 @@
 /*
  * Each server has its own options, so a command goes to every member, or to that of --node-id. A
- * list shows a value once for all servers that have it.
+ * list shows a value once for all servers that have it. Cluster-wide settings are in the store, and
+ * one call reads or changes them.
  */
 #include "cli/commands_config.h"
 
@@ -9,6 +10,7 @@
 
 #include "base/glob.h"
 #include "base/memory.h"
+#include "commands/settings.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -128,6 +130,42 @@ static void add_option(void *context, const struct kvapp_option *option)
     };
 }
 
+static bool matches_setting(struct slice pattern)
+{
+    bool matches = false;
+    for (size_t id = 0; id < CLUSTER_SETTINGS; id++) {
+        matches |= glob_matches(pattern, slice_of_string(cluster_setting_name(id)));
+    }
+    return matches;
+}
+
+/* Adds the cluster-wide settings, as options of all servers. Returns the status of the call. */
+static int add_settings(struct cli *cli, struct config_table *table, size_t server_count)
+{
+    const struct kvapp_word word = KVAPP_WORD("kv.settings");
+    struct kvapp_reply reply = {0};
+    const int status = kvapp_call(cli->client, &word, 1, &reply);
+    size_t cursor = 0;
+    struct kvapp_value name;
+    struct kvapp_value value;
+    if (status != 0 || !kvapp_reply_value(&reply, &cursor, &value)) {
+        return status;
+    }
+    while (kvapp_reply_value(&reply, &cursor, &name) &&
+           kvapp_reply_value(&reply, &cursor, &value)) {
+        char texts[2][SETTING_SIZE_MAX];
+        (void)snprintf(texts[0], sizeof texts[0], "%.*s", (int)name.size, (const char *)name.bytes);
+        (void)snprintf(texts[1], sizeof texts[1], "%.*s", (int)value.size,
+                       value.size == 0 ? "" : (const char *)value.bytes);
+        const struct kvapp_option option = {
+            .name = texts[0], .value = texts[1], .at_run_time = true};
+        for (table->server = 0; table->server < server_count; table->server++) {
+            add_option(table, &option);
+        }
+    }
+    return 0;
+}
+
 static void free_table(struct config_table *table)
 {
     for (size_t i = 0; i < table->count; i++) {
@@ -157,7 +195,8 @@ static void print_table(FILE *out, const struct config_table *table,
         text_table_add(&text, row->name);
         text_table_add(&text, row->value[0] == '\0' ? "-" : row->value);
         text_table_add(&text, row->at_run_time ? "at once" : "restart");
-        text_table_add(&text, (const char *)nodes.data);
+        const bool is_shared = cluster_setting_find(slice_of_string(row->name)) != CLUSTER_SETTINGS;
+        text_table_add(&text, is_shared ? "cluster" : (const char *)nodes.data);
         buf_done(&nodes);
     }
     text_table_print(&text, out);
@@ -196,6 +235,16 @@ static enum exit_status run_get(struct cli *cli, const struct cli_call *call,
             const enum exit_status exit_status = note_error(cli, &peers->at[i], status, errors);
             worst = exit_status > worst ? exit_status : worst;
         }
+    }
+    /* The servers' own options are of use without a leader, too. */
+    const int status = matches_setting(table.pattern) ? add_settings(cli, &table, peers->count) : 0;
+    if (status != 0 && table.count == 0) {
+        json_decref(errors);
+        return cli_show_error(cli, status);
+    }
+    if (status != 0 && !cli->output.json) {
+        (void)fprintf(cli->output.complaints, "Note: the cluster-wide settings are missing: %s\n",
+                      kvapp_client_error(cli->client));
     }
     if (cli->output.json) {
         output_json(&cli->output, json_pack("{s:o, s:O}", "servers", table_json(&table, peers),
@@ -263,6 +312,61 @@ static enum exit_status run_change(struct cli *cli, const struct cli_call *call,
     return worst;
 }
 
+/* Sends the oldest call that changes the setting, as CONFIG SET does, so that it needs no higher
+ * feature level than necessary. */
+static int change_setting(struct cli *cli, size_t id, const char *value)
+{
+    const char *name = cluster_setting_name(id);
+    const struct kvapp_word last = {value, strlen(value)};
+    struct kvapp_reply reply;
+    if (name == setting_password_name) {
+        const struct kvapp_word words[] = {KVAPP_WORD("acl"), KVAPP_WORD("setuser"),
+                                           KVAPP_WORD("default"), KVAPP_WORD("resetpass"), last};
+        return kvapp_call(cli->client, words, 5, &reply);
+    }
+    if (name == setting_notify_name) {
+        const struct kvapp_word words[] = {KVAPP_WORD("kv.notify"), last};
+        return kvapp_call(cli->client, words, 2, &reply);
+    }
+    const struct kvapp_word words[] = {KVAPP_WORD("kv.config"), {name, strlen(name)}, last};
+    return kvapp_call(cli->client, words, 3, &reply);
+}
+
+static enum exit_status run_change_setting(struct cli *cli, const struct cli_call *call,
+                                           const struct option *option, size_t server_count)
+{
+    if (options_typed(call->options, OPTION_NODE_ID)) {
+        return output_usage(
+            &cli->output, "Error: %s is a cluster-wide setting; leave out --node-id", option->name);
+    }
+    struct slice value = call->arguments[2];
+    /* With -x, the line break of echo or of a file does not belong to the value. */
+    while (value.size > 0 &&
+           (value.data[value.size - 1] == '\n' || value.data[value.size - 1] == '\r')) {
+        value.size--;
+    }
+    if (value.size == 0 && options_typed(call->options, OPTION_STDIN)) {
+        return output_usage(&cli->output, "Error: -x needs a value, and standard input is empty");
+    }
+    const size_t id = cluster_setting_find(slice_of_string(option->name));
+    char text[SETTING_SIZE_MAX];
+    char problem[SETTING_PROBLEM_SIZE];
+    if (!cluster_setting_parse(id, value, text, problem)) {
+        return output_usage(&cli->output, "Error: %s: %s", option->name, problem);
+    }
+    const int status = change_setting(cli, id, text);
+    if (status != 0) {
+        return cli_show_error(cli, status);
+    }
+    if (cli->output.json) {
+        output_json(&cli->output, json_pack("{s:b, s:I, s:[]}", "ok", 1, "servers",
+                                            (json_int_t)server_count, "errors"));
+    } else {
+        (void)fputs("OK, for the whole cluster\n", cli->output.out);
+    }
+    return EXIT_DONE;
+}
+
 enum exit_status commands_config_run(struct cli *cli, const struct cli_call *call)
 {
     const struct slice verb = call->arguments[0];
@@ -276,6 +380,10 @@ enum exit_status commands_config_run(struct cli *cli, const struct cli_call *cal
     const enum exit_status found = find_servers(cli, call, &peers);
     if (found != EXIT_DONE) {
         return found;
+    }
+    const struct option *option = sets ? config_file_option(call->arguments[1]) : NULL;
+    if (option != NULL && option->is_cluster_wide) {
+        return run_change_setting(cli, call, option, peers.count);
     }
     return gets ? run_get(cli, call, &peers) : run_change(cli, call, &peers);
 }

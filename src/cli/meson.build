@@ -11,7 +11,7 @@ cli_sources = files(
     'options/config_file.c', 'options/config_text.c', 'options/lookalike.c', 'options/options.c',
     'options/options_environment.c', 'options/options_help.c', 'options/options_names.c',
     'options/options_pitfalls.c', 'options/options_read.c', 'options/options_table.c', 'options/options_value.c',
-    'options/subcommand_table.c',
+    'options/redis_conf.c', 'options/subcommand_table.c',
     'backup/commands_backup.c',
     'backup/job.c', 'backup/notes.c', 'backup/place.c', 'backup/rotation.c', 'backup/schedule.c',
     's3/http_response.c', 's3/request.c', 's3/s3.c', 's3/settings.c', 's3/signature.c',

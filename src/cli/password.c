@@ -19,8 +19,8 @@ static void cut_line(char *text)
     text[strcspn(text, "\r\n")] = '\0';
 }
 
-static bool read_file(const char *path, char password[PASSWORD_SIZE], char *error,
-                      size_t error_size)
+bool password_read_file(const char *option, const char *path, char password[PASSWORD_SIZE],
+                        char *error, size_t error_size)
 {
     struct line_input input = {.file = open(path, O_RDONLY | O_CLOEXEC)};
     struct slice line;
@@ -33,7 +33,7 @@ static bool read_file(const char *path, char password[PASSWORD_SIZE], char *erro
         /* A word without a slash may be the password itself, which no log may have. */
         const bool is_path = strchr(path, '/') != NULL;
         const char *why = input.file < 0 ? strerror(number) : input.mistake;
-        (void)snprintf(error, error_size, "--password-file: %.200s %s%s%s%s",
+        (void)snprintf(error, error_size, "--%s: %.200s %s%s%s%s", option,
                        is_path ? path : "the file that it names",
                        input.file < 0 ? "cannot be read" : "has no first line",
                        why == NULL ? "" : ": ", why == NULL ? "" : why,
@@ -134,7 +134,7 @@ bool password_find(const struct options *options, char ret_password[PASSWORD_SIZ
     const char *given = getenv("KVAPP_PASSWORD");
     ret_password[0] = '\0';
     if (path != NULL) {
-        return read_file(path, ret_password, error, error_size);
+        return password_read_file("password-file", path, ret_password, error, error_size);
     }
     if (given != NULL) {
         read_variable(given, ret_password);

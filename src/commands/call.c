@@ -6,6 +6,7 @@
 #include "commands/dump/load.h"
 #include "commands/operations.h"
 #include "commands/reply_value.h"
+#include "commands/settings.h"
 #include "etcd/calls.h"
 
 #include <strings.h>
@@ -40,6 +41,7 @@ static const struct command_rows *const files[] = {
     [25] = &geo_rows,
     [26] = &dump_rows,
     [27] = &backup_rows,
+    [28] = &setting_rows,
 };
 
 enum { FILES = sizeof files / sizeof files[0], NUMBERS_PER_FILE = 100 };

@@ -1,5 +1,5 @@
 /*
- * Commands on whole databases, the settings of the cluster, evictions, and the rows of SORT.
+ * Commands on whole databases, evictions, and the rows of SORT, KV.CONFIG and KV.NOTIFY.
  */
 #include "base/limits.h"
 #include "base/mutation.h"
@@ -8,6 +8,7 @@
 #include "commands/call.h"
 #include "commands/operations.h"
 #include "commands/rendering.h"
+#include "commands/settings.h"
 #include "values/victims.h"
 
 /* RANDOM looks at this many items for one that has not expired, which takes about 10 µs. If all of
@@ -118,92 +119,7 @@ static void execute_swapdb(struct store *store, struct reader *arguments, struct
     reply_put_ok(&store->page);
 }
 
-/* ---- settings ---- */
-
-static bool fail_setting(struct store *store, struct slice name, const char *problem)
-{
-    return fail_with(store, "ERR CONFIG SET failed (possibly related to argument '%.*s') - %s",
-                     TEXT(name), problem);
-}
-
-static bool parse_notify(struct store *store, struct slice letters, uint32_t *ret_classes)
-{
-    return event_classes_parse(letters, ret_classes) ||
-           fail_setting(store, slice_of_string("notify-keyspace-events"),
-                        "Invalid event class character. Use 'Ag$lshzxeKEtdn'.");
-}
-
-static void execute_kv_notify(struct store *store, struct reader *arguments, struct reply *reply)
-{
-    (void)reply;
-    if (parse_notify(store, reader_sized(arguments), &store->map.notify)) {
-        reply_put_ok(&store->page);
-    }
-}
-
-/* What one KV.CONFIG sets. */
-struct new_settings {
-    struct setting values[SETTINGS];
-    bool is_named[SETTINGS];
-    uint32_t notify;
-};
-
-static bool parse_setting(struct store *store, struct slice name, struct slice value,
-                          struct new_settings *settings)
-{
-    char problem[SETTING_PROBLEM_SIZE];
-    const enum setting_id id = setting_find(name);
-    if (slice_is_word(name, "notify-keyspace-events")) {
-        return parse_notify(store, value, &settings->notify);
-    }
-    if (id == SETTINGS) {
-        return fail(store, "ERR no setting of the whole cluster has this name");
-    }
-    if (settings->is_named[id]) {
-        return fail_setting(store, name, "duplicate parameter");
-    }
-    settings->is_named[id] = true;
-    return setting_parse(id, value, &settings->values[id], problem) ||
-           fail_setting(store, name, problem);
-}
-
-/* Returns false after an error; then nothing has changed. */
-static bool name_change_stream(struct store *store, const char *name)
-{
-    const char *problem = changes_refuse_name(&store->map, slice_of_string(name));
-    if (problem != NULL) {
-        return fail_setting(store, slice_of_string(setting_name(SETTING_CHANGES_STREAM)), problem);
-    }
-    changes_will_rename(&store->map, slice_of_string(name));
-    return true;
-}
-
-static void execute_kv_config(struct store *store, struct reader *arguments, struct reply *reply)
-{
-    struct new_settings settings = {.notify = store->map.notify};
-    (void)reply;
-    if (reader_count_sized(*arguments) % 2 != 0) {
-        (void)fail_syntax(store);
-        return;
-    }
-    while (arguments->left > 0) {
-        const struct slice name = reader_sized(arguments);
-        if (!parse_setting(store, name, reader_sized(arguments), &settings)) {
-            return;
-        }
-    }
-    if (settings.is_named[SETTING_CHANGES_STREAM] &&
-        !name_change_stream(store, settings.values[SETTING_CHANGES_STREAM].text)) {
-        return;
-    }
-    store->map.notify = settings.notify;
-    for (enum setting_id id = 0; id < SETTINGS; id++) {
-        if (settings.is_named[id]) {
-            setting_store(&store->map, id, &settings.values[id]);
-        }
-    }
-    reply_put_ok(&store->page);
-}
+/* ---- the change stream and evictions ---- */
 
 static void execute_kv_changes(struct store *store, struct reader *arguments, struct reply *reply)
 {

@@ -40,16 +40,34 @@ static struct user *present_user(struct slice name, const struct item *item)
     return is_default ? user_from_text(slice_of_string(user_default_rules)) : user_new();
 }
 
-bool users_need_no_password(const struct map *map)
+/* The caller frees the user. */
+static struct user *default_user(const struct map *map)
 {
     const struct slice name = slice_of_string(user_default_name);
     const bool has_users = map->database_count > USERS_DATABASE;
     struct item room;
-    struct user *user = present_user(
+    return present_user(
         name, has_users ? items_get(&map->databases[USERS_DATABASE].items, name, &room) : NULL);
+}
+
+bool users_need_no_password(const struct map *map)
+{
+    struct user *user = default_user(map);
     const bool is_open = user_is_open(user);
     user_free(user);
     return is_open;
+}
+
+bool users_default_has_rule(const struct map *map, const char *rule)
+{
+    struct user *user = default_user(map);
+    bool has_rule = rule[0] != '#' && (user->flags & USER_NO_PASSWORD) != 0;
+    for (size_t at = 0; rule[0] == '#' && at < user->passwords.size; at += PASSWORD_HASH_SIZE) {
+        has_rule |= slice_equal(slice_of(user->passwords.data + at, PASSWORD_HASH_SIZE),
+                                slice_of_string(rule + 1));
+    }
+    user_free(user);
+    return has_rule;
 }
 
 uint64_t users_digest(const struct map *map)
@@ -79,6 +97,24 @@ static bool apply_rules(struct store *store, struct user *user, struct reader ru
            fail(store, "ERR The user has too many rules");
 }
 
+/* Creates or changes a user, or puts an error. */
+static bool change_user(struct store *store, struct slice name, struct reader rules)
+{
+    map_select(&store->map, USERS_DATABASE);
+    struct item_place place;
+    const struct item *item = map_locate(&store->map, name, &place);
+    if (item == NULL && items_count(&store->map.database->items) >= USERS_MAX) {
+        return fail(store, "ERR There are too many users");
+    }
+    struct user *user = present_user(name, item);
+    const bool is_valid = apply_rules(store, user, rules);
+    if (is_valid) {
+        map_put(&store->map, &place, name, buf_slice(&store->value), 0);
+    }
+    user_free(user);
+    return is_valid;
+}
+
 static void execute_setuser(struct store *store, struct reader *arguments, struct reply *reply)
 {
     (void)reader_sized(arguments); /* the word SETUSER */
@@ -92,19 +128,20 @@ static void execute_setuser(struct store *store, struct reader *arguments, struc
         (void)fail(store, "ERR The name of a user must have 1 to 256 bytes");
         return;
     }
-    map_select(&store->map, USERS_DATABASE);
-    struct item_place place;
-    const struct item *item = map_locate(&store->map, name, &place);
-    if (item == NULL && items_count(&store->map.database->items) >= USERS_MAX) {
-        (void)fail(store, "ERR There are too many users");
-        return;
-    }
-    struct user *user = present_user(name, item);
-    if (apply_rules(store, user, *arguments)) {
-        map_put(&store->map, &place, name, buf_slice(&store->value), 0);
+    if (change_user(store, name, *arguments)) {
         reply_put_ok(&store->page);
     }
-    user_free(user);
+}
+
+bool users_set_default_password(struct store *store, const char *rule)
+{
+    struct buf rules = {0};
+    buf_put_sized(&rules, slice_of_string("resetpass"));
+    buf_put_sized(&rules, slice_of_string(rule));
+    const bool is_set =
+        change_user(store, slice_of_string(user_default_name), reader_of(buf_slice(&rules)));
+    buf_done(&rules);
+    return is_set;
 }
 
 /* ---- ACL DELUSER ---- */

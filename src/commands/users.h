@@ -10,6 +10,7 @@
 #include "base/bytes.h"
 
 struct map;
+struct store;
 
 enum { USERS_NUMBER = 1103 }; /* of the row of KV.USERS, which returns all users */
 
@@ -27,6 +28,12 @@ bool user_next(const struct map *map, struct slice after, struct stored_user *re
 
 /* Whether clients are served that do not log in: the user `default` is on and needs no password. */
 bool users_need_no_password(const struct map *map);
+
+/* Whether the user `default` has a rule for its password: "nopass", or "#" and a hash. */
+bool users_default_has_rule(const struct map *map, const char *rule);
+
+/* Replaces the passwords of `default` by such a rule. Returns false after it has put an error. */
+bool users_set_default_password(struct store *store, const char *rule);
 
 /* Returns a number that changes with every change of a user; 0 without stored users. */
 uint64_t users_digest(const struct map *map);

@@ -38,6 +38,9 @@ bool address_split(const char *host_port, char ret_host[ADDRESS_SIZE_MAX],
         return false;
     }
     const char *port = colon + 1;
+    while (port[0] == '0' && port[1] != '\0') {
+        port++;
+    }
     size_t digits = strspn(port, "0123456789");
     if (length == 0 || length >= ADDRESS_SIZE_MAX || digits == 0 || digits >= PORT_TEXT_SIZE_MAX ||
         port[digits] != 0 || !port_in_range(port)) {

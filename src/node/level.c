@@ -77,6 +77,25 @@ int level_raise(struct kvapp_node *node, uint32_t level, char *sentence, size_t 
     return step_change_members(node, &wanted);
 }
 
+static int refuse_before_finish(const struct kvapp_node *node, uint32_t level, char *sentence,
+                                size_t sentence_size)
+{
+    (void)snprintf(sentence, sentence_size,
+                   "the cluster stays at feature level %" PRIu32 ", below %" PRIu32
+                   ", so that the upgrade can be rolled back: run `kvapp client upgrade finish` "
+                   "first",
+                   level_of(&raft_membership(node->core.raft)->membership), level);
+    return KV_ERR_REFUSED;
+}
+
+int level_raise_unless_held(struct kvapp_node *node, uint32_t level, char *sentence,
+                            size_t sentence_size)
+{
+    return node->options.hold_feature_level
+               ? refuse_before_finish(node, level, sentence, sentence_size)
+               : level_raise(node, level, sentence, sentence_size);
+}
+
 uint32_t level_needed(struct slice bytes)
 {
     struct command command;
@@ -95,7 +114,9 @@ bool level_rejects(struct kvapp_node *node, const struct request *request, uint3
         return false;
     }
     char sentence[512];
-    const int err = level_raise(node, level, sentence, sizeof sentence);
+    const int err = level > LEVEL_AUTOMATIC_MAX
+                        ? refuse_before_finish(node, level, sentence, sizeof sentence)
+                        : level_raise_unless_held(node, level, sentence, sizeof sentence);
     if (err != 0) {
         request_fail(request, err, err == KV_ERR_REFUSED ? sentence : NULL);
     }

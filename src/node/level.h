@@ -6,8 +6,8 @@
  *
  * A level is a version of the peer protocol, and stands for all that servers of that version write
  * to the log, to snapshots and to the disk. It rises when a new cluster begins, when an operator
- * asks for it, or when a client first uses a command that needs it. It never falls: from then on
- * older servers are refused.
+ * asks for it, or, up to LEVEL_AUTOMATIC_MAX, when a client first uses a command that needs it. It
+ * never falls: from then on older servers are refused.
  */
 #ifndef NODE_LEVEL_H
 #define NODE_LEVEL_H
@@ -37,6 +37,7 @@ enum feature_level {
     LEVEL_ADMIN = 7,         /* The leader takes requests of operators from other servers. */
     LEVEL_SMALL_DISKS = 8,   /* A member reports that its disk limits a cache. */
     LEVEL_QUARANTINE = 8,    /* ENTRY_DECISION, and the reports of quarantine/quarantine.h */
+    LEVEL_AUTOMATIC_MAX = 7, /* Released versions let requests raise the level this far. */
     LEVEL_NEWEST = PEER_PROTOCOL_MAX,
 };
 
@@ -69,6 +70,11 @@ uint32_t level_understood(const struct level *level, const struct raft_membershi
  */
 int level_raise(struct kvapp_node *node, uint32_t level, char *sentence, size_t sentence_size);
 
+/* As level_raise, but not for `upgrade finish`: also refuses if the option hold_feature_level is
+ * set. */
+int level_raise_unless_held(struct kvapp_node *node, uint32_t level, char *sentence,
+                            size_t sentence_size);
+
 /*
  * An older server stops at a command that it does not know. So a command may only be logged after
  * an entry that raises the cluster to the command's level.
@@ -81,8 +87,8 @@ uint32_t level_needed(struct slice command);
 bool level_allows(const struct level *level, struct slice command);
 
 /*
- * Leader: logs a level that a write needs, unless the log has it. If that is not possible, answers
- * the write with an error that names the member to upgrade, and returns true.
+ * Leader: logs a level that a write needs, unless the log has it. If that is not possible or not
+ * allowed, answers the write with an error that says what to do, and returns true.
  */
 bool level_rejects(struct kvapp_node *node, const struct request *request, uint32_t level);
 

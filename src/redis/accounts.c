@@ -10,14 +10,20 @@
 
 /* ---- one account ---- */
 
-static struct account *account_new(const struct access_commands *commands,
+static struct account *account_new(const struct accounts *accounts,
                                    const struct stored_user *stored)
 {
+    const struct access_commands *commands = &accounts->commands;
     struct account *account = memory_new(1, sizeof *account);
     account->references = 1;
     account->name = memory_new(stored->name.size + 1, 1);
     memcpy(account->name, stored->name.data, stored->name.size);
     account->user = user_from_text(stored->rules);
+    if (accounts->interim_password[0] != '\0' && strcmp(account->name, user_default_name) == 0 &&
+        user_is_open(account->user)) {
+        CHECK(user_apply(account->user, slice_of_string(accounts->interim_password), NULL) ==
+              ACCESS_OK);
+    }
     user_compile(account->user, commands);
     account->is_unlimited = user_may_do_everything(account->user, commands);
     account->create = stored->create;
@@ -76,11 +82,11 @@ static void add(struct accounts *accounts, const struct accounts *before,
                 const struct stored_user *stored)
 {
     struct account *same = accounts_find(before, stored->name);
-    const bool is_same =
-        same != NULL && same->create == stored->create && same->modify == stored->modify;
+    const bool is_same = same != NULL && same->create == stored->create &&
+                         same->modify == stored->modify &&
+                         !(accounts->is_stale && same == accounts_default(before));
     accounts->all = memory_grow(accounts->all, (accounts->count + 1) * sizeof(struct account *));
-    accounts->all[accounts->count++] =
-        is_same ? account_ref(same) : account_new(&accounts->commands, stored);
+    accounts->all[accounts->count++] = is_same ? account_ref(same) : account_new(accounts, stored);
 }
 
 static void free_all(struct accounts *accounts)
@@ -135,12 +141,22 @@ void accounts_done(struct accounts *accounts)
 bool accounts_update(struct accounts *accounts, const struct map *map)
 {
     const uint64_t digest = users_digest(map);
-    if (digest == accounts->digest) {
+    if (digest == accounts->digest && !accounts->is_stale) {
         return false;
     }
     read_users(accounts, map);
     accounts->digest = digest;
+    accounts->is_stale = false;
     return true;
+}
+
+void accounts_set_interim_password(struct accounts *accounts, const char *rule)
+{
+    if (strcmp(accounts->interim_password, rule) != 0) {
+        CHECK(strlen(rule) < sizeof accounts->interim_password);
+        memcpy(accounts->interim_password, rule, strlen(rule) + 1);
+        accounts->is_stale = true;
+    }
 }
 
 bool accounts_accept(const struct accounts *accounts, struct slice name, struct slice password)

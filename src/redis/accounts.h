@@ -36,6 +36,11 @@ struct accounts {
     uint64_t digest; /* of the users in the state from which they were made */
     bool is_certain; /* That state was not older than the server's start. */
     bool is_known;   /* The same, or it had all that this server had applied before its start. */
+    /* Replaces `nopass` of `default` until the cluster has the password of this server's options:
+     * "#" and a hash; empty: nothing does. */
+    char interim_password[1 + PASSWORD_HASH_SIZE + 1];
+    bool is_stale;   /* `interim_password` has changed since the accounts were made. */
+    bool is_waiting; /* Clients wait for the cluster-wide settings of this server's options. */
 };
 
 void accounts_init(struct accounts *accounts, const struct redis_index *index);
@@ -43,6 +48,9 @@ void accounts_done(struct accounts *accounts);
 
 /* Reads the users of the state if they have changed. Returns whether they had. */
 bool accounts_update(struct accounts *accounts, const struct map *map);
+
+/* Sets `interim_password`, which takes effect with the next accounts_update. */
+void accounts_set_interim_password(struct accounts *accounts, const char *rule);
 
 struct account *accounts_find(const struct accounts *accounts, struct slice name); /* or NULL */
 struct account *accounts_default(const struct accounts *accounts);

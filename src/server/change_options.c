@@ -2,6 +2,7 @@
 #include "front/front.h"
 #include "node/node.h"
 #include "peers/peers.h"
+#include "server/configured_settings.h"
 #include "server/options.h"
 
 #include <inttypes.h>
@@ -92,6 +93,8 @@ int kvapp_node_change_options(struct kvapp_node *node, const struct kvapp_node_o
     node->options.snapshot_entries = options->snapshot_entries;
     node->options.snapshot_bytes = options->snapshot_bytes;
     node->options.snapshot_rate = options->snapshot_rate;
+    node->options.hold_feature_level = options->hold_feature_level;
+    configured_settings_change(node, options);
     node->memory.read_us = 0; /* The next turn compares the memory with the new limit. */
     change_delays(node, &options->timing);
     if (has_new_priority) {

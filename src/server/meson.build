@@ -1,6 +1,6 @@
 server_lib = static_library(
     'server',
-    'change_options.c', 'defragment.c',
+    'change_options.c', 'configured_settings.c', 'defragment.c',
     'options.c', 'own_name.c', 'ports.c', 'recovery.c', 'server.c', 'turn.c',
     include_directories: inc,
     dependencies: [

@@ -4,6 +4,7 @@
 #include "base/hash.h"
 #include "front/http/http_host.h"
 #include "io/address.h"
+#include "server/configured_settings.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -183,7 +184,7 @@ int node_check_run_time_options(const struct kvapp_node_options *options, char *
             "the entries between snapshots and the rate of sending them must be above 0");
         return KV_ERR_INVALID;
     }
-    return 0;
+    return configured_settings_check(options, error, error_size);
 }
 
 static int copy_text(const char *what, const char *text, char *to, size_t to_size, char *error,

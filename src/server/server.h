@@ -6,6 +6,7 @@
 
 #include "io/io.h"
 #include "node/request.h"
+#include "server/configured_settings.h"
 #include "server/defragment.h"
 
 struct kvapp_node_options;
@@ -28,6 +29,7 @@ struct server_state {
     uint64_t next_turn_us;  /* the earliest time of the next turn; only for the timing modes for
                                demonstrations */
     struct caller embedder; /* the program that embeds this server: kvapp_node_propose */
+    struct configured_settings configured;
     struct defragment defragment;
 };
 

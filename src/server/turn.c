@@ -199,6 +199,7 @@ static void run_stages(struct kvapp_node *node)
         use_state(node);
     }
     etcd_duties_step(node);
+    configured_settings_step(node);
     activity_step(node);
     free_deleted(node);
     starved_reads_step(node);

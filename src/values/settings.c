@@ -156,6 +156,53 @@ void setting_store(struct map *map, enum setting_id id, const struct setting *se
     map->settings[id] = *setting;
 }
 
+static const char configured_prefix[] = "configured:";
+
+static struct slice configured_key(const char *name, char room[SETTING_SIZE_MAX])
+{
+    (void)snprintf(room, SETTING_SIZE_MAX, "%s%s", configured_prefix, name);
+    return slice_of_string(room);
+}
+
+bool setting_is_configured(const struct map *map, const char *name, const char *value)
+{
+    if (map->database_count <= SETTINGS_DATABASE) {
+        return false;
+    }
+    char key[SETTING_SIZE_MAX];
+    struct item room;
+    const struct item *item =
+        items_get(&map->databases[SETTINGS_DATABASE].items, configured_key(name, key), &room);
+    return item != NULL && slice_equal(item->value, slice_of_string(value));
+}
+
+void setting_note_configured(struct map *map, const char *name, const char *value)
+{
+    struct database *selected = map->database;
+    char room[SETTING_SIZE_MAX];
+    const struct slice key = configured_key(name, room);
+    struct item_place place;
+    map_select(map, SETTINGS_DATABASE);
+    (void)map_locate(map, key, &place);
+    map_put(map, &place, key, slice_of_string(value), 0);
+    map->database = selected;
+}
+
+static uint64_t count_configured(const struct items *items)
+{
+    const struct slice prefix = slice_of_string(configured_prefix);
+    struct elements_place place;
+    struct item room;
+    uint64_t count = 0;
+    items_seek(items, prefix, &place);
+    for (const struct item *item = items_next(items, &place, &room);
+         item != NULL && slice_has_prefix(item->key, prefix);
+         item = items_next(items, &place, &room)) {
+        count++;
+    }
+    return count;
+}
+
 bool settings_load(struct map *map)
 {
     const struct items *items =
@@ -172,5 +219,5 @@ bool settings_load(struct map *map)
         }
         found += item != NULL;
     }
-    return items == NULL || found == items_count(items);
+    return items == NULL || found + count_configured(items) == items_count(items);
 }

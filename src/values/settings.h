@@ -2,7 +2,8 @@
  * Settings of the whole cluster, which CONFIG SET changes through the log (KV.CONFIG). One that
  * differs from its initial value is an item of SETTINGS_DATABASE, with its name as the key and its
  * text as the value. So digests, snapshots and backups have it. `map->settings` has all values
- * ready for use.
+ * ready for use. From feature level 8 on, the database also has the values that the servers'
+ * options last gave (KV.CONFIGURE), with "configured:" before the name.
  *
  * A new setting needs an id here and a row in settings.c.
  */
@@ -56,6 +57,10 @@ bool setting_parse_memory(struct slice text, uint64_t *ret_bytes);
 
 /* Stores a value that setting_parse has returned. The selected database stays selected. */
 void setting_store(struct map *map, enum setting_id id, const struct setting *setting);
+
+/* Whether the value is the one that a server's options last gave to the setting; and records it. */
+bool setting_is_configured(const struct map *map, const char *name, const char *value);
+void setting_note_configured(struct map *map, const char *name, const char *value);
 
 /* Fills `map->settings` from the items, for a new map or one from a snapshot. Returns false if an
  * item is no setting. */

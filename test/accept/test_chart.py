@@ -90,6 +90,16 @@ def the_chart_knows_every_option(env):
         expect_equal(names ^ set(file.read().split()), set(), "what differs in files/options.txt")
 
 
+@case()
+def cluster_wide_settings_reach_the_servers_and_the_password_also_the_clients(_env):
+    found = pods({"backup": {"enabled": True}, "options": {
+        "maxmemory-policy": "allkeys-lru", "changes-stream": "", "requirepass": "secret"}})
+    expect_equal([variables(found["server"]).get("KVAPP_" + name) for name in (
+        "MAXMEMORY_POLICY", "CHANGES_STREAM", "REQUIREPASS")], ["allkeys-lru", '""', "secret"])
+    for component, pod in found.items():
+        expect_equal(variables(pod).get("KVAPP_PASSWORD"), "secret", component)
+
+
 @case(timeout=60)
 def wrong_values_are_refused_by_their_names(_env):
     for wrong, name in (("replicaCount=5", "replicaCount"), ("replicas=10", "replicas"),

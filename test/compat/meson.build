@@ -12,7 +12,9 @@ compat_program = executable(
     link_with: kvapp_library,
     dependencies: threads,
 )
-foreach name, suites : {'program': [], 'samples': [], 'surface': [], 'upgrade': ['releases']}
+foreach name, suites : {
+    'configuration': ['releases'], 'program': [], 'samples': [], 'surface': [], 'upgrade': ['releases'],
+}
     test(
         'compat-' + name,
         python,

@@ -1,12 +1,13 @@
 # The whole program, as real processes.
 storage_tool = executable('storage_tool', 'storage_tool.c', dependencies: [storage, kv])
 foreach file : [
+    'config/test_config.py', 'config/test_options.py', 'config/test_settings.py',
     'test_abuse.py', 'test_audit.py', 'test_backup.py', 'test_basic.py', 'test_catch_up.py',
     'test_cert.py', 'test_client_tls.py', 'test_commands.py', 'test_completion.py',
-    'test_config.py', 'test_elections.py', 'test_embed.py', 'test_failures.py', 'test_forward.py',
+    'test_elections.py', 'test_embed.py', 'test_failures.py', 'test_forward.py',
     'test_full.py', 'test_full_replies.py', 'test_health.py', 'test_http.py', 'test_inspect.py',
     'test_lock.py', 'test_members.py', 'test_memory.py', 'test_metrics.py', 'test_monitoring.py',
-    'test_network.py', 'test_options.py', 'test_paths.py', 'test_reads.py', 'test_repair.py',
+    'test_network.py', 'test_paths.py', 'test_reads.py', 'test_repair.py',
     'test_service.py', 'test_shell.py', 'test_signals.py', 'test_snapshot.py', 'test_tls.py',
     'test_top.py', 'test_trace.py', 'test_two_clusters.py', 'test_types.py',
 ]

@@ -233,7 +233,7 @@ def no_port_is_open_because_the_certificate_was_forgotten(env):
             (trust, {}, "--tls-ca needs a certificate"),
             (("--tls-key", certificate), {}, "--tls-key needs a certificate"),
             (("--tls-clients", "required"), {}, "--tls-clients needs a certificate"),
-            (("--tls", "allow"), {}, "--tls needs a certificate"),
+            (("--tls", "require"), {}, "--tls needs a certificate"),
             (trust, {"KVAPP_TLS_CERT": ""}, "(KVAPP_TLS_CERT is empty)"),
             (("--tls-cert", certificate), {"KVAPP_TLS_CA": ""}, "KVAPP_TLS_CA is empty")):
         done = env.run("server", "--bind", "127.0.0.1:1", *words, environment=variables)
@@ -247,6 +247,8 @@ def no_port_is_open_because_the_certificate_was_forgotten(env):
            done.stderr)
     cluster = env.cluster(size=1, arguments=trust + ("--tls", "off"))
     expect(serves(cluster.servers[0]), "it may be off")
+    server = env.cluster(size=1, arguments=("--tls", "allow")).servers[0]
+    expect("nothing is encrypted" in server.log(), "plain connections may be allowed")
 
 
 @case()

@@ -63,6 +63,9 @@ def config():
     yield "node-id = 1\nbind =\u00a0a:1\n".encode("utf-16")
     yield "data\u2013dir =\u00a0~/kv\u200b # \u201ca\u201d\rlog-level = INFO\r".encode()
     yield b"memory-max = 1.5 GB\nheartbeat-interval = 1m30s\nio = \x93auto\x94\xa0\n"
+    yield b'maxmemory = 256mb\nchanges-stream = ""\nrequirepass = a b\nloglevel notice\nport = 1\n'
+    yield (b'bind -::1 *\nport 6380\ntimeout 0\nloglevel notice\nio-threads 4\nsave 900 1\nhz 10\n'
+           b'requirepass a=b\ndir "/a b"\nnotify-keyspace-events ""\ntls-auth-clients yes\n')
 
 
 def rdb():

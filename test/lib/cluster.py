@@ -143,7 +143,7 @@ class Server:
         self.paused = False
         self.expected_end = True
 
-    def start(self, *more):
+    def start(self, *more, environment=None):
         """
         In a session of its own, as a service manager does it: the scheduler shares the processors
         out among sessions first, and in one session all servers wait while one is busy.
@@ -151,8 +151,8 @@ class Server:
         command = [self.binary, "server"] + self.arguments + list(more)
         with open(self.log_path, "ab") as log:
             self.process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log,
-                                            stderr=subprocess.STDOUT, env=environment_of(),
-                                            start_new_session=True,
+                                            stderr=subprocess.STDOUT, start_new_session=True,
+                                            env=environment_of(**(environment or {})),
                                             preexec_fn=die_with_parent)
         self.expected_end = False
         self.paused = False

@@ -4,6 +4,7 @@
 {{- define "kvapp.options" -}}
 {{- $known := regexFindAll "\\S+" (.Files.Get "files/options.txt") -1 }}
 {{- $fixed := dict "http-port" "10080" "client-port-offset" "1000" }}
+{{- $mayBeEmpty := list "notify-keyspace-events" "changes-stream" }}
 {{- $options := dict }}
 {{- range $key, $value := .Values.options }}
 {{- $name := lower $key | replace "_" "-" }}
@@ -16,6 +17,9 @@
 {{- $value = ternary (first $words) (last $words) $value }}
 {{- else if kindIs "slice" $value }}
 {{- $value = join "," $value }}
+{{- else if and (eq (toString $value) "") (has $name $mayBeEmpty) }}
+{{- /* kvapp ignores an empty variable, but takes quotes as an empty value. */}}
+{{- $value = `""` }}
 {{- end }}
 {{- if and (hasKey $fixed $name) (ne (toString $value) (get $fixed $name)) }}
 {{- fail (print "options." $key ": the services and probes need " (get $fixed $name)) }}
@@ -57,6 +61,10 @@ tls-ca: /tls/{{ (include "kvapp.tlsFiles" . | fromYaml).authority }}
 {{- end }}
 {{- if (.Values.users).secret }}
 password-file: /users/password
+{{- else }}
+{{- with get (include "kvapp.options" . | fromYaml) "requirepass" }}
+password: {{ quote . }}
+{{- end }}
 {{- end }}
 {{- end }}
 

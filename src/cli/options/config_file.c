@@ -5,6 +5,7 @@
 #include "cli/options/config_text.h"
 #include "cli/options/lookalike.h"
 #include "cli/options/options_internal.h"
+#include "cli/options/redis_conf.h"
 #include "cli/text_encoding.h"
 
 #include <errno.h>
@@ -91,6 +92,11 @@ const struct option *config_file_option(struct slice name)
 static void reject_name(struct config_parser *parser, const struct config_line *line)
 {
     char normalized[NAME_SIZE_MAX];
+    char clause[REDIS_CLAUSE_SIZE];
+    if (redis_conf_explain(normalize(line->name, normalized), "", clause)) {
+        reject(parser, line->number, "%s", clause);
+        return;
+    }
     const struct option *nearest =
         option_nearest(normalize(line->name, normalized), OWNER_SERVER, config_file_has);
     if (nearest != NULL) {
@@ -213,7 +219,10 @@ static void read_lines(struct config_parser *parser)
             continue;
         }
         const struct option *option = config_file_option(line.name);
-        if (line.mistake != NULL && option != NULL) {
+        char clause[REDIS_CLAUSE_SIZE];
+        if (option == NULL && redis_conf_explain_line(line.whole, clause)) {
+            reject(parser, line.number, "%s", clause);
+        } else if (line.mistake != NULL && option != NULL) {
             parser->file->settings[option - option_table].is_wrong = true;
             reject(parser, line.number, "%s: %s", option->name, line.mistake);
         } else if (line.mistake != NULL) {
@@ -266,8 +275,13 @@ size_t config_file_parse(const char *path, struct slice bytes, config_mistake_fn
         wrong = "this is not a text file, as it contains zero bytes; save the options as text in "
                 "UTF-8";
     }
+    struct buf translation = {0};
+    if (wrong == NULL && redis_conf_translate(buf_slice(&text), &translation)) {
+        wrong = (const char *)translation.data;
+    }
     if (wrong != NULL) {
         reject(&parser, 0, "%s", wrong);
+        buf_done(&translation);
         buf_done(&text);
         return parser.mistake_count;
     }

@@ -134,7 +134,9 @@ static const char *read_setting(struct slice text, struct config_line *line)
     const uint8_t *end = line->whole.data + line->whole.size;
     line->raw = slice_of(equals + 1, (size_t)(end - equals) - 1);
     const char *mistake = config_value_read(line->raw, CONFIG_IN_FILE, &line->value);
-    if (mistake == NULL && line->value.size == 0) {
+    const bool is_quoted = mistake == NULL && line->value.data > line->raw.data &&
+                           (line->value.data[-1] == '"' || line->value.data[-1] == '\'');
+    if (mistake == NULL && line->value.size == 0 && !is_quoted) {
         return "there is no value: write one, or delete the line to use the default";
     }
     return mistake;

@@ -10,6 +10,7 @@
 #include "cli/options/config_file.h"
 #include "cli/options/lookalike.h"
 #include "cli/options/options_internal.h"
+#include "cli/options/redis_conf.h"
 #include "cli/other_tools.h"
 
 #include "base/address_list.h"
@@ -183,12 +184,30 @@ static int refuse_unknown(const struct parser *parser, struct slice word)
     return KV_ERR_INVALID;
 }
 
+/* Reports an argument of redis-server that is no option of kvapp's server. */
+static bool refuses_directive(const struct parser *parser, struct slice word,
+                              const struct option *option)
+{
+    char clause[REDIS_CLAUSE_SIZE];
+    const char *name = (const char *)word.data + 2;
+    if (parser->owners != OWNER_SERVER || !slice_has_prefix(word, slice_of_string("--")) ||
+        (option != NULL && (option->owners & OWNER_SERVER) != 0) ||
+        !redis_conf_explain(slice_of(name, strcspn(name, "=")), "--", clause)) {
+        return false;
+    }
+    (void)snprintf(parser->error, parser->error_size, "%s", clause);
+    return true;
+}
+
 /* Sets the option in words[*at]. If its value is the next word, moves *at there. */
 static int read_option(const struct parser *parser, const struct slice *words, size_t count,
                        size_t *at)
 {
     struct slice value;
     const struct option *option = find_option(words[*at], &value);
+    if (refuses_directive(parser, words[*at], option)) {
+        return KV_ERR_INVALID;
+    }
     if (option == NULL) {
         int err = refuse_unknown(parser, words[*at]);
         explain_word(parser, words[*at]);
@@ -265,9 +284,12 @@ static int read_words(const struct parser *parser, const struct slice *words, si
                 return err;
             }
         } else if (options->subcommand != NULL && !options->subcommand->takes_arguments) {
+            const bool is_file = parser->owners == OWNER_SERVER &&
+                                 strstr((const char *)words[i].data, ".conf") != NULL;
             (void)snprintf(parser->error, parser->error_size,
-                           "takes options only, but was given \"%.*s\"", shown(words[i]),
-                           (const char *)words[i].data);
+                           "takes options only, but was given \"%.*s\"%s", shown(words[i]),
+                           (const char *)words[i].data,
+                           is_file ? "; write --config before a configuration file" : "");
             explain_word(parser, words[i]);
             return KV_ERR_INVALID;
         } else {

@@ -95,6 +95,17 @@ enum option_id {
     OPTION_SEGMENT_SIZE,
     OPTION_CACHE_SIZE,
     OPTION_MEMORY_MAX,
+    OPTION_MAXMEMORY,
+    OPTION_MAXMEMORY_POLICY,
+    OPTION_MAXMEMORY_SAMPLES,
+    OPTION_LFU_LOG_FACTOR,
+    OPTION_LFU_DECAY_TIME,
+    OPTION_NOTIFY_KEYSPACE_EVENTS,
+    OPTION_CHANGES_STREAM,
+    OPTION_CHANGES_STREAM_LENGTH,
+    OPTION_REQUIREPASS,
+    OPTION_REQUIREPASS_FILE,
+    OPTION_HOLD_FEATURE_LEVEL,
     OPTION_SNAPSHOT_ENTRIES,
     OPTION_SNAPSHOT_BYTES,
     OPTION_SNAPSHOT_RATE,
@@ -205,6 +216,7 @@ struct option {
     enum option_id means; /* for a short form: the option that it sets */
     char letter;          /* such as v for -v; 0: none */
     bool at_run_time;     /* the option may change while a server runs */
+    bool is_cluster_wide; /* a setting of commands/settings.h, which checks the value, too */
     bool tells_default;   /* The help texts name the default, since commands differ in it. */
     const char *alone;    /* the value if none follows the option; NULL: it needs one */
     const char *off;      /* valid besides the range: "0", or a text for UINT64_MAX; NULL: none */
@@ -313,8 +325,10 @@ void options_find_servers(struct options *options, const char *path);
 /* Checks what options say together, as options_parse does. */
 int options_check_ports(const struct options *options, char *error, size_t error_size);
 
-/* Returns the option of these owners that an unknown variable of the environment probably means, or
- * NULL. Variables with other purposes, such as KVAPP_HOME, are no mistakes. */
+/* Whether the variable begins with KVAPP_, but no subcommand reads it. */
+bool options_is_unknown_variable(struct slice name);
+
+/* Returns the option of these owners that an unknown variable probably means, or NULL. */
 const struct option *options_mistyped_variable(struct slice name, unsigned owners);
 
 /*
@@ -370,6 +384,10 @@ int option_check(const struct option *option, const char *name, struct slice tex
 int option_read(const struct option *option, const char *name, struct slice text,
                 struct option_texts *texts, struct option_value *ret_value, char *error,
                 size_t error_size);
+
+/* Whether a value of --http-host is a switch or has a port. The server then has no HTTP port, as in
+ * version 0.2, instead of waiting for a host of this name. */
+bool options_is_no_host(const char *text);
 
 /* Adds a sentence to the warnings. */
 __attribute__((format(printf, 2, 3))) void option_texts_warn(struct option_texts *texts,

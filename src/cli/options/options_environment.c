@@ -43,6 +43,9 @@ static bool has_part(struct slice name, const char *part, bool at_end)
 bool options_is_of_kubernetes(struct slice name, struct slice value)
 {
     static const char *const protocols[] = {"tcp://", "udp://", "sctp://"};
+    static const char *const endings[] = {"_SERVICE_HOST", "_TCP_ADDR",  "_TCP_PORT",  "_TCP_PROTO",
+                                          "_UDP_ADDR",     "_UDP_PORT",  "_UDP_PROTO", "_SCTP_ADDR",
+                                          "_SCTP_PORT",    "_SCTP_PROTO"};
     if (!slice_has_prefix(name, slice_of_string("KVAPP_"))) {
         return false;
     }
@@ -51,20 +54,36 @@ bool options_is_of_kubernetes(struct slice name, struct slice value)
             return true;
         }
     }
-    return has_part(name, "_SERVICE_HOST", true) || has_part(name, "_SERVICE_PORT", false) ||
-           has_part(name, "_TCP_ADDR", true) || has_part(name, "_TCP_PORT", true) ||
-           has_part(name, "_TCP_PROTO", true) || has_part(name, "_UDP_ADDR", true) ||
-           has_part(name, "_UDP_PORT", true) || has_part(name, "_UDP_PROTO", true);
+    for (size_t i = 0; i < sizeof endings / sizeof endings[0]; i++) {
+        if (has_part(name, endings[i], true)) {
+            return true;
+        }
+    }
+    return has_part(name, "_SERVICE_PORT", false);
+}
+
+/* As in KVAPP_PASSWORD, quotes and spaces belong to a password, but a final line break does not. */
+static struct slice read_password(const char *text)
+{
+    size_t size = strlen(text);
+    while (size > 0 && (text[size - 1] == '\n' || text[size - 1] == '\r')) {
+        size--;
+    }
+    return slice_of(text, size);
 }
 
 static int read_variable(const struct parser *parser, const struct option *option, const char *text)
 {
     const bool is_path = option->type == OPTION_PATH;
     struct slice value = slice_of_string(text);
-    if (secret_is_in(value)) {
+    const char *mistake = NULL;
+    if (option == &option_table[OPTION_REQUIREPASS]) {
+        value = read_password(text);
+    } else if (secret_is_in(value)) {
         return parser_set(parser, option, option->environment, value, OPTION_FROM_ENVIRONMENT);
+    } else {
+        mistake = config_value_read(value, CONFIG_IN_ENVIRONMENT, &value);
     }
-    const char *mistake = config_value_read(value, CONFIG_IN_ENVIRONMENT, &value);
     if ((mistake != NULL || value.size != strlen(text)) && is_path && option_path_exists(text)) {
         option_texts_warn(
             &parser->options->texts,
@@ -78,7 +97,8 @@ static int read_variable(const struct parser *parser, const struct option *optio
         (void)snprintf(parser->error, parser->error_size, "%s: %s", option->environment, mistake);
         return KV_ERR_INVALID;
     }
-    if (value.size == 0) {
+    /* Quotes tell an empty value, which turns a cluster-wide setting off, from a missing one. */
+    if (value.size == 0 && !(option->is_cluster_wide && strpbrk(text, "\"'") != NULL)) {
         parser->options->has_empty_variable[option - option_table] = true;
         option_texts_warn(&parser->options->texts, "%s is empty, which counts as not set",
                           option->environment);
@@ -119,11 +139,25 @@ static bool has_variable(const struct option *option)
     return option->environment != NULL;
 }
 
+bool options_is_unknown_variable(struct slice name)
+{
+    static const char *const others[] = {"KVAPP_PASSWORD", "KVAPP_HISTORY"};
+    bool is_known = false;
+    for (size_t i = 0; i < OPTION_COUNT; i++) {
+        is_known |= has_variable(&option_table[i]) &&
+                    slice_equal(name, slice_of_string(option_table[i].environment));
+    }
+    for (size_t i = 0; i < sizeof others / sizeof others[0]; i++) {
+        is_known |= slice_equal(name, slice_of_string(others[i]));
+    }
+    return !is_known && slice_has_prefix(name, slice_of_string("KVAPP_"));
+}
+
 const struct option *options_mistyped_variable(struct slice name, unsigned owners)
 {
     enum { SIZE_MIN = 4, SIZE_MAX_KNOWN = 40 };
     const struct slice prefix = slice_of_string("KVAPP_");
-    if (!slice_has_prefix(name, prefix) || name.size < prefix.size + SIZE_MIN ||
+    if (!options_is_unknown_variable(name) || name.size < prefix.size + SIZE_MIN ||
         name.size > prefix.size + SIZE_MAX_KNOWN) {
         return NULL;
     }
@@ -135,7 +169,7 @@ const struct option *options_mistyped_variable(struct slice name, unsigned owner
     }
     const struct option *option = option_find(slice_of(typed, size));
     if (option != NULL) {
-        return NULL;
+        return has_variable(option) && (option->owners & owners) != 0 ? option : NULL;
     }
     option = option_nearest(slice_of(typed, size), owners, has_variable);
     if (option == NULL) {

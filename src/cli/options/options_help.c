@@ -9,6 +9,8 @@ enum { HELP_COLUMN = 31 }; /* the column of the help texts */
 /* Help leaves out a maximum that no value reaches in practice. */
 #define UNLIMITED (INT64_MAX / 100)
 
+enum { CHOICES_WIDTH_MAX = 45 };
+
 void option_write_range(const struct option *option, char *out, size_t out_size)
 {
     bool is_number =
@@ -32,8 +34,14 @@ void option_write_range(const struct option *option, char *out, size_t out_size)
                                  option->off == NULL ? "" : option->off,
                                  option->off == NULL ? "" : ", ", min, max);
     } else if (option->type == OPTION_ENUM) {
-        used += (size_t)snprintf(out + used, out_size - used, "%s%s", used > 0 ? "; " : "",
-                                 option->choices);
+        /* A list that is wider than the column gets spaces, at which it can be wrapped. */
+        const char *between = strlen(option->choices) > CHOICES_WIDTH_MAX ? " | " : "|";
+        const char *before = used > 0 ? "; " : "";
+        for (const char *at = option->choices; *at != '\0'; before = between) {
+            const size_t size = strcspn(at, "|");
+            used += (size_t)snprintf(out + used, out_size - used, "%s%.*s", before, (int)size, at);
+            at += size + (at[size] == '|');
+        }
     }
     if (option->environment != NULL) {
         (void)snprintf(out + used, out_size - used, "%s$%s", used > 0 ? "; " : "",

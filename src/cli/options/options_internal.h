@@ -28,10 +28,9 @@ int option_choice_index(const char *choices, struct slice text);
 
 bool option_path_exists(const char *path);
 
-/* Judges a value that option_check has accepted: options_pitfalls.c. Returns false with a message
- * that begins with `name`, or adds warnings to `texts`. */
-bool option_check_meaning(const struct option *option, const char *name, struct slice text,
-                          struct option_texts *texts, char *error, size_t error_size);
+/* Adds warnings, which begin with `name`, about a value that option_check has accepted. */
+void option_warn_of_pitfalls(const struct option *option, const char *name, struct slice text,
+                             struct option_texts *texts);
 
 /* Reads and sets the value of an option. Messages begin with `name`. */
 int parser_set(const struct parser *parser, const struct option *option, const char *name,

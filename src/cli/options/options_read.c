@@ -206,10 +206,8 @@ int option_read(const struct option *option, const char *name, struct slice text
     }
     uint64_t number = 0;
     int err = option_check(option, name, value, &number, error, error_size);
-    if (err == 0 && !option_check_meaning(option, name, value, texts, error, error_size)) {
-        return KV_ERR_INVALID;
-    }
     if (err == 0) {
+        option_warn_of_pitfalls(option, name, value, texts);
         ret_value->text = value;
         ret_value->number = number;
         return 0;

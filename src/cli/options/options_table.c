@@ -24,6 +24,9 @@ enum {
 #define NAMES(id, called, value)                                                                   \
     .name = (called), .value_name = (value), .environment = "KVAPP_" #id
 
+/* A cluster-wide setting, which has the name and the values of CONFIG SET. */
+#define OF_CLUSTER(kind) OF_SERVER(kind), .at_run_time = true, .is_cluster_wide = true
+
 #define RANGE(lowest, highest) .min = (lowest), .max = (highest)
 
 /* The field of the node's options that gets the value. */
@@ -371,6 +374,95 @@ const struct option option_table[OPTION_COUNT] = {
                     "as 512M. Without it, or with 0, the cluster rejects puts while less than a "
                     "tenth of the "
                     "memory of the server's machine or control group is free.",
+        },
+    [OPTION_MAXMEMORY] =
+        {
+            OF_CLUSTER(OPTION_TEXT),
+            NAMES(MAXMEMORY, "maxmemory", "BYTES"),
+            .initial = "0",
+            .help = "The memory limit of all servers, in Redis's units, such as 256mb. It replaces "
+                    "their --memory-max, unless it is 0. This option and the next nine are "
+                    "cluster-wide: the cluster applies a new value when a server starts with it, "
+                    "and keeps it until the option or a client changes it.",
+        },
+    [OPTION_MAXMEMORY_POLICY] =
+        {
+            OF_CLUSTER(OPTION_ENUM),
+            NAMES(MAXMEMORY_POLICY, "maxmemory-policy", "POLICY"),
+            .initial = "noeviction",
+            .choices = "noeviction|allkeys-lru|allkeys-lfu|allkeys-random|volatile-lru|"
+                       "volatile-lfu|volatile-random|volatile-ttl",
+            .help = "Which keys the cluster evicts when memory is full. noeviction refuses writes "
+                    "instead. The volatile policies evict only keys with an expiry.",
+        },
+    [OPTION_MAXMEMORY_SAMPLES] =
+        {
+            OF_CLUSTER(OPTION_U64),
+            NAMES(MAXMEMORY_SAMPLES, "maxmemory-samples", "N"),
+            RANGE(1, INT32_MAX),
+            .initial = "5",
+            .help = "How many keys the cluster compares for each key that it evicts.",
+        },
+    [OPTION_LFU_LOG_FACTOR] =
+        {
+            OF_CLUSTER(OPTION_U64),
+            NAMES(LFU_LOG_FACTOR, "lfu-log-factor", "N"),
+            .max = INT32_MAX,
+            .initial = "10",
+            .help = "How slowly a key's access counter grows under an LFU policy.",
+        },
+    [OPTION_LFU_DECAY_TIME] =
+        {
+            OF_CLUSTER(OPTION_U64),
+            NAMES(LFU_DECAY_TIME, "lfu-decay-time", "MINUTES"),
+            .max = INT32_MAX,
+            .initial = "1",
+            .help = "The idle time after which a key's access counter falls by one. 0: never.",
+        },
+    [OPTION_NOTIFY_KEYSPACE_EVENTS] =
+        {
+            OF_CLUSTER(OPTION_TEXT),
+            NAMES(NOTIFY_KEYSPACE_EVENTS, "notify-keyspace-events", "CLASSES"),
+            .help = "Which keyspace events the cluster publishes, in Redis's letters, such as KEA "
+                    "or Ex. An empty value turns them off.",
+        },
+    [OPTION_CHANGES_STREAM] =
+        {
+            OF_CLUSTER(OPTION_TEXT),
+            NAMES(CHANGES_STREAM, "changes-stream", "KEY"),
+            .help = "The key of the change stream, which gets an entry for each change of a key. "
+                    "An empty value turns it off.",
+        },
+    [OPTION_CHANGES_STREAM_LENGTH] =
+        {
+            OF_CLUSTER(OPTION_U64),
+            NAMES(CHANGES_STREAM_LENGTH, "changes-stream-length", "N"),
+            RANGE(1, INT64_MAX),
+            .initial = "100000",
+            .help = "How many entries the change stream keeps.",
+        },
+    [OPTION_REQUIREPASS] =
+        {
+            OF_CLUSTER(OPTION_TEXT),
+            NAMES(REQUIREPASS, "requirepass", "PASSWORD"),
+            .help = "The password of the user default. An empty value removes it. Other users of "
+                    "the machine can see command lines, so prefer --requirepass-file.",
+        },
+    [OPTION_REQUIREPASS_FILE] =
+        {
+            OF_SERVER(OPTION_PATH),
+            NAMES(REQUIREPASS_FILE, "requirepass-file", "FILE"),
+            .at_run_time = true,
+            .help = "The first line of this file is the value of --requirepass.",
+        },
+    [OPTION_HOLD_FEATURE_LEVEL] =
+        {
+            OF_SERVER(OPTION_FLAG),
+            NAMES(HOLD_FEATURE_LEVEL, "hold-feature-level", NULL),
+            .at_run_time = true,
+            .help = "Refuse requests that need a higher feature level until `kvapp client upgrade "
+                    "finish`, so that an upgrade can always be rolled back. Without it, such "
+                    "requests raise the level up to 7. Give it to all servers.",
         },
     [OPTION_SNAPSHOT_ENTRIES] =
         {

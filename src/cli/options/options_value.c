@@ -4,6 +4,7 @@
 #include "base/address_list.h"
 #include "base/assert.h"
 #include "base/number.h"
+#include "commands/settings.h"
 
 #include <stdio.h>
 #include <strings.h>
@@ -128,9 +129,27 @@ static int check_members(const char *name, struct slice text, char *error, size_
     return err;
 }
 
+static int check_setting(const struct option *option, const char *name, struct slice text,
+                         char *error, size_t error_size)
+{
+    char canonical[SETTING_SIZE_MAX];
+    char problem[SETTING_PROBLEM_SIZE];
+    if (cluster_setting_parse(cluster_setting_find(slice_of_string(option->name)), text, canonical,
+                              problem)) {
+        return 0;
+    }
+    (void)snprintf(error, error_size, "%s: \"%.*s\" is invalid: %s%s", name, shown(text),
+                   (const char *)text.data, problem,
+                   option == &option_table[OPTION_MAXMEMORY] ? ", such as 256mb or 2gb" : "");
+    return KV_ERR_INVALID;
+}
+
 int option_check(const struct option *option, const char *name, struct slice text,
                  uint64_t *ret_number, char *error, size_t error_size)
 {
+    if (option->is_cluster_wide && option->type == OPTION_TEXT) {
+        return check_setting(option, name, text, error, error_size);
+    }
     if (option->owners != OWNER_RANGE && secret_is_in(text)) {
         (void)snprintf(error, error_size,
                        "%s: this is the text of a key or certificate: write it into a file, and "

@@ -277,7 +277,8 @@ static void discover(struct kvapp_node *node)
 {
     struct user_discovery *discovery = &node->front->redis->discovery;
     const uint64_t now_ms = shared_now_ms(&node->shared);
-    if (node->core.leader == 0 || node->shared.state != NODE_SERVING) {
+    if (node->core.leader == 0 || node->shared.state != NODE_SERVING ||
+        node->front->redis->accounts.is_waiting) {
         return;
     }
     if (!discovery->is_asking) {

@@ -253,7 +253,7 @@ void eviction_step(struct kvapp_node *node)
     }
     if (eviction->command.size > 0 && !level_allows(&node->level, buf_slice(&eviction->command))) {
         char sentence[HEALTH_SENTENCE_SIZE]; /* The settings have come with a backup. */
-        (void)level_raise(node, LEVEL_SETTINGS, sentence, sizeof sentence);
+        (void)level_raise_unless_held(node, LEVEL_SETTINGS, sentence, sizeof sentence);
     }
     node->memory.makes_room = expects_room(node);
 }

@@ -18,7 +18,7 @@ static bool force(struct kvapp_node *node, const struct admin_request *request, 
 {
     if (level_of(&raft_membership(node->core.raft)->membership) < LEVEL_QUARANTINE) {
         char sentence[512] = "a change of the members is under way: try again";
-        *ret_status = level_raise(node, LEVEL_QUARANTINE, sentence, sizeof sentence);
+        *ret_status = level_raise_unless_held(node, LEVEL_QUARANTINE, sentence, sizeof sentence);
         if (*ret_status != 0) {
             buf_print(text, "voiding needs feature level %d, but %s", LEVEL_QUARANTINE, sentence);
             return true;

@@ -288,6 +288,7 @@ static const struct rule {
     {"serialized-value", .put = put_dump},
     {"parameter", .put = put_parameter},
     {"value", "kv.config", .words = "stream0 stream3 changes 3 40 allkeys-lru volatile-ttl"},
+    {"value", "kv.configure", .words = "stream0 changes 3 40 allkeys-lru"},
     {"classes", .words = "0 3 4095 KEA"},
     {"rule", .words = "on off nopass allkeys ~a* %R~b &c +@all -@write +get (~x) reset"},
 

@@ -11,12 +11,11 @@
 #include "node/node.h"
 
 #include "commands/call.h"
+#include "commands/settings.h"
 #include "values/events.h"
 
 #include <inttypes.h>
 #include <stdio.h>
-
-static const char notify_name[] = "notify-keyspace-events";
 
 /* The parameters of one request, by where they are set. */
 struct split {
@@ -47,7 +46,7 @@ static void add_for_cluster(struct split *split, const struct kv *kv, struct sli
     add_pair(split->write->words, &split->count, name, value);
     if (id == SETTINGS) {
         split->is_wrong |=
-            slice_is_word(name, notify_name) && !event_classes_parse(value, &classes);
+            slice_is_word(name, setting_notify_name) && !event_classes_parse(value, &classes);
         split->changes_state = true;
     } else if (setting_parse(id, value, &setting, problem)) {
         split->changes_state |= strcmp(setting.text, kv_setting(kv, id)->text) != 0;
@@ -82,8 +81,7 @@ static void split_request(const struct kvapp_node *node, const struct resp_reque
         const enum setting_id id = setting_find(name);
         const bool is_of_cluster = id == SETTING_MAXMEMORY
                                        ? has_limit || evicts
-                                       : id != SETTINGS || slice_is_word(name, notify_name) ||
-                                             slice_is_word(name, "requirepass");
+                                       : cluster_setting_find(name) != CLUSTER_SETTINGS;
         /* No limit for the cluster also means none that an earlier CONFIG SET has left here. */
         const bool lifts_limit =
             id == SETTING_MAXMEMORY && split->write->has_set_memory && slice_is_word(value, "0");
@@ -133,7 +131,7 @@ static struct slice password_rule(struct slice password, struct config_write *wr
 static struct resp_request write_of(const struct split *split)
 {
     struct slice *words = split->write->words;
-    if (slice_is_word(words[1], "requirepass")) {
+    if (slice_is_word(words[1], setting_password_name)) {
         words[4] = password_rule(words[2], split->write);
         words[0] = slice_of_string("acl");
         words[1] = slice_of_string("setuser");
@@ -141,7 +139,7 @@ static struct resp_request write_of(const struct split *split)
         words[3] = slice_of_string("resetpass");
         return (struct resp_request){.arguments = words, .count = 5};
     }
-    if (split->count == 3 && slice_is_word(words[1], notify_name)) {
+    if (split->count == 3 && slice_is_word(words[1], setting_notify_name)) {
         words[1] = slice_of_string("kv.notify");
         return (struct resp_request){.arguments = words + 1, .count = 2};
     }
@@ -153,7 +151,7 @@ static struct resp_request write_of(const struct split *split)
 static const char *conflict_of(struct client_connection *connection, const struct split *split)
 {
     for (size_t i = 1; i < split->count && split->count > 3; i += 2) {
-        if (slice_is_word(split->write->words[i], "requirepass")) {
+        if (slice_is_word(split->write->words[i], setting_password_name)) {
             return "requirepass and other parameters of the whole cluster need separate requests";
         }
     }

@@ -9,7 +9,7 @@ import stat
 import subprocess
 import sys
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "lib"))
 
 import native
 from cluster import HOST, environment_of
@@ -109,13 +109,6 @@ def the_check_and_a_server_find_the_same_mistake(env):
             ("bind = a:65000\n", 1, "above 65535"),
             ("verbose = yes\ntls = require\n", 2, "needs a certificate"),
             ("redis-role = master\nredis-writes = refuse\n", 2, "needs --redis-writes forward"),
-            ("audit = yes\n", 1, "journal or syslog"),
-            ("tls-ca = Off\n", 1, "leave the option out"),
-            ("http-host = no\n", 1, "--http-port 0"),
-            ("client-timeout = 300\n", 1, "write 300s or 300ms"),
-            ("bind = 127.0.0.010:8080\n", 1, "octal"),
-            ("cluster = a:1,127.0.0.08:1\n", 1, "octal"),
-            ("bind = 127.0.0.1:008080\n", 1, "five digits"),
             ("reads = stale\n", 1, "only a client can ask"),
             ("cluster = %s\nnode-id = 3\n" % members, 2, "not one of the 2 members"),
             ("cluster = %s\nbind = a:1\n" % members, 2, "is not in the list of members"),
@@ -127,7 +120,7 @@ def the_check_and_a_server_find_the_same_mistake(env):
         path = write(env, "wrong.conf", text)
         done = env.run("config", "check", path)
         expect_equal(done.returncode, 1, "status for %r" % text)
-        sentence = done.stderr.decode()
+        sentence = re.sub(r".*so there is no HTTP port.*\n", "", done.stderr.decode())  # a warning
         expect_equal(sentence.count("\n"), 1, "one mistake, one line: " + sentence)
         expect(sentence.startswith("%s:%d: " % (path, line)) and cause in sentence,
                "line %d: %s" % (line, cause), sentence)
@@ -140,6 +133,13 @@ def the_check_and_a_server_find_the_same_mistake(env):
 def doubtful_values_of_released_versions_get_a_warning(env):
     for text, warning in (("client-timeout = 3600", b"3600s or 3600ms"),
                           ("bind = 127.0.0.001:8080", b"without leading zeros"),
+                          ("client-timeout = 300", b"300s or 300ms"),
+                          ("audit = yes", b"journal or syslog"),
+                          ("data-dir = Off", b"leave the option out"),
+                          ("http-host = no", b"--http-port 0"),
+                          ("http-host = 0.0.0.0:80", b"without a port"),
+                          ("bind = 127.0.0.010:8080", b"octal"),
+                          ("bind = 127.0.0.1:008080", b"five digits"),
                           ("audit-keys = all", b"* means all"),
                           ("client-timeout = 5000", b""), ("client-timeout = 300ms", b"")):
         done = env.run("config", "check", write(env, "doubtful.conf", text))

@@ -10,7 +10,7 @@ import subprocess
 import sys
 import time
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "lib"))
 
 import native
 from tap import Skip, case, expect, expect_equal
@@ -470,7 +470,8 @@ def single_options_override_the_timing_mode(env):
 def the_demo_finishes(env):
     if env.release is None or not os.path.exists(env.release):
         raise Skip("no release build")
-    demo = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "demo", "demo.py")
+    demo = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "demo",
+                        "demo.py")
     done = subprocess.run([sys.executable, demo, "--kvapp", env.release], capture_output=True,
                           check=False, timeout=50)
     expect_equal(done.returncode, 0, "exit status: %s" % (done.stdout + done.stderr)[-800:])

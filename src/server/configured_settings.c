@@ -1,0 +1,228 @@
+#include "server/configured_settings.h"
+
+#include "commands/call.h"
+#include "commands/reply_value.h"
+#include "front/front.h"
+#include "front/redis/connection.h"
+#include "node/node.h"
+#include "server/server.h"
+
+#include <stdio.h>
+
+enum {
+    RETRY_MS = 250,
+    CLIENTS_WAIT_MS = 500, /* after the start, so that the first client finds the settings */
+    WARN_MS = 5000,
+};
+
+static bool is_password(size_t id)
+{
+    return cluster_setting_name(id) == setting_password_name;
+}
+
+/* ---- options ---- */
+
+int configured_settings_check(const struct kvapp_node_options *options, char *error,
+                              size_t error_size)
+{
+    for (size_t i = 0; i < options->cluster_setting_count; i++) {
+        const struct kvapp_setting *given = &options->cluster_settings[i];
+        const size_t id = cluster_setting_find(slice_of_string(given->name));
+        char value[SETTING_SIZE_MAX];
+        char problem[SETTING_PROBLEM_SIZE] = "there is no such cluster-wide setting";
+        if (id == CLUSTER_SETTINGS ||
+            !cluster_setting_parse(id, slice_of_string(given->value), value, problem)) {
+            (void)snprintf(error, error_size, "%.100s: %s", given->name, problem);
+            return KV_ERR_INVALID;
+        }
+    }
+    return 0;
+}
+
+/* Returns false if the options do not have the setting. */
+static bool find_value(const struct kvapp_node_options *options, size_t id,
+                       char ret_value[SETTING_SIZE_MAX])
+{
+    bool is_given = false;
+    for (size_t i = 0; i < options->cluster_setting_count; i++) {
+        const struct kvapp_setting *given = &options->cluster_settings[i];
+        char problem[SETTING_PROBLEM_SIZE];
+        if (cluster_setting_find(slice_of_string(given->name)) == id) {
+            CHECK(cluster_setting_parse(id, slice_of_string(given->value), ret_value, problem));
+            is_given = true;
+        }
+    }
+    return is_given;
+}
+
+void configured_settings_change(struct kvapp_node *node, const struct kvapp_node_options *options)
+{
+    struct configured_settings *all = &node->server->configured;
+    struct accounts *accounts = &node->front->redis->accounts;
+    for (size_t id = 0; id < CLUSTER_SETTINGS; id++) {
+        struct configured_setting *setting = &all->settings[id];
+        char value[SETTING_SIZE_MAX] = "";
+        const bool is_given = find_value(options, id, value);
+        if (is_given == setting->is_given && strcmp(value, setting->value) == 0) {
+            continue;
+        }
+        memcpy(setting->value, value, sizeof value);
+        setting->is_given = is_given;
+        setting->is_pending = is_given;
+        setting->version++;
+        all->is_done = false;
+        if (is_password(id)) {
+            accounts_set_interim_password(accounts, value[0] == '#' ? value : "");
+        }
+    }
+    all->has_settled |= all->is_done; /* A later reload does not make clients wait. */
+    accounts->is_waiting = !all->has_settled;
+}
+
+/* ---- requests ---- */
+
+static void report(struct kvapp_node *node, size_t id, struct slice reply)
+{
+    const char *name = cluster_setting_name(id);
+    const char *value = is_password(id) ? "..." : node->server->configured.settings[id].value;
+    struct reader reader = reader_of(reply);
+    struct reply_value result = {.kind = VALUE_NULL};
+    (void)reply_value_next(&reader, &result);
+    if (result.kind == VALUE_ERROR) {
+        TRACE(&node->trace, TRACE_ERROR, "the cluster refuses the option %s = \"%s\": %.*s", name,
+              value, (int)result.bytes.size, (const char *)result.bytes.data);
+    } else if (result.kind == VALUE_OK || result.integer == CONFIGURE_CHANGED) {
+        TRACE(&node->trace, TRACE_INFO, "the option %s = \"%s\" now applies to the whole cluster",
+              name, value);
+    } else if (result.integer == CONFIGURE_OVERRIDDEN) {
+        TRACE(&node->trace, TRACE_WARN,
+              "the option %s = \"%s\" has no effect, because a client has changed the setting "
+              "since it was configured: update the option, or use `kvapp client config set`",
+              name, value);
+    }
+}
+
+static void on_done(struct caller *caller, const struct request *request,
+                    const struct result *result)
+{
+    struct kvapp_node *node = caller->node;
+    struct configured_settings *all = &node->server->configured;
+    struct configured_setting *setting = &all->settings[request->id];
+    setting->is_open = false;
+    if (result->reply.status != 0) {
+        setting->retry_ms = shared_now_ms(&node->shared) + RETRY_MS;
+        return;
+    }
+    node->shared.more_work = true;
+    all->index = result->reply.revision > all->index ? result->reply.revision : all->index;
+    if (request->context == setting->version) {
+        setting->is_pending = false;
+        report(node, (size_t)request->id, result->reply.data);
+    }
+}
+
+void configured_settings_init(struct kvapp_node *node)
+{
+    struct configured_settings *all = &node->server->configured;
+    all->is_done = true;
+    caller_init(&all->caller, node, on_done);
+    all->caller.has_many_clients = true;
+}
+
+/* Encodes the call with these words, if the cluster's feature level allows it. */
+static bool encode(const struct kvapp_node *node, const char *const *words, size_t count,
+                   struct buf *out)
+{
+    const struct slice name = slice_of_string(words[0]);
+    const struct command_row *subcommand = command_row_of(name, slice_of_string(words[1]));
+    const struct command_row *row = subcommand != NULL ? subcommand : command_row_named(name);
+    if (row->level > node->level.used) {
+        return false;
+    }
+    struct buf arguments = {0};
+    for (size_t i = 1; i < count; i++) {
+        buf_put_sized(&arguments, slice_of_string(words[i]));
+    }
+    const struct command command = {
+        .operation = OPERATION_CALL, .number = row->number, .arguments = buf_slice(&arguments)};
+    command_encode(&command, out);
+    buf_done(&arguments);
+    return true;
+}
+
+static bool encode_setting(const struct kvapp_node *node, size_t id, struct buf *out)
+{
+    const char *value = node->server->configured.settings[id].value;
+    const char *const configure[] = {"kv.configure", cluster_setting_name(id), value};
+    const char *const config[] = {"kv.config", cluster_setting_name(id), value};
+    const char *const setuser[] = {"acl", "setuser", user_default_name, "resetpass", value};
+    return encode(node, configure, 3, out) ||
+           (is_password(id) ? encode(node, setuser, 5, out) : encode(node, config, 3, out));
+}
+
+static void submit(struct kvapp_node *node, size_t id, struct slice command)
+{
+    struct configured_settings *all = &node->server->configured;
+    const struct request request = {
+        .caller = &all->caller,
+        .id = id,
+        .context = all->settings[id].version,
+        .started_us = io_now_us(node->io),
+        .size = (uint32_t)command.size,
+    };
+    all->settings[id].is_open = true;
+    request_accept(&request);
+    if (raft_role(node->core.raft) == RAFT_LEADER) {
+        request_submit(&request, command);
+    } else if (!node->shared.callbacks->forward(&request, command)) {
+        request_fail(&request, KV_ERR_NO_LEADER, NULL);
+    }
+    node->shared.more_work = true;
+}
+
+/* ---- turns ---- */
+
+static void warn_of_delay(struct kvapp_node *node, size_t id)
+{
+    struct buf command = {0};
+    TRACE(&node->trace, TRACE_WARN, "the option %s does not apply to the cluster yet: %s",
+          cluster_setting_name(id),
+          encode_setting(node, id, &command)
+              ? "the leader does not accept the write; see `kvapp client health`"
+              : "its feature level is too low; start all members, and run `kvapp client upgrade "
+                "finish`");
+    buf_done(&command);
+}
+
+void configured_settings_step(struct kvapp_node *node)
+{
+    struct configured_settings *all = &node->server->configured;
+    if (all->is_done || node->core.leader == 0 || node->shared.state != NODE_SERVING) {
+        return;
+    }
+    const uint64_t now_ms = shared_now_ms(&node->shared);
+    all->since_ms = all->since_ms == 0 ? now_ms : all->since_ms;
+    const bool warns = !all->has_warned && now_ms - all->since_ms >= WARN_MS;
+    bool is_pending = false;
+    for (size_t id = 0; id < CLUSTER_SETTINGS; id++) {
+        const struct configured_setting *setting = &all->settings[id];
+        struct buf command = {0};
+        if (setting->is_pending && !setting->is_open && now_ms >= setting->retry_ms &&
+            encode_setting(node, id, &command)) {
+            submit(node, id, buf_slice(&command));
+        }
+        buf_done(&command);
+        if (setting->is_pending && warns) {
+            warn_of_delay(node, id);
+        }
+        is_pending |= setting->is_pending;
+    }
+    all->is_done = !is_pending && kv_applied_index(node->machine.kv) >= all->index;
+    all->has_warned = !all->is_done && (all->has_warned || warns);
+    all->has_settled |= all->is_done || now_ms - all->since_ms >= CLIENTS_WAIT_MS;
+    node->front->redis->accounts.is_waiting = !all->has_settled;
+    if (all->is_done) {
+        all->since_ms = 0;
+        accounts_set_interim_password(&node->front->redis->accounts, "");
+    }
+}

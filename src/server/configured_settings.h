@@ -1,0 +1,53 @@
+/*
+ * Submits the cluster-wide settings of this server's options to the cluster, once after the start
+ * and whenever their values change.
+ *
+ *     options ──► pending ──KV.CONFIGURE, via the leader──► applied here ──► done
+ *                    ▲                 │ error
+ *                    └─────────────────┘
+ *
+ * The cluster ignores a value that it has applied before, so the newer change wins: that of the
+ * options, or that of a client. Below feature level 8 the cluster cannot remember this, and the
+ * server sends what a client would send. It never raises the feature level.
+ *
+ * Until the password is applied, this server enforces it by itself (redis/accounts.h).
+ */
+#ifndef SERVER_CONFIGURED_SETTINGS_H
+#define SERVER_CONFIGURED_SETTINGS_H
+
+#include "commands/settings.h"
+#include "node/request.h"
+
+struct kvapp_node_options;
+
+struct configured_setting {
+    bool is_given;
+    bool is_pending;              /* The cluster has not yet accepted or refused `value`. */
+    bool is_open;                 /* A request is in flight. */
+    char value[SETTING_SIZE_MAX]; /* from cluster_setting_parse */
+    uint64_t version;             /* counts the changes of `value` */
+    uint64_t retry_ms;
+};
+
+struct configured_settings {
+    struct caller caller;
+    struct configured_setting settings[CLUSTER_SETTINGS];
+    bool is_done;      /* Nothing is pending, and this server has applied `index`. */
+    bool has_settled;  /* Clients no longer wait for the settings. */
+    bool has_warned;   /* of a long delay */
+    uint64_t index;    /* of the newest entry that a request got */
+    uint64_t since_ms; /* since when a leader is known while settings are pending; 0: none is */
+};
+
+/* Returns 0, or KV_ERR_INVALID with a message about a wrong name or value. */
+int configured_settings_check(const struct kvapp_node_options *options, char *error,
+                              size_t error_size);
+
+void configured_settings_init(struct kvapp_node *node);
+
+/* Copies the settings of options that have passed the check. */
+void configured_settings_change(struct kvapp_node *node, const struct kvapp_node_options *options);
+
+void configured_settings_step(struct kvapp_node *node);
+
+#endif
