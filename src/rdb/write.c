@@ -35,6 +35,11 @@ void rdb_put_length(struct buf *out, uint64_t length)
     }
 }
 
+size_t rdb_length_size(uint64_t length)
+{
+    return length < 1 << 6 ? 1 : length < 1 << 14 ? 2 : length <= UINT32_MAX ? 5 : 9;
+}
+
 bool rdb_is_integer(struct slice string, int64_t *ret_number)
 {
     return string.size > 0 && string.size <= INTEGER_TEXT_SIZE_MAX &&

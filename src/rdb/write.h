@@ -10,6 +10,9 @@
 
 void rdb_put_length(struct buf *out, uint64_t length);
 
+/* Returns the number of bytes that rdb_put_length writes. */
+size_t rdb_length_size(uint64_t length);
+
 /* Puts a string: as a number if it is a small one, or compressed if that saves something. */
 void rdb_put_string(struct buf *out, struct slice string);
 

@@ -8,7 +8,6 @@
 
 enum {
     FREED_NODES = 256,   /* in each turn: 4 MiB of blocks */
-    DUMP_HEAD_SIZE = 6,  /* type u8, and a length that needs five bytes */
     DUMP_TAIL_SIZE = 10, /* version u16, checksum u64 */
 };
 
@@ -164,7 +163,8 @@ bool loans_step(struct loans *loans, uint64_t now_ms)
 
 size_t loan_formed_size(const struct loan *loan)
 {
-    return (size_t)loan->size + (loan->form == LOAN_DUMP ? DUMP_HEAD_SIZE + DUMP_TAIL_SIZE : 0);
+    const size_t around = 1 + rdb_length_size(loan->size) + DUMP_TAIL_SIZE; /* 1: the type */
+    return (size_t)loan->size + (loan->form == LOAN_DUMP ? around : 0);
 }
 
 struct loan_writer loan_put_head(const struct loan *loan, struct buf *out)
@@ -174,8 +174,7 @@ struct loan_writer loan_put_head(const struct loan *loan, struct buf *out)
         const size_t begin = out->size;
         buf_put_u8(out, RDB_STRING);
         rdb_put_length(out, loan->size);
-        CHECK(out->size - begin == DUMP_HEAD_SIZE);
-        writer.checksum = crc64(0, slice_of(out->data + begin, DUMP_HEAD_SIZE));
+        writer.checksum = crc64(0, slice_of(out->data + begin, out->size - begin));
     }
     return writer;
 }

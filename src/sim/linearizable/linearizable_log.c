@@ -115,6 +115,7 @@ static void check_page(struct simulation *simulation, const struct operation_not
     struct reader reader = reader_of(note->data);
     uint64_t count = 0;
     bool more = false;
+    size_t next_size = 0;
     bool fits = true;
     for (size_t i = note->key; i < note->range_end && fits; i++) {
         struct slice key = workload_key(simulation->workload, i);
@@ -126,13 +127,16 @@ static void check_page(struct simulation *simulation, const struct operation_not
         }
         if (count == note->count) {
             more = true;
+            next_size = key.size + (note->operation == OPERATION_SCAN ? version->value.size : 0);
             break;
         }
         fits = item_fits(note, &reader, key, version);
         check_expiry(simulation, note, key, version);
         count++;
     }
-    bool cut_rightly = !more || count == note->limit || note->data.size > FRAME_SIZE_MAX / 4;
+    const bool is_full =
+        count == LIST_LIMIT_MAX || note->data.size + next_size > REPLY_SIZE_MAX / 2;
+    const bool cut_rightly = !more || count == note->limit || is_full;
     if (!fits || count != note->count || more != note->more || !cut_rightly ||
         !reader_finished(&reader)) {
         fail(simulation, note, "the page does not match the keys at that index");
