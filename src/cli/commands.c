@@ -319,8 +319,8 @@ static const struct cli_command own_commands[] = {
         .details =
             "In place of the folder, s3://BUCKET/PREFIX names a bucket. Its settings are the "
             "variables AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_SESSION_TOKEN, "
-            "AWS_REGION, AWS_ENDPOINT_URL and AWS_CA_BUNDLE, or stand in the file that "
-            "AWS_SHARED_CREDENTIALS_FILE names.\n\n"
+            "AWS_REGION, AWS_ENDPOINT_URL, AWS_S3_ADDRESSING_STYLE and AWS_CA_BUNDLE, or stand in "
+            "the file that AWS_SHARED_CREDENTIALS_FILE names. HTTPS_PROXY and NO_PROXY apply.\n\n"
             "With --every, the command may run on several machines: one takes the backups, "
             "and another one takes over when it is gone. `health` says how old the newest "
             "backup is.",

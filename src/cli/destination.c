@@ -276,6 +276,23 @@ bool unfinished_file_create(struct unfinished_file *unfinished,
     return is_open;
 }
 
+/* Renames a file unless the new name exists. NFS lacks RENAME_NOREPLACE, and some other file
+ * systems also lack links. */
+static bool rename_to_new(const char *from, const char *to)
+{
+    if (renameat2(AT_FDCWD, from, AT_FDCWD, to, RENAME_NOREPLACE) == 0) {
+        return true;
+    }
+    if (errno != EEXIST && link(from, to) == 0) {
+        return unlink(from) == 0;
+    }
+    if (errno == EEXIST || access(to, F_OK) == 0) {
+        errno = EEXIST;
+        return false;
+    }
+    return rename(from, to) == 0;
+}
+
 bool unfinished_file_finish(struct unfinished_file *unfinished, const char *name, char *error,
                             size_t error_size)
 {
@@ -289,13 +306,15 @@ bool unfinished_file_finish(struct unfinished_file *unfinished, const char *name
         (void)snprintf(error, error_size, "%s: interrupted", unfinished->path);
         return false;
     }
-    if (name == NULL && !destination->replaces && access(path, F_OK) == 0) {
+    if (destination->replaces ? rename(unfinished->path, path) != 0
+                              : !rename_to_new(unfinished->path, path)) {
+        if (errno != EEXIST) {
+            return fail(unfinished->path, "renaming", error, error_size);
+        }
         (void)snprintf(error, error_size, "%s: another program has created this file meanwhile",
                        path);
+        errno = EEXIST;
         return false;
-    }
-    if (rename(unfinished->path, path) != 0) {
-        return fail(unfinished->path, "renaming", error, error_size);
     }
     free(unfinished->path);
     unfinished->path = NULL;

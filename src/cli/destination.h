@@ -61,8 +61,8 @@ struct unfinished_file {
 bool unfinished_file_create(struct unfinished_file *unfinished,
                             const struct destination *destination, char *error, size_t error_size);
 
-/* Syncs the file and renames it to the destination. With `name` the file gets that path instead,
- * and replaces what is there. Returns false with a message in `error`. */
+/* Syncs the file and renames it to the destination. With `name` the file gets that path instead.
+ * Returns false with a message in `error`. If errno is EEXIST then, another name may be tried. */
 bool unfinished_file_finish(struct unfinished_file *unfinished, const char *name, char *error,
                             size_t error_size);
 

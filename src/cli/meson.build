@@ -14,7 +14,8 @@ cli_sources = files(
     'options/redis_conf.c', 'options/subcommand_table.c',
     'backup/commands_backup.c',
     'backup/job.c', 'backup/notes.c', 'backup/place.c', 'backup/rotation.c', 'backup/schedule.c',
-    's3/http_response.c', 's3/request.c', 's3/s3.c', 's3/settings.c', 's3/signature.c',
+    's3/exchange.c', 's3/failure.c', 's3/http_response.c', 's3/proxy.c', 's3/request.c', 's3/s3.c',
+    's3/settings.c', 's3/signature.c', 's3/xml.c',
 )
 cli_lib = static_library(
     'cli',

@@ -2,13 +2,15 @@
 
 import os
 import sys
+import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
 from bucket import Bucket, Refusal
 from certificates import Authority
-from cluster import check_all_there, fill
-from regular_backups import RegularBackups, write_file
+from cluster import Environment, check_all_there, fill
+from http_proxy import Proxy
+from regular_backups import RegularBackups, next_names, write_file
 from tap import case, expect, expect_equal, run, wait_until
 
 URL = "s3://vault/main"
@@ -93,6 +95,130 @@ def a_large_backup_goes_in_parts_of_which_none_stay_behind(env):
         back_up(env, cluster, bucket.variables(), URL)
         expect_equal((refusals, list(bucket.uploads)), ({"2": []}, ["of another program"]))
         expect_equal(env.run("verify", URL, environment=bucket.variables()).returncode, 0, "verify")
+
+
+@case(timeout=120)
+def a_backup_is_good_only_if_the_bucket_has_stored_it(env: Environment) -> None:
+    cluster = env.cluster(size=1)
+    error = "<Error><Code>Unheard</Code></Error>"
+    bodies = [error]
+
+    def give_up(method: str, query: dict[str, str]) -> str | None:
+        is_last = "uploadId" in query if method == "POST" else method == "PUT" and not query
+        return bodies.pop() if is_last and bodies else None
+
+    def lose_response(method: str, query: dict[str, str]) -> None:
+        if method == "POST" and "uploadId" in query:
+            raise Refusal(504, "GatewayTimeout")
+
+    with Bucket() as bucket:
+        bucket.on_request = give_up
+        back_up(env, cluster, bucket.variables(), URL)
+        expect_equal(len(bucket.keys()), 1, "backups after an error with the status 200")
+        fill_randomly(cluster, 17)
+        bodies += ["", "<?xml version='1.0'?> ", error, "<CompleteMultipartUploadResult><Key>", ""]
+        text = back_up(env, cluster, bucket.variables(), "--keep", "1", URL, status=3)
+        expect("OK" not in text and "without a complete" in text, "the cause", text)
+        expect_equal((len(bucket.keys()), bucket.uploads, bodies), (1, {}, []), "what is left")
+        bodies.append("   ")
+        bucket.on_done = lose_response
+        back_up(env, cluster, bucket.variables(), URL)
+        expect_equal(len(bucket.keys()), 2, "backups after a lost response")
+
+
+@case(timeout=60)
+def a_backup_does_not_replace_another_one_of_the_same_name(env: Environment) -> None:
+    cluster = env.cluster(size=1)
+    with Bucket() as bucket:
+        index = int(back_up(env, cluster, bucket.variables(), URL).split()[-1])
+        others = {"main/" + name: b"of another cluster" for name in next_names(index)}
+        bucket.objects = dict(others)
+        url = back_up(env, cluster, bucket.variables(), URL).split(": OK")[0]
+        expect(others.items() < bucket.objects.items(), "the others stay", url)
+        expect_equal(env.run("verify", url, environment=bucket.variables()).returncode, 0, "verify")
+        bucket.has_conditions = False
+        back_up(env, cluster, bucket.variables(), URL + "2")
+
+
+@case(timeout=60)
+def retries_wait_as_long_as_the_bucket_asks(env: Environment) -> None:
+    cluster = env.cluster(size=1)
+    times: list[float] = []
+    pauses = ["2"]
+
+    def slow_down(_method: str, _query: dict[str, str]) -> None:
+        times.append(time.monotonic())
+        if pauses:
+            raise Refusal(429, "TooManyRequests", {"Retry-After": pauses.pop()})
+
+    with Bucket() as bucket:
+        bucket.on_request = slow_down
+        back_up(env, cluster, bucket.variables(), URL)
+        expect(len(times) == 2 and times[1] - times[0] >= 2, "the pause", times)
+        pauses.append("3600")
+        text = back_up(env, cluster, bucket.variables(), URL, status=3)
+        expect("again in 3600 seconds" in text and len(times) == 3, "no early retry", text)
+        pauses.append("200")
+        with RegularBackups(env, cluster, "--every", "1h", URL + "2", variables=bucket.variables()):
+            wait_until(lambda: not pauses, 30, "a pause, which SIGTERM ends")
+
+
+@case(timeout=60)
+def a_bucket_is_reached_by_its_host_name_and_through_a_proxy(env: Environment) -> None:
+    authority = Authority(env.folder)
+    cluster = env.cluster(size=1)
+    names = "DNS:store.test,DNS:vault.store.test,IP:127.0.0.1"
+    with Bucket(authority.sign("bucket", names)) as bucket, \
+            Proxy(bucket.server.server_port, "me:p@ss") as proxy:
+        bucket.needs_virtual_host = True
+        direct = bucket.variables(AWS_CA_BUNDLE=authority.path, NO_PROXY="a.test, 127.0.0.0/8",
+                                  https_proxy="http://me:p%40ss@" + proxy.address + "/")
+        back_up(env, cluster, direct, URL)
+        text = back_up(env, cluster, {**direct, "AWS_S3_ADDRESSING_STYLE": "path"}, URL, status=3)
+        expect("AWS_S3_ADDRESSING_STYLE=virtual" in text, "the remedy", text)
+        expect_equal(proxy.targets, [], "tunnels despite NO_PROXY")
+
+        named = {**direct, "AWS_ENDPOINT_URL": "https://store.test"}
+        back_up(env, cluster, named, URL)
+        expect_equal(proxy.targets, ["store.test:443", "vault.store.test:443"], "tunnels")
+        proxy.targets.clear()
+        named["AWS_S3_ADDRESSING_STYLE"] = "virtual"
+        back_up(env, cluster, named, "--keep", "1", URL)
+        expect_equal(env.run("verify", URL, environment=named).returncode, 0, "verify")
+        expect_equal((len(bucket.keys()), set(proxy.targets)), (1, {"vault.store.test:443"}))
+
+        for variables, status, remedy in (
+                ({"HTTPS_PROXY": "me:hidden@" + proxy.address}, 3, "407 for vault.store.test:443"),
+                ({"HTTPS_PROXY": "socks5://me:hidden@" + proxy.address}, 2, "HTTPS_PROXY is not"),
+                ({"AWS_ENDPOINT_URL": "https://other.test"}, 3, "certificate")):
+            text = back_up(env, cluster, {**named, **variables}, URL, status=status)
+            expect(remedy in text and "hidden" not in text, "it says %r" % remedy, text)
+
+
+@case(timeout=60)
+def keep_says_what_it_cannot_free(env: Environment) -> None:
+    cluster = env.cluster(size=1)
+    fill_randomly(cluster, 1)
+    with Bucket() as bucket:
+        url = back_up(env, cluster, bucket.variables(), URL).split(": OK")[0]
+        bucket.archived.update(bucket.keys())
+        for _ in range(2):
+            text = back_up(env, cluster, bucket.variables(), "--keep", "1", URL)
+            expect("archived backups, of which %s has 1" % URL in text, "the note", text)
+            expect_equal((len(bucket.keys()), "versioned" in text), (2, False), "backups")
+        done = env.run("verify", url, environment=bucket.variables())
+        expect(b"from the archive first" in done.stderr, "the remedy", done)
+
+        bucket.has_versions = True
+        text = back_up(env, cluster, bucket.variables(), "--keep", "1", URL)
+        expect("versioned bucket" in text, "the note", text)
+        for _ in range(2):
+            back_up(env, cluster, bucket.variables(), URL)
+        fill_randomly(cluster, 3)
+        bucket.quota = 1
+        text = back_up(env, cluster, bucket.variables(), "--keep", "9", URL, status=3)
+        expect("versioned bucket" in text, "why there is no room", text)
+        expect_equal(len(bucket.keys()), 3, "backups, of which only one was deleted in vain")
 
 
 @case(timeout=60)

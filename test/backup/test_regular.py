@@ -1,5 +1,6 @@
 """Backups that run for months: what the cluster remembers, turns, new logins, full volumes."""
 
+import fcntl
 import json
 import os
 import subprocess
@@ -11,8 +12,8 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 
 import resp
 from certificates import Authority
-from cluster import environment_of
-from regular_backups import RegularBackups, write_file
+from cluster import Environment, environment_of
+from regular_backups import RegularBackups, next_names, write_file
 from small_disk import DISK_MIB, fill, small_disk, small_disks
 from tap import Skip, case, expect, expect_equal, run, wait_until
 
@@ -313,6 +314,22 @@ def the_lock_of_an_unfinished_backup_covers_none_of_its_bytes(env):
         cluster.servers[0].resume()
         expect_equal(taking.wait(30), 0, "exit status")
     expect(min(first_bytes) > 2 ** 50, "where the locks begin", first_bytes)
+
+
+@case(timeout=60)
+def clusters_share_a_folder_and_never_replace_a_backup(env: Environment) -> None:
+    cluster = env.cluster(size=1)
+    folder = new_folder(env)
+    index = int(succeed(env, cluster, "backup", "--keep", "1", folder).split()[-1])
+    others = [write_file(os.path.join(folder, name), "of another cluster")
+              for name in next_names(index)]
+    with open(os.path.join(folder, "kvapp.unfinished"), "wb") as unfinished:
+        fcntl.lockf(unfinished, fcntl.LOCK_EX)
+        path = succeed(env, cluster, "backup", "--keep", "1", folder).split(": OK")[0]
+    expect(path not in others, "a name of its own", path)
+    expect_equal({os.path.join(folder, name) for name in os.listdir(folder)},
+                 {*others, path, unfinished.name}, "files")
+    expect_equal(env.run("verify", path).returncode, 0, "verify")
 
 
 if __name__ == "__main__":

@@ -10,7 +10,7 @@ decoders = {
     'fuzz_grpc': files('../../src/front/etcd/grpc/framing.c'),
     'fuzz_http': files('../../src/front/http/http_request.c'),
 }
-foreach name : ['fuzz_config', 'fuzz_gateway', 'fuzz_grpc', 'fuzz_http', 'fuzz_native', 'fuzz_rdb', 'fuzz_resp']
+foreach name : ['fuzz_config', 'fuzz_gateway', 'fuzz_grpc', 'fuzz_http', 'fuzz_native', 'fuzz_rdb', 'fuzz_resp', 'fuzz_s3']
     fuzz_targets += executable(
         get_option('fuzz') ? name : name + '_replay',
         get_option('fuzz') ? files(name + '.c') : files(name + '.c', 'replay.c'),

@@ -98,6 +98,16 @@ def gateway():
     yield b"\1" + b"2;x\r\n{}\r\n0\r\nName: value\r\n\r\n"
 
 
+def bucket() -> Iterator[bytes]:
+    """Responses of a bucket, and values of HTTPS_PROXY and NO_PROXY."""
+    yield (b"HTTP/1.1 503 Slow\r\nRetry-After: Thu, 01 Jan 1970 00:01:00 GMT\r\n"
+           b"Content-Length: 8\r\n\r\n<Error/>")
+    yield (b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n"
+           b"12\r\n<Key>a&amp;b</Key>\r\n0\r\n\r\n")
+    yield b"http://me:p%40ss@[::1]:3128/"
+    yield b"*.b.test:443, 10.0.0.0/31,[::2]:443 fd00::/8"
+
+
 def state() -> Iterator[bytes]:
     """Runs of 128 random steps: every 8 bytes seed one step."""
     for seed in range(64):
@@ -108,7 +118,8 @@ def write(target, folder):
     """Writes one file for each input."""
     os.makedirs(folder, exist_ok=True)
     seeds = {"fuzz_config": config, "fuzz_http": http, "fuzz_native": native, "fuzz_resp": resp,
-             "fuzz_rdb": rdb, "fuzz_grpc": grpc, "fuzz_gateway": gateway, "fuzz_state": state}
+             "fuzz_rdb": rdb, "fuzz_grpc": grpc, "fuzz_gateway": gateway, "fuzz_state": state,
+             "fuzz_s3": bucket}
     for seed in seeds[target]():
         with open(os.path.join(folder, hashlib.sha1(seed).hexdigest()), "wb") as file:
             file.write(seed)

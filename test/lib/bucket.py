@@ -1,18 +1,20 @@
 """
-An imitation of S3 on loopback, with one bucket in memory. It checks the signature and the checksums
-of each request, and its lists have short pages.
+A mock of Amazon S3 on loopback, with one bucket in memory. It has Amazon's rules for signatures,
+checksums, parts and conditional writes. Its lists have short pages.
 
     with Bucket() as bucket:
         env.run("verify", "s3://vault/prefix", environment=bucket.variables())
 """
 
 import base64
+import calendar
 import hashlib
 import hmac
 import http.server
 import re
 import ssl
 import threading
+import time
 import urllib.parse
 from xml.sax.saxutils import escape
 
@@ -24,9 +26,9 @@ PART_SIZE_MIN = 5 * 1024 * 1024
 class Refusal(Exception):
     """What S3 answers instead."""
 
-    def __init__(self, status, code):
+    def __init__(self, status, code, headers=None):
         super().__init__(code)
-        self.status, self.code = status, code
+        self.status, self.code, self.headers = status, code, headers or {}
 
 
 def encoded(text, safe=""):
@@ -58,6 +60,12 @@ class Handler(http.server.BaseHTTPRequestHandler):
             raise Refusal(400, "AuthorizationHeaderMalformed")
         if self.headers.get("x-amz-security-token") != bucket.token:
             raise Refusal(400, "InvalidToken")
+        moment = self.headers["x-amz-date"]
+        if abs(calendar.timegm(time.strptime(moment, "%Y%m%dT%H%M%SZ")) - time.time()) > 15 * 60:
+            raise Refusal(403, "RequestTimeTooSkewed")
+        if (scope != "%s/%s/s3/aws4_request" % (moment[:8], bucket.region)
+                or names.split(";") != sorted(names.lower().split(";"))):
+            raise Refusal(400, "AuthorizationHeaderMalformed")
         canonical = [self.command, encoded(path, "/"),
                      "&".join("%s=%s" % (name, encoded(query[name])) for name in sorted(query))]
         canonical += ["%s:%s" % (name, self.headers[name]) for name in names.split(";")]
@@ -75,6 +83,10 @@ class Handler(http.server.BaseHTTPRequestHandler):
             raise Refusal(403, "SignatureDoesNotMatch")
 
     def read_body(self):
+        if self.command == "PUT" and "Content-Length" not in self.headers:
+            raise Refusal(411, "MissingContentLength")
+        if self.command == "PUT" and "Content-MD5" not in self.headers:
+            raise Refusal(400, "InvalidRequest")  # as in a bucket with Object Lock
         body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
         md5 = base64.b64encode(hashlib.md5(body).digest()).decode()
         if (hashlib.sha256(body).hexdigest() != self.headers["x-amz-content-sha256"]
@@ -82,36 +94,57 @@ class Handler(http.server.BaseHTTPRequestHandler):
             raise Refusal(400, "BadDigest")
         return body
 
+    def find_key(self, path: str) -> str:
+        if self.headers["Host"].startswith(NAME + "."):
+            return path[1:]
+        if self.server.bucket.needs_virtual_host:
+            raise Refusal(403, "SecondLevelDomainForbidden")
+        name, _, key = path[1:].partition("/")
+        if name != NAME:
+            raise Refusal(404, "NoSuchBucket")
+        return key
+
+    def check_condition(self, key: str) -> None:
+        bucket = self.server.bucket
+        if "If-None-Match" in self.headers and not bucket.has_conditions:
+            raise Refusal(501, "NotImplemented")
+        if self.headers.get("If-None-Match") == "*" and key in bucket.objects:
+            raise Refusal(412, "PreconditionFailed")
+
     def serve(self):
         bucket = self.server.bucket
         path, _, query = self.path.partition("?")
         path = urllib.parse.unquote(path)
         query = dict(urllib.parse.parse_qsl(query, keep_blank_values=True))
-        name, _, key = path[1:].partition("/")
         try:
             # As S3 does, it refuses a request before it has read the body.
             self.check_signature(path, query)
-            if name != NAME:
-                raise Refusal(404, "NoSuchBucket")
-            bucket.on_request(self.command, query)
+            key = self.find_key(path)
+            answer = bucket.on_request(self.command, query)
             body = self.read_body()
-            with bucket.lock:
-                answer = bucket.answer(self.command, key, query, body)
-            status = 204 if self.command == "DELETE" else 200
+            if answer is None:
+                with bucket.lock:
+                    self.check_condition(key)
+                    answer = bucket.answer(self.command, key, query, body)
+                bucket.on_done(self.command, query)
+            status, headers = 200, {"ETag": etag_of(body)}
+            if self.command == "DELETE":
+                status, headers = 204, {"x-amz-delete-marker": str(bucket.has_versions).lower()}
             if "Range" in self.headers:
                 status, answer = 206, answer[:int(self.headers["Range"].split("-")[1]) + 1]
         except Refusal as refusal:
-            status, body = refusal.status, b""
+            status, headers = refusal.status, refusal.headers
             answer = element("Error", element("Code", refusal.code), element(
                 "Message", "for ", escape(self.headers.get("Authorization", "")[:60]),
                 self.headers.get("x-amz-security-token", "")))
-        self.send(status, answer, etag_of(body))
+        self.send(status, answer, headers)
 
-    def send(self, status, answer, etag):
+    def send(self, status, answer, headers):
         """Texts go in chunks, and objects with their size."""
         self.send_response(status)
         self.send_header("Connection", "close")
-        self.send_header("ETag", etag)
+        for name, value in headers.items():
+            self.send_header(name, value)
         self.send_header("x-amz-bucket-region", self.server.bucket.region)
         if isinstance(answer, str):
             self.send_header("Transfer-Encoding", "chunked")
@@ -134,13 +167,22 @@ class Server(http.server.ThreadingHTTPServer):
 
 
 class Bucket:
-    """A test may change the keys, `quota` and `on_request`, which can wait or raise a Refusal."""
+    """
+    A test may change the keys and the settings. `on_request` can wait, raise a Refusal, or return a
+    body that is sent with the status 200 in place of doing the work. `on_done` runs after the work.
+    """
 
     def __init__(self, certificate=None):
         self.key_id, self.secret, self.token = "IMITATEDKEYID", "imitated/secret+key", None
         self.region = "us-east-1"
         self.quota = None
         self.on_request = lambda method, query: None
+        self.on_done = lambda method, query: None
+        self.needs_virtual_host = False
+        self.has_conditions = True
+        self.has_versions = False
+        self.archived = set()
+        self.hidden_size = 0  # of the versions that were deleted
         self.objects = {}
         self.uploads = {}  # id: (key, {number: bytes})
         self.lock = threading.Lock()
@@ -162,7 +204,8 @@ class Bucket:
 
     def variables(self, **more):
         return {"AWS_ENDPOINT_URL": self.url, "AWS_ACCESS_KEY_ID": self.key_id,
-                "AWS_SECRET_ACCESS_KEY": self.secret, **more}
+                "AWS_SECRET_ACCESS_KEY": self.secret, "HTTPS_PROXY": "", "https_proxy": "",
+                "NO_PROXY": "", "no_proxy": "", **more}
 
     def keys(self):
         with self.lock:
@@ -172,21 +215,25 @@ class Bucket:
         if not key:
             return self.list_uploads(query) if "uploads" in query else self.list_objects(query)
         if "uploads" in query:
-            upload = "up+load/%s=" % hashlib.md5(key.encode()).hexdigest()
+            upload = "up+load&/%s=" % hashlib.md5(key.encode()).hexdigest()
             self.uploads[upload] = (key, {})
-            return element("InitiateMultipartUploadResult", element("UploadId", upload))
+            return element("InitiateMultipartUploadResult", element("UploadId", escape(upload)))
         if "uploadId" in query:
             return self.continue_upload(method, query, body)
         if method == "PUT":
             self.store(key, body)
         elif method == "DELETE":
-            self.objects.pop(key, None)
+            deleted = self.objects.pop(key, b"")
+            self.hidden_size += len(deleted) if self.has_versions else 0
+        elif key in self.archived:
+            raise Refusal(403, "InvalidObjectState")
         elif key not in self.objects:
             raise Refusal(404, "NoSuchKey")
         return self.objects[key] if method == "GET" else b""
 
     def store(self, key, body):
-        if self.quota and sum(map(len, self.objects.values())) + len(body) > self.quota:
+        used = self.hidden_size + sum(map(len, self.objects.values()))
+        if self.quota and used + len(body) > self.quota:
             raise Refusal(403, "QuotaExceeded")
         self.objects[key] = body
 
@@ -199,11 +246,16 @@ class Bucket:
             return b""
         if method == "POST":
             named = re.findall(r"<PartNumber>(\d+)</PartNumber><ETag>(.*?)</ETag>", body.decode())
-            if (any(etag_of(parts[number]) != etag for number, etag in named)
-                    or any(len(parts[number]) < PART_SIZE_MIN for number, _ in named[:-1])):
+            if any(etag_of(parts[number]) != etag for number, etag in named):
                 raise Refusal(400, "InvalidPart")
+            if named != sorted(named, key=lambda part: int(part[0])):
+                raise Refusal(400, "InvalidPartOrder")
+            if any(len(parts[number]) < PART_SIZE_MIN for number, _ in named[:-1]):
+                raise Refusal(400, "EntityTooSmall")
             self.store(key, b"".join(parts[number] for number, _ in named))
         del self.uploads[query["uploadId"]]
+        if method == "POST":
+            return "  " + element("CompleteMultipartUploadResult", element("Key", escape(key)))
         return b""
 
     def list_objects(self, query):
@@ -219,5 +271,5 @@ class Bucket:
 
     def list_uploads(self, query):
         return element("ListMultipartUploadsResult", *(
-            element("Upload", element("Key", escape(key)), element("UploadId", upload))
+            element("Upload", element("Key", escape(key)), element("UploadId", escape(upload)))
             for upload, (key, _) in self.uploads.items() if key.startswith(query["prefix"])))

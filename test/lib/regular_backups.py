@@ -5,6 +5,7 @@ import re
 import signal
 import subprocess
 import tempfile
+import time
 
 from cluster import REPORTS, die_with_parent, environment_of
 from tap import expect, expect_equal, wait_until
@@ -16,6 +17,13 @@ def write_file(path, text):
         file.write(text)
     os.replace(path + ".new", path)
     return path
+
+
+def next_names(index: int) -> list[str]:
+    """Returns the names that a backup after one with this index may choose in the next seconds."""
+    now = int(time.time())
+    return ["kvapp-%s-%d.backup" % (time.strftime("%Y%m%dT%H%M%SZ", time.gmtime(second)), later)
+            for second in range(now, now + 20) for later in range(index + 1, index + 5)]
 
 
 class RegularBackups:

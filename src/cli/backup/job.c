@@ -16,6 +16,11 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+enum {
+    WRITERS_MAX = 64, /* programs that write into one folder at the same time */
+    NAMES_MAX = 64,   /* names to try for one backup */
+};
+
 /* One attempt to store the backup. */
 struct attempt {
     struct kvapp_backup backup;
@@ -26,7 +31,9 @@ struct attempt {
     uint64_t written;
     uint64_t cluster_id;         /* 0: no header has come yet */
     char name[BACKUP_NAME_SIZE]; /* in the job's place */
-    bool shows_progress;         /* standard error is a terminal */
+    time_t name_time;
+    unsigned names_tried;
+    bool shows_progress; /* standard error is a terminal */
     bool is_interrupted;
     bool is_full;                     /* The destination has no room. */
     char sentence[BACKUP_ERROR_SIZE]; /* why storing has failed, or empty */
@@ -44,6 +51,14 @@ static bool fail(struct attempt *attempt, const char *what)
     (void)snprintf(attempt->sentence, sizeof attempt->sentence, "%s: %s failed: %s",
                    attempt->temporary, what, strerror(errno));
     return false;
+}
+
+/* Gives the backup its first name, or the next one. Returns false if too many were taken. */
+static bool take_next_name(struct attempt *attempt)
+{
+    attempt->name_time = attempt->names_tried == 0 ? time(NULL) : attempt->name_time + 1;
+    backup_place_write_name(attempt->name, attempt->name_time, attempt->backup.index);
+    return attempt->names_tried++ < NAMES_MAX;
 }
 
 /* ---- fetching ---- */
@@ -86,7 +101,7 @@ static int fetch(struct attempt *attempt, int file, const char *path)
     if (attempt->sentence[0] != '\0') {
         return KV_ERR_IO;
     }
-    backup_place_write_name(attempt->name, time(NULL), attempt->backup.index);
+    (void)take_next_name(attempt);
     return err != 0 ? err : cli->backups->verify(path, attempt->sentence, sizeof attempt->sentence);
 }
 
@@ -103,41 +118,71 @@ static void explain_closed_folder(struct attempt *attempt, int number)
                                      "its disk if that is missing");
 }
 
-static int save(struct attempt *attempt, const struct destination *destination)
+/* Gives the complete file its name. In a folder it never replaces another backup. */
+static bool finish_file(struct attempt *attempt, struct unfinished_file *unfinished)
 {
     const struct backup_place *place = attempt->job->place;
-    struct unfinished_file unfinished;
-    char *error = attempt->sentence;
-    if (!unfinished_file_create(&unfinished, destination, error, sizeof attempt->sentence)) {
-        attempt->is_full = errno_means_full();
-        if (place != NULL && (errno == EACCES || errno == EPERM || errno == EROFS)) {
-            explain_closed_folder(attempt, errno);
-        }
-        return KV_ERR_IO;
-    }
-    int err = fetch(attempt, unfinished.file, unfinished.path);
-    if (err == 0) {
-        /* The name has the time and the log index. So a file that already has this name has the
-         * same content, and may be replaced. */
+    for (;;) {
         char *path = place == NULL ? NULL : backup_place_path(place, attempt->name);
-        if (!unfinished_file_finish(&unfinished, path, error, sizeof attempt->sentence)) {
-            attempt->is_full = errno_means_full(); /* A network's file system tells it late. */
-            err = KV_ERR_IO;
-        }
+        const bool is_finished =
+            unfinished_file_finish(unfinished, path, attempt->sentence, sizeof attempt->sentence);
+        const bool is_taken = errno == EEXIST;
+        attempt->is_full = !is_finished && errno_means_full(); /* NFS reports it this late. */
         free(path);
+        if (is_finished || place == NULL || !is_taken || !take_next_name(attempt)) {
+            return is_finished;
+        }
     }
-    unfinished_file_done(&unfinished);
+}
+
+static int fill_file(struct attempt *attempt, struct unfinished_file *unfinished)
+{
+    attempt->sentence[0] = '\0';
+    int err = fetch(attempt, unfinished->file, unfinished->path);
+    if (err == 0 && !finish_file(attempt, unfinished)) {
+        err = KV_ERR_IO;
+    }
+    unfinished_file_done(unfinished);
     return err;
 }
 
-/* Until it is complete, each backup in a folder has the same name, so nothing piles up if this
- * process is killed. */
+static int save(struct attempt *attempt, const struct destination *destination)
+{
+    struct unfinished_file unfinished;
+    if (!unfinished_file_create(&unfinished, destination, attempt->sentence,
+                                sizeof attempt->sentence)) {
+        return KV_ERR_IO;
+    }
+    return fill_file(attempt, &unfinished);
+}
+
+/* Until it is complete, a backup in a folder is kvapp.unfinished, or kvapp-2.unfinished if another
+ * program or user has that file, and so on. So nothing piles up if this process is killed. */
 static int save_in_folder(struct attempt *attempt)
 {
-    char *path = backup_place_path(attempt->job->place, "kvapp");
-    const int err = save(attempt, &(struct destination){.stream = -1, .path = path});
-    free(path);
-    return err;
+    int number = EBUSY;
+    for (unsigned i = 1; i <= WRITERS_MAX && (number == EBUSY || number == EACCES); i++) {
+        char name[BACKUP_NAME_SIZE] = "kvapp";
+        if (i > 1) {
+            (void)snprintf(name, sizeof name, "kvapp-%u", i);
+        }
+        const struct destination destination = {
+            .stream = -1, .path = backup_place_path(attempt->job->place, name)};
+        struct unfinished_file unfinished;
+        if (unfinished_file_create(&unfinished, &destination, attempt->sentence,
+                                   sizeof attempt->sentence)) {
+            const int err = fill_file(attempt, &unfinished);
+            free(destination.path);
+            return err;
+        }
+        number = errno;
+        attempt->is_full = errno_means_full();
+        free(destination.path);
+    }
+    if (number == EACCES || number == EPERM || number == EROFS) {
+        explain_closed_folder(attempt, number);
+    }
+    return KV_ERR_IO;
 }
 
 static bool send_to_stream(struct attempt *attempt, int file)
@@ -156,9 +201,11 @@ static bool send_to_bucket(struct attempt *attempt, int file)
 {
     struct backup_place *place = attempt->job->place;
     place->s3.progress = attempt->shows_progress ? backup_progress_show : NULL;
-    if (backup_place_upload(place, attempt->name, file, attempt->backup.size)) {
-        return true;
-    }
+    do {
+        if (backup_place_upload(place, attempt->name, file, attempt->backup.size)) {
+            return true;
+        }
+    } while (place->s3.failure == S3_EXISTS && take_next_name(attempt));
     attempt->is_full = place->s3.failure == S3_FULL;
     memcpy(attempt->sentence, place->error, sizeof place->error);
     return false;
@@ -269,6 +316,25 @@ static int trim(struct attempt *attempt)
     return KV_ERR_IO;
 }
 
+static void note_what_stays(const struct backup_job *job)
+{
+    const struct backup_place *place = job->place;
+    if (place->archived_count > 0) {
+        (void)fprintf(
+            job->cli->remarks,
+            "Note: --keep neither counts nor deletes archived backups, of which %s has %zu, "
+            "since it cannot read them; let a lifecycle rule of the bucket expire them\n",
+            place->name, place->archived_count);
+    }
+    if (place->s3.keeps_versions) {
+        (void)fprintf(
+            job->cli->remarks,
+            "Note: %s is in a versioned bucket, so the backups that --keep deletes still take "
+            "space; let a lifecycle rule of the bucket expire noncurrent versions\n",
+            place->name);
+    }
+}
+
 /* ---- the job ---- */
 
 static void print_success(const struct backup_job *job, const struct attempt *attempt)
@@ -301,6 +367,9 @@ enum exit_status backup_job_run(struct backup_job *job)
                           attempt.began_ns);
         print_success(job, &attempt);
         err = trim(&attempt);
+    }
+    if (job->place != NULL && !cli->output.quiet) {
+        note_what_stays(job);
     }
     if (err != 0) {
         const char *detail =

@@ -194,9 +194,14 @@ char *backup_place_find_newest(struct backup_place *place)
 bool backup_place_read(struct backup_place *place, const char *name, size_t size, struct buf *out)
 {
     if (place->is_bucket) {
+        if (s3_get_first(&place->s3, name, size, out)) {
+            return true;
+        }
         /* An object that is gone, empty or archived is no reason to keep all others. */
-        return s3_get_first(&place->s3, name, size, out) || place->s3.failure == S3_MISSING ||
-               place->s3.failure == S3_REFUSED || fail(place, name, "cannot be read");
+        const enum s3_failure failure = place->s3.failure;
+        place->archived_count += failure == S3_ARCHIVED;
+        return failure == S3_MISSING || failure == S3_REFUSED || failure == S3_ARCHIVED ||
+               fail(place, name, "cannot be read");
     }
     char *path = backup_place_path(place, name);
     const int file = open(path, O_RDONLY | O_CLOEXEC);

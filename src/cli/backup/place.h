@@ -4,6 +4,8 @@
  *
  *     kvapp-20261222T130000Z-4711.backup
  *
+ * If two clusters would choose the same name, the later one takes that of the next second.
+ *
  * After a failure, calls return false, and `error` has the message.
  */
 #ifndef CLI_BACKUP_PLACE_H
@@ -20,6 +22,7 @@ struct backup_place {
     char *identity; /* the same for all who write there, wherever they were started */
     bool is_bucket;
     struct s3 s3;
+    size_t archived_count; /* objects that backup_place_read has found in an archive */
     char error[BACKUP_ERROR_SIZE];
 };
 

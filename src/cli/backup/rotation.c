@@ -21,6 +21,7 @@ static bool choose_own(const struct backup_rotation *rotation, const char *excep
     struct buf header = {0};
     bool is_read = true;
     size_t count = 0;
+    rotation->place->archived_count = 0;
     if (list->count > 0) {
         qsort(list->at, list->count, sizeof *list->at, compare_age);
     }
@@ -40,11 +41,13 @@ static bool choose_own(const struct backup_rotation *rotation, const char *excep
     return is_read;
 }
 
-/* Deletes the backups from this place in the list on, the oldest first. */
-static int delete_from(struct backup_place *place, const struct placed_backups *list, size_t first)
+/* Deletes the backups from this position in the list on, the oldest first. If that is only done
+ * `for_room`, it stops once the bucket shows that deleting frees nothing. */
+static int delete_from(struct backup_place *place, const struct placed_backups *list, size_t first,
+                       bool for_room)
 {
     int deleted = 0;
-    for (size_t i = list->count; i > first; i--) {
+    for (size_t i = list->count; i > first && !(for_room && place->s3.keeps_versions); i--) {
         if (!backup_place_delete(place, list->at[i - 1].name)) {
             return -1;
         }
@@ -62,7 +65,7 @@ int backup_rotation_trim(const struct backup_rotation *rotation, const char *new
     int deleted = 0;
     if (list.count > keep) {
         deleted = choose_own(rotation, newest, &list)
-                      ? delete_from(rotation->place, &list, (size_t)keep - 1)
+                      ? delete_from(rotation->place, &list, (size_t)keep - 1, false)
                       : -1;
     }
     free(list.at);
@@ -92,7 +95,8 @@ int backup_rotation_make_room(const struct backup_rotation *rotation, uint64_t s
     int deleted = choose_own(rotation, "", &list) ? 0 : -1;
     if (deleted == 0 && list.count > 0) {
         const uint64_t wanted = size != 0 ? size : list.at[0].size;
-        deleted = delete_from(place, &list, count_staying(&list, wanted, backup_place_room(place)));
+        deleted =
+            delete_from(place, &list, count_staying(&list, wanted, backup_place_room(place)), true);
     }
     free(list.at);
     return deleted;

@@ -96,7 +96,10 @@ static uint64_t run_round(struct schedule *schedule, struct backup_place *place)
         return next_ns;
     }
     schedule->make_room_ns = job.has_made_room ? next_ns : schedule->make_room_ns;
-    return clock_now_ns() + retry_ms(schedule) * NS_PER_MS;
+    /* A bucket may ask for a longer pause, but it cannot suspend the backups. */
+    const uint64_t asked_ms = smaller(place->s3.retry_after_s, schedule->every_ms / 1000) * 1000;
+    const uint64_t pause_ms = asked_ms > retry_ms(schedule) ? asked_ms : retry_ms(schedule);
+    return clock_now_ns() + pause_ms * NS_PER_MS;
 }
 
 void backup_schedule_run(struct cli *cli, const char *word, uint64_t every_ms, uint64_t keep)

@@ -28,18 +28,27 @@ static const char *value_of(const char *line, const char *name)
                : NULL;
 }
 
+static void copy_value(const char *line, const char *name, char *text, size_t size)
+{
+    const char *value = value_of(line, name);
+    if (value != NULL) {
+        (void)snprintf(text, size, "%s", value);
+    }
+}
+
 static enum http_response_state read_header(struct http_response *response, const char *line)
 {
     const char *size = value_of(line, "content-length");
     const char *encoding = value_of(line, "transfer-encoding");
-    const char *etag = value_of(line, "etag");
-    const char *region = value_of(line, "x-amz-bucket-region");
+    const char *marker = value_of(line, "x-amz-delete-marker");
+    copy_value(line, "etag", response->etag, sizeof response->etag);
+    copy_value(line, "x-amz-bucket-region", response->region, sizeof response->region);
+    copy_value(line, "retry-after", response->retry_after, sizeof response->retry_after);
+    copy_value(line, "date", response->date, sizeof response->date);
     if (encoding != NULL) {
         response->is_chunked = strcasecmp(encoding, "chunked") == 0;
-    } else if (etag != NULL) {
-        (void)snprintf(response->etag, sizeof response->etag, "%s", etag);
-    } else if (region != NULL) {
-        (void)snprintf(response->region, sizeof response->region, "%s", region);
+    } else if (marker != NULL) {
+        response->is_delete_marker = strcasecmp(marker, "true") == 0;
     }
     return size == NULL || number_parse_digits(slice_of_string(size), &response->size)
                ? RESPONSE_HEADERS
@@ -51,7 +60,7 @@ static enum http_response_state end_headers(struct http_response *response)
     if (response->status < 200) {
         return RESPONSE_STATUS; /* The final response follows. */
     }
-    if (response->status == 204) {
+    if (response->status == 204 || response->is_for_connect) {
         return RESPONSE_COMPLETE;
     }
     if (response->is_chunked) {
@@ -123,6 +132,23 @@ void http_response_close(struct http_response *response)
     if (response->state == RESPONSE_BODY && response->size == UINT64_MAX) {
         response->state = RESPONSE_COMPLETE;
     }
+}
+
+static time_t parse_date(const char *text, time_t otherwise)
+{
+    struct tm parts = {0};
+    return strptime(text, "%a, %d %b %Y %H:%M:%S GMT", &parts) == NULL ? otherwise : timegm(&parts);
+}
+
+uint64_t http_response_retry_after_s(const struct http_response *response, time_t now)
+{
+    uint64_t seconds;
+    if (number_parse_digits(slice_of_string(response->retry_after), &seconds)) {
+        return seconds;
+    }
+    const time_t sent = parse_date(response->date, now);
+    const time_t due = parse_date(response->retry_after, sent);
+    return due > sent ? (uint64_t)(due - sent) : 0;
 }
 
 void http_response_done(struct http_response *response)

@@ -4,6 +4,8 @@
 
 #include "base/bytes.h"
 
+#include <time.h>
+
 enum http_response_state {
     RESPONSE_STATUS,
     RESPONSE_HEADERS,
@@ -17,11 +19,15 @@ enum http_response_state {
 
 /* It begins with zeros. */
 struct http_response {
+    bool is_for_connect; /* The caller sets it: the response ends with its headers. */
     enum http_response_state state;
     unsigned status;
     uint64_t size; /* of the body, once the headers are there; UINT64_MAX: not told */
     char etag[128];
     char region[64]; /* where the bucket is, if the server says so */
+    char retry_after[32];
+    char date[32];
+    bool is_delete_marker; /* A bucket with versions has only hidden the object. */
     bool is_chunked;
     uint64_t left;   /* bytes of the body or of the chunk */
     struct buf line; /* the incomplete one */
@@ -33,6 +39,10 @@ struct slice http_response_next(struct http_response *response, struct reader *b
 
 /* The server has closed the connection in an orderly way, which ends a body without a size. */
 void http_response_close(struct http_response *response);
+
+/* Returns the seconds that Retry-After asks for, as a number or a date; 0: it has neither. `now`
+ * is used only if the server has not sent its own time. */
+uint64_t http_response_retry_after_s(const struct http_response *response, time_t now);
 
 void http_response_done(struct http_response *response);
 

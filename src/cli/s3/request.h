@@ -1,4 +1,4 @@
-/* One request to S3. It waits for the response, and tries again after a passing failure. */
+/* One request to S3. It waits for the response, and retries after a transient failure. */
 #ifndef CLI_S3_REQUEST_H
 #define CLI_S3_REQUEST_H
 
@@ -17,7 +17,10 @@ struct s3_request {
     bool fills_file;
     size_t first_bytes; /* asks only for so many bytes of the object; 0: for all */
     bool is_brief;      /* It only tidies up, so it gets one attempt with a short timeout. */
+    bool only_creates;  /* fails with S3_EXISTS if the object exists, on servers that support it */
+    const char *result; /* the XML element that a successful response has; NULL: none */
 
+    unsigned retries; /* after transient failures */
     struct http_response response;
     struct buf answer; /* ends with a zero byte, which does not count */
 };
@@ -26,9 +29,5 @@ struct s3_request {
  * s3_request_done in both cases. */
 bool s3_request_run(struct s3 *s3, struct s3_request *request);
 void s3_request_done(struct s3_request *request);
-
-/* Finds the next element with this name in XML from *at on, moves *at behind it, and returns its
- * text, which the caller frees; NULL: there is none. */
-char *s3_xml_next(const char **at, const char *name);
 
 #endif

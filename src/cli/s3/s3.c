@@ -1,16 +1,20 @@
 #include "cli/s3/s3.h"
 
 #include "base/memory.h"
+#include "cli/s3/failure.h"
 #include "cli/s3/request.h"
+#include "cli/s3/xml.h"
 #include "io/tls.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <strings.h>
+#include <unistd.h>
 
 enum {
     PARTS_MAX = 10000, /* the limit of S3 */
     PAGES_MAX = 10000, /* of a list, with 1,000 objects each */
+    IDENTIFYING_SIZE = 512,
 };
 
 static const char scheme[] = "s3://";
@@ -113,37 +117,58 @@ bool s3_get_first(struct s3 *s3, const char *name, size_t size, struct buf *out)
 bool s3_delete(struct s3 *s3, const char *name)
 {
     struct s3_request request = {.target.method = "DELETE"};
-    return ask(s3, name, &request, NULL);
+    const bool is_deleted = ask(s3, name, &request, NULL);
+    s3->keeps_versions = s3->keeps_versions || request.response.is_delete_marker;
+    return is_deleted;
 }
 
-/* ---- uploads in parts ---- */
+/* ---- uploads ---- */
 
-static bool is_not_s3(struct s3 *s3)
+/*
+ * Whether a request that failed has stored the file nevertheless. If the response to one attempt is
+ * lost, the next attempt finds the object there, or the upload gone. The first bytes of a backup
+ * have a random salt, so they identify it.
+ */
+static bool was_stored_before(const struct s3 *s3, const char *name,
+                              const struct s3_request *failed, int file)
 {
-    s3->failure = S3_REFUSED;
-    (void)snprintf(s3->error, sizeof s3->error,
-                   "%s does not answer as S3 does: see AWS_ENDPOINT_URL", s3->settings.address);
-    return false;
+    if (failed->retries == 0 || (s3->failure != S3_EXISTS && failed->response.status != 404)) {
+        return false;
+    }
+    struct s3 quiet = *s3;
+    uint8_t own[IDENTIFYING_SIZE];
+    struct buf stored = {0};
+    struct s3_request request = {
+        .target.method = "GET", .first_bytes = sizeof own, .is_brief = true};
+    const bool is_same = pread(file, own, sizeof own, 0) == sizeof own &&
+                         ask(&quiet, name, &request, &stored) &&
+                         slice_has_prefix(buf_slice(&stored), slice_of(own, sizeof own));
+    buf_done(&stored);
+    return is_same;
 }
 
 /* Any web server may say 200, such as the console of MinIO. Only S3 names what it has stored. */
 static bool put_part(struct s3 *s3, const char *name, struct s3_request *request)
 {
     request->target.method = "PUT";
-    return ask(s3, name, request, NULL) && (request->response.etag[0] != '\0' || is_not_s3(s3));
+    return ask(s3, name, request, NULL) &&
+           (request->response.etag[0] != '\0' || s3_fail_as_other_server(s3));
 }
 
 /* Returns the id of a new upload, which the caller frees; or NULL. */
 static char *begin_upload(struct s3 *s3, const char *name)
 {
-    struct s3_request request = {.target = {.method = "POST", .query = {{"uploads", ""}}}};
+    struct s3_request request = {
+        .target = {.method = "POST", .query = {{"uploads", ""}}},
+        .result = "InitiateMultipartUploadResult",
+    };
     struct buf answer = {0};
     char *upload = NULL;
     if (ask(s3, name, &request, &answer)) {
         const char *at = (const char *)answer.data;
-        upload = s3_xml_next(&at, "UploadId");
+        upload = xml_next(&at, "UploadId");
         if (upload == NULL) {
-            (void)is_not_s3(s3);
+            (void)s3_fail_as_other_server(s3);
         }
     }
     buf_done(&answer);
@@ -174,8 +199,11 @@ static bool put_parts(struct s3 *s3, const char *name, const char *upload, int f
     struct s3_request join = {
         .target = {.method = "POST", .query = {{"uploadId", upload}}},
         .text = buf_slice(&parts),
+        .only_creates = true,
+        .result = "CompleteMultipartUploadResult",
     };
-    is_stored = is_stored && ask(s3, name, &join, NULL);
+    is_stored =
+        is_stored && (ask(s3, name, &join, NULL) || was_stored_before(s3, name, &join, file));
     buf_done(&parts);
     return is_stored;
 }
@@ -196,7 +224,8 @@ bool s3_put(struct s3 *s3, const char *name, int file, uint64_t size)
 {
     s3->upload_size = size;
     if (size <= S3_PART_SIZE) {
-        return put_part(s3, name, &(struct s3_request){.file = file, .size = size});
+        struct s3_request request = {.file = file, .size = size, .only_creates = true};
+        return put_part(s3, name, &request) || was_stored_before(s3, name, &request, file);
     }
     char *upload = begin_upload(s3, name);
     const bool is_stored = upload != NULL && put_parts(s3, name, upload, file);
@@ -221,8 +250,8 @@ static void read_entries(const char *page, const char *prefix, const char *entry
 {
     for (const char *at = page; (at = strstr(at, entry)) != NULL; at++) {
         const char *from[] = {at, at};
-        char *key = s3_xml_next(&from[0], "Key");
-        char *text = s3_xml_next(&from[1], detail);
+        char *key = xml_next(&from[0], "Key");
+        char *text = xml_next(&from[1], detail);
         const char *name = key;
         for (const char *slash = prefix; name != NULL && (slash = strchr(slash, '/')) != NULL;
              slash++) {
@@ -251,7 +280,7 @@ static void take_object(void *context, const char *name, const char *size)
 /* Reads a page. Replaces *token by that of the next one, or by NULL. */
 static bool list_page(struct s3 *s3, const char *prefix, char **token, struct listing *listing)
 {
-    struct s3_request request = {.target.method = "GET"};
+    struct s3_request request = {.target.method = "GET", .result = "ListBucketResult"};
     struct s3_parameter *query = request.target.query;
     if (*token != NULL) {
         *query++ = (struct s3_parameter){"continuation-token", *token};
@@ -260,13 +289,16 @@ static bool list_page(struct s3 *s3, const char *prefix, char **token, struct li
     query[1] = (struct s3_parameter){"prefix", prefix};
     bool is_read = s3_request_run(s3, &request);
     const char *page = (const char *)request.answer.data;
-    is_read = is_read && (strstr(page, "<ListBucketResult") != NULL || is_not_s3(s3));
     free(*token);
     *token = NULL;
     if (is_read) {
         read_entries(page, prefix, "<Contents>", "Size", take_object, listing);
         if (strstr(page, "<IsTruncated>true") != NULL) {
-            *token = s3_xml_next(&page, "NextContinuationToken");
+            *token = xml_next(&page, "NextContinuationToken");
+            is_read = *token != NULL ||
+                      s3_fail(s3, S3_REFUSED,
+                              "%s sends only a part of the list, since it lacks ListObjectsV2",
+                              s3->settings.address);
         }
     }
     s3_request_done(&request);

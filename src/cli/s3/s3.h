@@ -15,17 +15,22 @@ enum { S3_PART_SIZE = 16 * 1024 * 1024 };
 
 enum s3_failure {
     S3_REFUSED,
-    S3_PASSING, /* The server was not reached, or is in trouble. */
-    S3_MISSING, /* There is no such object. */
-    S3_DENIED,  /* The key lacks the right. */
-    S3_FULL,    /* The bucket has reached its quota, or the server has no space. */
+    S3_PASSING,    /* The server was not reached, or is in trouble. */
+    S3_MISSING,    /* There is no such object. */
+    S3_DENIED,     /* The key lacks the right. */
+    S3_FULL,       /* The bucket has reached its quota, or the server has no space. */
+    S3_EXISTS,     /* Another object has that name. */
+    S3_ARCHIVED,   /* The object is in an archive such as Glacier, and cannot be read. */
+    S3_PATH_STYLE, /* The server wants the bucket's name in the host name. */
 };
 
 struct s3 {
     bool (*interrupted)(void);                      /* the caller may set these two */
     void (*progress)(uint64_t done, uint64_t size); /* bytes of an object that is sent or fetched */
     enum s3_failure failure;
-    char error[640]; /* the cause and the cure */
+    char error[640];        /* the cause and the remedy */
+    uint64_t retry_after_s; /* how long the server has asked to be left alone; 0: it has not */
+    bool keeps_versions;    /* A deleted object still takes space, as s3_delete has learned. */
 
     struct s3_settings settings;
     char *prefix; /* without slashes at its ends; may be empty */
@@ -42,7 +47,8 @@ bool s3_is_url(const char *word);
 bool s3_init(struct s3 *s3, const char *url);
 void s3_done(struct s3 *s3);
 
-/* Stores the first `size` bytes of the file. The object appears whole or not at all. */
+/* Stores the first `size` bytes of the file. The object appears whole or not at all. A server
+ * with conditional writes does not replace another object: the failure is S3_EXISTS. */
 bool s3_put(struct s3 *s3, const char *name, int file, uint64_t size);
 
 /* Writes an object into the file. The name "" stands for the object whose key is the prefix. */

@@ -19,10 +19,16 @@ static const struct {
     const char *name;
     enum s3_setting setting;
 } variables[] = {
-    {"AWS_ACCESS_KEY_ID", S3_KEY_ID},  {"AWS_SECRET_ACCESS_KEY", S3_SECRET},
-    {"AWS_SESSION_TOKEN", S3_TOKEN},   {"AWS_REGION", S3_REGION},
-    {"AWS_DEFAULT_REGION", S3_REGION}, {"AWS_ENDPOINT_URL_S3", S3_ENDPOINT},
-    {"AWS_ENDPOINT_URL", S3_ENDPOINT}, {"AWS_CA_BUNDLE", S3_AUTHORITIES},
+    {"AWS_ACCESS_KEY_ID", S3_KEY_ID},
+    {"AWS_SECRET_ACCESS_KEY", S3_SECRET},
+    {"AWS_SESSION_TOKEN", S3_TOKEN},
+    {"AWS_REGION", S3_REGION},
+    {"AWS_DEFAULT_REGION", S3_REGION},
+    {"AWS_ENDPOINT_URL_S3", S3_ENDPOINT},
+    {"AWS_ENDPOINT_URL", S3_ENDPOINT},
+    {"AWS_CA_BUNDLE", S3_AUTHORITIES},
+    {"AWS_S3_ADDRESSING_STYLE", S3_ADDRESSING_STYLE},
+    {"AWS_ADDRESSING_STYLE", S3_ADDRESSING_STYLE},
 };
 
 enum { VARIABLES = sizeof variables / sizeof variables[0] };
@@ -146,6 +152,11 @@ static bool is_printable(const char *text)
     return text == NULL || *text == '\0';
 }
 
+static bool has_style(const struct s3_settings *settings, const char *style)
+{
+    return strcasecmp(settings->values[S3_ADDRESSING_STYLE], style) == 0;
+}
+
 static bool check_values(const struct s3_settings *settings, const char *path, char *error,
                          size_t error_size)
 {
@@ -166,6 +177,10 @@ static bool check_values(const struct s3_settings *settings, const char *path, c
                       "space or the like",
                       error, error_size);
     }
+    if (!has_style(settings, "auto") && !has_style(settings, "path") &&
+        !has_style(settings, "virtual")) {
+        return refuse("AWS_S3_ADDRESSING_STYLE must be auto, path or virtual", error, error_size);
+    }
     return consists_of(values[S3_REGION], NAME_BYTES) ||
            refuse("AWS_REGION is not the name of a region, such as eu-central-1", error,
                   error_size);
@@ -180,7 +195,7 @@ static bool read_authority(struct s3_settings *settings, const char *text, size_
     if (size + sizeof ":443" > sizeof settings->authority) {
         return false;
     }
-    memcpy(authority, text, size);
+    (void)snprintf(authority, sizeof settings->authority, "%.*s", (int)size, text);
     const size_t bracket = authority[0] == '[' ? 1 : 0;
     const size_t host_size =
         strspn(authority + bracket, bracket == 1 ? "0123456789abcdefABCDEF:." : NAME_BYTES);
@@ -195,6 +210,7 @@ static bool read_authority(struct s3_settings *settings, const char *text, size_
         return false;
     }
     memcpy(settings->host, authority + bracket, host_size);
+    settings->host[host_size] = '\0';
     (void)snprintf(settings->address, sizeof settings->address, "%.*s:%u", (int)end, authority,
                    (unsigned)port);
     if (port == (settings->uses_tls ? 443 : 80)) {
@@ -203,8 +219,38 @@ static bool read_authority(struct s3_settings *settings, const char *text, size_
     return true;
 }
 
+bool s3_settings_try_virtual_host(struct s3_settings *settings)
+{
+    if (!settings->may_change_style || settings->authority[0] == '[') {
+        return false;
+    }
+    char *slash = strrchr(settings->root, '/');
+    char authority[ADDRESS_SIZE_MAX];
+    const size_t size =
+        (size_t)snprintf(authority, sizeof authority, "%s.%s", slash + 1, settings->authority);
+    if (size + sizeof ":443" > sizeof authority) {
+        return false;
+    }
+    *slash = '\0';
+    settings->may_change_style = false;
+    /* These hosts have no subdomains in the DNS, so only the Host header gets the name. */
+    if (consists_of(settings->host, "0123456789.") || strcmp(settings->host, "localhost") == 0) {
+        memcpy(settings->authority, authority, size + 1);
+        return true;
+    }
+    return read_authority(settings, authority, size);
+}
+
 /* Amazon wants the bucket in the host name, unless a dot in it would not fit the certificate. Other
  * servers get it in the path, which needs no names in the DNS. */
+static bool wants_virtual_host(const struct s3_settings *settings, const char *bucket)
+{
+    return has_style(settings, "virtual") ||
+           (has_style(settings, "auto") && settings->values[S3_ENDPOINT] == NULL &&
+            consists_of(bucket, "abcdefghijklmnopqrstuvwxyz0123456789-"));
+}
+
+/* Writes the URL of the bucket in path style. */
 static void write_url(const struct s3_settings *settings, const char *bucket, struct buf *url)
 {
     const char *endpoint = settings->values[S3_ENDPOINT];
@@ -216,8 +262,6 @@ static void write_url(const struct s3_settings *settings, const char *bucket, st
             url->size--;
         }
         buf_print(url, "/%s", bucket);
-    } else if (consists_of(bucket, "abcdefghijklmnopqrstuvwxyz0123456789-")) {
-        buf_print(url, "https://%s.s3.%s.%s", bucket, region, domain);
     } else {
         buf_print(url, "https://s3.%s.%s/%s", region, domain, bucket);
     }
@@ -245,8 +289,40 @@ static bool find_bucket(struct s3_settings *settings, const char *bucket, char *
                    consists_of(settings->root, NAME_BYTES "/");
     }
     buf_done(&text);
-    return is_valid || refuse("AWS_ENDPOINT_URL is not like https://HOST or http://HOST:PORT",
-                              error, error_size);
+    if (!is_valid) {
+        return refuse("AWS_ENDPOINT_URL is not like https://HOST or http://HOST:PORT", error,
+                      error_size);
+    }
+    settings->may_change_style = !has_style(settings, "path");
+    return !wants_virtual_host(settings, bucket) || s3_settings_try_virtual_host(settings) ||
+           refuse("the bucket's name cannot be part of this host name; set "
+                  "AWS_S3_ADDRESSING_STYLE=path",
+                  error, error_size);
+}
+
+/* ---- the proxy ---- */
+
+/* Returns the first of two variables that is not empty, or "". */
+static const char *either_variable(const char *name, const char *other)
+{
+    const char *value = getenv(name);
+    value = value != NULL && value[0] != '\0' ? value : getenv(other);
+    return value != NULL ? value : "";
+}
+
+static bool find_proxy(struct s3_settings *settings, char *error, size_t error_size)
+{
+    const char *url = either_variable("HTTPS_PROXY", "https_proxy");
+    struct proxy *proxy = &settings->proxy;
+    const char *exceptions = either_variable("NO_PROXY", "no_proxy");
+    if (!settings->uses_tls || url[0] == '\0' || proxy_init(proxy, url, exceptions)) {
+        return true;
+    }
+    *proxy = (struct proxy){0};
+    return proxy_is_exception(exceptions, settings->address) ||
+           refuse("HTTPS_PROXY is not like http://HOST:PORT or http://USER:PASSWORD@HOST:PORT; "
+                  "other kinds of proxies are not supported",
+                  error, error_size);
 }
 
 /* ---- all settings ---- */
@@ -263,8 +339,10 @@ bool s3_settings_init(struct s3_settings *settings, const char *bucket, char *er
     path = path != NULL && path[0] != '\0' ? path : NULL;
     const bool is_read = path == NULL || read_file(settings, path, error, error_size);
     offer(settings, S3_REGION, slice_of_string("us-east-1"));
+    offer(settings, S3_ADDRESSING_STYLE, slice_of_string("auto"));
     const bool is_valid = is_read && check_values(settings, path, error, error_size) &&
-                          find_bucket(settings, bucket, error, error_size);
+                          find_bucket(settings, bucket, error, error_size) &&
+                          find_proxy(settings, error, error_size);
     if (!is_valid) {
         s3_settings_done(settings);
     }

@@ -6,10 +6,7 @@
 #ifndef CLI_S3_SETTINGS_H
 #define CLI_S3_SETTINGS_H
 
-#include "base/limits.h"
-
-#include <stdbool.h>
-#include <stddef.h>
+#include "cli/s3/proxy.h"
 
 enum s3_setting {
     S3_KEY_ID,
@@ -18,6 +15,7 @@ enum s3_setting {
     S3_REGION,
     S3_ENDPOINT,
     S3_AUTHORITIES,
+    S3_ADDRESSING_STYLE,
     S3_SETTING_COUNT,
 };
 
@@ -28,6 +26,9 @@ struct s3_settings {
     char address[ADDRESS_SIZE_MAX];   /* "host:port" */
     char authority[ADDRESS_SIZE_MAX]; /* as the header Host has it */
     char *root;                       /* the path of the bucket, without a slash at its end */
+    bool
+        may_change_style; /* The bucket's name is in `root`, and the user has not asked for that. */
+    struct proxy proxy;
 };
 
 /* Reads the settings for a bucket. Returns false with a message in `error`; there is nothing to
@@ -35,5 +36,9 @@ struct s3_settings {
 bool s3_settings_init(struct s3_settings *settings, const char *bucket, char *error,
                       size_t error_size);
 void s3_settings_done(struct s3_settings *settings);
+
+/* Moves the bucket's name from the path into the host name, for a server that demands it. Returns
+ * false if it is there already, or if the user has chosen the path. */
+bool s3_settings_try_virtual_host(struct s3_settings *settings);
 
 #endif

@@ -1,0 +1,51 @@
+/* Reads any bytes as a response of S3, as its XML, and as the values of HTTPS_PROXY and NO_PROXY.
+ */
+#include "base/assert.h"
+#include "cli/s3/http_response.h"
+#include "cli/s3/proxy.h"
+#include "cli/s3/xml.h"
+
+#include <stdlib.h>
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+static void read_response(struct slice input)
+{
+    struct http_response response = {0};
+    struct reader bytes = reader_of(input);
+    size_t body_size = 0;
+    while (bytes.left > 0 && response.state < RESPONSE_COMPLETE) {
+        body_size += http_response_next(&response, &bytes).size;
+    }
+    CHECK(body_size <= input.size);
+    http_response_close(&response);
+    (void)http_response_retry_after_s(&response, 0);
+    http_response_done(&response);
+}
+
+static void read_text(const char *text)
+{
+    (void)xml_has_whole(text, "Error");
+    char *key;
+    for (const char *at = text; (key = xml_next(&at, "Key")) != NULL; free(key)) {
+        CHECK(strlen(key) < strlen(text));
+    }
+    struct proxy proxy;
+    if (proxy_init(&proxy, text, "")) {
+        CHECK(strpbrk(proxy.login, "\r\n") == NULL && proxy_is_for(&proxy, "a.test:443"));
+    }
+    (void)proxy_is_exception(text, "a.test:443");
+    (void)proxy_is_exception(text, "10.0.0.1:443");
+    (void)proxy_is_exception(text, "[::1]:443");
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+    struct buf text = {0};
+    read_response(slice_of(data, size));
+    buf_append(&text, data, size);
+    buf_put_u8(&text, 0);
+    read_text((const char *)text.data);
+    buf_done(&text);
+    return 0;
+}
