@@ -385,6 +385,29 @@ void cli_explain_failure(const struct cli *cli)
     explain_variables(cli->output.complaints);
 }
 
+/* Regular backups wait for the names of the servers: containers have none until they run. */
+static int make_client(struct cli *cli, const struct options *options)
+{
+    enum { FIRST_PAUSE_S = 1, PAUSE_S_MAX = 32, NS_PER_S = 1000000000 };
+    struct cli_connection *connection = cli->connection;
+    const bool waits = options->argument_count == 2 &&
+                       slice_is_word(options->arguments[0], "backup") &&
+                       options_number(options, OPTION_EVERY) != 0;
+    int err = kvapp_client_new(&connection->options, &cli->client);
+    for (uint64_t pause_s = FIRST_PAUSE_S; waits && err == KV_ERR_ADDRESS;) {
+        interrupt_hold_all();
+        output_failure(&cli->output, slice_of(NULL, 0), &(struct kvapp_reply){.status = err},
+                       connection->reason);
+        (void)fflush(cli->output.out);
+        if (!cli_wait_until(cli, clock_now_ns() + pause_s * NS_PER_S)) {
+            break;
+        }
+        pause_s = pause_s < PAUSE_S_MAX ? 2 * pause_s : pause_s;
+        err = kvapp_client_new(&connection->options, &cli->client);
+    }
+    return err;
+}
+
 int cli_client_main(const struct options *options, const struct backup_functions *backups)
 {
     bool one_shot = options->argument_count > 0;
@@ -420,7 +443,7 @@ int cli_client_main(const struct options *options, const struct backup_functions
     cli.connection = &connection;
     cli.uses_tls = connection.options.tls;
     /* Ctrl-C still ends the process. */
-    int err = kvapp_client_new(&connection.options, &cli.client);
+    int err = make_client(&cli, options);
     interrupt_hold();
     if (err != 0) {
         struct kvapp_reply reply = {.status = err};

@@ -7,6 +7,7 @@
 #include <signal.h>
 #include <stddef.h>
 #include <time.h>
+#include <unistd.h>
 
 static sigset_t interrupt(void)
 {
@@ -69,7 +70,12 @@ bool cli_wait_until(struct cli *cli, uint64_t until_ns)
     enum { NS_PER_MS = 1000000, NAP_MS = 100 /* how often to look for Ctrl-C */ };
     while (!cli_is_interrupted(cli) && clock_now_ns() < until_ns) {
         const uint64_t left_ms = (until_ns - clock_now_ns()) / NS_PER_MS;
-        (void)kvapp_client_run(cli->client, left_ms < NAP_MS ? (uint32_t)left_ms + 1 : NAP_MS);
+        const uint32_t nap_ms = left_ms < NAP_MS ? (uint32_t)left_ms + 1 : NAP_MS;
+        if (cli->client != NULL) {
+            (void)kvapp_client_run(cli->client, nap_ms);
+        } else {
+            (void)usleep(nap_ms * 1000);
+        }
     }
     return !cli_is_interrupted(cli);
 }

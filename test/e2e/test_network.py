@@ -15,7 +15,8 @@ import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
-from cluster import HOST, environment_of  # pylint: disable=wrong-import-position
+from cluster import HOST, Environment, environment_of  # pylint: disable=wrong-import-position
+from regular_backups import RegularBackups  # pylint: disable=wrong-import-position
 from tap import (  # pylint: disable=wrong-import-position
     Skip, case, expect, expect_equal, run, wait_until)
 
@@ -89,6 +90,23 @@ def longest_gap(server, seconds):
             last = time.monotonic()
         time.sleep(0.05)
     return max(worst, time.monotonic() - last)
+
+
+@case(timeout=60)
+def regular_backups_wait_for_the_name_of_their_server(env: Environment) -> None:
+    need_namespaces()
+    names = Names(env.folder)
+    names.silent.close()
+    try:
+        cluster = env.cluster(size=1)
+        regular = RegularBackups(env, cluster, "--every", "1h", env.folder)
+        regular.command[regular.command.index(cluster.text)] = "kv1:%d" % cluster.servers[0].port
+        with regular:
+            regular.wait_for_text("the address cannot be used")
+            names.set(["kv1"])
+            regular.wait_for_more()
+    finally:
+        names.close()
 
 
 @case(timeout=40)
