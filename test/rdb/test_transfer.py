@@ -16,7 +16,7 @@ sys.path[1:1] = [os.path.join(FOLDER, "..", "lib"), os.path.join(FOLDER, "..", "
 import differential
 import make_sample
 import resp
-from cluster import environment_of
+from cluster import Environment, environment_of
 from tap import case, expect, expect_equal, run, wait_until
 
 DATABASES = (0, 3)
@@ -286,6 +286,18 @@ def no_part_of_a_value_stays_after_a_signal(env):
             process.send_signal(number)
             expect_equal(process.wait(20), -number, "exit status")
         expect_equal(resp.ask(cluster.client_addresses[0], "KEYS", "*"), [], "keys")
+
+
+@case(timeout=60)
+def a_part_of_a_value_outlasts_a_slow_pipe_but_not_a_killed_import(env: Environment) -> None:
+    cluster = env.cluster(size=1)
+    address = cluster.client_addresses[0]
+    with import_half_a_value(env, cluster) as (process, _):
+        key = resp.ask(address, "KEYS", "*")[0]
+        first = resp.ask(address, "PEXPIRETIME", key)
+        wait_until(lambda: resp.ask(address, "PEXPIRETIME", key) > first + 1500, 20, "renewals")
+        process.kill()
+    expect(0 < resp.ask(address, "TTL", key) <= 65, "it expires soon after the timeout")
 
 
 @case()

@@ -101,8 +101,10 @@ static struct slice read_piece(struct rdb_input *input)
     struct import_keys *keys = &import->keys;
     struct pollfd file = {.fd = import->file, .events = POLLIN};
     ssize_t size = -1;
+    import_renew(keys);
     bool is_interrupted = interrupt_pending();
     while (!is_interrupted && poll(&file, 1, INPUT_WAIT_MS) == 0) {
+        import_renew(keys);
         (void)kvapp_client_run(keys->client, 0);
         is_interrupted = import_is_interrupted(keys);
     }
@@ -350,7 +352,7 @@ static void report(const struct import *import)
         (void)fputs("Note: a part of a value may be left in the key ", stderr);
         print_key(
             &(struct rdb_key){.name = buf_slice(&keys->left_behind), .database = keys->left_in});
-        (void)fputs(". The next run replaces it, or else it expires in an hour\n", stderr);
+        (void)fputs(". The next run replaces it, or else it soon expires\n", stderr);
     }
 }
 
@@ -486,6 +488,7 @@ int import_main(const struct options *options)
         if (!options_given(options, OPTION_TIMEOUT)) {
             connection.options.timeout_ms = TIMEOUT_MS;
         }
+        import.keys.timeout_ms = connection.options.timeout_ms;
         if (kvapp_client_new(&connection.options, &import.keys.client) == 0) {
             interrupt_hold_all();
             kvapp_client_interrupt_when(import.keys.client, import_gives_up, &import.keys);

@@ -24,11 +24,11 @@ static const uint64_t LAST_ANSWERS_NS = 1000 * 1000 * 1000;
  * an election. */
 static const uint64_t GRACE_NS = 3ULL * 1000 * 1000 * 1000;
 
-/* A key under which a large value is put together, and how long it stays without a new part. */
+/* A large value is assembled in a temporary key with this suffix. The key expires unless it is
+ * renewed: it outlasts one request that takes its whole timeout, and a margin. */
 static const char unfinished[] = ":kvapp-import";
-static const char unfinished_expiry[] = "+3600000";
-enum { UNFINISHED_MS = 3600000 };
-static const uint64_t RENEW_NS = 60ULL * 1000 * 1000 * 1000;
+enum { UNFINISHED_MARGIN_MS = 5000 };
+static const uint64_t RENEW_NS = 1000ULL * 1000 * 1000;
 
 /* A request in flight. */
 struct import_slot {
@@ -219,6 +219,11 @@ static int call(struct import_keys *keys, const struct command *command,
 
 /* ---- large values ---- */
 
+static int64_t unfinished_ms(const struct import_keys *keys)
+{
+    return (int64_t)keys->timeout_ms + UNFINISHED_MARGIN_MS;
+}
+
 /* Chooses the other key, unless the right one exists and must stay. */
 static bool begin_large(struct importing *importing)
 {
@@ -253,7 +258,9 @@ static void rename_first_part(struct importing *importing)
     buf_put_sized(&renamed, buf_slice(&importing->unfinished));
     buf_put_sized(&renamed, slice_of_string("REPLACE"));
     buf_put_sized(&renamed, type);
-    buf_put_sized(&renamed, slice_of_string(unfinished_expiry));
+    char expiry[1 + INTEGER_TEXT_SIZE_MAX];
+    (void)snprintf(expiry, sizeof expiry, "+%" PRId64, unfinished_ms(importing->keys));
+    buf_put_sized(&renamed, slice_of_string(expiry));
     buf_append(&renamed, reader.at, reader.left);
     buf_done(&importing->load.arguments);
     importing->load.arguments = renamed;
@@ -268,18 +275,20 @@ static struct command about_unfinished(const struct importing *importing, enum o
                             .key = buf_slice(&importing->unfinished)};
 }
 
-/* Keeps the other key from expiring while a slow pipe brings its value. */
-static bool renew(struct importing *importing)
+/* A failure is ignored: the next part fails, too, if the cluster is still away or the key is gone.
+ */
+void import_renew(struct import_keys *keys)
 {
-    if (clock_now_ns() - importing->renewed_ns < RENEW_NS) {
-        return true;
+    struct importing *importing = keys->importing;
+    if (importing == NULL || !importing->has_parts ||
+        clock_now_ns() - importing->renewed_ns < RENEW_NS) {
+        return;
     }
     struct command expire = about_unfinished(importing, OPERATION_EXPIRE);
     struct kvapp_reply reply;
-    expire.expiry = (struct expiry){EXPIRY_AFTER, UNFINISHED_MS};
+    expire.expiry = (struct expiry){EXPIRY_AFTER, unfinished_ms(keys)};
     importing->renewed_ns = clock_now_ns();
-    const int status = call(importing->keys, &expire, &reply);
-    return status == 0 || status == KV_ERR_NOT_FOUND || fail_request(importing->keys, status);
+    (void)call(keys, &expire, &reply);
 }
 
 /* Sends the elements so far of a large value. */
@@ -302,7 +311,10 @@ static bool send_part(struct load_arguments *load)
     importing->has_parts = true;
     (void)call(keys, &part, &reply);
     importing->result = result_of(keys, &reply);
-    return !keys->has_failed && renew(importing);
+    if (!keys->has_failed) {
+        import_renew(keys);
+    }
+    return !keys->has_failed;
 }
 
 /* Gives the value its right key and expiry. Sets importing->result if somebody has created the key
@@ -447,7 +459,9 @@ bool import_key(struct import_keys *keys, struct rdb_input *input, const struct 
     };
     load_arguments_begin(&importing.load);
     input->string_max = key->kind == RDB_KIND_STRING ? STRING_SIZE_MAX : VALUE_SIZE_MAX;
+    keys->importing = &importing;
     const bool is_read = rdb_read_value(input, key->type, &importing.load.sink);
+    keys->importing = NULL;
     input->string_max = VALUE_SIZE_MAX;
     const bool goes_on = is_read && end_value(&importing);
     if (importing.has_parts) {

@@ -5,7 +5,7 @@
  * created once, even if the leader changes. A value that is larger than one call is first put
  * together under another key, which then gets the right name. So nobody reads a part of it. The
  * other key is deleted if the value stays incomplete. If the import is killed, or the cluster does
- * not answer, that key expires an hour after its last part.
+ * not answer, that key expires a few seconds after the timeout of a request.
  */
 #ifndef APP_TRANSFER_IMPORT_KEYS_H
 #define APP_TRANSFER_IMPORT_KEYS_H
@@ -32,11 +32,14 @@ enum import_result {
 };
 
 struct import_slot;
+struct importing;
 
 struct import_keys {
     struct kvapp_client *client;
     bool replaces;
+    uint32_t timeout_ms; /* of each request */
     uint64_t now_ms;
+    struct importing *importing; /* the value that is being read; NULL: none */
     uint64_t counts[IMPORT_RESULTS];
     uint64_t kinds[RDB_KINDS]; /* how many keys of each type were imported */
     /* Tells that a key was left out. `detail` is its size, its type or the cluster's error. */
@@ -64,6 +67,9 @@ struct import_keys {
 /* Reads the value of a key and begins to create the key. Returns false after an error, either of
  * the input or in keys->error. */
 bool import_key(struct import_keys *keys, struct rdb_input *input, const struct rdb_key *key);
+
+/* Keeps the temporary key of a large value from expiring. Call it often while input is awaited. */
+void import_renew(struct import_keys *keys);
 
 /* Reads the value of a key that is left out. */
 bool import_leave_out(struct import_keys *keys, struct rdb_input *input, const struct rdb_key *key,
