@@ -59,7 +59,6 @@ static const struct {
     [ETCD_ERR_BAD_TRANSFEREE] = {PRECONDITION, "etcdserver: bad leader transferee"},
     [ETCD_ERR_WATCH_CANCELED] = {CANCELED, "etcdserver: watch canceled"},
 
-    [ETCD_ERR_MEMBER_EXISTS] = {PRECONDITION, "etcdserver: member ID already exist"},
     [ETCD_ERR_PEER_URL_EXISTS] = {PRECONDITION, "etcdserver: Peer URLs already exists"},
     [ETCD_ERR_MEMBER_BAD_URLS] = {INVALID, "etcdserver: given member URLs are invalid"},
     [ETCD_ERR_MEMBER_NOT_FOUND] = {NOT_FOUND, "etcdserver: member not found"},

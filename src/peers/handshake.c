@@ -12,6 +12,25 @@
 
 /* ---- checks ---- */
 
+bool handshake_awaits_first(const struct kvapp_node *node, uint64_t id)
+{
+    const struct raft_member *member = node_member(&node->core, id);
+    return member != NULL && !member->voter && member->incarnation == 0;
+}
+
+/*
+ * Whether the sender was removed, and an operator has given its id to a new server, which has not
+ * connected yet. The sender has been a member before, and is not where the new one is expected.
+ */
+static bool has_lost_its_id(const struct kvapp_node *node, const struct peer_hello *hello)
+{
+    return handshake_awaits_first(node, hello->from) &&
+           hello->membership_index != PEER_NO_MEMBERSHIP &&
+           hello->membership_index < raft_membership(node->core.raft)->index &&
+           !slice_equal(hello->address,
+                        slice_of_string(node_member(&node->core, hello->from)->address));
+}
+
 int handshake_check_member(const struct kvapp_node *node, const struct peer_hello *hello,
                            char ret_text[REFUSAL_TEXT_SIZE])
 {
@@ -99,6 +118,14 @@ static int check_hello(const struct inbound *inbound, const struct peer_hello *h
                        "node %" PRIu64 " looks for node %" PRIu64
                        " here, but this is node %" PRIu64,
                        hello->from, hello->to, node->config.id);
+        return KV_ERR_FOREIGN;
+    }
+    if (has_lost_its_id(node, hello)) {
+        /* Not KV_ERR_REMOVED, which would stop a new server that is only being moved. */
+        (void)snprintf(ret_text, REFUSAL_TEXT_SIZE,
+                       "the id %" PRIu64 " now belongs to a new server at %.150s: stop this one if "
+                       "it was removed, or else start it at that address",
+                       hello->from, node_member(&node->core, hello->from)->address);
         return KV_ERR_FOREIGN;
     }
     err = handshake_check_member(node, hello, ret_text);

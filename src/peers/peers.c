@@ -41,9 +41,10 @@ static void add(struct kvapp_node *node, uint64_t id, const char *address)
     *transfer = (struct snapshot_send){.state = SNAPSHOT_SEND_IDLE};
     outbound_init(outbound, node, id, address, PEER_MESSAGES);
     /* --cluster may have a newer address than the membership: if most members move at once, no
-     * leader can be elected to log the new addresses. */
+     * leader can be elected to log the new addresses. But for an id that was just added, it has the
+     * address of a removed server. */
     const struct listed_member *member = address_list_find(&node->config.members, id);
-    if (member != NULL) {
+    if (member != NULL && !handshake_awaits_first(node, id)) {
         memcpy(outbound->reported_address, member->address, sizeof outbound->reported_address);
         /* outbound_connect alternates, so it tries the address in the membership first. */
         memcpy(outbound->address, outbound->reported_address, sizeof outbound->address);

@@ -261,6 +261,8 @@ int handshake_check_member(const struct kvapp_node *node, const struct peer_hell
 /* Returns the last refusal of a server; NULL if it was never refused, or accepted since. */
 const struct refusal *handshake_refusal(const struct kvapp_node *node, uint64_t cluster_id,
                                         uint64_t from);
+/* Whether the member was added, and its server has not connected yet. */
+bool handshake_awaits_first(const struct kvapp_node *node, uint64_t id);
 
 /* ---- inbox.c: received messages ---- */
 

@@ -109,17 +109,18 @@ def maintenance(env, cluster):
 def members(env, cluster):
     server = cluster.followers()[0]
     prints(server, "member list", "http://" + etcd.address(server))
-    new = env.joiner(cluster, 4)
+    port = env.ports.take()
     added = ctl_json(server, "member", "add", "4", "--learner", "--peer-urls",
-                     "http://" + new.address)
-    expect_equal(added["member"]["ID"], 4, "the id")
+                     "http://127.0.0.1:%d" % port)
+    new = env.joiner(cluster, added["member"]["ID"])
+    digits = "%x" % new.id
+    prints(server, "member update %s --peer-urls http://%s" % (digits, new.address), "updated")
     new.start()
-    wait_until(lambda: etcd.ctl_run(server, "member", "promote", 4).returncode == 0, 30,
+    wait_until(lambda: etcd.ctl_run(server, "member", "promote", digits).returncode == 0, 30,
                "the learner is promoted")
-    expect_equal(sorted(voters(env, cluster)), [1, 2, 3, 4], "the voters")
+    expect_equal(sorted(voters(env, cluster)), [1, 2, 3, new.id], "the voters")
     new.terminate()
-    prints(server, "member update 4 --peer-urls http://127.0.0.1:%d" % env.ports.take(), "updated")
-    prints(server, "member remove 4", "removed")
+    prints(server, "member remove " + digits, "removed")
     expect_equal(len(ctl_json(server, "member", "list")["members"]), 3, "members")
 
 

@@ -15,7 +15,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 import native
 import resp
 from cluster import (
-    CLIENT_OFFSET, check_all_there, fill, members, voters)
+    Environment, CLIENT_OFFSET, check_all_there, fill, members, voters)
 from tap import case, expect, expect_equal, run, wait_until
 
 
@@ -584,6 +584,25 @@ def a_server_that_missed_its_removal_is_told_when_it_comes_back(env):
     change(env, cluster, "remove", str(follower.id))
     follower.start()
     leave(cluster, follower)
+
+
+@case(timeout=60)
+def a_removed_server_is_not_taken_for_a_new_one_with_its_id(env: Environment) -> None:
+    cluster = env.cluster()
+    old = cluster.followers()[0]
+    cluster.wait_equal()
+    old.kill()
+    change(env, cluster, "remove", str(old.id))
+    new = env.joiner(cluster, old.id)
+    new.data += "-new"
+    new.arguments[new.arguments.index("--data-dir") + 1] = new.data
+    change(env, cluster, "add", "%d=%s" % (new.id, new.address))
+    old.start()
+    wait_until(lambda: "now belongs to a new server" in old.log(), 20, "it is refused")
+    new.start()
+    cluster.servers[cluster.servers.index(old)] = new
+    cluster.wait_equal()
+    expect_equal(old.status().leader, 0, "the leader that the removed server knows")
 
 
 @case(timeout=90)

@@ -62,20 +62,21 @@ def a_follower_adds_moves_promotes_and_removes_members(env):
     record = os.path.join(env.folder, "audit")
     cluster = etcd.cluster(env, arguments=["--audit", record])
     follower = cluster.followers()[0]
-    new = env.joiner(cluster, 4)
     elsewhere = "http://127.0.0.1:%d" % env.ports.take()
     added = etcd.ctl_json(follower, "member", "add", "new", "--learner", "--peer-urls", elsewhere)
-    expect_equal(added["member"], {"ID": 4, "peerURLs": [elsewhere], "isLearner": True})
-    expect("in sync with leader" in etcd.ctl_error(follower, "member", "promote", 4), "promoted")
+    new = env.joiner(cluster, added["member"]["ID"])
+    digits = "%x" % new.id
+    expect_equal(added["member"], {"ID": new.id, "peerURLs": [elsewhere], "isLearner": True})
+    expect("in sync with leader" in etcd.ctl_error(follower, "member", "promote", digits), "early")
     for _ in range(2):
-        etcd.ctl(follower, "member", "update", 4, "--peer-urls", "http://" + new.address)
+        etcd.ctl(follower, "member", "update", digits, "--peer-urls", "http://" + new.address)
     new.start()
-    wait_until(lambda: etcd.ctl_run(follower, "member", "promote", 4).returncode == 0, 30,
+    wait_until(lambda: etcd.ctl_run(follower, "member", "promote", digits).returncode == 0, 30,
                "the promotion")
-    expect_equal([members(follower)[4].get(name) for name in ("name", "isLearner")],
-                 ["node-4", None])
+    expect_equal([members(follower)[new.id].get(name) for name in ("name", "isLearner")],
+                 ["node-%d" % new.id, None])
     new.expected_end = True
-    etcd.ctl(follower, "member", "remove", 4)
+    etcd.ctl(follower, "member", "remove", digits)
     expect_equal(new.wait(), 0)
     expect_equal(sorted(members(follower)), [1, 2, 3])
     with open(record, encoding="utf-8") as file:
@@ -106,6 +107,8 @@ def a_change_waits_for_the_one_before_it(env):
         list(pool.map(lambda one: etcd.post(leader, "cluster/member/remove",
                                             {"ID": one["member"]["ID"]}), added))
     expect_equal(sorted(members(leader)), [1, 2, 3])
+    added.append(etcd.post(leader, "cluster/member/add", {"peerURLs": urls[:1], "isLearner": True}))
+    expect_equal(len({one["member"]["ID"] for one in added}), len(added), "different ids")
 
 
 @case()

@@ -102,7 +102,19 @@ static void on_changed(struct etcd_call *call, const struct admin_response *resp
 
 /* ---- the steps ---- */
 
-/* Also chooses the id of a new member: one above the highest. */
+/* The log forgets removed members, so a new id is random, as in etcd. It has ten digits, which
+ * keeps it apart from the ids that operators and --replace-lost choose. */
+static uint64_t new_member_id(const struct kvapp_node *node)
+{
+    enum { ID_MIN = 1000 * 1000 * 1000 };
+    uint64_t id;
+    do {
+        id = ID_MIN + io_random(node->io) % (9ULL * ID_MIN);
+    } while (node_member(&node->core, id) != NULL);
+    return id;
+}
+
+/* Also chooses the id of a new member. */
 static enum etcd_error check_change(const struct kvapp_node *node, struct member_call *state)
 {
     const struct raft_membership *membership = &raft_membership(node->core.raft)->membership;
@@ -112,12 +124,10 @@ static enum etcd_error check_change(const struct kvapp_node *node, struct member
         if (strcmp(member->address, edit->address) == 0) {
             return ETCD_ERR_PEER_URL_EXISTS;
         }
-        if (is_addition(state) && member->id >= edit->id) {
-            edit->id = member->id + 1;
-        }
     }
     if (is_addition(state)) {
-        return edit->id != 0 ? ETCD_OK : ETCD_ERR_MEMBER_EXISTS;
+        edit->id = new_member_id(node);
+        return ETCD_OK;
     }
     const struct raft_member *member = edit->id == 0 ? NULL : node_member(&node->core, edit->id);
     if (member == NULL) {
