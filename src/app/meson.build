@@ -10,5 +10,5 @@ app_sources = files(
     'watch/replay.c', 'watch/web.c', 'inspect/inspect.c', 'inspect/inspect_directory.c',
     'inspect/inspect_entries.c', 'inspect/inspect_json.c', 'inspect/inspect_log.c',
     'inspect/inspect_snapshots.c',
-    'config_reload.c', 'machine_check.c',
+    'config_reload.c', 'machine_check.c', 'new_revisions.c',
 )

@@ -11,6 +11,7 @@
 
 #include "app/data_dir_replace.h"
 #include "app/log_replay.h"
+#include "app/new_revisions.h"
 #include "app/recover_candidates.h"
 #include "app/storage_blocking.h"
 #include "base/memory.h"
@@ -87,6 +88,7 @@ static int write_new(struct recovery *recovery, struct kv *kv)
     };
     (void)snprintf(alone.members[0].address, sizeof alone.members[0].address, "%s",
                    recovery->address);
+    new_revisions_apply(kv, new_revisions_choose(kv_applied_index(kv), "recover"), alone.level);
     struct buf membership = {0};
     membership_encode(&alone, &membership);
     const struct identity identity = {

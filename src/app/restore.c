@@ -4,14 +4,24 @@
  *
  * The new cluster id is computed from the file and the list of members. So all members that are
  * restored from the same file with the same list belong to one cluster, and no server of the old
- * cluster does. Terms continue after those of the backup. Indexes start above any that the old
- * cluster can have had (storage_blocking.h).
+ * cluster does. Terms continue after those of the backup.
+ *
+ * The new revisions come from the clock (new_revisions.h), but members are restored at different
+ * times. So only the first member, which has the lowest id, reads its clock. The others get an
+ * earlier state of the same Raft history, in which they cannot be elected:
+ *
+ *     the others          the backup's index   the first member votes, the others are learners
+ *     the first member    the new revision     all members vote
+ *
+ * The others vote for the first member, and then receive its snapshot. With --new-revision, all
+ * members get the later state.
  */
 #include "app/restore.h"
 
 #include "app/backup_file.h"
 #include "app/data_dir_replace.h"
 #include "app/inspect/inspect.h"
+#include "app/new_revisions.h"
 #include "app/server.h"
 #include "app/server_check.h"
 #include "app/storage_blocking.h"
@@ -36,6 +46,8 @@ struct restoring {
     struct node_config config;
     struct buf membership;
     struct snapshot_header header; /* the header of the backup */
+    uint64_t asked_revision;       /* --new-revision; 0: not given */
+    uint64_t revision; /* at which this member continues; 0: the first member will tell it */
     uint64_t cluster_id;
     struct data_dir_replace replace;
 };
@@ -60,12 +72,27 @@ static void encode_members(struct restoring *restoring)
     membership_encode(&membership, &restoring->membership);
 }
 
-/* Returns the same id for the same file and members, and never 0 or the old cluster's id. */
+static uint64_t first_member(const struct restoring *restoring)
+{
+    struct raft_membership membership;
+    membership_of_list(&restoring->config.members, &membership);
+    return membership.members[0].id;
+}
+
+/* Returns the same id for the same file, members and options, and never 0 or the old cluster's id.
+ * A single member has nobody to agree with, so the low half of its id differs in each restore. */
 static uint64_t new_cluster_id(const struct restoring *restoring)
 {
     const struct snapshot_header *header = &restoring->header;
     uint64_t id = hash_bytes_seeded(restoring->membership.data, restoring->membership.size,
                                     header->salt ^ header->cluster_id);
+    /* This also keeps out members that were restored by a version that numbers differently. */
+    uint8_t asked[sizeof(uint64_t)];
+    put_u64(asked, restoring->asked_revision);
+    id = hash_bytes_seeded(asked, sizeof asked, id);
+    if (restoring->config.members.count == 1) {
+        id ^= (uint32_t)restoring->revision;
+    }
     while (id == 0 || id == header->cluster_id) {
         id++;
     }
@@ -74,19 +101,28 @@ static uint64_t new_cluster_id(const struct restoring *restoring)
 
 /* ---- the new files ---- */
 
-/* Encodes the new members with the feature level at which the state was written. */
-static int encode_state_members(const struct restoring *restoring, struct slice old,
-                                struct buf *out)
+/* Gives the state its new revisions, if this member knows them, and encodes the members of that
+ * state. The feature level stays that of the backup. */
+static int renew_state(const struct restoring *restoring, struct kv *kv, struct slice old_members,
+                       struct buf *out)
 {
     struct raft_membership before;
-    struct raft_membership members;
-    int err = membership_decode(old, &before);
-    if (err == 0) {
-        membership_of_list(&restoring->config.members, &members);
-        members.level = before.level;
-        membership_encode(&members, out);
+    const int err = membership_decode(old_members, &before);
+    if (err != 0) {
+        return err;
     }
-    return err;
+    struct raft_membership members;
+    membership_of_list(&restoring->config.members, &members);
+    members.level = before.level;
+    if (restoring->revision != 0) {
+        new_revisions_apply(kv, restoring->revision, members.level);
+    } else {
+        for (size_t i = 1; i < members.count; i++) {
+            members.members[i].voter = false;
+        }
+    }
+    membership_encode(&members, out);
+    return 0;
 }
 
 static int fill(struct restoring *restoring, struct blocking_storage *store,
@@ -96,7 +132,7 @@ static int fill(struct restoring *restoring, struct blocking_storage *store,
     struct buf members = {0};
     int err = blocking_storage_load(store, reading, &kv);
     if (err == 0) {
-        err = encode_state_members(restoring, buf_slice(&reading->walk.membership), &members);
+        err = renew_state(restoring, kv, buf_slice(&reading->walk.membership), &members);
         if (err != 0) {
             (void)snprintf(store->sentence, sizeof store->sentence,
                            "%s: its list of members cannot be read: %s", restoring->file.name,
@@ -165,7 +201,8 @@ static int finish(struct restoring *restoring)
     }
     const struct identity identity = inspection.dir.identity;
     inspection_done(&inspection);
-    if (identity.cluster_id != restoring->cluster_id || identity.node_id != restoring->config.id) {
+    if (identity.cluster_id >> 32 != restoring->cluster_id >> 32 ||
+        identity.node_id != restoring->config.id) {
         (void)snprintf(error, sizeof error,
                        "%s: this has finished an interrupted restore of another file, with other "
                        "members or for another server; empty the directory and run restore again",
@@ -183,6 +220,10 @@ static int finish(struct restoring *restoring)
     if (restoring->config.members.count > 1) {
         printf("Restore the other members from the same file with the same --cluster, then start "
                "all of them.\n");
+    }
+    if (restoring->config.members.count > 1 && restoring->asked_revision == 0) {
+        printf("The cluster cannot begin without server %" PRIu64 ", which is its first leader.\n",
+               first_member(restoring));
     }
     return RESTORE_DONE;
 }
@@ -209,14 +250,27 @@ static int check_directory(struct restoring *restoring, bool *ret_unfinished)
     return err;
 }
 
-/* Reads the backup's header, which determines the new cluster id. */
+/* Reads the backup's header, which determines the new revisions and the new cluster id. */
 static int read_header(struct restoring *restoring, char *error, size_t error_size)
 {
-    int err = backup_header(restoring->file.path, &restoring->header, error, error_size);
-    if (err == 0) {
-        restoring->cluster_id = new_cluster_id(restoring);
+    const int err = backup_header(restoring->file.path, &restoring->header, error, error_size);
+    if (err != 0) {
+        return err;
     }
-    return err;
+    const uint64_t index = restoring->header.index;
+    restoring->revision = restoring->asked_revision;
+    if (restoring->revision != 0 && restoring->revision <= index) {
+        (void)snprintf(error, error_size,
+                       "%s: has revisions up to %" PRIu64 "; --new-revision must be above every "
+                       "revision that a client has seen",
+                       restoring->file.path, index);
+        return KV_ERR_INVALID;
+    }
+    if (restoring->revision == 0 && restoring->config.id == first_member(restoring)) {
+        restoring->revision = new_revisions_choose(index, "restore");
+    }
+    restoring->cluster_id = new_cluster_id(restoring);
+    return 0;
 }
 
 static int restore(struct restoring *restoring)
@@ -271,6 +325,7 @@ int restore_main(const struct options *options)
     kvapp_node_options_init(&node);
     struct restoring restoring = {
         .directory = options_string(options, OPTION_DATA_DIR),
+        .asked_revision = options_number(options, OPTION_NEW_REVISION),
     };
     if (server_options_fill_member(options, &node, error, sizeof error) != 0 ||
         node_config_init(&node, &restoring.config, error, sizeof error) != 0) {

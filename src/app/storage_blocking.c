@@ -3,8 +3,6 @@
 #include "app/log_replay.h"
 #include "base/assert.h"
 #include "base/memory.h"
-#include "commands/store.h"
-#include "etcd/keyspace.h"
 #include "kv/kv.h"
 #include "kvapp/err.h"
 #include "kvapp/node.h"
@@ -17,11 +15,6 @@
 #include <stdlib.h>
 
 enum { READ_SIZE = 1024 * 1024 }; /* bytes of entries in one read */
-
-/* How far the new indexes are above the old ones: more entries than any cluster writes after a
- * backup. This is a round decimal number, so that users can still recognise the old revisions in
- * the new ones. */
-static const uint64_t INDEXES_LEFT_OUT = 1000ULL * 1000 * 1000 * 1000;
 
 /* ---- snapshot files ---- */
 
@@ -381,8 +374,6 @@ static int write_chunks(struct blocking_storage *store, struct kv_snapshot *froz
 int blocking_storage_begin_with(struct blocking_storage *store, struct kv *kv, uint64_t term,
                                 struct slice membership)
 {
-    kv_skip_entries(kv, INDEXES_LEFT_OUT);
-    etcd_continue_restored(&kv_store(kv)->map);
     struct kv_snapshot *frozen = kv_freeze(kv);
     const struct storage_snapshot_meta meta = {
         .index = kv_snapshot_index(frozen),

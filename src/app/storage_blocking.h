@@ -74,15 +74,8 @@ int blocking_storage_load(struct blocking_storage *store, struct blocking_snapsh
 int blocking_storage_apply_log(struct blocking_storage *store, struct kv *kv,
                                struct log_replay *replay);
 
-/*
- * Writes the state as the first snapshot of a new directory, with this term and membership, and
- * waits until it is durable.
- *
- * The new indexes begin far above the old ones. The old cluster may have had more entries than this
- * state, and its clients still have sessions and revisions from that time. If the same numbers were
- * used again, a write could be taken for an old one of another client that was already answered, or
- * an expired lock for one that is held. The same goes for the revisions of etcd's keyspace.
- */
+/* Writes the state as the first snapshot of a new directory, with this term and membership, and
+ * waits until it is durable. */
 int blocking_storage_begin_with(struct blocking_storage *store, struct kv *kv, uint64_t term,
                                 struct slice membership);
 

@@ -7,7 +7,6 @@
 #include "etcd/messages.h"
 
 enum {
-    LEVEL_ETCD = 7,
     /* places in the data of a reply */
     AT_SIZE = 1,
     AT_ERROR = AT_SIZE + 4,

@@ -19,6 +19,8 @@
 struct command_row;
 struct map;
 
+enum { LEVEL_ETCD = 7 }; /* the feature level that has the keyspace */
+
 /* The numbers of the calls. */
 enum etcd_call_number {
     ETCD_CALL_FIRST = 4001,

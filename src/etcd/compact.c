@@ -91,13 +91,11 @@ enum etcd_error etcd_execute_sweep(struct writer *writer, struct slice request)
     return ETCD_OK;
 }
 
-void etcd_continue_restored(struct map *map)
+void etcd_continue_restored(struct map *map, int64_t revision)
 {
-    if (etcd_is_used(map)) {
-        struct keyspace keyspace = keyspace_of(map);
-        keyspace.revision += RESTORED_GAP;
-        compact(map, &keyspace, keyspace.revision);
-    }
+    struct keyspace keyspace = keyspace_of(map);
+    keyspace.revision = revision > keyspace.revision ? revision : keyspace.revision + RESTORED_GAP;
+    compact(map, &keyspace, keyspace.revision);
 }
 
 bool etcd_is_swept(const struct map *map, int64_t revision)

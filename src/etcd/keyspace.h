@@ -42,9 +42,9 @@ bool etcd_is_used(const struct map *map);
 bool etcd_item_is_sound(unsigned database, struct slice key, struct slice value,
                         const struct item_facts *facts);
 
-/* For a state from a backup: continues a billion revisions higher, and compacts to there. So no
- * client sees a revision again that it saw after the backup. An unused keyspace stays so. */
-void etcd_continue_restored(struct map *map);
+/* For a state from a backup: continues at this revision, or a billion higher if it has reached that
+ * already, and compacts to there. So every watch from before is cancelled. */
+void etcd_continue_restored(struct map *map, int64_t revision);
 
 /* ---- changes ---- */
 

@@ -16,7 +16,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 
 import native
 from cluster import (
-    check_all_there, environment_of, fill, voters)
+    Environment, check_all_there, environment_of, fill, voters)
 from tap import Skip, case, expect, expect_equal, run, wait_until
 
 KILLS = 15
@@ -36,11 +36,11 @@ def backup(env, cluster):
     return path, int(said.group(2))
 
 
-def restore(env, cluster, path, timeout=60.0):
+def restore(env, cluster, path, *options, timeout=60.0):
     """The directories of all servers of a cluster that was not started."""
     for server in cluster.servers:
         done = env.run("restore", path, "--node-id", str(server.id), "--cluster", cluster.text,
-                       "--data-dir", server.data, timeout=timeout)
+                       "--data-dir", server.data, *options, timeout=timeout)
         expect_equal(done.returncode, 0, "exit status of restore: %r" % done.stderr)
         expect_equal(env.run("verify", server.data).returncode, 0, "verify")
 
@@ -179,6 +179,60 @@ def sessions_and_locks_from_after_the_backup_are_none_in_the_restored_cluster(en
     restore(env, cluster, path)
     server.start()
     check_forgotten(server, session, token)
+
+
+@case(timeout=120)
+def revisions_rise_with_every_restore_and_recovery_in_any_order(env: Environment) -> None:
+    cluster = env.cluster(size=1)
+    older = os.path.join(env.folder, "older")
+    os.rename(backup(env, cluster)[0], older)
+    tokens = [use_lock(cluster.wait_leader())[1]]
+    cluster.stop()
+
+    def restore_and_lock(size: int, path: str, started: slice, *options: str) -> None:
+        copy = env.cluster(size=size, start=False)
+        restore(env, copy, path, *options)
+        for server in copy.servers[started]:
+            server.start()
+        tokens.append(use_lock(copy.wait_leader())[1])
+        if path == older and size == 1:
+            backup(env, copy)
+        for server in copy.servers:
+            if not server.running:
+                server.start()
+        copy.wait_equal()
+        copy.stop()
+
+    restore_and_lock(1, older, slice(None))
+    restore_and_lock(3, os.path.join(env.folder, "backup"), slice(1, None, -1))
+    restore_and_lock(3, older, slice(1, 3), "--new-revision", str(time.time_ns() // 1000))
+    expect_equal(env.run("recover", "--yes", cluster.servers[0].data).returncode, 0, "recover")
+    cluster.start()
+    tokens.append(use_lock(cluster.wait_leader())[1])
+    expect_equal(tokens, sorted(set(tokens)), "the fencing tokens")
+    expect(tokens[-1] < 2 ** 53, "exact as a double", tokens)
+    done = env.run("restore", older, "--data-dir", older + ".data", "--new-revision", "1")
+    expect(done.returncode == 1 and b"must be above" in done.stderr, "a low revision", done)
+
+
+@case(timeout=60)
+def restored_members_wait_for_the_one_that_chose_the_revision(env: Environment) -> None:
+    cluster = env.cluster(size=1)
+    written = fill(cluster, 20, 100)
+    path, _ = backup(env, cluster)
+    copy = env.cluster(start=False)
+    restore(env, copy, path)
+    first, *others = copy.servers
+    for server in others:
+        server.start()
+    wait_until(lambda: all(server.status() for server in others), 20, "the others run")
+    time.sleep(1)
+    expect_equal([server.status().leader for server in others], [0, 0], "their leaders")
+    first.start()
+    copy.wait_equal()
+    first.kill()
+    check_all_there(copy, written)
+    expect(use_lock(copy.wait_leader())[1] > 10 ** 15, "the others have the new revisions")
 
 
 @case(timeout=100)

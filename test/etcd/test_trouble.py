@@ -1,12 +1,14 @@
 """etcd's API with full memory, full disks and too much work, and after a lost majority."""
 
 import os
+import shutil
 import signal
 import sys
 import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
+from cluster import Environment
 from rpc import Client, error_of, prefix
 from small_disk import fill, make_room, small_disks
 from tap import case, expect, expect_equal, release_of, run, wait_until
@@ -205,6 +207,27 @@ def a_recovered_server_never_repeats_a_revision(env):
     wait_until(lambda: count(client, b"short") == 0, 20, "the short lease has ended")
     client.call("Lease/LeaseRevoke", {1: lease})
     expect_equal(count(client, b"k/"), 2, "the keys without a lease")
+
+
+@case(timeout=60)
+def every_restore_cancels_watches_also_of_a_backup_without_etcd_keys(env: Environment) -> None:
+    cluster = env.cluster(size=1)
+    server = cluster.servers[0]
+    empty, used = (os.path.join(env.folder, name) for name in ("empty", "used"))
+    for path in (empty, used):
+        expect_equal(env.client(cluster, "backup", path).returncode, 0, "backup")
+        seen = Client(server).put(b"k", b"")
+    for path in (used, empty, empty):
+        server.kill()
+        shutil.rmtree(server.data)
+        done = env.run("restore", path, "--cluster", cluster.text, "--data-dir", server.data)
+        expect_equal(done.returncode, 0, done.stderr)
+        cluster.start()
+        client = Client(server)
+        stream = watch(client, {1: b"k", 3: seen + 1})
+        expect(stream.receive().number(COMPACTED), "the watch is cancelled")
+        before, seen = seen, client.put(b"k", b"")
+        expect(seen > before, "the revision rises", before, seen)
 
 
 run()

@@ -859,6 +859,17 @@ const struct option option_table[OPTION_COUNT] = {
             .help = "Do not apply these log entries, such as 17 or 17-20,31. Their writes are "
                     "lost.",
         },
+    [OPTION_NEW_REVISION] =
+        {
+            .type = OPTION_U64,
+            .owners = OWNER_RESTORE,
+            .name = "new-revision",
+            .value_name = "N",
+            RANGE(1, INT64_MAX / 1024),
+            .help = "The revision at which the new cluster continues, the same for all members. "
+                    "Without it, the microseconds since 1970 by the clock of the member with the "
+                    "lowest id.",
+        },
     [OPTION_DIR] =
         {
             .type = OPTION_PATH,

@@ -227,15 +227,16 @@ CASE(a_lease_ends_with_its_keys_in_one_revision_and_never_early)
                   "11{1=1 2{1='b' 3=4} 3{1='b' 2=2 3=2 4=1 6=-1}}");
 }
 
-CASE(a_restored_keyspace_continues_a_billion_revisions_higher)
+CASE(a_restored_keyspace_continues_at_a_higher_revision)
 {
-    etcd_continue_restored(&kv_store(DRIVER->kv)->map);
     put_three(state);
-    etcd_continue_restored(&kv_store(DRIVER->kv)->map);
+    etcd_continue_restored(&kv_store(DRIVER->kv)->map, 4);
     reload(DRIVER);
     ANSWERS(ETCD_RANGE, "1='~' 2='~' 4=1000000004", 1000000004, A B C "4=3");
     FAILS(ETCD_RANGE, "1='a' 4=1000000003", ETCD_ERR_COMPACTED);
     ANSWERS(ETCD_PUT, "1='d'", 1000000005, "");
+    etcd_continue_restored(&kv_store(DRIVER->kv)->map, 1000000010);
+    ANSWERS(ETCD_PUT, "1='d'", 1000000011, "");
 }
 
 CASE(the_age_of_revisions_is_known_to_the_second)
@@ -364,7 +365,7 @@ int main(void)
         TEST(the_compacted_revision_keeps_its_keys_and_events),
         TEST(a_grant_has_at_least_two_seconds_and_an_unused_id),
         TEST(a_lease_ends_with_its_keys_in_one_revision_and_never_early),
-        TEST(a_restored_keyspace_continues_a_billion_revisions_higher),
+        TEST(a_restored_keyspace_continues_at_a_higher_revision),
         TEST(the_age_of_revisions_is_known_to_the_second),
         TEST(flushall_keeps_the_keyspace_and_nothing_counts_its_keys),
         TEST(clients_cannot_make_the_calls_alone_in_batches_or_in_sessions),

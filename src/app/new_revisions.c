@@ -1,0 +1,45 @@
+#include "app/new_revisions.h"
+
+#include "base/assert.h"
+#include "commands/store.h"
+#include "etcd/calls.h"
+#include "etcd/keyspace.h"
+#include "kv/kv.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <time.h>
+
+/* In 2001. A clock that shows an earlier time was never set. */
+static const uint64_t CLOCK_US_MIN = 1000ULL * 1000 * 1000 * 1000 * 1000;
+
+/* More entries than any cluster writes after a backup. */
+static const uint64_t GAP_WITHOUT_CLOCK = 1000ULL * 1000 * 1000 * 1000;
+
+uint64_t new_revisions_choose(uint64_t index, const char *subcommand)
+{
+    struct timespec now;
+    (void)clock_gettime(CLOCK_REALTIME, &now);
+    const uint64_t now_us = (uint64_t)now.tv_sec * 1000000 + (uint64_t)now.tv_nsec / 1000;
+    if (now_us >= CLOCK_US_MIN && now_us > index) {
+        return now_us;
+    }
+    (void)fprintf(
+        stderr,
+        "kvapp %s: warning: the clock of this machine is wrong, or was wrong at an earlier "
+        "restore. Revisions continue 10^12 above %" PRIu64 ", so they may repeat those of "
+        "another restore or recovery\n",
+        subcommand, index);
+    return index + GAP_WITHOUT_CLOCK;
+}
+
+void new_revisions_apply(struct kv *kv, uint64_t revision, uint32_t level)
+{
+    CHECK(revision > kv_applied_index(kv));
+    kv_skip_entries(kv, revision - kv_applied_index(kv));
+    /* Also if the keyspace is unused: clients may have begun to use it after the backup. */
+    struct map *map = &kv_store(kv)->map;
+    if (level >= LEVEL_ETCD || etcd_is_used(map)) {
+        etcd_continue_restored(map, (int64_t)revision);
+    }
+}
