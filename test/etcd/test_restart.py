@@ -195,6 +195,14 @@ def without_its_crash_record_a_server_shows_nothing_of_its_snapshot(env: Environ
     })
 
 
+def is_closed_before_it_reads(connection: resp.Connection) -> bool:
+    try:
+        expect(isinstance(connection.ask("DBSIZE"), resp.Error), "it reads with an old password")
+    except (OSError, resp.Closed):
+        return True
+    return False
+
+
 @case(timeout=60)
 def a_login_without_a_leader_ends_if_its_password_had_been_changed(env: Environment) -> None:
     cluster = env.cluster()
@@ -209,7 +217,7 @@ def a_login_without_a_leader_ends_if_its_password_had_been_changed(env: Environm
             resp.Connection(server.client_address) as kept:
         expect_equal([old.ask("AUTH", "app", "old"), kept.ask("AUTH", "app", "kept")], [b"OK"] * 2)
         leader.start()
-        expect(old.is_closed(15), "the connection with the old password is closed")
+        wait_until(lambda: is_closed_before_it_reads(old), 15, "the old password ends")
         expect_equal(kept.ask("DBSIZE"), 0)
         expect_equal(kept.ask("ACL", "SETUSER", "app", "resetpass", ">next"), b"OK")
         expect_equal(kept.ask("DBSIZE"), 0, "as in Redis, a later change ends no connection")

@@ -144,17 +144,10 @@ static bool check_login_again(struct client_connection *connection)
     return is_right || login->is_deferred;
 }
 
-static void end_connection(struct client_connection *connection)
-{
-    if (connection->protocol == &redis_protocol) {
-        redis_of(connection)->is_ending = true;
-    }
-    connection_end(connection);
-}
-
 /* Gives a connection the present rules of its user. */
 static void renew(struct client_connection *connection)
 {
+    const bool is_wrong = connection->unconfirmed != NULL && !check_login_again(connection);
     struct redis_connection *redis =
         connection->protocol == &redis_protocol ? redis_of(connection) : NULL;
     struct account *before = connection->account;
@@ -167,8 +160,12 @@ static void renew(struct client_connection *connection)
     if (now != before) {
         connection->user_changed_us = io_now_us(connection->node->io);
     }
-    if (now != before && (is_deleted || (redis != NULL && !features_may_listen(redis, now)))) {
-        end_connection(connection);
+    if (is_wrong ||
+        (now != before && (is_deleted || (redis != NULL && !features_may_listen(redis, now))))) {
+        if (redis != NULL) {
+            redis->is_ending = true;
+        }
+        connection_end(connection);
         return;
     }
     set_account(connection, now);
@@ -199,9 +196,6 @@ static void renew_all(struct kvapp_node *node, bool were_known)
         }
         if (!were_known && client->unconfirmed == NULL) {
             begin_again(client);
-        } else if (client->unconfirmed != NULL && !check_login_again(client)) {
-            end_connection(client);
-            continue;
         }
         renew(client);
     }
