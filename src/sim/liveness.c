@@ -5,6 +5,7 @@
 #include "sim/cluster.h"
 #include "sim/collections/collection_clients.h"
 #include "sim/etcd/clients.h"
+#include "sim/etcd/lock_clients.h"
 #include "sim/internals.h"
 #include "sim/memory_faults.h"
 #include "sim/operator.h"
@@ -88,7 +89,8 @@ static bool nothing_open(struct simulation *simulation)
 
 static bool etcd_is_finished(struct simulation *simulation)
 {
-    return etcd_clients_missing(simulation->workload->etcd_clients) == NULL;
+    return etcd_clients_missing(simulation->workload->etcd_clients) == NULL &&
+           lock_clients_are_finished(simulation->workload->lock_clients);
 }
 
 /* Whether the connection must work: its peer is a member and not damaged. */
@@ -338,7 +340,9 @@ void liveness_check(struct simulation *simulation)
     uint64_t rest_us = ANSWER_ELECTIONS * election_us + transfers_us(cluster);
     if (!happens_in_time(simulation, etcd_is_finished, QUIET_US_MAX + rest_us)) {
         simulation_fail(simulation, "liveness", "for etcd's clients, %s after the last fault",
-                        etcd_clients_missing(workload->etcd_clients));
+                        workload->lock_clients != NULL
+                            ? "a Lock gets no answer"
+                            : etcd_clients_missing(workload->etcd_clients));
         return;
     }
     if (!happens_in_time(simulation, all_settled, rest_us)) {

@@ -7,6 +7,7 @@
 #include "sim/change_clients.h"
 #include "sim/cluster.h"
 #include "sim/etcd/clients.h"
+#include "sim/etcd/lock_clients.h"
 #include "sim/generated/generated_client.h"
 #include "sim/scenarios/crash_faults.h"
 #include "sim/server_checks.h"
@@ -168,6 +169,7 @@ static void apply(struct reference_log *log, struct committed *committed)
     const uint64_t expired_fields = model_expired_fields(log->model);
     struct generated_client *generated = log->simulation->workload->generated_client;
     if (etcd_clients_applied(log->simulation->workload->etcd_clients, record, command) ||
+        lock_clients_wrote(log->simulation->workload->lock_clients, command) ||
         generated_client_applied(generated, command)) {
         /* These clients check their own keys. For the other checks, the entry is empty. */
         command = slice_of(NULL, 0);

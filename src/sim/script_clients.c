@@ -34,6 +34,7 @@ struct message {
     uint64_t subscription; /* that was confirmed when the script was sent; 0: none */
     uint64_t committed;    /* The script was answered, and its entry is at most this one. */
     uint64_t received;     /* the subscription that has got it */
+    uint64_t counter;      /* of the worker; it changes when scripts may be left on their way */
 };
 
 struct script_clients {
@@ -59,6 +60,7 @@ struct script_clients {
     uint64_t subscription; /* the number of the present one; 0: none is confirmed */
     uint64_t skips;        /* of its server, at the confirmation */
     uint64_t applied;      /* of its server, when the newest PING was sent */
+    size_t newest;         /* the last message that the listener has got */
     size_t checked;        /* messages that need not be checked again */
 
     struct message *messages;
@@ -108,8 +110,8 @@ static void add_script(struct script_clients *clients, const char *key, struct b
               key, clients->message_count);
     clients->messages = memory_make_room(clients->messages, clients->message_count,
                                          &clients->message_capacity, sizeof *clients->messages);
-    clients->messages[clients->message_count++] =
-        (struct message){.subscription = is_logged ? clients->subscription : 0};
+    clients->messages[clients->message_count++] = (struct message){
+        .subscription = is_logged ? clients->subscription : 0, .counter = clients->counter};
     expect(clients, EXPECT_SCRIPT, 1);
 }
 
@@ -322,6 +324,24 @@ static void listener_lost(struct redis_link *link)
     pause_link(link);
 }
 
+static void check_order(struct script_clients *clients, size_t number)
+{
+    const struct message *message = &clients->messages[number];
+    const struct message *newest = &clients->messages[clients->newest];
+    const uint64_t own = clients->subscription;
+    if (number < clients->newest && message->counter == newest->counter &&
+        message->subscription == own && newest->subscription == own && newest->received == own) {
+        simulation_fail(clients->simulation, "subscription",
+                        "the listener gets message %zu after message %zu", number, clients->newest);
+    }
+    if (node_of(&clients->listener) != NULL && message->committed != 0 &&
+        message->committed <= clients->listener.server->view.applied_before) {
+        simulation_fail(clients->simulation, "restart",
+                        "the listener gets message %zu, which its server has only replayed",
+                        number);
+    }
+}
+
 static void take_message(struct script_clients *clients, struct slice text)
 {
     const struct kvapp_node *node = node_of(&clients->listener);
@@ -333,7 +353,9 @@ static void take_message(struct script_clients *clients, struct slice text)
                         (int)text.size, (const char *)text.data);
         return;
     }
+    check_order(clients, number);
     clients->messages[number].received = clients->subscription;
+    clients->newest = number;
     if (node != NULL && node->core.role != RAFT_LEADER) {
         simulation_reached(clients->simulation, REACHED_SCRIPT_MESSAGE);
     }

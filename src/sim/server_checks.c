@@ -129,6 +129,12 @@ void server_checks_after_recovery(struct simulation *simulation, struct server *
         push(view, record);
     }
     view->fresh = false;
+    if (view->incarnation != restored.incarnation) {
+        view->incarnation = restored.incarnation;
+        view->applied_before = 0;
+    } else if (view->applied > view->applied_before) {
+        view->applied_before = view->applied;
+    }
     view->applied = 0;
     if (!simulation_failed(simulation)) {
         durability_after_recovery(simulation, server, &before, raft_term(raft),
@@ -436,6 +442,28 @@ static void check_applied(struct simulation *simulation, struct server *server)
     }
 }
 
+static void check_restart(struct simulation *simulation, const struct server *server)
+{
+    const struct view *view = &server->view;
+    const struct kvapp_node *node = server->node;
+    const bool is_done = replay_is_done(&node->replay);
+    if (view->applied < view->applied_before && (is_done || node->reads.stale_served)) {
+        simulation_fail(simulation, "restart",
+                        "%s serves the state of entry %" PRIu64 ", but had applied entry %" PRIu64
+                        " before its restart",
+                        server->name, view->applied, view->applied_before);
+    }
+    if (view->applied_before == 0 || server->heard_leader) {
+        return;
+    }
+    if (node->reads.stale_served) {
+        simulation_reached(simulation, REACHED_STALE_ALONE);
+    }
+    if (view->applied >= node->replay.marked_index && node->replay.marked_index > 0) {
+        simulation_reached(simulation, is_done ? REACHED_REPLAYED_ALONE : REACHED_REPLAY_AWAITED);
+    }
+}
+
 /* ---- rare branches ---- */
 
 static void check_branches(struct simulation *simulation, const struct server *server)
@@ -491,6 +519,7 @@ void server_checks_after_turn(struct simulation *simulation, struct server *serv
     }
     if (!simulation_failed(simulation)) {
         check_applied(simulation, server);
+        check_restart(simulation, server);
         catch_up_check(simulation, server);
         check_branches(simulation, server);
     }

@@ -14,6 +14,7 @@
  *     previous membership and an entry of its own term are committed.
  *   - While a leader has a lease, there is no leader of a later term.
  *   - The state digest is the same on all servers at the same index.
+ *   - A server serves no stale read from a state that is older than one it had before a restart.
  */
 #ifndef SIM_SERVER_CHECKS_H
 #define SIM_SERVER_CHECKS_H
@@ -46,6 +47,9 @@ struct view {
     uint64_t durable_vote;
     uint64_t commit;
     uint64_t applied;
+    /* The highest entry that earlier processes have applied with this data directory. */
+    uint64_t applied_before;
+    uint64_t incarnation;
     /* The durable entries that a damaged disk has lost, in the order of `log`, until the server is
      * repaired. */
     const struct record **lost;

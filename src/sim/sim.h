@@ -134,6 +134,10 @@ const char *simulation_fault_word(enum simulation_fault fault);
     X(SCRIPT_MESSAGE, "a message of a script received at a follower")                              \
     X(COPY, "a copy that a follower called outdated")                                              \
     X(RIGHTS, "a write that a follower refused after its right was taken")                         \
+    X(REPLAYED_ALONE, "a restarted server that replayed its log without a leader")                 \
+    X(REPLAY_AWAITED, "a restarted server that needs a leader to know what it had applied")        \
+    X(STALE_ALONE, "a stale read at a restarted server without a leader")                          \
+    X(LOGIN_KEPT, "a changed password that a restarted server still knows")                        \
     X(CHANGE_STREAM, "the stream of changes, checked, and followed at a follower")                 \
     X(ETCD_TXN, "a Txn of etcd that writes")                                                       \
     X(ETCD_OLD_REVISION, "a Range of etcd at an old revision")                                     \
@@ -143,6 +147,9 @@ const char *simulation_fault_word(enum simulation_fault fault);
     X(ETCD_WATCH_COMPACTED, "a watch of etcd canceled for its compacted revision")                 \
     X(ETCD_LEASE_KEYS, "a lease of etcd that ended with several keys")                             \
     X(ETCD_LEASE_INHERITED, "a lease of etcd ended by a later leader")                             \
+    X(ETCD_AUTH_ALONE, "a stranger to etcd refused by a restarted server without a leader")        \
+    X(ETCD_LOCK, "a lock of etcd taken with a token")                                              \
+    X(ETCD_LOCK_KEPT, "a lock of etcd kept while a server restarted")                              \
     X(WAITED, "a client that waited for an element and got it")                                    \
     X(WAITED_AGAIN, "the same, under another leader than before")                                  \
     X(WAITED_IN_VAIN, "a client that waited until its time was up")                                \

@@ -7,6 +7,7 @@
 #include "sim/cluster.h"
 #include "sim/collections/collection_clients.h"
 #include "sim/etcd/clients.h"
+#include "sim/etcd/lock_clients.h"
 #include "sim/generated/generated_client.h"
 #include "sim/quorums.h"
 #include "sim/redis_clients.h"
@@ -14,6 +15,7 @@
 #include "sim/redis_pipeline.h"
 #include "sim/reference_log.h"
 #include "sim/rights_clients.h"
+#include "sim/scenarios/login_clients.h"
 #include "sim/script_clients.h"
 #include "sim/uploads/upload_client.h"
 
@@ -487,6 +489,8 @@ struct workload *workload_new(struct simulation *simulation)
     workload->change_clients = change_clients_new(workload);
     workload->upload_client = upload_client_new(workload);
     workload->etcd_clients = etcd_clients_new(workload);
+    workload->lock_clients = lock_clients_new(workload);
+    workload->login_clients = login_clients_new(workload);
     return workload;
 }
 
@@ -508,6 +512,8 @@ void workload_begin(struct workload *workload)
     rights_clients_begin(workload->rights_clients);
     upload_client_begin(workload->upload_client);
     etcd_clients_begin(workload->etcd_clients);
+    lock_clients_begin(workload->lock_clients);
+    login_clients_begin(workload->login_clients);
     for (size_t i = 0; i < workload->actor_count; i++) {
         start(workload->actors[i]);
         plan(workload->actors[i]);
@@ -529,6 +535,8 @@ void workload_free(struct workload *workload)
     upload_client_free(workload->upload_client);
     generated_client_free(workload->generated_client);
     etcd_clients_free(workload->etcd_clients);
+    lock_clients_free(workload->lock_clients);
+    login_clients_free(workload->login_clients);
     buf_done(&workload->redis_scripts.answered);
     for (size_t i = 0; i < workload->actor_count; i++) {
         struct actor *actor = workload->actors[i];

@@ -77,6 +77,8 @@ struct actor;
 struct change_clients;
 struct collection_clients;
 struct etcd_clients;
+struct lock_clients;
+struct login_clients;
 struct redis_clients;
 struct redis_link;
 struct rights_clients;
@@ -98,6 +100,8 @@ struct workload {
     struct upload_client *upload_client;
     struct generated_client *generated_client;
     struct etcd_clients *etcd_clients;   /* NULL: the run has none */
+    struct lock_clients *lock_clients;   /* the same */
+    struct login_clients *login_clients; /* the same */
     struct redis_link *links[LINKS_MAX]; /* the processes of all clients but the actors */
     size_t link_count;
     size_t mortal_count; /* the actors and the links after them that workload_crash may kill */

@@ -450,6 +450,23 @@ static void a_pre_candidate_that_must_abstain_becomes_a_follower(void **state)
     raft_free(raft);
 }
 
+static void a_restarted_server_recalls_a_commit_index_within_its_log(void **state)
+{
+    (void)state;
+    struct raft *raft = NULL;
+    assert_int_equal(new_core(1, NULL, 0, &raft), 0);
+    struct raft_event event = {.type = RAFT_COMMIT_RECALLED, .commit_index = 5};
+    assert_int_equal(step(raft, event, NULL), KV_ERR_INVALID);
+    event.commit_index = 3;
+    assert_int_equal(step(raft, event, NULL), 0);
+    assert_int_equal(raft_commit_index(raft), 3);
+    assert_int_equal(step(raft, event, NULL), KV_ERR_INVALID);
+    assert_int_equal(step(raft, (struct raft_event){.type = RAFT_TICKED, .now_ms = 500}, NULL), 0);
+    event = (struct raft_event){.type = RAFT_COMMIT_RECALLED, .now_ms = 500, .commit_index = 4};
+    assert_int_equal(step(raft, event, NULL), KV_ERR_INVALID); /* It has begun an election. */
+    raft_free(raft);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -466,6 +483,7 @@ int main(void)
         cmocka_unit_test(a_single_server_has_no_target_for_a_transfer),
         cmocka_unit_test(a_server_that_abstains_does_not_become_leader_even_alone),
         cmocka_unit_test(a_pre_candidate_that_must_abstain_becomes_a_follower),
+        cmocka_unit_test(a_restarted_server_recalls_a_commit_index_within_its_log),
     };
     return cmocka_run_group_tests_name("memberships of raft", tests, NULL, NULL);
 }

@@ -34,6 +34,10 @@ CAUGHT_BY = {
     "watch_keeps_permission": ("etcd/test_auth.py", "a_watch_ends_with_its_permission"),
     "write_without_permission": (
         "etcd/test_auth.py", "requests_need_permissions_for_all_their_keys"),
+    "keep_old_login": (
+        "etcd/test_restart.py", "a_login_without_a_leader_ends_if_its_password_had_been_changed"),
+    "messages_overtake": (
+        "redis/test_pubsub.py", "messages_of_scripts_keep_their_order_after_a_pause_of_the_server"),
     "lease_ends_early": ("etcd/test_services.py", "a_lease_keeps_its_time_under_a_new_leader"),
 }
 

@@ -2,9 +2,11 @@
 
 #include "base/memory.h"
 #include "etcd/calls.h"
+#include "sim/cluster.h"
 #include "sim/etcd/watcher.h"
 #include "sim/workload.h"
 
+#include <inttypes.h>
 #include <stdlib.h>
 
 enum {
@@ -22,6 +24,11 @@ enum farewell { AWAIT_LEASES, READ_ALL, AWAIT_EVENTS, COMPACT_ALL, FINISHED };
 
 struct etcd_client;
 
+/* The newest revision at which each server has answered a read. */
+struct shown_revisions {
+    int64_t at[SERVERS_MAX];
+};
+
 struct unary_call {
     struct grpc_call call;
     struct etcd_client *client;
@@ -29,6 +36,7 @@ struct unary_call {
     uint64_t began_us;
     bool has_response;
     bool is_farewell;
+    struct shown_revisions shown; /* when the call began */
 };
 
 struct etcd_client {
@@ -41,16 +49,38 @@ struct etcd_client {
 
 struct etcd_clients {
     struct etcd_history history;
+    struct shown_revisions shown;
     struct etcd_client clients[CLIENTS];
 };
 
 /* ---- calls ---- */
+
+static struct shown_revisions *shown_of(struct etcd_client *client)
+{
+    return &CONTAINER_OF(client->history, struct etcd_clients, history)->shown;
+}
+
+/* Even serializable reads never go back at one server, whether it restarts or not. */
+static void check_not_older(const struct unary_call *unary, int64_t revision)
+{
+    const struct server *server = unary->client->link.link.server;
+    int64_t *shown = &shown_of(unary->client)->at[server->number];
+    if (revision < unary->shown.at[server->number]) {
+        simulation_fail(unary->client->history->simulation, "restart",
+                        "%s answers a read at revision %" PRId64 ", after one at %" PRId64,
+                        server->name, revision, unary->shown.at[server->number]);
+    }
+    *shown = revision > *shown ? revision : *shown;
+}
 
 static void on_response(struct grpc_call *call, struct slice response)
 {
     struct unary_call *unary = CONTAINER_OF(call, struct unary_call, call);
     unary->has_response = true;
     etcd_history_check_response(unary->client->history, unary->note, response);
+    if (!unary->note->request.has_writes) {
+        check_not_older(unary, api_revision(response));
+    }
 }
 
 static void on_end(struct grpc_call *call)
@@ -83,7 +113,8 @@ static void start_call(struct etcd_client *client, struct etcd_request request, 
                                  .client = client,
                                  .note = etcd_history_add(client->history, request),
                                  .began_us = sim_world_now(client->history->simulation->world),
-                                 .is_farewell = is_farewell};
+                                 .is_farewell = is_farewell,
+                                 .shown = *shown_of(client)};
     unary->call.needs_leader = unary->note->number % 2 == 0;
     grpc_call_start(&client->link, &unary->call, api_path(request.call));
     grpc_call_send(&client->link, &unary->call, buf_slice(&unary->note->request.bytes), true);

@@ -179,7 +179,9 @@ void grpc_call_start(struct grpc_link *link, struct grpc_call *call, const char 
         header_of("content-type", "application/grpc"),
         header_of("te", "trailers"),
         header_of("hasleader", call->needs_leader ? "true" : "false"),
+        header_of("token", call->token == NULL ? "" : call->token),
     };
+    const size_t count = sizeof headers / sizeof headers[0] - (call->token == NULL);
     const nghttp2_data_provider data = {.source.ptr = call, .read_callback = on_data_wanted};
     CHECK(!call->is_open);
     call->is_open = true;
@@ -188,8 +190,7 @@ void grpc_call_start(struct grpc_link *link, struct grpc_call *call, const char 
     call->message[0] = '\0';
     list_init(&call->node);
     list_push(&link->calls, &call->node);
-    call->stream = nghttp2_submit_request(link->session, NULL, headers,
-                                          sizeof headers / sizeof headers[0], &data, call);
+    call->stream = nghttp2_submit_request(link->session, NULL, headers, count, &data, call);
     CHECK(call->stream > 0);
 }
 

@@ -18,6 +18,7 @@ struct grpc_call {
     void (*on_message)(struct grpc_call *call, struct slice message);
     void (*on_end)(struct grpc_call *call);
     bool needs_leader; /* The user may set this, too: the metadata `hasleader`. */
+    const char *token; /* of Authenticate; NULL: none */
     int status;        /* at the end; GRPC_UNAVAILABLE if the server has sent none */
     char message[200]; /* the text of an error */
     bool is_open;

@@ -1,5 +1,6 @@
 #include "front/etcd/lock/contest.h"
 
+#include "base/mutation.h"
 #include "base/protobuf.h"
 #include "etcd/messages.h"
 
@@ -144,7 +145,7 @@ static void on_predecessor(struct etcd_call *call, const struct reply *reply)
     contender->withdraws = key.size > 0;
     if (!contest_has_succeeded(&txn)) {
         etcd_call_finish(call, CALL_UNKNOWN, "mutex: session is expired");
-    } else if (key.size == 0) {
+    } else if (key.size == 0 || MUTATION(lock_without_waiting)) {
         contender->on_won(call, txn.revision);
     } else {
         buf_clear(&contender->predecessor);

@@ -1,0 +1,400 @@
+#include "sim/etcd/lock_clients.h"
+
+#include "base/memory.h"
+#include "etcd/calls.h"
+#include "sim/cluster.h"
+#include "sim/etcd/api.h"
+#include "sim/etcd/grpc_link.h"
+#include "sim/workload.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+enum {
+    LOCK_SEEDS = 13, /* One of so many seeds has these clients, and none of clients.c. */
+    LOCK_SEED = 6,
+    NETWORK = 22,
+    CLIENTS = 3, /* The first one is the stranger. */
+    PAUSE_US_MAX = 300 * 1000,
+    PATIENCE_US = 8 * 1000 * 1000,
+    TTL_MAX = 6,
+    TOKEN_SIZE = 256,
+};
+
+enum { AUTH_NAME = 1, AUTH_ARGUMENT, AUTH_TOKEN = 2 };
+enum { LOCK_NAME = 1, LOCK_LEASE, LOCKED_KEY = 2, UNLOCK_KEY = 1 };
+
+static const char no_user[] = "etcdserver: user name is empty";
+
+enum action {
+    /* the stranger */
+    ADD_ROOT,
+    GRANT_ROLE,
+    ENABLE,
+    PEEK,
+    /* a contender */
+    LOG_IN,
+    GRANT_LEASE,
+    LOCK,
+    CHECK_WON,   /* reads the lock at the revision of the response */
+    CHECK_HELD,  /* reads it as it is now */
+    CHECK_LEASE, /* Its key is gone, so its lease must be. */
+    UNLOCK,
+    COMPACT, /* at the end, since the history may fill a small machine */
+    FINISHED,
+};
+
+static const char *const paths[] = {
+    [ADD_ROOT] = "/etcdserverpb.Auth/UserAdd",
+    [GRANT_ROLE] = "/etcdserverpb.Auth/UserGrantRole",
+    [ENABLE] = "/etcdserverpb.Auth/AuthEnable",
+    [PEEK] = "/etcdserverpb.KV/Range",
+    [LOG_IN] = "/etcdserverpb.Auth/Authenticate",
+    [GRANT_LEASE] = "/etcdserverpb.Lease/LeaseGrant",
+    [LOCK] = "/v3lockpb.Lock/Lock",
+    [CHECK_WON] = "/etcdserverpb.KV/Range",
+    [CHECK_HELD] = "/etcdserverpb.KV/Range",
+    [CHECK_LEASE] = "/etcdserverpb.Lease/LeaseTimeToLive",
+    [UNLOCK] = "/v3lockpb.Lock/Unlock",
+    [COMPACT] = "/etcdserverpb.KV/Compact",
+};
+
+struct lock_client {
+    struct lock_clients *clients;
+    struct grpc_link link;
+    struct grpc_call call;
+    enum action action; /* that is under way, or comes next */
+    uint64_t began_us;
+    bool has_response;
+    struct buf response;
+
+    bool is_serializable; /* of a PEEK */
+
+    char token[TOKEN_SIZE];
+    int64_t lease; /* Each Lock has a new one, so no late request touches the key of another. */
+    struct buf key;
+    int64_t won_revision;
+    uint64_t won_starts; /* start_count when it got the lock */
+};
+
+struct lock_clients {
+    struct simulation *simulation;
+    struct lock_client all[CLIENTS];
+    enum action setup;  /* the stranger's next change; PEEK: auth is enabled */
+    uint32_t closed_at; /* a bit for each server that has refused the stranger */
+    int64_t lease_count;
+    int64_t revision; /* the newest one in any response */
+};
+
+static uint64_t start_count(const struct cluster *cluster)
+{
+    uint64_t count = 0;
+    for (size_t i = 0; i < cluster->count; i++) {
+        count += cluster->servers[i].starts;
+    }
+    return count;
+}
+
+/* ---- requests ---- */
+
+static void put_text(struct buf *out, uint32_t field, const char *text)
+{
+    protobuf_put_bytes(out, field, slice_of_string(text));
+}
+
+static void put_lock_range(int64_t revision, struct buf *out)
+{
+    put_text(out, API_KEY, "lock/");
+    put_text(out, API_RANGE_END, "lock0");
+    api_put_number(out, RANGE_REVISION, revision);
+}
+
+static void put_request(struct lock_client *client, struct buf *out)
+{
+    struct simulation *simulation = client->clients->simulation;
+    switch (client->action) {
+    case ADD_ROOT:
+    case GRANT_ROLE:
+    case LOG_IN:
+        put_text(out, AUTH_NAME, "root");
+        put_text(out, AUTH_ARGUMENT, "root"); /* the password, or the role */
+        break;
+    case PEEK:
+        client->is_serializable = simulation_chance(simulation, 80);
+        put_lock_range(0, out);
+        api_put_number(out, RANGE_SERIALIZABLE, client->is_serializable);
+        break;
+    case GRANT_LEASE:
+        client->lease = ++client->clients->lease_count;
+        protobuf_put_number(out, GRANT_TTL, simulation_draw(simulation, 2, TTL_MAX));
+        api_put_number(out, GRANT_ID, client->lease);
+        break;
+    case LOCK:
+        put_text(out, LOCK_NAME, "lock");
+        api_put_number(out, LOCK_LEASE, client->lease);
+        break;
+    case CHECK_WON:
+    case CHECK_HELD:
+        put_lock_range(client->action == CHECK_WON ? client->won_revision : 0, out);
+        break;
+    case CHECK_LEASE:
+        api_put_number(out, LEASE_ASKED, client->lease);
+        break;
+    case UNLOCK:
+        protobuf_put_bytes(out, UNLOCK_KEY, buf_slice(&client->key));
+        break;
+    case COMPACT:
+        api_put_number(out, COMPACT_TO, client->clients->revision);
+        break;
+    case ENABLE:
+    case FINISHED:
+        break;
+    }
+}
+
+/* ---- the stranger, which has one call at a time ---- */
+
+static void check_peek(struct lock_client *client)
+{
+    struct lock_clients *clients = client->clients;
+    const struct server *server = client->link.link.server;
+    const uint32_t bit = server == NULL ? 0 : 1u << server->number;
+    if (client->has_response &&
+        ((clients->closed_at & bit) != 0 || (clients->setup == PEEK && !client->is_serializable))) {
+        simulation_fail(clients->simulation, "restart",
+                        "%s answers a Range without a token, although auth was enabled",
+                        server->name);
+    } else if (strcmp(client->call.message, no_user) == 0) {
+        clients->closed_at |= bit;
+        if (!server->heard_leader) {
+            simulation_reached(clients->simulation, REACHED_ETCD_AUTH_ALONE);
+        }
+    }
+}
+
+static void end_stranger_call(struct lock_client *client)
+{
+    struct lock_clients *clients = client->clients;
+    const char *error = client->call.message;
+    if (client->action == PEEK) {
+        check_peek(client);
+    } else if (client->has_response || strstr(error, "already exists") != NULL ||
+               strcmp(error, no_user) == 0) { /* An earlier attempt has succeeded. */
+        clients->setup++;
+    }
+    client->action = simulation_chance(clients->simulation, 20) ? clients->setup : PEEK;
+}
+
+/* ---- contenders ---- */
+
+enum place { PLACE_NONE, PLACE_FIRST, PLACE_LATER };
+
+/* Returns where the client's key is among those of the response, by their creation. */
+static enum place place_of(const struct lock_client *client)
+{
+    int64_t oldest = INT64_MAX;
+    int64_t own = 0;
+    struct reader reader = reader_of(buf_slice(&client->response));
+    for (struct slice pair; api_next(&reader, RANGE_PAIRS, &pair);) {
+        const int64_t created = api_number(pair, KV_CREATE);
+        oldest = created < oldest ? created : oldest;
+        own = slice_equal(protobuf_bytes(pair, KV_KEY), buf_slice(&client->key)) ? created : own;
+    }
+    return own == 0 ? PLACE_NONE : own == oldest ? PLACE_FIRST : PLACE_LATER;
+}
+
+static enum action check_lock(struct lock_client *client)
+{
+    struct simulation *simulation = client->clients->simulation;
+    const enum place place = place_of(client);
+    if (place == PLACE_LATER || (place == PLACE_NONE && client->action == CHECK_WON)) {
+        simulation_fail(simulation, "lock",
+                        "lease %" PRId64 " got the lock at revision %" PRId64 ", but its key is %s",
+                        client->lease, client->won_revision,
+                        place == PLACE_NONE ? "missing then" : "not the oldest one");
+    }
+    if (place == PLACE_NONE) {
+        return CHECK_LEASE;
+    }
+    if (client->action == CHECK_HELD && start_count(simulation->cluster) != client->won_starts) {
+        simulation_reached(simulation, REACHED_ETCD_LOCK_KEPT);
+    }
+    return simulation_chance(simulation, 75) && !simulation->workload->quiet ? CHECK_HELD : UNLOCK;
+}
+
+/* Returns what follows a successful call. */
+static enum action after_response(struct lock_client *client)
+{
+    struct simulation *simulation = client->clients->simulation;
+    const struct slice response = buf_slice(&client->response);
+    const struct slice token = protobuf_bytes(response, AUTH_TOKEN);
+    const enum action again = simulation->workload->quiet ? COMPACT : GRANT_LEASE;
+    switch (client->action) {
+    case LOG_IN:
+        CHECK(token.size > 0 && token.size < TOKEN_SIZE);
+        (void)snprintf(client->token, TOKEN_SIZE, "%.*s", (int)token.size, token.data);
+        return GRANT_LEASE;
+    case GRANT_LEASE:
+        return LOCK;
+    case LOCK:
+        buf_clear(&client->key);
+        buf_append_slice(&client->key, protobuf_bytes(response, LOCKED_KEY));
+        client->won_revision = api_revision(response);
+        client->won_starts = start_count(simulation->cluster);
+        if (client->token[0] != '\0') {
+            simulation_reached(simulation, REACHED_ETCD_LOCK);
+        }
+        return CHECK_WON;
+    case CHECK_WON:
+    case CHECK_HELD:
+        return check_lock(client);
+    case CHECK_LEASE:
+        if (api_number(response, LEASE_TTL) != -1) {
+            simulation_fail(simulation, "lock", "lease %" PRId64 " is alive, but has lost its lock",
+                            client->lease);
+        }
+        return again;
+    case COMPACT:
+        return FINISHED;
+    default:
+        return again;
+    }
+}
+
+static enum action after_error(struct lock_client *client)
+{
+    struct simulation *simulation = client->clients->simulation;
+    const char *error = client->call.message;
+    if (client->action == CHECK_WON && strstr(error, "future revision") != NULL) {
+        simulation_fail(simulation, "lock", "revision %" PRId64 " of a Lock's response is lost",
+                        client->won_revision);
+    }
+    if (client->call.status == GRPC_UNAVAILABLE) {
+        return client->action == LOCK ? GRANT_LEASE : client->action;
+    }
+    if (strcmp(error, no_user) == 0 || strstr(error, "invalid auth token") != NULL) {
+        return LOG_IN;
+    }
+    if (!simulation->workload->quiet) {
+        return GRANT_LEASE;
+    }
+    return client->action == COMPACT || client->action == LOG_IN ? FINISHED : COMPACT;
+}
+
+/* ---- all clients ---- */
+
+static void on_response(struct grpc_call *call, struct slice response)
+{
+    struct lock_client *client = CONTAINER_OF(call, struct lock_client, call);
+    client->has_response = true;
+    if (api_revision(response) > client->clients->revision) {
+        client->clients->revision = api_revision(response);
+    }
+    buf_append_slice(&client->response, response);
+}
+
+static void on_end(struct grpc_call *call)
+{
+    struct lock_client *client = CONTAINER_OF(call, struct lock_client, call);
+    SIMULATION_TRACE(client->clients->simulation, "etcd",
+                     "%s with lease %" PRId64 " ends with status %d %s", paths[client->action],
+                     client->lease, call->status, call->message);
+    if (client == client->clients->all) {
+        end_stranger_call(client);
+    } else {
+        client->action = client->has_response ? after_response(client) : after_error(client);
+    }
+}
+
+static void start_call(struct lock_client *client)
+{
+    struct buf request = {0};
+    put_request(client, &request);
+    client->began_us = sim_world_now(client->clients->simulation->world);
+    client->has_response = false;
+    buf_clear(&client->response);
+    client->call.token = client->token[0] == '\0' ? NULL : client->token;
+    grpc_call_start(&client->link, &client->call, paths[client->action]);
+    grpc_call_send(&client->link, &client->call, buf_slice(&request), true);
+    buf_done(&request);
+}
+
+static void next(struct sim_event *event)
+{
+    struct redis_link *link = CONTAINER_OF(event, struct redis_link, next);
+    struct lock_client *client = CONTAINER_OF(link, struct lock_client, link.link);
+    struct simulation *simulation = link->simulation;
+    const bool is_stranger = client == client->clients->all;
+    const bool is_quiet = simulation->workload->quiet;
+    if (client->action == FINISHED || (is_stranger && is_quiet)) {
+        return;
+    }
+    sim_world_schedule_in(simulation->world, event, simulation_draw(simulation, 0, PAUSE_US_MAX));
+    if (simulation->healed) {
+        redis_link_heal(link, true);
+    }
+    if (client->call.is_open ? sim_world_now(simulation->world) > client->began_us + PATIENCE_US
+                             : !is_quiet && simulation_chance(simulation, is_stranger ? 40 : 5)) {
+        redis_link_close(link);
+    }
+    if (!link->must_close && !client->call.is_open) {
+        start_call(client);
+    }
+}
+
+bool lock_clients_wrote(const struct lock_clients *clients, struct slice bytes)
+{
+    struct command command;
+    return clients != NULL && bytes.size > 0 && command_decode(bytes, &command) == 0 &&
+           etcd_is_call(&command);
+}
+
+bool lock_clients_are_finished(const struct lock_clients *clients)
+{
+    for (size_t i = 1; clients != NULL && i < CLIENTS; i++) {
+        if (clients->all[i].action != FINISHED) {
+            return false;
+        }
+    }
+    return true;
+}
+
+struct lock_clients *lock_clients_new(struct workload *workload)
+{
+    const struct simulation_options *options = workload->simulation->options;
+    const bool has_room = workload->link_count + CLIENTS < LINKS_MAX; /* A cache may need one. */
+    if (options->seed % LOCK_SEEDS != LOCK_SEED || options->calm || !has_room) {
+        return NULL;
+    }
+    workload->pause_us *= 2; /* The other clients make room, so that the run is not much longer. */
+    struct lock_clients *clients = memory_new(1, sizeof *clients);
+    clients->simulation = workload->simulation;
+    for (size_t i = 0; i < CLIENTS; i++) {
+        struct lock_client *client = &clients->all[i];
+        client->clients = clients;
+        client->action = i == 0 ? PEEK : GRANT_LEASE;
+        client->call = (struct grpc_call){.on_message = on_response, .on_end = on_end};
+        grpc_link_init(&client->link, workload, NETWORK, i);
+        client->link.link.next.run = next;
+    }
+    return clients;
+}
+
+void lock_clients_begin(struct lock_clients *clients)
+{
+    for (size_t i = 0; clients != NULL && i < CLIENTS; i++) {
+        redis_link_boot(&clients->all[i].link.link);
+        redis_link_pause(&clients->all[i].link.link);
+    }
+}
+
+void lock_clients_free(struct lock_clients *clients)
+{
+    for (size_t i = 0; clients != NULL && i < CLIENTS; i++) {
+        grpc_link_done(&clients->all[i].link);
+        buf_done(&clients->all[i].response);
+        buf_done(&clients->all[i].key);
+    }
+    free(clients);
+}
