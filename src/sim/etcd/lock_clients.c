@@ -159,7 +159,10 @@ static void check_peek(struct lock_client *client)
 {
     struct lock_clients *clients = client->clients;
     const struct server *server = client->link.link.server;
-    const uint32_t bit = server == NULL ? 0 : 1u << server->number;
+    if (server == NULL) {
+        return; /* The run has ended before the first connection. */
+    }
+    const uint32_t bit = 1u << server->number;
     if (client->has_response &&
         ((clients->closed_at & bit) != 0 || (clients->setup == PEEK && !client->is_serializable))) {
         simulation_fail(clients->simulation, "restart",
@@ -310,12 +313,14 @@ static void on_end(struct grpc_call *call)
 static void start_call(struct lock_client *client)
 {
     struct buf request = {0};
+    CHECK(client->action < FINISHED);
+    const char *path = paths[client->action];
     put_request(client, &request);
     client->began_us = sim_world_now(client->clients->simulation->world);
     client->has_response = false;
     buf_clear(&client->response);
     client->call.token = client->token[0] == '\0' ? NULL : client->token;
-    grpc_call_start(&client->link, &client->call, paths[client->action]);
+    grpc_call_start(&client->link, &client->call, path);
     grpc_call_send(&client->link, &client->call, buf_slice(&request), true);
     buf_done(&request);
 }

@@ -14,7 +14,7 @@ enum {
     NETWORK = 21,
     USERS_MAX = 100,
     PATIENCE_US = 6 * 1000 * 1000,
-    CHANGE_PAUSE_US_MAX = 2 * 1000 * 1000,
+    CHANGE_PAUSE_US_MAX = 4 * 1000 * 1000,
     VISIT_PAUSE_US_MAX = 200 * 1000,
 };
 
@@ -116,7 +116,7 @@ static void visitor_next(struct sim_event *event)
     struct login_clients *clients = CONTAINER_OF(event, struct login_clients, visitor.next);
     struct simulation *simulation = clients->simulation;
     /* The newest users are those that a restarted server is most likely to lack. */
-    const size_t age = simulation_draw(simulation, 1, 3);
+    const size_t age = simulation_draw(simulation, 1, 4);
     if (simulation->workload->quiet) {
         return;
     }
@@ -132,7 +132,7 @@ static void visitor_next(struct sim_event *event)
     char text[80];
     clients->step = VISIT_LOGIN;
     clients->visited = clients->user - age;
-    clients->uses_new = simulation_chance(simulation, 70);
+    clients->uses_new = simulation_chance(simulation, 90); /* Wrong passwords slow logins down. */
     clients->had_new_at = clients->users[clients->visited].has_new_at;
     (void)snprintf(text, sizeof text, "AUTH visitor%zu %s\r\n", clients->visited,
                    clients->uses_new ? "new" : "old");
