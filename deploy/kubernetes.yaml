@@ -1,5 +1,5 @@
 # Made from deploy/chart by ./dev manifests. docs/KUBERNETES.md explains both.
-# Checksum of the chart: d7d39757c8b3aea21bea972fa88da2d9c5e7a1c9b271b1ca321275560695199b
+# Checksum of the chart: b05ef6602230f7a91246c70774fb21a46b94be87ed2c004567907830145e471c
 ---
 # Source: kvapp/templates/servers.yaml
 apiVersion: policy/v1

@@ -262,6 +262,13 @@ struct kvapp_node_options {
     /* While this server leads, only `kvapp client upgrade finish` raises the feature level, and
      * requests that need a higher level are refused [false: they raise it, up to level 7]. */
     bool hold_feature_level;
+    /* Limits for the requests that this server accepts from etcd clients: the operations in each
+     * branch of a transaction, at most 131072 [128]; and bytes, from 1 KiB to 32 MiB [1.5 MiB]. */
+    uint32_t etcd_max_txn_ops;
+    uint32_t etcd_max_request_bytes;
+    /* The token of an etcd client expires when it has not been used for this long [300000; 0:
+     * never]. */
+    uint64_t etcd_token_ttl_ms;
 };
 
 /* ---- changing options while the node runs ---- */

@@ -2,6 +2,7 @@
 
 #include "base/assert.h"
 #include "base/hash.h"
+#include "etcd/request.h"
 #include "front/http/http_host.h"
 #include "io/address.h"
 #include "server/configured_settings.h"
@@ -66,6 +67,9 @@ void kvapp_node_options_init(struct kvapp_node_options *ret_options)
         .watchdog_ms = 60 * 1000,
         .etcd_history_ms = 60 * 60 * 1000,
         .etcd_history_percent = 10,
+        .etcd_max_txn_ops = ETCD_OPERATIONS_MAX,
+        .etcd_max_request_bytes = ETCD_REQUEST_SIZE_MAX,
+        .etcd_token_ttl_ms = 5 * 60 * 1000,
     };
 }
 
@@ -371,6 +375,17 @@ static int check_etcd(const struct kvapp_node_options *options, char *error, siz
     }
     if (options->etcd_progress_interval_ms < 100) {
         (void)snprintf(error, error_size, "etcd's progress interval must be at least 100 ms");
+        return KV_ERR_INVALID;
+    }
+    if (options->etcd_max_txn_ops == 0 || options->etcd_max_txn_ops > ETCD_LARGE_OPERATIONS_MAX) {
+        (void)snprintf(error, error_size, "etcd_max_txn_ops must be from 1 to %d",
+                       ETCD_LARGE_OPERATIONS_MAX);
+        return KV_ERR_INVALID;
+    }
+    if (options->etcd_max_request_bytes < 1024 ||
+        options->etcd_max_request_bytes > ETCD_LARGE_REQUEST_SIZE_MAX) {
+        (void)snprintf(error, error_size, "etcd_max_request_bytes must be from 1024 to %d",
+                       ETCD_LARGE_REQUEST_SIZE_MAX);
         return KV_ERR_INVALID;
     }
     return 0;

@@ -51,7 +51,7 @@ ARROWS = {
                    "access", "wire", "io"],
     "server": ["front/etcd", "front/redis", "front", "peers", "node", "io",
                "commands/call.h", "commands/reply_value.h", "commands/settings.h",
-               "tree/tree_memory.h"],
+               "etcd/request.h", "tree/tree_memory.h"],
     "client": ["access/user.h", "wire", "commands", "io"],
     "cli": ["client", "commands/call.h", "commands/settings.h", "kvapp/node.h", "io/tls.h"],
     "manual": ["cli"],

@@ -587,6 +587,35 @@ const struct option option_table[OPTION_COUNT] = {
             .help = "How many percent of the memory for keys the history of etcd's keys may take "
                     "before the leader compacts it. 0: it always does.",
         },
+    [OPTION_ETCD_MAX_TXN_OPS] =
+        {
+            OF_SERVER(OPTION_U64),
+            NAMES(ETCD_MAX_TXN_OPS, "etcd-max-txn-ops", "N"),
+            FIELD(etcd_max_txn_ops),
+            RANGE(1, 131072),
+            .initial = "128",
+            .help = "The most operations in a transaction of an etcd client, like etcd's "
+                    "--max-txn-ops.",
+        },
+    [OPTION_ETCD_MAX_REQUEST_BYTES] =
+        {
+            OF_SERVER(OPTION_BYTES),
+            NAMES(ETCD_MAX_REQUEST_BYTES, "etcd-max-request-bytes", "BYTES"),
+            FIELD(etcd_max_request_bytes),
+            RANGE(1024, 32 * MIB),
+            .initial = "1536K",
+            .help = "The largest request of an etcd client, like etcd's --max-request-bytes.",
+        },
+    [OPTION_ETCD_TOKEN_TTL] =
+        {
+            OF_SERVER(OPTION_MS),
+            NAMES(ETCD_TOKEN_TTL, "etcd-token-ttl", "MS"),
+            FIELD(etcd_token_ttl_ms),
+            RANGE(0, YEAR_MS),
+            .initial = "300000",
+            .help = "The token of an etcd client expires when it has not been used for this long, "
+                    "such as 5m or 1h. 0: never.",
+        },
     [OPTION_TLS] =
         {
             .type = OPTION_ENUM,
