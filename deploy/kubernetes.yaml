@@ -1,5 +1,5 @@
 # Made from deploy/chart by ./dev manifests. docs/KUBERNETES.md explains both.
-# Checksum of the chart: b05ef6602230f7a91246c70774fb21a46b94be87ed2c004567907830145e471c
+# Checksum of the chart: 5d36e90a9d1ea00cca2a0dd6c4df54a30c96d9f1cb3515165f1d7acff37183c3
 ---
 # Source: kvapp/templates/servers.yaml
 apiVersion: policy/v1

@@ -1,8 +1,9 @@
 # Alerts for clusters of kvapp. docs/MONITORING.md says under "Alerts" how to load them. The
 # annotation `runbook` names the part of the manual that helps.
 #
-# Prometheus must scrape the servers in a job `kvapp`. The label `cluster` tells clusters apart,
-# together with `namespace` in Kubernetes.
+# The job that scrapes the servers is called `kvapp`. A job with another name, such as `etcd`, is
+# recognized once Prometheus has reached one of its servers, and until a day after that. The label
+# `cluster` tells clusters apart, together with `namespace` in Kubernetes.
 # None of these alerts fires while servers are restarted one after the other.
 
 groups:
@@ -11,7 +12,12 @@ groups:
       - alert: KvappNoLeader
         # A server that does not answer counts as one that knows no leader, so that this alert also
         # fires when all servers are down.
-        expr: max by (job, namespace, cluster) (kvapp_raft_has_leader or up{job="kvapp"} * 0) == 0
+        expr: |-
+          max by (job, namespace, cluster) (
+            kvapp_raft_has_leader
+              or up{job="kvapp"} * 0
+              or up * 0 and on (job, namespace, cluster) last_over_time(kvapp_build_info[1d])
+          ) == 0
         # An election takes less than a second. Two missed scrapes are no reason to wake somebody.
         for: 1m
         labels:
@@ -27,8 +33,9 @@ groups:
         # Pods that cannot start have no address, so Prometheus has no targets and no `up` for them.
         # This alert ends after a day, since the cluster may have been removed on purpose.
         expr: |-
-          group by (job, namespace, cluster) (last_over_time(up{job="kvapp"}[1d]))
-            unless group by (job, namespace, cluster) (up{job="kvapp"})
+          group by (job, namespace, cluster) (
+            last_over_time(up{job="kvapp"}[1d]) or last_over_time(kvapp_build_info[1d])
+          ) unless group by (job, namespace, cluster) (up)
         for: 2m
         labels:
           severity: critical
@@ -108,7 +115,9 @@ groups:
           runbook: docs/OPERATING.md#memory-is-full
 
       - alert: KvappServerDown
-        expr: up{job="kvapp"} == 0
+        expr: |-
+          up{job="kvapp"} == 0
+            or up == 0 and on (job, namespace, cluster) last_over_time(kvapp_build_info[1d])
         # A restart takes seconds, that of a whole machine a few minutes.
         for: 5m
         labels:
@@ -125,7 +134,7 @@ groups:
         # The leader misses more members than KvappServerDown reports.
         expr: |-
           sum by (job, namespace, cluster) (kvapp_member_connected == bool 0)
-            > sum by (job, namespace, cluster) (up{job="kvapp"} == bool 0)
+            > sum by (job, namespace, cluster) (up == bool 0)
         # A server that was restarted takes part when it has loaded its keys.
         for: 10m
         labels:
@@ -154,7 +163,10 @@ groups:
 
       - alert: KvappServerRestarts
         # A server that a service manager starts again and again is never down for five minutes.
-        expr: changes(process_start_time_seconds{job="kvapp"}[15m]) > 3
+        expr: |-
+          changes(process_start_time_seconds{job="kvapp"}[15m]) > 3
+            or changes(process_start_time_seconds[15m]) > 3
+              and on (job, namespace, cluster) last_over_time(kvapp_build_info[1d])
         labels:
           severity: warning
         annotations:

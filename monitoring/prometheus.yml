@@ -8,7 +8,7 @@ rule_files:
   - kvapp.rules.yml
 
 scrape_configs:
-  # The alerts expect this name of the job, and the label `cluster`. Name the HTTP port of every
+  # The alerts work best with this job name, and the label `cluster`. Name the HTTP port of every
   # server: that of --bind plus 2000, if --http-port does not say otherwise.
   - job_name: kvapp
     # If the cluster has users:

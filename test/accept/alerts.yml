@@ -354,3 +354,29 @@ tests:
           - labels: ALERTS{alertname="KvappServerHeld", alertstate="firing", severity="critical",
               job="kvapp", cluster="stuck"}
             value: 1
+
+  # The job is called `etcd`, and the only server of `main` dies. `real` is etcd itself.
+  - interval: 1m
+    input_series:
+      - series: up{job="etcd", cluster="main", instance="a"}
+        values: 1 1 0x10
+      - series: kvapp_build_info{job="etcd", cluster="main", instance="a"}
+        values: 1 1 stale
+      - series: kvapp_raft_has_leader{job="etcd", cluster="main", instance="a"}
+        values: 1 1 stale
+      - series: up{job="etcd", cluster="real", instance="b"}
+        values: 1 1 0x10
+      - series: up{job="etcd", cluster="gone", instance="c"}
+        values: 1 1 stale
+      - series: kvapp_build_info{job="etcd", cluster="gone", instance="c"}
+        values: 1 1 stale
+    promql_expr_test:
+      - expr: count by (alertname, cluster) (ALERTS{alertstate="firing"})
+        eval_time: 10m
+        exp_samples:
+          - labels: '{alertname="KvappNoLeader", cluster="main"}'
+            value: 1
+          - labels: '{alertname="KvappServerDown", cluster="main"}'
+            value: 1
+          - labels: '{alertname="KvappClusterGone", cluster="gone"}'
+            value: 1
