@@ -370,9 +370,7 @@ int call_check(const struct command *call, bool is_large)
         return KV_ERR_INVALID;
     }
     if (etcd_is_call(call)) {
-        struct reader arguments = reader_of(call->arguments);
-        const bool fits = count <= 3 && reader_sized(&arguments).size <= ETCD_REQUEST_SIZE_MAX;
-        return fits && call->session == 0 ? 0 : KV_ERR_INVALID;
+        return etcd_call_is_valid(call) && call->session == 0 ? 0 : KV_ERR_INVALID;
     }
     const bool has_large_strings = is_large && call->arguments.size > VALUE_SIZE_MAX &&
                                    has_only_strings(row, reader_of(call->arguments));
@@ -425,6 +423,9 @@ uint32_t command_level(const struct command *command)
     }
     if ((command->options & OPTION_LARGE) != 0) {
         return LEVEL_LARGE_STRINGS;
+    }
+    if (etcd_is_call(command)) {
+        return etcd_call_level(command);
     }
     if (command_is_call(command->operation)) {
         const struct command_row *row = call_row(command->number);

@@ -2,6 +2,7 @@
 
 #include "commands/command_row.h"
 #include "commands/reply_value.h"
+#include "commands/string/uploads.h"
 #include "etcd/auth.h"
 #include "etcd/execute.h"
 #include "etcd/messages.h"
@@ -58,6 +59,50 @@ const struct command_row *etcd_call_row(int64_t number)
 {
     const bool exists = number >= ETCD_CALL_FIRST && number < ETCD_CALL_END;
     return exists ? &calls[number - ETCD_CALL_FIRST].row : NULL;
+}
+
+struct arguments {
+    struct slice request;
+    struct slice caller;
+    struct slice upload;
+    bool has_caller;
+    bool is_extended;
+};
+
+static struct arguments read_arguments(struct reader *reader)
+{
+    struct arguments arguments = {.request = reader_sized(reader)};
+    arguments.has_caller = reader->left > 0;
+    if (arguments.has_caller) {
+        arguments.caller = reader_sized(reader);
+    }
+    arguments.is_extended = reader->left > 0;
+    if (arguments.is_extended) {
+        arguments.upload = reader_sized(reader);
+    }
+    return arguments;
+}
+
+bool etcd_call_is_valid(const struct command *call)
+{
+    struct reader reader = reader_of(call->arguments);
+    const struct arguments arguments = read_arguments(&reader);
+    const bool refers_to_upload = arguments.upload.size == UPLOAD_REFERENCE_SIZE &&
+                                  arguments.request.size == 0 && call->operation == OPERATION_CALL;
+    return reader.left == 0 && arguments.request.size <= ETCD_REQUEST_SIZE_MAX &&
+           (arguments.upload.size == 0 || refers_to_upload);
+}
+
+uint32_t etcd_call_level(const struct command *call)
+{
+    struct reader reader = reader_of(call->arguments);
+    return read_arguments(&reader).is_extended ? LEVEL_ETCD_EXTENDED : LEVEL_ETCD;
+}
+
+struct slice etcd_call_upload(const struct command *call)
+{
+    struct reader reader = reader_of(call->arguments);
+    return read_arguments(&reader).upload;
 }
 
 enum etcd_call_number etcd_call_for(enum etcd_kind kind, const struct etcd_summary *summary)
@@ -142,13 +187,15 @@ uint64_t etcd_call_kept_size(const struct map *map, const struct command *call)
 
 /* Checks the request again, because the log and other servers may bring any bytes. */
 static enum etcd_error execute_checked(const struct call *call, struct writer *writer,
-                                       struct reader *arguments)
+                                       const struct arguments *arguments)
 {
-    const struct slice request = reader_sized(arguments);
+    const struct slice request = arguments->request;
     struct etcd_summary summary;
-    enum etcd_error error = etcd_request_check(call->kind, request, &summary);
-    if (error == ETCD_OK && arguments->left > 0) {
-        error = auth_check_call(&writer->store->map, reader_sized(arguments), call->kind, request);
+    enum etcd_error error = etcd_request_check_within(arguments->is_extended ? &etcd_largest_limits
+                                                                             : &etcd_default_limits,
+                                                      call->kind, request, &summary);
+    if (error == ETCD_OK && arguments->has_caller) {
+        error = auth_check_call(&writer->store->map, arguments->caller, call->kind, request);
     }
     if (error != ETCD_OK) {
         return error;
@@ -161,20 +208,43 @@ static enum etcd_error execute_checked(const struct call *call, struct writer *w
     return error == ETCD_OK && !fits ? ETCD_ERR_RESPONSE_TOO_LARGE : error;
 }
 
-static void execute_call(struct store *store, struct reader *arguments, struct reply *reply)
+/* The upload is gone afterwards. It is missing if it has expired during an outage. */
+static enum etcd_error execute_uploaded(const struct call *call, struct writer *writer,
+                                        struct arguments arguments)
 {
+    struct store *store = writer->store;
+    const struct upload upload = upload_decode(arguments.upload);
+    struct buf request = {0};
+    const bool is_complete = upload_read(&store->map, &upload, &request);
+    (void)upload_remove(&store->map, &upload);
+    arguments.request = buf_slice(&request);
+    const enum etcd_error error =
+        is_complete ? execute_checked(call, writer, &arguments) : ETCD_ERR_TIMEOUT;
+    buf_done(&request);
+    return error;
+}
+
+static void execute_call(struct store *store, struct reader *reader, struct reply *reply)
+{
+    const struct arguments arguments = read_arguments(reader);
     const struct call *call = &calls[store->row->number - ETCD_CALL_FIRST];
     struct buf *page = &store->page;
     (void)reply;
     buf_shrink(page, FRAME_SIZE_MAX);
     (void)buf_extend(page, AT_FIELDS);
     struct writer writer = writer_begin(store);
-    const enum etcd_error error = execute_checked(call, &writer, arguments);
+    writer.is_of_level_7 = !arguments.is_extended && (call->row.flags & ROW_WRITES) != 0;
+    const enum etcd_error error = arguments.upload.size > 0
+                                      ? execute_uploaded(call, &writer, arguments)
+                                      : execute_checked(call, &writer, &arguments);
     if (error == ETCD_OK) {
         writer_commit(&writer);
     } else {
         writer_undo(&writer);
         page->size = AT_FIELDS;
+    }
+    if (writer.put_size > ETCD_REQUEST_SIZE_MAX) {
+        buf_done(&store->value);
     }
     page->data[0] = VALUE_BYTES;
     put_u32(page->data + AT_SIZE, (uint32_t)(page->size - AT_ERROR));

@@ -6,6 +6,11 @@
  *
  *     etcd_request_check ──► etcd_call_make ──► the log, or a read ──► etcd_reply_decode
  *
+ * From feature level 8 on, calls of clients are extended: they have a third argument. It is empty,
+ * or refers to an upload (commands/string/uploads.h) with a request that does not fit an entry. An
+ * extended call is checked against etcd_largest_limits. Options only limit what a server accepts
+ * from its own clients, so servers with different options apply the log identically.
+ *
  * The data of a reply are one VALUE_BYTES (commands/reply_value.h) of at most LOCAL_REPLY_SIZE_MAX:
  *
  *     error u8 │ revision u64 │ the fields of the response, without its header
@@ -20,6 +25,7 @@ struct command_row;
 struct map;
 
 enum { LEVEL_ETCD = 7 }; /* the feature level that has the keyspace */
+enum { LEVEL_ETCD_EXTENDED = 8 };
 
 /* The numbers of the calls. */
 enum etcd_call_number {
@@ -46,6 +52,13 @@ static inline bool etcd_is_call(const struct command *command)
     return command_is_call(command->operation) && command->number >= ETCD_CALL_FIRST &&
            command->number < ETCD_CALL_END;
 }
+
+/* Whether the arguments of one of these calls are well-formed. */
+bool etcd_call_is_valid(const struct command *call);
+/* Returns the feature level that the call needs. */
+uint32_t etcd_call_level(const struct command *call);
+/* Returns the reference to the upload that has the call's request; empty: there is none. */
+struct slice etcd_call_upload(const struct command *call);
 
 /* Returns the row of one of these calls, or NULL. */
 const struct command_row *etcd_call_row(int64_t number);

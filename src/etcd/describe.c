@@ -115,6 +115,10 @@ void etcd_call_describe(const struct command *call, etcd_word_writer *put_word, 
     const struct slice request = reader_sized(&arguments);
     const uint64_t first = protobuf_number(request, 1);
     struct etcd_summary summary;
+    if (etcd_call_upload(call).size > 0) {
+        buf_print(out, " from an upload");
+        return;
+    }
     switch (call->number) {
     case ETCD_CALL_PUT:
     case ETCD_CALL_DELETE_RANGE:
@@ -123,7 +127,8 @@ void etcd_call_describe(const struct command *call, etcd_word_writer *put_word, 
         break;
     case ETCD_CALL_TXN:
     case ETCD_CALL_TXN_WITHOUT_PUTS:
-        if (etcd_request_check(ETCD_TXN, request, &summary) == ETCD_OK) {
+        if (etcd_request_check_within(&etcd_largest_limits, ETCD_TXN, request, &summary) ==
+            ETCD_OK) {
             describe_txn(&to, request);
         }
         break;

@@ -46,7 +46,7 @@ bool etcd_item_is_sound(unsigned database, struct slice key, struct slice value,
         return false;
     }
     return (database != ETCD_KEYS_DATABASE || layout_key_fits(key)) &&
-           value.size <= ETCD_REQUEST_SIZE_MAX + LEASE_SIZE_MAX && facts->create >= 1 &&
+           value.size <= ETCD_LARGE_REQUEST_SIZE_MAX + LEASE_SIZE_MAX && facts->create >= 1 &&
            facts->create <= facts->modify && facts->modify <= revision_max && facts->version >= 1 &&
            facts->version - 1 <= facts->modify - facts->create && facts->expires_ms == 0;
 }

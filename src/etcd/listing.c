@@ -60,7 +60,7 @@ static void list(struct listing *listing, struct step *step, struct pair pair)
 {
     if (listing->request->keys_only) {
         pair.value.size = 0;
-        pair.lease = listing->request->target == BY_VALUE ? pair.lease : 0; /* as in etcd */
+        pair.lease = listing->request->omits_leases ? 0 : pair.lease;
     }
     if (step->out != NULL) {
         pair_put(&pair, FIELD_KVS, step->out);

@@ -34,6 +34,7 @@ struct range_request {
     uint64_t target;  /* enum range_target */
     bool is_serializable;
     bool keys_only;
+    bool omits_leases; /* with keys_only, in a Txn that is logged at feature level 7 */
     bool count_only;
     int64_t modify_min; /* These four are filters, unless they are 0. */
     int64_t modify_max;
@@ -98,7 +99,7 @@ struct txn_step {
     struct slice request;     /* of the operation, or of the Txn that begins */
 };
 
-/* Each Txn that has another one in it uses up at least one of the operations. */
+/* The default limit of operations allows no deeper nesting, since each level uses up one. */
 enum { TXN_DEPTH_MAX = ETCD_OPERATIONS_MAX + 1 };
 
 struct txn_walk {

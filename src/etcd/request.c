@@ -1,16 +1,15 @@
-/*
- * The check of a Txn guarantees that no key changes twice in one revision, which the history needs.
- * Two writes of one key are allowed only if they are in different branches of the same Txn, or if
- * both are deletes.
- */
 #include "etcd/request.h"
 
-#include "base/pause.h"
 #include "base/protobuf.h"
 #include "etcd/layout.h"
 #include "etcd/messages.h"
+#include "etcd/txn_writes.h"
 
 static const int64_t LEASE_TTL_MAX = 9000000000;
+
+const struct etcd_limits etcd_default_limits = {ETCD_REQUEST_SIZE_MAX, ETCD_OPERATIONS_MAX};
+const struct etcd_limits etcd_largest_limits = {ETCD_LARGE_REQUEST_SIZE_MAX,
+                                                ETCD_LARGE_OPERATIONS_MAX};
 
 bool etcd_range_has(struct slice key, struct slice range_end, struct slice candidate)
 {
@@ -99,59 +98,15 @@ static struct etcd_use use_of(enum etcd_kind kind, struct slice request)
 
 /* ---- Txn ---- */
 
-struct write {
-    struct span span;
-    bool is_put;
-};
-
 struct txn_check {
     struct etcd_summary summary;
     size_t ranges;
     size_t serializable_ranges;
-    bool has_duplicate;
-    struct buf writes; /* struct write, in the order of the walk */
-    /* For each Txn that the walk is in: */
-    struct check_level {
-        size_t operations_left; /* for those that are nested in it */
-        /* The writes of its branch `success`, once the walk is in `failure`; before that none. */
-        size_t excluded_first;
-        size_t excluded_end;
-    } levels[TXN_DEPTH_MAX];
+    struct txn_writes writes;
+    size_t writes_left;
+    /* For each depth, the operations that a Txn there may have in one branch. */
+    size_t operations_max[TXN_DEPTH_MAX + 1];
 };
-
-static size_t count_writes(const struct txn_check *check)
-{
-    return check->writes.size / sizeof(struct write);
-}
-
-static bool conflicts_with(const struct txn_check *check, size_t first, size_t end,
-                           const struct write *write)
-{
-    pause_point((end - first) * PAUSE_COMPARE);
-    for (size_t i = first; i < end; i++) {
-        struct write other;
-        memcpy(&other, check->writes.data + i * sizeof other, sizeof other);
-        const struct write *put = write->is_put ? write : &other;
-        const struct span span = write->is_put ? other.span : write->span;
-        if (put->is_put && etcd_range_has(span.key, span.range_end, put->span.key)) {
-            return true;
-        }
-    }
-    return false;
-}
-
-/* Whether a write conflicts with an earlier one that may be executed together with it. */
-static bool is_duplicate(const struct txn_check *check, size_t depth, const struct write *write)
-{
-    size_t first = 0;
-    for (size_t i = 0; i <= depth; i++) {
-        if (conflicts_with(check, first, check->levels[i].excluded_first, write)) {
-            return true;
-        }
-        first = check->levels[i].excluded_end;
-    }
-    return conflicts_with(check, first, count_writes(check), write);
-}
 
 static enum etcd_error check_operation(struct txn_check *check, const struct txn_step *step)
 {
@@ -164,13 +119,13 @@ static enum etcd_error check_operation(struct txn_check *check, const struct txn
     if (error != ETCD_OK || !summary.writes) {
         return error;
     }
-    if (count_writes(check) == ETCD_TXN_WRITES_MAX) {
+    if (check->writes_left == 0) {
         return ETCD_ERR_TOO_MANY_OPERATIONS;
     }
+    check->writes_left--;
     const struct etcd_use use = use_of(step->operation, step->request);
-    const struct write write = {{use.key, use.range_end}, step->operation == ETCD_PUT};
-    check->has_duplicate = check->has_duplicate || is_duplicate(check, step->depth, &write);
-    buf_append(&check->writes, &write, sizeof write);
+    txn_writes_add(&check->writes, (struct span){use.key, use.range_end},
+                   step->operation == ETCD_PUT);
     return ETCD_OK;
 }
 
@@ -201,16 +156,11 @@ static enum etcd_error check_beginning(struct txn_check *check, const struct txn
     if (reader.failed) {
         return ETCD_ERR_MALFORMED;
     }
-    const size_t allowed =
-        step->depth == 0 ? ETCD_OPERATIONS_MAX : check->levels[step->depth - 1].operations_left;
-    if (longest > allowed) {
+    const size_t allowed = check->operations_max[step->depth];
+    if (longest > allowed || (longest > 0 && step->depth + 1 == TXN_DEPTH_MAX)) {
         return ETCD_ERR_TOO_MANY_OPERATIONS;
     }
-    check->levels[step->depth] = (struct check_level){
-        .operations_left = allowed - longest,
-        .excluded_first = count_writes(check),
-        .excluded_end = count_writes(check),
-    };
+    check->operations_max[step->depth + 1] = allowed - longest;
     return check_compares(step->request);
 }
 
@@ -218,11 +168,15 @@ static enum etcd_error check_step(struct txn_check *check, const struct txn_step
 {
     switch (step->kind) {
     case TXN_BEGINS:
+        txn_writes_begin_txn(&check->writes);
         return check_beginning(check, step);
     case TXN_OPERATION:
         return check_operation(check, step);
     case TXN_FAILURE_BEGINS:
-        check->levels[step->depth].excluded_end = count_writes(check);
+        txn_writes_begin_failure(&check->writes);
+        return ETCD_OK;
+    case TXN_ENDS:
+        txn_writes_end_txn(&check->writes);
         return ETCD_OK;
     case TXN_EMPTY_OPERATION:
         return ETCD_ERR_KEY_NOT_FOUND; /* as in etcd */
@@ -233,31 +187,46 @@ static enum etcd_error check_step(struct txn_check *check, const struct txn_step
     }
 }
 
-static enum etcd_error check_txn(struct slice request, struct etcd_summary *summary)
+static enum etcd_error check_txn(struct slice request, size_t operations_max,
+                                 struct etcd_summary *summary)
 {
-    struct txn_check check = {0};
+    const bool is_raised = operations_max > ETCD_OPERATIONS_MAX;
+    struct txn_check check = {
+        .writes_left = is_raised ? ETCD_LARGE_OPERATIONS_MAX : ETCD_TXN_WRITES_MAX,
+        .operations_max = {operations_max},
+    };
     struct txn_walk walk;
     enum etcd_error error = ETCD_OK;
     txn_walk_begin(&walk, request);
     for (struct txn_step step; error == ETCD_OK && txn_walk_next(&walk, &step);) {
         error = check_step(&check, &step);
     }
-    buf_done(&check.writes);
+    if (error == ETCD_OK) {
+        error = txn_writes_check(&check.writes);
+    }
+    txn_writes_done(&check.writes);
     *summary = check.summary;
     summary->is_serializable =
         !summary->writes && check.ranges > 0 && check.serializable_ranges == check.ranges;
-    return error == ETCD_OK && check.has_duplicate ? ETCD_ERR_DUPLICATE_KEY : error;
+    return error;
 }
 
 enum etcd_error etcd_request_check(enum etcd_kind kind, struct slice request,
                                    struct etcd_summary *ret_summary)
 {
-    if (request.size > ETCD_REQUEST_SIZE_MAX) {
+    return etcd_request_check_within(&etcd_default_limits, kind, request, ret_summary);
+}
+
+enum etcd_error etcd_request_check_within(const struct etcd_limits *limits, enum etcd_kind kind,
+                                          struct slice request, struct etcd_summary *ret_summary)
+{
+    if (request.size > limits->size) {
         return ETCD_ERR_REQUEST_TOO_LARGE;
     }
     struct etcd_summary summary;
-    const enum etcd_error error =
-        kind == ETCD_TXN ? check_txn(request, &summary) : check_single(kind, request, &summary);
+    const enum etcd_error error = kind == ETCD_TXN
+                                      ? check_txn(request, limits->operations, &summary)
+                                      : check_single(kind, request, &summary);
     if (error == ETCD_OK) {
         *ret_summary = summary;
     }

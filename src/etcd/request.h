@@ -38,7 +38,20 @@ struct etcd_summary {
     bool is_serializable; /* It only reads, and the server may answer from its own state. */
 };
 
+struct etcd_limits {
+    size_t size;       /* bytes of a request */
+    size_t operations; /* compares, and operations of each branch of a Txn */
+};
+
+/* The limits of calls that are logged at feature level 7, and of extended calls (calls.h). */
+extern const struct etcd_limits etcd_default_limits;
+extern const struct etcd_limits etcd_largest_limits;
+
 /* Returns the error that the request gets whatever the state is, or ETCD_OK and its summary. */
+enum etcd_error etcd_request_check_within(const struct etcd_limits *limits, enum etcd_kind kind,
+                                          struct slice request, struct etcd_summary *ret_summary);
+
+/* The same with the default limits. */
 enum etcd_error etcd_request_check(enum etcd_kind kind, struct slice request,
                                    struct etcd_summary *ret_summary);
 

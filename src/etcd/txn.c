@@ -40,12 +40,23 @@ static bool is_too_large(const struct store *store)
     return store->page.size > store->room;
 }
 
-/* A deletion adds to the history, so a large one may not fit. A small one always works. */
-static bool lacks_memory(const struct writer *writer)
+static bool exceeds_budget(const struct store *store)
 {
-    const uint64_t weight_max = writer->store->budget.weight_max;
-    return writer->changes > SMALL_DELETION_MAX && weight_max != 0 &&
-           map_weight(&writer->store->map) > weight_max;
+    return store->budget.weight_max != 0 && map_weight(&store->map) > store->budget.weight_max;
+}
+
+/* A deletion adds to the history, so a large one may not fit. A small one always works. */
+static bool deletes_too_much(const struct writer *writer)
+{
+    return writer->changes > SMALL_DELETION_MAX && exceeds_budget(writer->store);
+}
+
+/* The leader has made sure that puts within the default limits fit. */
+static bool puts_too_much(const struct writer *writer)
+{
+    const bool is_large =
+        writer->changes > ETCD_TXN_WRITES_MAX || writer->put_size > ETCD_REQUEST_SIZE_MAX;
+    return is_large && !writer->is_of_level_7 && exceeds_budget(writer->store);
 }
 
 enum etcd_error etcd_execute_put(struct writer *writer, struct slice request)
@@ -68,7 +79,7 @@ enum etcd_error etcd_execute_put(struct writer *writer, struct slice request)
     }
     writer_put(writer, put.key, put.ignore_value ? old.value : put.value,
                put.ignore_lease ? old.lease : put.lease);
-    return ETCD_OK;
+    return puts_too_much(writer) ? ETCD_ERR_NO_SPACE : ETCD_OK;
 }
 
 /* Returns false if the response becomes too large. */
@@ -99,7 +110,7 @@ enum etcd_error etcd_execute_delete_range(struct writer *writer, struct slice re
                    slice_of(NULL, 0));
         CHECK(view_next(&view, &pair) == VIEW_PAIR);
         writer_delete(writer, layout_copy_key(pair.key, &room));
-        if (lacks_memory(writer)) {
+        if (deletes_too_much(writer)) {
             return ETCD_ERR_NO_SPACE;
         }
     }
@@ -108,7 +119,8 @@ enum etcd_error etcd_execute_delete_range(struct writer *writer, struct slice re
 
 static enum etcd_error execute_range(struct writer *writer, struct slice request)
 {
-    const struct range_request range = range_request_of(request);
+    struct range_request range = range_request_of(request);
+    range.omits_leases = writer->is_of_level_7 && range.target != BY_VALUE;
     if (range.revision > writer->before) {
         return ETCD_ERR_FUTURE_REVISION;
     }

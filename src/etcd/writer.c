@@ -65,6 +65,7 @@ void writer_put(struct writer *writer, struct slice key, struct slice value, int
     protobuf_put_varint(stored, (uint64_t)lease);
     buf_append_slice(stored, value);
     pause_point(value.size / PAUSE_COPIED_BYTES);
+    writer->put_size += key.size + value.size;
 
     const uint64_t revision = (uint64_t)writer->before + 1;
     struct item item = {.key = key,

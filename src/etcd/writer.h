@@ -15,7 +15,9 @@ struct writer {
     struct keyspace keyspace; /* with the changes so far */
     int64_t before;           /* the revision without them */
     uint64_t changes;
-    uint64_t work; /* that the compares and Ranges of a Txn have taken */
+    uint64_t put_size;  /* bytes of the keys and values that were put */
+    bool is_of_level_7; /* The call is logged, and not extended (calls.h). */
+    uint64_t work;      /* that the compares and Ranges of a Txn have taken */
 };
 
 struct writer writer_begin(struct store *store);

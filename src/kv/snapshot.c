@@ -18,7 +18,7 @@ struct kv_snapshot {
     struct elements_garbage garbage;
     unsigned database;           /* the one that is being written */
     struct elements_place place; /* the next item */
-    uint64_t rank;               /* elements of this item that have been written */
+    uint64_t rank;               /* elements or bytes of this item that have been written */
     bool is_at_members;          /* The elements of this stream are written. */
     uint32_t format;             /* See state.h. */
     struct sessions_frozen sessions;
@@ -204,6 +204,18 @@ static bool put_elements(struct kv_snapshot *snapshot, const struct item *item, 
     return !snapshot->is_at_members;
 }
 
+/* Writes the next bytes of a value that fits no chunk. Returns whether these were the last ones. */
+static bool put_value_part(struct kv_snapshot *snapshot, const struct item *item, struct buf *chunk)
+{
+    const size_t left = item->value.size - snapshot->rank;
+    const size_t size = left < KV_CHUNK_SIZE ? left : KV_CHUNK_SIZE;
+    put_item(item, snapshot->database, item->type | (size < left ? RECORD_CONTINUES : 0), size,
+             chunk);
+    buf_append(chunk, item->value.data + snapshot->rank, size);
+    snapshot->rank = size < left ? snapshot->rank + size : 0;
+    return size == left;
+}
+
 static void put_items(struct kv_snapshot *snapshot, struct buf *chunk)
 {
     size_t at = piece_begin(chunk, PIECE_ITEMS);
@@ -225,7 +237,11 @@ static void put_items(struct kv_snapshot *snapshot, struct buf *chunk)
             break;
         }
         count++;
-        if (!is_large) {
+        if (!is_large && PIECE_HEADER_SIZE + size > KV_CHUNK_SIZE_MAX) {
+            if (!put_value_part(snapshot, item, chunk)) {
+                break;
+            }
+        } else if (!is_large) {
             put_item(item, snapshot->database, item->type, item->value.size, chunk);
             buf_append_slice(chunk, item->value);
         } else if (!put_elements(snapshot, item, chunk)) {

@@ -6,6 +6,7 @@
 #include "base/limits.h"
 #include "base/memory.h"
 #include "etcd/keyspace.h"
+#include "etcd/request.h"
 #include "kv/state.h"
 #include "values/collection.h"
 
@@ -23,6 +24,7 @@ struct kv_load {
     /* The collection of the last key, which is stored when all of its records have come. */
     struct collection collection;
     struct item_facts facts; /* create is 0 if there is no collection */
+    struct buf value;        /* from the records with RECORD_CONTINUES since the last item */
 };
 
 struct kv_load *kv_load_begin(const struct kv_options *options)
@@ -43,12 +45,14 @@ void kv_load_free(struct kv_load *load)
     items_load_end(&load->kv->store.map.database->items, &load->loader);
     kv_free(load->kv);
     buf_done(&load->last_key);
+    buf_done(&load->value);
     free(load);
 }
 
 uint64_t kv_load_memory(const struct kv_load *load)
 {
-    return kv_memory(load->kv) + load->collection.elements.memory + load->collection.members.memory;
+    return kv_memory(load->kv) + load->collection.elements.memory +
+           load->collection.members.memory + load->value.size;
 }
 
 static int take_state(struct kv_load *load, struct reader *reader)
@@ -153,10 +157,20 @@ static int take_item(struct kv_load *load, struct reader *reader)
     facts.expires_ms = reader_u64(reader);
     struct slice key = reader_bytes(reader, key_size);
     struct slice value = reader_bytes(reader, value_size);
+    const bool is_of_etcd = database >= ETCD_KEYS_DATABASE && database <= ETCD_FACTS_DATABASE;
+    if (is_of_etcd && type == (TYPE_STRING | RECORD_CONTINUES)) {
+        buf_append_slice(&load->value, value);
+        const bool fits = load->value.size <= ETCD_LARGE_REQUEST_SIZE_MAX + KV_CHUNK_SIZE;
+        return !reader->failed && fits ? 0 : KV_ERR_DAMAGED;
+    }
+    if (load->value.size > 0) {
+        buf_append_slice(&load->value, value);
+        value = buf_slice(&load->value);
+    }
     const bool is_possible =
-        database >= ETCD_KEYS_DATABASE && database <= ETCD_FACTS_DATABASE
+        is_of_etcd
             ? type == TYPE_STRING && etcd_item_is_sound(database, key, value, &facts)
-            : (value_size <= VALUE_SIZE_MAX || type != TYPE_STRING) &&
+            : load->value.size == 0 && (value_size <= VALUE_SIZE_MAX || type != TYPE_STRING) &&
                   facts_are_sound(&facts, kv->store.map.applied);
     bool sound = !reader->failed && key_size >= 1 && key_size <= KEY_SIZE_MAX && is_possible &&
                  take_database(load, database);
@@ -169,6 +183,7 @@ static int take_item(struct kv_load *load, struct reader *reader)
         return KV_ERR_DAMAGED;
     }
     map_load(&kv->store.map, &load->loader, key, value, TYPE_STRING, &facts, 0);
+    buf_done(&load->value);
     buf_clear(&load->last_key);
     buf_append_slice(&load->last_key, key);
     return 0;
@@ -220,7 +235,7 @@ int kv_load_chunk(struct kv_load *load, struct slice chunk)
 int kv_load_end(struct kv_load *load, uint64_t index, uint64_t digest, struct kv **ret_kv)
 {
     struct kv *kv = load->kv;
-    const bool is_sound = end_collection(load);
+    const bool is_sound = end_collection(load) && load->value.size == 0;
     items_load_end(&kv->store.map.database->items, &load->loader);
     bool complete = is_sound && load->kind != 0 && kv->store.map.applied == index &&
                     load->format == snapshot_format(kv) &&
@@ -230,6 +245,7 @@ int kv_load_end(struct kv_load *load, uint64_t index, uint64_t digest, struct kv
         return KV_ERR_DAMAGED;
     }
     buf_done(&load->last_key);
+    buf_done(&load->value);
     free(load);
     *ret_kv = kv;
     return 0;

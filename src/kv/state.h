@@ -62,7 +62,9 @@ uint64_t kv_state_digest(const struct kv *kv, uint64_t databases, uint64_t sessi
  *                 elements (elements.h). A large one becomes several records with the same facts,
  *                 one after the other. Those with the `members` of a stream come last; their type
  *                 has RECORD_HAS_MEMBERS. A string in blocks is written as a large collection is,
- *                 with TYPE_LARGE_STRING.
+ *                 with TYPE_LARGE_STRING. From feature level 8 on, a value of etcd may be too large
+ *                 for a chunk. It becomes several records, of which all but the last one have
+ *                 RECORD_CONTINUES.
  *     SESSIONS    see session_snapshot.c
  *
  * The pieces are one STATE, then the items in the order of their databases and keys, then the
@@ -82,6 +84,7 @@ enum {
     PIECE_HEADER_SIZE = 8,
     ITEM_HEADER_SIZE = 40,
     RECORD_HAS_MEMBERS = 0x40, /* in the type of an item's record */
+    RECORD_CONTINUES = 0x80,   /* the same */
     SNAPSHOT_FORMAT_FIRST = 2, /* only what the first release had */
     SNAPSHOT_FORMAT_COLLECTIONS = 3,
     SNAPSHOT_FORMAT_USERS = 4,

@@ -31,7 +31,7 @@ ARROWS = {
     "values": ["tree"],
     "rdb": [],
     "etcd": ["tree", "values", "commands/command.h", "commands/command_row.h",
-             "commands/reply_value.h", "commands/store.h"],
+             "commands/reply_value.h", "commands/store.h", "commands/string/uploads.h"],
     "commands": ["access", "tree", "values", "rdb", "etcd/calls.h"],
     "kv": ["access", "tree", "values", "etcd", "commands"],
     "io": [],

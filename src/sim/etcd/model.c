@@ -119,7 +119,6 @@ static const char *execute_range(struct execution *execution, struct slice reque
         struct model_pair pair = pairs[sorted[i]];
         if (api_number(request, RANGE_KEYS_ONLY) != 0) {
             pair.value.size = 0;
-            pair.lease = 0;
         }
         put_pair(execution->out, RANGE_PAIRS, sorted[i], &pair);
     }

@@ -75,6 +75,22 @@ static inline struct etcd_reply call_unchecked(struct driver *driver, enum etcd_
     return etcd_reply_decode(reply.data);
 }
 
+/* The same for an extended call without a caller. `upload` is a reference, or empty. */
+static inline struct etcd_reply call_extended(struct driver *driver, enum etcd_call_number number,
+                                              struct slice request, struct slice upload)
+{
+    struct buf arguments = {0};
+    struct command command = etcd_call_make(number, request, 77, &arguments);
+    buf_put_sized(&arguments, slice_of(NULL, 0));
+    buf_put_sized(&arguments, upload);
+    command.arguments = buf_slice(&arguments);
+    const struct reply reply =
+        command.operation == OPERATION_CALL ? apply(driver, command) : query(driver, command);
+    buf_done(&arguments);
+    assert_int_equal(reply.status, 0);
+    return etcd_reply_decode(reply.data);
+}
+
 /* Reads a whole Range in pieces. The fields are in driver->bytes. */
 static inline struct etcd_reply read_range(struct driver *driver, struct slice request)
 {
@@ -101,8 +117,9 @@ static inline struct etcd_reply send_bytes(struct driver *driver, enum etcd_kind
     if (error != ETCD_OK) {
         return (struct etcd_reply){.error = error};
     }
-    return kind == ETCD_RANGE ? read_range(driver, request)
-                              : call_unchecked(driver, etcd_call_for(kind, &summary), request);
+    return kind == ETCD_RANGE
+               ? read_range(driver, request)
+               : call_extended(driver, etcd_call_for(kind, &summary), request, slice_of(NULL, 0));
 }
 
 __attribute__((format(printf, 3, 4))) static inline struct etcd_reply

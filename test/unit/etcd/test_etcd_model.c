@@ -167,7 +167,6 @@ static enum etcd_error model_range(struct model *model, struct slice request, st
         struct version version = keys[order[i]];
         if (number(request, 8) != 0) {
             version.size = 0;
-            version.lease = number(request, 6) == 4 ? version.lease : 0;
         }
         put_version(order[i], &version, 2, out);
     }

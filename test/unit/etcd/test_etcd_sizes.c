@@ -1,5 +1,6 @@
 /* Large requests and answers, long histories, and memory. */
 #include "base/pause.h"
+#include "commands/string/uploads.h"
 #include "etcd_driver.h"
 
 #include <inttypes.h>
@@ -80,6 +81,80 @@ static void the_largest_request_passes_the_log_and_a_snapshot(void **state)
     reload(&driver);
     const struct slice pair = protobuf_bytes(send_text(&driver, ETCD_RANGE, "1='k'").fields, 2);
     assert_bytes(protobuf_bytes(pair, 5), slice_of(zeros, size));
+    driver_done(&driver);
+}
+
+static void an_uploaded_value_passes_a_snapshot_as_newest_and_as_older_version(void **state)
+{
+    (void)state;
+    struct driver driver = driver_with(&kv_options_default);
+    struct buf request = {0};
+    struct buf reference = {0};
+    const size_t size = 3 * VALUE_SIZE_MAX + 5;
+    protobuf_put_bytes(&request, 1, text("k"));
+    protobuf_put_head(&request, 2, size);
+    for (size_t i = 0; i < size; i++) {
+        buf_put_u8(&request, (uint8_t)(i % 251));
+    }
+    const struct upload upload = {.id = 9, .size = (uint32_t)request.size};
+    upload_encode(&upload, &reference);
+    for (size_t at = 0; at < request.size; at += VALUE_SIZE_MAX) {
+        const size_t left = request.size - at;
+        const struct slice part =
+            slice_of(request.data + at, left < VALUE_SIZE_MAX ? left : VALUE_SIZE_MAX);
+        assert_int_equal(apply(&driver, upload_part(&upload, at, part)).status, 0);
+    }
+    const struct slice none = {0};
+    assert_int_equal(call_extended(&driver, ETCD_CALL_PUT, none, buf_slice(&reference)).revision,
+                     2);
+    assert_int_equal(call_extended(&driver, ETCD_CALL_PUT, none, buf_slice(&reference)).error,
+                     ETCD_ERR_TIMEOUT);
+    assert_int_equal(send_text(&driver, ETCD_PUT, "1='k' 5=1").revision, 3);
+    reload(&driver);
+    for (int revision = 2; revision <= 3; revision++) {
+        const struct slice fields = send_text(&driver, ETCD_RANGE, "1='k' 4=%d", revision).fields;
+        assert_bytes(protobuf_bytes(protobuf_bytes(fields, 2), 5),
+                     protobuf_bytes(buf_slice(&request), 2));
+    }
+    buf_done(&request);
+    buf_done(&reference);
+    driver_done(&driver);
+}
+
+static void calls_of_level_7_keep_their_limits_and_list_no_leases(void **state)
+{
+    (void)state;
+    struct driver driver = driver_with(&kv_options_default);
+    struct buf txn = {0};
+    const struct slice none = {0};
+    (void)send_text(&driver, ETCD_LEASE_GRANT, "1=5 2=7");
+    (void)encode_text("2{2{1='k' 3=7}} 2{1{1='k' 8=1}}", &txn);
+    const size_t without_lease =
+        call_unchecked(&driver, ETCD_CALL_TXN, buf_slice(&txn)).fields.size;
+    assert_int_equal(call_extended(&driver, ETCD_CALL_TXN, buf_slice(&txn), none).fields.size,
+                     without_lease + protobuf_number_size(6, 7));
+    for (int i = 0; i < MANY; i++) {
+        char put[32];
+        (void)snprintf(put, sizeof put, "2{2{1='%d'}}", i);
+        (void)encode_text(put, &txn);
+    }
+    assert_int_equal(call_unchecked(&driver, ETCD_CALL_TXN, buf_slice(&txn)).error,
+                     ETCD_ERR_TOO_MANY_OPERATIONS);
+    assert_int_equal(call_extended(&driver, ETCD_CALL_TXN, buf_slice(&txn), none).revision, 4);
+    (void)encode_text("2{3{1='777' 2='778'}}", &txn);
+    assert_int_equal(call_extended(&driver, ETCD_CALL_TXN, buf_slice(&txn), none).error,
+                     ETCD_ERR_DUPLICATE_KEY);
+    buf_clear(&txn);
+    for (int depth = 0; depth < 200; depth++) {
+        struct buf outer = {0};
+        protobuf_put_head(&outer, 2, protobuf_message_size(4, txn.size));
+        protobuf_put_message(&outer, 4, buf_slice(&txn));
+        buf_done(&txn);
+        txn = outer;
+    }
+    assert_int_equal(call_extended(&driver, ETCD_CALL_TXN, buf_slice(&txn), none).error,
+                     ETCD_ERR_TOO_MANY_OPERATIONS);
+    buf_done(&txn);
     driver_done(&driver);
 }
 
@@ -247,6 +322,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_key_with_its_history_takes_at_most_60_bytes_besides_key_and_value),
         cmocka_unit_test(the_largest_request_passes_the_log_and_a_snapshot),
+        cmocka_unit_test(an_uploaded_value_passes_a_snapshot_as_newest_and_as_older_version),
+        cmocka_unit_test(calls_of_level_7_keep_their_limits_and_list_no_leases),
         cmocka_unit_test(the_longest_keys_have_history_and_bounds_may_be_longer),
         cmocka_unit_test(a_response_may_exceed_a_frame_and_beyond_its_limit_nothing_changes),
         cmocka_unit_test(sorting_more_than_its_memory_loses_no_key),
