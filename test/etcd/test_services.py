@@ -4,6 +4,7 @@ import json
 import os
 import sys
 import time
+from typing import Any
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
@@ -241,6 +242,31 @@ def a_lock_goes_to_those_who_wait_in_their_order(env):
     expect(not calls[4].done(), "two hold the lock")
     clients[0].call("Lease/LeaseRevoke", {1: leases[3]})
     calls[4].result()
+
+
+@case()
+def a_repeated_lock_or_campaign_makes_no_revision(env: Any) -> None:
+    client = Client(env.cluster(1).servers[0])
+    holder, waiter = ({1: b"door", 2: client.grant(600)} for _ in range(2))
+
+    def keys() -> list:
+        return client.call("KV/Range", {**prefix(b"door/"), 6: 2, 8: 1}).parts(2)
+
+    expect_equal([client.call("Lock/Lock", holder).revision for _ in range(2)], [2, 2])
+    first, repeated = client.begin("Lock/Lock", waiter), client.begin("Lock/Lock", waiter)
+    wait_until(lambda: len(keys()) == 2, 10, "the waiter has its key")
+    expect_equal([(key.number(3), key.number(6)) for key in keys()],
+                 [(2, holder[2]), (3, waiter[2])], "revisions and leases, with keys_only")
+    first.cancel()
+    wait_until(lambda: len(keys()) == 1, 10, "the cancelled call has withdrawn the key")
+    client.call("Lease/LeaseRevoke", {1: holder[2]})
+    expect_equal(repeated.result().bytes(2), keys()[0].bytes(1), "the repeated call has the lock")
+
+    campaign = {1: b"e", 2: waiter[2]}
+    first, *later = (client.call("Election/Campaign", {**campaign, 3: value}).revision
+                     for value in (b"one", b"one", b"two"))
+    expect_equal(later, [first, first + 1], "only another value is a change")
+    expect_equal(client.call("Election/Leader", {1: b"e"}).part(2).bytes(5), b"two")
 
 
 @case()

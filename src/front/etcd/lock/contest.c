@@ -8,11 +8,19 @@
 
 enum { DEFAULT_TTL = 60 };
 
+static const char session_expired[] = "mutex: session is expired";
+
 enum { ENTER_NAME = 1, ENTER_LEASE, ENTER_VALUE };
 enum { GRANT_TTL = 1, GRANTED_ID };
 enum { TXN_SUCCEEDED = 2, TXN_RESPONSES };
-enum { COMPARE_TARGET = 2, COMPARE_KEY, COMPARE_CREATE_REVISION = 5, COMPARE_MOD_REVISION };
-enum { OPERATION_OF_RANGE = 1, OPERATION_OF_PUT, OPERATION_OF_DELETE };
+enum {
+    COMPARE_RESULT = 1,
+    COMPARE_TARGET,
+    COMPARE_KEY,
+    COMPARE_CREATE_REVISION = 5,
+    COMPARE_RANGE_END = 64
+};
+enum { OPERATION_OF_RANGE = 1, OPERATION_OF_PUT, OPERATION_OF_DELETE, OPERATION_OF_TXN };
 enum { PUT_KEY = 1, PUT_VALUE, PUT_LEASE };
 enum {
     RANGE_KEY = 1,
@@ -27,25 +35,26 @@ enum {
 
 /* ---- transactions ---- */
 
-static void put_compare(struct slice key, bool is_of_creation, int64_t revision, struct buf *txn)
+static void put_compare(struct span span, unsigned result, int64_t created, struct buf *txn)
 {
     const size_t begin = protobuf_begin(txn, TXN_COMPARE);
-    protobuf_put_number(txn, COMPARE_TARGET, is_of_creation ? OF_CREATE : OF_MODIFY);
-    protobuf_put_bytes(txn, COMPARE_KEY, key);
-    protobuf_put_number(txn, is_of_creation ? COMPARE_CREATE_REVISION : COMPARE_MOD_REVISION,
-                        (uint64_t)revision);
+    protobuf_put_number(txn, COMPARE_RESULT, result);
+    protobuf_put_number(txn, COMPARE_TARGET, OF_CREATE);
+    protobuf_put_bytes(txn, COMPARE_KEY, span.key);
+    protobuf_put_number(txn, COMPARE_CREATE_REVISION, (uint64_t)created);
+    protobuf_put_bytes(txn, COMPARE_RANGE_END, span.range_end);
     protobuf_end(txn, begin);
 }
 
 void contest_if_created(struct slice key, int64_t revision, struct buf *txn)
 {
-    put_compare(key, true, revision, txn);
+    put_compare((struct span){.key = key}, COMPARE_EQUAL, revision, txn);
 }
 
 /* Frees `request`. */
-static void put_operation(uint32_t kind, struct buf *request, struct buf *txn)
+static void put_operation(uint32_t branch, uint32_t kind, struct buf *request, struct buf *txn)
 {
-    protobuf_put_head(txn, TXN_SUCCESS, protobuf_message_size(kind, request->size));
+    protobuf_put_head(txn, branch, protobuf_message_size(kind, request->size));
     protobuf_put_message(txn, kind, buf_slice(request));
     buf_done(request);
 }
@@ -56,19 +65,19 @@ void contest_then_put(struct slice key, struct slice value, int64_t lease, struc
     protobuf_put_bytes(&request, PUT_KEY, key);
     protobuf_put_bytes(&request, PUT_VALUE, value);
     protobuf_put_number(&request, PUT_LEASE, (uint64_t)lease);
-    put_operation(OPERATION_OF_PUT, &request, txn);
+    put_operation(TXN_SUCCESS, OPERATION_OF_PUT, &request, txn);
 }
 
-static void then_use_key(uint32_t kind, struct slice key, struct buf *txn)
+static void use_key(uint32_t branch, uint32_t kind, struct slice key, struct buf *txn)
 {
     struct buf request = {0};
     protobuf_put_bytes(&request, RANGE_KEY, key);
-    put_operation(kind, &request, txn);
+    put_operation(branch, kind, &request, txn);
 }
 
 void contest_then_delete(struct slice key, struct buf *txn)
 {
-    then_use_key(OPERATION_OF_DELETE, key, txn);
+    use_key(TXN_SUCCESS, OPERATION_OF_DELETE, key, txn);
 }
 
 void contest_set_range(struct slice name, struct buf *room, struct indexed_range *range)
@@ -95,7 +104,7 @@ static void then_get_first(struct slice name, unsigned order, uint32_t field, in
     protobuf_put_number(&request, RANGE_SORT_ORDER, order);
     protobuf_put_number(&request, RANGE_SORT_TARGET, BY_CREATE);
     protobuf_put_number(&request, field, (uint64_t)revision);
-    put_operation(OPERATION_OF_RANGE, &request, txn);
+    put_operation(TXN_SUCCESS, OPERATION_OF_RANGE, &request, txn);
     buf_done(&room);
 }
 
@@ -131,6 +140,8 @@ struct slice contest_found(const struct etcd_reply *txn)
 
 /* ---- a contender: lease ──► key ──► find the predecessor ⇄ wait until it changes ──► won ---- */
 
+static void put_key(struct etcd_call *call);
+
 static void on_predecessor(struct etcd_call *call, const struct reply *reply)
 {
     struct contender *contender = call->state;
@@ -143,8 +154,10 @@ static void on_predecessor(struct etcd_call *call, const struct reply *reply)
     range_index_remove(&watches->index, &contender->awaited);
     contender->is_asking = false;
     contender->withdraws = key.size > 0;
-    if (!contest_has_succeeded(&txn)) {
-        etcd_call_finish(call, CALL_UNKNOWN, "mutex: session is expired");
+    if (!contest_has_succeeded(&txn) && contender->is_repeated) {
+        put_key(call); /* The earlier call may have been cancelled, and withdrawn the key. */
+    } else if (!contest_has_succeeded(&txn)) {
+        etcd_call_finish(call, CALL_UNKNOWN, session_expired);
     } else if (key.size == 0 || MUTATION(lock_without_waiting)) {
         contender->on_won(call, txn.revision);
     } else {
@@ -176,28 +189,62 @@ static void on_change(struct indexed_range *range, int64_t first, int64_t last)
     }
 }
 
+static void on_value_replaced(struct etcd_call *call, const struct reply *reply)
+{
+    struct etcd_reply txn;
+    if (etcd_take_reply(call, reply, &txn)) {
+        find_predecessor(call->state);
+    }
+}
+
+/* A Campaign that is repeated with another value proclaims that value. */
+static void replace_value(struct etcd_call *call)
+{
+    const struct contender *contender = call->state;
+    struct buf txn = {0};
+    contest_if_created(buf_slice(&contender->key), contender->created, &txn);
+    contest_then_put(buf_slice(&contender->key), buf_slice(&contender->value), contender->lease,
+                     &txn);
+    contest_submit(call, &txn, on_value_replaced);
+}
+
 static void on_entered(struct etcd_call *call, const struct reply *reply)
 {
     struct contender *contender = call->state;
     struct etcd_reply txn;
-    if (etcd_take_reply(call, reply, &txn)) {
-        contender->entered = txn.revision;
-        contender->created = (int64_t)protobuf_number(contest_found(&txn), PAIR_CREATE_REVISION);
-        contender->withdraws = contender->created == contender->entered;
+    if (contender->is_repeated &&
+        etcd_reply_decode(reply->data).error == ETCD_ERR_LEASE_NOT_FOUND) {
+        etcd_call_finish(call, CALL_UNKNOWN, session_expired);
+        return;
+    }
+    if (!etcd_take_reply(call, reply, &txn)) {
+        return;
+    }
+    const struct slice pair = contest_found(&txn);
+    contender->created = (int64_t)protobuf_number(pair, PAIR_CREATE_REVISION);
+    contender->is_repeated = !contest_has_succeeded(&txn);
+    contender->withdraws = !contender->is_repeated;
+    if (contender->has_value &&
+        !slice_equal(protobuf_bytes(pair, PAIR_VALUE), buf_slice(&contender->value))) {
+        replace_value(call);
+    } else {
         find_predecessor(contender);
     }
 }
 
-/* A client that repeats its call keeps its place, since the key is not created again. */
+/* A client that repeats its call finds its key, so it keeps its place and makes no revision. */
 static void put_key(struct etcd_call *call)
 {
     struct contender *contender = call->state;
     struct buf txn = {0};
+    buf_clear(&contender->key);
     buf_append_slice(&contender->key, buf_slice(&contender->name));
     buf_print(&contender->key, "/%" PRIx64, (uint64_t)contender->lease);
     const struct slice key = buf_slice(&contender->key);
+    contest_if_created(key, 0, &txn);
     contest_then_put(key, buf_slice(&contender->value), contender->lease, &txn);
-    then_use_key(OPERATION_OF_RANGE, key, &txn);
+    use_key(TXN_SUCCESS, OPERATION_OF_RANGE, key, &txn);
+    use_key(TXN_FAILURE, OPERATION_OF_RANGE, key, &txn);
     contest_submit(call, &txn, on_entered);
 }
 
@@ -231,16 +278,29 @@ void contest_enter(struct etcd_call *call, struct slice request,
     buf_done(&grant);
 }
 
+/* Deletes the key unless it is the oldest one. In that case a repeated call, perhaps at another
+ * server, may have told the client that it has won. */
+static void withdraw(const struct contender *contender, struct kvapp_node *node)
+{
+    struct buf txn = {0};
+    struct buf nested = {0};
+    struct buf room = {0};
+    struct indexed_range range;
+    contest_set_range(buf_slice(&contender->name), &room, &range);
+    put_compare((struct span){range.key, range.end}, COMPARE_GREATER, contender->created - 1, &txn);
+    contest_if_created(buf_slice(&contender->key), contender->created, &nested);
+    contest_then_delete(buf_slice(&contender->key), &nested);
+    put_operation(TXN_FAILURE, OPERATION_OF_TXN, &nested, &txn);
+    etcd_submit_cleanup(node, buf_slice(&txn));
+    buf_done(&txn);
+    buf_done(&room);
+}
+
 void contest_leave(struct etcd_call *call)
 {
     struct contender *contender = call->state;
     if (contender->withdraws) {
-        /* The key stays if the client has meanwhile repeated its call, perhaps elsewhere. */
-        struct buf txn = {0};
-        put_compare(buf_slice(&contender->key), false, contender->entered, &txn);
-        contest_then_delete(buf_slice(&contender->key), &txn);
-        etcd_submit_cleanup(call->node, buf_slice(&txn));
-        buf_done(&txn);
+        withdraw(contender, call->node);
     }
     range_index_remove(&etcd_services_of(call->node)->watches.index, &contender->awaited);
     etcd_lasting_end(&contender->lasting);

@@ -15,11 +15,10 @@ struct contender {
     struct buf key;
     struct buf value;
     int64_t lease;
-    int64_t created; /* the revision of the key */
-    int64_t entered; /* the revision of this call's put */
-    /* The call deletes the key if it ends now. It does not while an earlier call with the same
-     * lease may have won with this key. */
-    bool withdraws;
+    int64_t created;  /* the revision of the key */
+    bool has_value;   /* The call is a Campaign. Its service sets this. */
+    bool is_repeated; /* An earlier call with the same lease has created the key. */
+    bool withdraws;   /* The call deletes the key if it ends now. */
     struct buf predecessor;
     struct indexed_range awaited; /* the predecessor */
     bool is_asking;
@@ -52,6 +51,6 @@ bool contest_has_succeeded(const struct etcd_reply *txn);
 /* Returns the KeyValue that the Txn's last operation has read; empty: none. */
 struct slice contest_found(const struct etcd_reply *txn);
 
-enum { PAIR_KEY = 1, PAIR_CREATE_REVISION, PAIR_MOD_REVISION };
+enum { PAIR_KEY = 1, PAIR_CREATE_REVISION, PAIR_MOD_REVISION, PAIR_VALUE = 5 };
 
 #endif

@@ -25,6 +25,7 @@ static void on_elected(struct etcd_call *call, int64_t revision)
 
 static void on_campaign(struct etcd_call *call, struct slice request)
 {
+    ((struct contender *)call->state)->has_value = true;
     contest_enter(call, request, on_elected);
 }
 
