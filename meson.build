@@ -40,6 +40,7 @@ foreach name : ['lua5.1-cjson', 'lua5.1-bitop', 'lua5.1']
 endforeach
 md = dependency('libmd')
 nghttp2 = dependency('libnghttp2')
+zlib = dependency('zlib')
 math = cc.find_library('m')
 threads = dependency('threads')
 
@@ -79,7 +80,7 @@ endforeach
 kvapp_library = library(
     'kvapp',
     objects: library_objects,
-    dependencies: [xxhash, zstd, liburing, libuv, openssl, lua_shared, md, nghttp2, math, threads],
+    dependencies: [xxhash, zstd, liburing, libuv, openssl, lua_shared, md, nghttp2, zlib, math, threads],
     # A thread of the resolver may outlive dlclose.
     link_args: cc.get_supported_link_arguments('-Wl,-z,nodelete'),
     version: meson.project_version(),

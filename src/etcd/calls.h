@@ -24,8 +24,8 @@
 struct command_row;
 struct map;
 
-enum { LEVEL_ETCD = 7 }; /* the feature level that has the keyspace */
-enum { LEVEL_ETCD_EXTENDED = 8 };
+/* The feature levels that have the keyspace, and extended calls. */
+enum { LEVEL_ETCD = 7, LEVEL_ETCD_EXTENDED = 8 };
 
 /* The numbers of the calls. */
 enum etcd_call_number {

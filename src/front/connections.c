@@ -31,6 +31,9 @@ static void on_closed(struct io_close *close)
     connection->stream = NULL;
     connection->out.stream = NULL;
     connection->front->count--;
+    if (connection->spare != NULL) {
+        spare_end(connection);
+    }
     send_buffer_clear(&connection->out);
     connection->waiting++; /* The struct must not be freed while its last reads are dropped. */
     reads_drop_held(&connection->caller);
@@ -52,6 +55,9 @@ void connection_abort(struct client_connection *connection)
         connection->protocol->lost(connection);
     }
     unfinished_lost(connection);
+    if (connection->spare != NULL) {
+        spare_lost(connection);
+    }
     list_remove(&connection->stuck);
     io_stream_close(connection->node->io, connection->stream, &connection->close);
 }
@@ -225,19 +231,30 @@ static void refuse(struct client_connection *connection, const char *sentence)
     connection->protocol->refuse(connection, sentence);
 }
 
-/* Whether a new connection of this cost is rejected. The HTTP port has its own small limit. */
-static bool lacks_memory(struct front *front, size_t cost)
+/* Whether there is no memory for this cost of a connection. The HTTP port has its own small limit.
+ */
+static bool lacks_memory(const struct front *front, size_t cost)
 {
-    struct kvapp_node *node = front->node;
-    if (front->is_http || client_memory_admits(&node->clients, cost)) {
-        return false;
+    return !front->is_http && !client_memory_admits(&front->node->clients, cost);
+}
+
+static void start_tls(struct client_connection *connection, struct slice bytes)
+{
+    static const char *const of_client_port[] = {"h2", NULL};
+    static const char *const of_etcd_port[] = {"h2", "http/1.1", NULL};
+    static const char *const of_http_port[] = {"http/1.1", NULL};
+    const struct node_tls *tls = &connection->node->tls;
+    if (connection->spare == NULL &&
+        lacks_memory(connection->front, TLS_CONNECTION_COST - CONNECTION_COST)) {
+        spare_begin(connection, SPARE_NO_MEMORY);
+        spare_heard(connection);
     }
-    TRACE(&node->trace, TRACE_WARN,
-          "rejected a client: there is no memory for more than %zu connections; use fewer, or add "
-          "memory",
-          front->count);
-    front->counts.rejected++;
-    return true;
+    io_tls_accept(connection->node->io, connection->stream, tls->tls, tls->clients,
+                  connection->front->is_http    ? of_http_port
+                  : connection->is_at_etcd_port ? of_etcd_port
+                                                : of_client_port,
+                  bytes);
+    start_receiving(connection);
 }
 
 /* Looks at the first bytes of a client. Returns false if the protocol does not get them. */
@@ -246,13 +263,11 @@ static bool begin(struct client_connection *connection, struct slice bytes)
     const struct node_tls *tls = &connection->node->tls;
     const bool wants_tls = connection->preface_size == 0 && bytes.data[0] == IO_TLS_FIRST_BYTE;
     const bool is_plain = !io_tls_is_on(connection->stream);
+    if (connection->spare != NULL && is_plain && connection->preface_size == 0) {
+        spare_heard(connection);
+    }
     if (is_plain && wants_tls && tls->tls != NULL) {
-        if (lacks_memory(connection->front, TLS_CONNECTION_COST - CONNECTION_COST)) {
-            connection_abort(connection);
-            return false;
-        }
-        io_tls_accept(connection->node->io, connection->stream, tls->tls, tls->clients, bytes);
-        start_receiving(connection);
+        start_tls(connection, bytes);
         return false;
     }
     struct slice earlier = {0};
@@ -263,6 +278,10 @@ static bool begin(struct client_connection *connection, struct slice bytes)
         return false;
     }
     connection->has_begun = true;
+    if (connection->spare != NULL && !connection->protocol->has_probes) {
+        connection_abort(connection);
+        return false;
+    }
     if (is_plain && wants_tls) {
         refuse(connection, "this server does not speak TLS, as it has no certificate (--tls-cert)");
         return false;
@@ -449,13 +468,10 @@ static void admit(struct front *front, struct io_stream *stream, int64_t error,
         TRACE(&node->trace, TRACE_WARN, "cannot accept a client: %s", io_error_sentence(error));
         return;
     }
-    if (front->count >= front->count_max && !(front->is_http && make_room(front))) {
+    const bool is_full = front_client_count(front) >= front->count_max;
+    if (is_full && front->is_http && !make_room(front)) {
         TRACE(&node->trace, TRACE_WARN, "rejected a client: %zu are connected", front->count);
         front->counts.rejected++;
-        io_stream_close(node->io, stream, NULL);
-        return;
-    }
-    if (lacks_memory(front, CONNECTION_COST)) {
         io_stream_close(node->io, stream, NULL);
         return;
     }
@@ -476,7 +492,13 @@ static void admit(struct front *front, struct io_stream *stream, int64_t error,
     connection->out.stream = stream;
     list_push(&front->connections, &connection->link);
     front->count++;
-    front->counts.accepted++;
+    if (is_full && !front->is_http) {
+        spare_begin(connection, SPARE_TOO_MANY);
+    } else if (lacks_memory(front, CONNECTION_COST)) {
+        spare_begin(connection, SPARE_NO_MEMORY);
+    } else {
+        front->counts.accepted++;
+    }
     if (front->is_http) {
         use_protocol(connection, front->protocols[0]);
     }
@@ -506,6 +528,7 @@ struct front *front_new(struct kvapp_node *node)
     front->accept.on_done = on_accepted;
     front->etcd_accept.on_done = on_accepted_for_etcd;
     list_init(&front->connections);
+    list_init(&front->spares.open);
     list_init(&front->dirty);
     list_init(&front->stuck);
     backups_init(front);

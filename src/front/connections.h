@@ -12,6 +12,7 @@
 #ifndef FRONT_CONNECTIONS_H
 #define FRONT_CONNECTIONS_H
 
+#include "front/spare.h"
 #include "front/unfinished.h"
 #include "io/io.h"
 #include "io/send_buffer.h"
@@ -32,6 +33,7 @@ struct protocol {
     /* A protocol is known by its first byte, or by a longer preface. Only one has a preface. */
     bool (*begins_with)(uint8_t byte);
     const char *preface;
+    bool has_probes; /* It serves health probes on spare connections (spare.h). */
     /* Creates and frees connection->state. */
     void (*open)(struct client_connection *connection);
     void (*close)(struct client_connection *connection);
@@ -89,6 +91,7 @@ struct client_connection {
     bool closing;
     bool has_begun; /* The first bytes have arrived, and were decrypted if the client uses TLS. */
     bool is_at_etcd_port;
+    struct spare *spare;  /* NULL: the connection is within the limits */
     uint8_t preface_size; /* how many bytes of a preface have arrived, while there is no protocol */
     size_t unfinished;    /* bytes of a request that has not arrived completely (unfinished.h) */
     size_t call_memory;   /* bytes that its calls of etcd's API keep: etcd_call_count_memory */

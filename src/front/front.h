@@ -72,8 +72,9 @@ struct front {
     bool is_http;
     struct list connections;
     size_t count;
-    size_t count_max;   /* --clients-max, or fewer: */
-    size_t count_limit; /* CLIENTS_MAX, or fewer where the process may not open as many files */
+    size_t count_max;     /* --clients-max, or fewer: */
+    size_t count_limit;   /* CLIENTS_MAX, or fewer where the process may not open as many files */
+    struct spares spares; /* among the connections, and in `count` */
     struct list dirty;
     struct list stuck;
     struct unfinished unfinished;
@@ -105,6 +106,12 @@ struct front {
     struct io_accept etcd_accept;
     const struct protocol *gateway;
 };
+
+/* Returns the number of connections without the spare ones. */
+static inline size_t front_client_count(const struct front *front)
+{
+    return front->count - front->spares.count;
+}
 
 struct front *front_new(struct kvapp_node *node);
 /* A connection that begins with no preface gets the first protocol that accepts its first byte. */

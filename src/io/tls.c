@@ -59,30 +59,25 @@ static void take_stamps(const struct io_tls *tls, struct stamp ret_stamps[FILES]
 
 /* ---- reading the files ---- */
 
-static const unsigned char *find_protocol(struct slice offer, const char *name)
-{
-    struct reader names = reader_of(offer);
-    while (names.left > 0 && !names.failed) {
-        const struct slice offered = reader_bytes(&names, reader_u8(&names));
-        if (slice_equal(offered, slice_of_string(name))) {
-            return offered.data;
-        }
-    }
-    return NULL;
-}
-
-/* ALPN: clients of gRPC offer only HTTP/2, and insist that the server chooses it. Browsers and curl
- * offer HTTP/1.1, too, and use that if the server chooses nothing. */
+/* ALPN. Clients of gRPC insist that the server selects h2. */
 static int on_protocols_offered(SSL *session, const unsigned char **ret_name,
-                                unsigned char *ret_size, const unsigned char *names, unsigned size,
+                                unsigned char *ret_size, const unsigned char *offer, unsigned size,
                                 void *context)
 {
-    (void)session;
     (void)context;
-    const struct slice offer = slice_of(names, size);
-    *ret_name = find_protocol(offer, "http/1.1") == NULL ? find_protocol(offer, "h2") : NULL;
-    *ret_size = 2;
-    return *ret_name != NULL ? SSL_TLSEXT_ERR_OK : SSL_TLSEXT_ERR_NOACK;
+    for (const char *const *name = tls_stream_protocols(session); name != NULL && *name != NULL;
+         name++) {
+        for (struct reader names = reader_of(slice_of(offer, size));
+             names.left > 0 && !names.failed;) {
+            const struct slice offered = reader_bytes(&names, reader_u8(&names));
+            if (slice_equal(offered, slice_of_string(*name))) {
+                *ret_name = offered.data;
+                *ret_size = (unsigned char)offered.size;
+                return SSL_TLSEXT_ERR_OK;
+            }
+        }
+    }
+    return SSL_TLSEXT_ERR_NOACK;
 }
 
 static bool use_rules(SSL_CTX *context)

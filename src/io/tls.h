@@ -101,9 +101,12 @@ enum { IO_TLS_FIRST_BYTE = 0x16 }; /* A TLS client begins with this byte. */
  * the stream was receiving before. The handshake has no time limit: the owner sets one (io_timer).
  */
 
-/* The other side has connected. `received` is what has arrived from it so far. */
+/* The other side has connected. `received` is what has arrived from it so far. ALPN selects the
+ * first of `protocols` that the other side offers, or none. That list ends with NULL, must outlive
+ * the stream, and may be NULL. */
 void io_tls_accept(struct io *io, struct io_stream *stream, const struct io_tls *tls,
-                   enum io_tls_clients clients, struct slice received);
+                   enum io_tls_clients clients, const char *const *protocols,
+                   struct slice received);
 /* This side has connected. `name` is the host name or IP address for which the other side's
  * certificate must be valid; NULL: any. */
 void io_tls_connect(struct io *io, struct io_stream *stream, const struct io_tls *tls,

@@ -41,7 +41,8 @@ struct tls_stream {
     struct io_timer later;
     bool is_closing; /* the owner has closed the stream */
     bool has_failed;
-    char name[ADDRESS_SIZE_MAX]; /* that the other side's certificate must have; "": any */
+    char name[ADDRESS_SIZE_MAX];  /* that the other side's certificate must have; "": any */
+    const char *const *protocols; /* for ALPN */
     struct tls_facts facts;
 
     struct io_receive *receive; /* of the owner; NULL: paused */
@@ -540,8 +541,13 @@ void tls_stream_end_below(struct tls_stream *tls, int64_t result)
     on_received(&tls->below, slice_of(NULL, 0), result);
 }
 
+const char *const *tls_stream_protocols(const SSL *session)
+{
+    return ((const struct tls_stream *)SSL_get_app_data(session))->protocols;
+}
+
 void io_tls_accept(struct io *io, struct io_stream *stream, const struct io_tls *tls,
-                   enum io_tls_clients clients, struct slice received)
+                   enum io_tls_clients clients, const char *const *protocols, struct slice received)
 {
     static const int modes[] = {
         [IO_TLS_CLIENTS_IGNORED] = SSL_VERIFY_NONE,
@@ -550,6 +556,7 @@ void io_tls_accept(struct io *io, struct io_stream *stream, const struct io_tls 
         [IO_TLS_CLIENTS_SERVERS] = SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT,
     };
     struct tls_stream *own = prepare(tls);
+    own->protocols = protocols;
     SSL_set_accept_state(own->session);
     SSL_set_verify(own->session, modes[clients], on_certificate);
     if (clients == IO_TLS_CLIENTS_SERVERS) {

@@ -52,6 +52,9 @@ void tls_explain_refusal(X509_STORE_CTX *check, const char *name, char text[TLS_
  * Both belong to the stream. */
 X509 *tls_stream_certificate(const struct io_stream *stream, STACK_OF(X509) * *ret_chain);
 
+/* Returns the `protocols` of io_tls_accept. */
+const char *const *tls_stream_protocols(const SSL *session);
+
 /* Returns a new SSL with the settings of `tls`. */
 SSL *tls_session_new(const struct io_tls *tls);
 

@@ -11,6 +11,7 @@
 
 #include "node/node.h"
 
+#include "base/histogram.h"
 #include "base/memory.h"
 
 #include <stdlib.h>
@@ -128,8 +129,37 @@ void append_send_init(struct outbound *outbound)
     outbound->pending = memory_new(PENDING_MAX, sizeof *outbound->pending);
 }
 
+/* Heartbeats are not timed, since their responses cannot be told apart. */
+static void start_timing(struct outbound *outbound, const struct raft_message *message)
+{
+    const struct raft_append_request *request = &message->append_request;
+    if (request->entry_count > 0 &&
+        (outbound->timed_index == 0 || outbound->timed_term != message->term)) {
+        outbound->timed_index = request->prev_index + request->entry_count;
+        outbound->timed_term = message->term;
+        outbound->timed_us = io_now_us(outbound->node->io);
+    }
+}
+
+void append_send_answered(struct outbound *outbound, const struct raft_message *response)
+{
+    if (!response->append_response.success || response->term != outbound->timed_term) {
+        outbound->timed_index = 0;
+    }
+    if (outbound->timed_index == 0 ||
+        response->append_response.match_index < outbound->timed_index) {
+        return;
+    }
+    if (outbound->round_trips == NULL) {
+        outbound->round_trips = histogram_new(HISTOGRAM_COARSE);
+    }
+    histogram_add(outbound->round_trips, io_now_us(outbound->node->io) - outbound->timed_us);
+    outbound->timed_index = 0;
+}
+
 void append_send(struct outbound *outbound, const struct raft_message *message)
 {
+    start_timing(outbound, message);
     if (outbound->pending_count == 0 && !outbound->is_reading && encode_cached(outbound, message)) {
         return;
     }
@@ -145,6 +175,7 @@ void append_send(struct outbound *outbound, const struct raft_message *message)
 
 void append_send_drop(struct outbound *outbound)
 {
+    outbound->timed_index = 0;
     outbound->pending_count = 0;
     buf_done(&outbound->read_entries);
     outbound->read_count = 0;
@@ -155,4 +186,6 @@ void append_send_done(struct outbound *outbound)
 {
     buf_done(&outbound->read_entries);
     free(outbound->pending);
+    free(outbound->round_trips);
+    outbound->round_trips = NULL;
 }

@@ -45,7 +45,14 @@ static int take_raft_message(struct kvapp_node *node, uint64_t from, const struc
     if (err != 0) {
         return err;
     }
-    return message.from == from ? step_message(node, &message, entries) : KV_ERR_FOREIGN;
+    if (message.from != from) {
+        return KV_ERR_FOREIGN;
+    }
+    struct outbound *outbound = peers_outbound(node->peers, from);
+    if (message.type == RAFT_APPEND_RESPONSE && outbound != NULL) {
+        append_send_answered(outbound, &message);
+    }
+    return step_message(node, &message, entries);
 }
 
 static int take_message(struct kvapp_node *node, uint64_t from, const struct frame *frame)

@@ -31,6 +31,7 @@ static void back_off(struct outbound *outbound)
 {
     struct kvapp_node *node = outbound->node;
     outbound->state = OUTBOUND_DOWN;
+    outbound->failures++;
     if (outbound->purpose == PEER_SNAPSHOT) {
         snapshot_send_down(outbound);
         return;

@@ -293,7 +293,7 @@ void peers_send(struct kvapp_node *node, const struct raft_message *message)
         snapshot_send_start(&node->peers->snapshot_sends[outbound - node->peers->outbounds],
                             message, outbound->state == OUTBOUND_UP);
     } else if (!takes_messages(outbound)) {
-        return;
+        outbound->failures++;
     } else if (message->type == RAFT_APPEND_REQUEST) {
         append_send(outbound, message);
     } else {

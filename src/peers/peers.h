@@ -17,6 +17,7 @@
 #include "wire/frame_reader.h"
 #include "wire/peer.h"
 
+struct histogram;
 struct inbound;
 struct kvapp_node;
 struct peers;
@@ -76,6 +77,13 @@ struct outbound {
     struct frame_reader in;
     struct send_buffer out;
 
+    /* For metrics. One append with entries is timed at a time. */
+    uint64_t failures;    /* broken connections, failed attempts to connect, and dropped messages */
+    uint64_t timed_index; /* the last entry of that append; 0: there is none */
+    uint64_t timed_term;
+    uint64_t timed_us;
+    struct histogram *round_trips; /* microseconds; NULL until there is one */
+
     /* append_send.c: appends that wait in order, since the first one's entries are on disk. */
     struct raft_message *pending; /* a ring */
     size_t pending_first;
@@ -132,6 +140,8 @@ int inbound_check_tls(const struct inbound *inbound, const struct peer_hello *he
 void append_send_init(struct outbound *outbound);
 void append_send_done(struct outbound *outbound);
 void append_send(struct outbound *outbound, const struct raft_message *message);
+/* The follower has answered an append. */
+void append_send_answered(struct outbound *outbound, const struct raft_message *response);
 /* The connection broke: drops all pending appends. */
 void append_send_drop(struct outbound *outbound);
 

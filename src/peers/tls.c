@@ -135,7 +135,7 @@ void inbound_accept_tls(struct inbound *inbound)
     struct kvapp_node *node = inbound->node;
     struct buf received = inbound->in.unread;
     inbound->in = (struct frame_reader){0};
-    io_tls_accept(node->io, inbound->stream, node->tls.tls, IO_TLS_CLIENTS_SERVERS,
+    io_tls_accept(node->io, inbound->stream, node->tls.tls, IO_TLS_CLIENTS_SERVERS, NULL,
                   buf_slice(&received));
     buf_done(&received);
     inbound->paused = false;

@@ -10,6 +10,7 @@
  */
 #include "storage/storage.h"
 
+#include "base/histogram.h"
 #include "base/memory.h"
 #include "storage/recovery.h"
 #include "storage/storage_internal.h"
@@ -132,6 +133,7 @@ struct storage *storage_open(struct io *io, const struct storage_options *option
     storage->vote.storage = storage;
     segment_prealloc_init(&storage->prealloc, storage);
     storage->writer.storage = storage;
+    storage->writer.durations = histogram_new(HISTOGRAM_COARSE);
     log_terms_reset(&storage->terms, (struct log_position){0, 0});
     snapshot_list_init(&storage->snapshots);
     list_init(&storage->reads);
@@ -171,6 +173,7 @@ static void storage_end(struct storage *storage)
     payload_list_done(&storage->decisions);
     snapshot_list_done(&storage->snapshots);
     buf_done(&storage->initial_members);
+    free(storage->writer.durations);
     free(storage->path);
     free(storage);
     handler->on_closed(context);

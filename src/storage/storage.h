@@ -21,6 +21,7 @@
 #include "kvapp/err.h"
 #include "storage/entry.h"
 
+struct histogram;
 struct storage;
 
 /* Callbacks. They come from io_run, never from inside a call of storage. */
@@ -288,6 +289,8 @@ struct storage_stats {
     uint64_t durable_index;
     uint64_t segment_count;
     uint64_t cache_bytes;
+    /* Microseconds of each durable write to the log; valid until the storage is closed. */
+    const struct histogram *write_durations;
 };
 void storage_stats(const struct storage *storage, struct storage_stats *ret_stats);
 

@@ -1,5 +1,6 @@
 #include "storage/writer.h"
 
+#include "base/histogram.h"
 #include "base/mutation.h"
 #include "storage/storage_internal.h"
 
@@ -135,6 +136,7 @@ static void write_batch(struct writer *writer, uint64_t last)
      * entries. */
     add_extents(writer);
     writer->op.on_done = on_batch_written;
+    writer->begun_us = io_now_us(storage->io);
     io_write(storage->io, &writer->op, writer->file, writer->offset, writer->parts,
              writer->part_count, IO_WRITE_DURABLE);
 }
@@ -203,6 +205,7 @@ static void on_batch_written(struct io_file_op *op, int64_t result)
         /* The count included entries that were replaced before they were written. */
         storage->unwritten = 0;
     }
+    histogram_add(writer->durations, io_now_us(storage->io) - writer->begun_us);
     storage->stats.writes++;
     storage->stats.syncs++;
     storage->stats.entries += batch->count;

@@ -47,6 +47,8 @@ struct writer {
     uint8_t header[BATCH_HEADER_SIZE];
     struct batch batch;
     uint64_t batch_last; /* last index of the batch; a truncation lowers it */
+    uint64_t begun_us;   /* when its write was started */
+    struct histogram *durations;
 };
 
 /* Writes the next batch: entries from synced_last + 1 to at most `last`, or only a truncation. */

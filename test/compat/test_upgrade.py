@@ -460,6 +460,31 @@ def an_upload_and_a_lease_outlast_the_upgrade(env, release):
 
 
 @case(timeout=90)
+def etcds_clients_use_new_limits_only_once_no_old_server_is_left(env) -> None:
+    cluster = etcd.cluster(of_version(env, old_binary(env, "732657f8")))
+    cluster.wait_settled()
+    new, old, _ = cluster.servers
+    new.terminate()
+    new.arguments = new.arguments + ["--etcd-max-txn-ops", "200"]
+    start_version(cluster, new, env.binary, [])
+    root = {"name": "root", "password": "a password"}
+    etcd.post(new, "auth/user/add", root)
+    etcd.post(new, "auth/user/grant", {"user": "root", "role": "root"})
+    etcd.post(new, "auth/enable")
+    puts = [{"request_put": {"key": b"%d" % number}} for number in range(200)]
+    for issuer, server in (new, old), (old, new):
+        token = {"Authorization": etcd.post(issuer, "auth/authenticate", root)["token"]}
+        etcd.post(server, "kv/txn", {"success": puts[:128]}, token)
+    expect_equal(etcd.try_post(new, "kv/txn", {"success": puts}, token)[0], 400, "the status")
+    cluster.wait_equal()
+    for server in cluster.servers[1:]:
+        exchange(cluster, server, env.binary, [])
+    expect_equal(finish(env, cluster).returncode, 0, "exit status of upgrade finish")
+    etcd.post(new, "kv/txn", {"success": puts}, token)
+    cluster.wait_equal()
+
+
+@case(timeout=90)
 def a_message_that_an_old_server_cannot_receive_is_refused(env):
     cluster = mixed(env, env.binary, old_binary(env, "732657f8"))
     publish = ("EVAL", "return redis.call('PUBLISH', 'c', string.rep('x', 5e6))", 0)

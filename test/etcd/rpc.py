@@ -102,10 +102,10 @@ class Stream:
 
 
 class Client:
-    def __init__(self, server):
+    def __init__(self, server, compression=None):
         self.channel = grpc.insecure_channel(server.client_address, [
             ("grpc.enable_http_proxy", 0), ("grpc.max_receive_message_length", -1),
-            ("grpc.use_local_subchannel_pool", 1), ("grpc.http2.bdp_probe", 0)])
+            ("grpc.use_local_subchannel_pool", 1), ("grpc.http2.bdp_probe", 0)], compression)
 
     def begin(self, method, message):
         """Returns a future."""

@@ -5,10 +5,12 @@ import json
 import os
 import sys
 import time
+from typing import Any
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
 import resp
+import rpc
 from tap import case, expect, expect_equal, run, wait_until
 
 import etcd
@@ -189,9 +191,12 @@ def acl_users_close_the_door_until_auth_is_enabled(env):
                       "admin on >pw ~* +@all", "default resetpass >pw"):
             expect_equal(admin.ask("ACL", "SETUSER", *rules.split()), b"OK", rules)
         admin.ask("AUTH", "admin", "pw")
-        for path in ("kv/range", "kv/put", "lease/leases", "cluster/member/list", "auth/enable",
-                     "auth/user/list", "maintenance/status"):
+        for path in ("kv/range", "kv/put", "lease/leases", "auth/enable", "auth/user/list",
+                     "maintenance/status"):
             expect_equal(outcome(server, path, {"key": b"a"}), NO_USER, path)
+        expect_equal(outcome(server, "cluster/member/list", {}), "OK", "Patroni's first request")
+        expect_equal(rpc.error_of(rpc.Client(server).call, "Cluster/MemberList", {})[1], NO_USER,
+                     "the members at the port for clients")
         etcd.ctl(server, "--user", "etcd:pw", "put", "a", "1")
         expect(DENIED in etcd.ctl_error(server, "--user", "web:pw", "get", "a"), "no right")
         user = log_in(server, "etcd", "pw")
@@ -203,6 +208,27 @@ def acl_users_close_the_door_until_auth_is_enabled(env):
     root, _ = enable(server, user)
     expect_equal(outcome(server, "kv/put", {"key": b"a"}, user), INVALID_TOKEN, "after enable")
     expect_equal(outcome(server, "maintenance/defragment", {}, root), DENIED, "no new rights")
+
+
+@case()
+def a_token_expires_unless_it_is_used_but_its_open_calls_continue(env: Any) -> None:
+    server = etcd.cluster(env, 1, ["--etcd-token-ttl", "2s"]).servers[0]
+    busy, idle = enable(server)
+    watch = rpc.Client(server).stream("Watch/Watch", metadata=[("token", idle["Authorization"])])
+    watch.ask({1: {1: b"a"}})
+    until = time.monotonic() + 2.5
+    while time.monotonic() < until:
+        expect_equal(outcome(server, "kv/range", {"key": b"a"}, busy), "OK", "a token in use")
+        time.sleep(0.1)
+    expect_equal(outcome(server, "kv/range", {"key": b"a"}, idle), INVALID_TOKEN)
+    name, _, signature = idle["Authorization"].split(".")
+    again = log_in(server, "app", "app's password")
+    for forged in [name, again["Authorization"].split(".")[1], signature], [name, signature]:
+        headers = {"Authorization": ".".join(forged)}
+        expect_equal(outcome(server, "kv/range", {"key": b"a"}, headers), INVALID_TOKEN, forged)
+    expect_equal(watch.ask({1: {1: b"b"}}).number(2), 1, "the id of a later watch")
+    etcd.post(server, "kv/put", {"key": b"a"}, again)
+    expect_equal(watch.receive().part(11).part(2).bytes(1), b"a")
 
 
 @case()

@@ -1,5 +1,6 @@
 """etcd's services Cluster and Maintenance, at followers as at the leader."""
 
+import functools
 import hashlib
 import json
 import os
@@ -7,6 +8,7 @@ import re
 import sys
 import urllib.request
 from concurrent.futures import ThreadPoolExecutor
+from typing import Any
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
@@ -216,10 +218,35 @@ def calls_are_in_the_metrics_under_the_names_of_kvapp_and_of_etcd(env):
         'kvapp_request_duration_seconds_count{protocol="etcd",command="Put",result="ok"}': "2",
         "grpc_server_started_total{" + put: "3",
         'grpc_server_handled_total{grpc_code="NotFound",' + put: "1",
+        "grpc_server_handling_seconds_count{" + put: "3",
         "etcd_server_has_leader": "1",
         "etcd_debugging_mvcc_keys_total": "2",
     }
     expect_equal({name: found.get(name) for name in wanted}, wanted)
+
+
+@case()
+def the_metrics_of_etcds_alerts_show_disks_peers_and_failed_writes(env: Any) -> None:
+    cluster = etcd.cluster(env)
+    leader, (follower, lost) = cluster.wait_leader(), cluster.followers()
+
+    def metric(server: Any, name: str) -> float:
+        page = etcd.get(server, "/metrics")[1]
+        return float(re.search(r"^%s (\S+)$" % re.escape(name), page, re.MULTILINE)[1])
+
+    lost.kill()
+    etcd.post(follower, "kv/put", {"key": b"a"})
+    to_lost, to_follower = ('{To="%x"}' % server.id for server in (lost, follower))
+    for server, name in ((follower, "etcd_disk_wal_fsync_duration_seconds_count"),
+                         (leader, "etcd_disk_backend_commit_duration_seconds_count"),
+                         (leader, "etcd_network_peer_round_trip_time_seconds_count" + to_follower),
+                         (leader, "etcd_network_peer_sent_failures_total" + to_lost),
+                         (follower, "etcd_network_peer_sent_failures_total" + to_lost)):
+        wait_until(functools.partial(metric, server, name), 10, name + " is above 0")
+    expect_equal(metric(leader, "etcd_server_proposals_failed_total"), 0)
+    follower.kill()
+    etcd.try_post(leader, "kv/put", {"key": b"a"}, {"Grpc-Timeout": "200m"})
+    wait_until(lambda: metric(leader, "etcd_server_proposals_failed_total"), 30, "a failed write")
 
 
 @case()

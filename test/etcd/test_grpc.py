@@ -1,6 +1,7 @@
 """gRPC as a transport: frames of HTTP/2, limits, deadlines, TLS, and a server that stops."""
 
 import collections
+import gzip
 import http.client
 import os
 import socket
@@ -9,9 +10,11 @@ import struct
 import sys
 import threading
 import time
+from typing import Any
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
+import resp
 import rpc
 from cluster import HOST
 from tap import case, expect, expect_equal, release_of, run, wait_until
@@ -35,21 +38,23 @@ PREFACE = (b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + frame(SETTINGS, 0, 0) +
 
 
 def call(stream, path, message=b"", **metadata):
-    """The frames of a call with one message. Each header is a literal of less than 127 bytes."""
+    """The frames of a call with one message. Each header is a literal of less than 127 bytes. With
+    a grpc-encoding, the message is marked as compressed."""
     headers = {":method": "POST", ":scheme": "http", ":path": path, ":authority": "localhost",
                "content-type": "application/grpc",
                **{name.replace("_", "-"): value for name, value in metadata.items()}}
     block = b"".join(b"\0%c%s%c%s" % (len(name), name.encode(), len(value), value.encode())
                      for name, value in headers.items())
     return (frame(HEADERS, END_HEADERS, stream, block) +
-            frame(DATA, END_STREAM, stream, struct.pack(">BI", 0, len(message)) + message))
+            frame(DATA, END_STREAM, stream,
+                  struct.pack(">BI", "grpc_encoding" in metadata, len(message)) + message))
 
 
 class Connection:
     """HTTP/2 without a library, which would hide the frames."""
 
-    def __init__(self, server, preface=PREFACE):
-        self.socket = socket.create_connection((HOST, server.port + 1000), timeout=30)
+    def __init__(self, server, preface=PREFACE, port=None):
+        self.socket = socket.create_connection((HOST, port or server.port + 1000), timeout=30)
         self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         self.file = self.socket.makefile("rb")
         self.socket.sendall(preface)
@@ -132,11 +137,55 @@ def what_the_server_cannot_take_gets_its_status_and_the_connection_goes_on(env):
         return rpc.error_of(lambda: put(message, timeout=30, wait_for_ready=True, **options))[0]
     expect_equal(rpc.error_of(client.call, "KV/Other", {})[0], "UNIMPLEMENTED")
     expect_equal(code_of(rpc.encode({1: b"a", 2: bytes(5000)}),
-                         compression=rpc.grpc.Compression.Gzip), "UNIMPLEMENTED")
+                         compression=rpc.grpc.Compression.Deflate), "UNIMPLEMENTED")
     expect_equal(code_of(rpc.encode({1: b"a", 2: bytes(2 << 20)})), "RESOURCE_EXHAUSTED")
     expect_equal(code_of(rpc.encode({1: b"a", 2: bytes(1800000)})), "INVALID_ARGUMENT")
     expect(code_of(b"\x0a\x09a") in ("INTERNAL", "INVALID_ARGUMENT"), "a cut message")
     expect_equal(client.put(b"a", bytes(1500000)), 2)
+
+
+@case()
+def gzip_works_in_both_directions_and_a_bomb_fails_only_its_call(env: Any) -> None:
+    server = one_server(env)
+    client = rpc.Client(server, rpc.grpc.Compression.Gzip)
+    watch = client.stream("Watch/Watch")
+    watch.ask({1: {1: b"a", 99: bytes(5000)}})
+    for value in b"small", os.urandom(5000), b"large" * 250000, b"text" * 5000:
+        client.put(b"a", value)
+        expect(client.call("KV/Range", {1: b"a"}).part(2).bytes(5) == value, "the value")
+        expect(watch.receive().part(11).part(2).bytes(5) == value, "the event")
+    expect_equal(rpc.error_of(client.put, b"a", bytes(50 << 20))[0], "RESOURCE_EXHAUSTED")
+    calls = [client.begin("KV/Range", {1: b"b", 99: bytes(1400000)}) for _ in range(20)]
+    expect_equal([each.result().revision for each in calls], [5] * 20, "many large requests")
+
+    connection = Connection(server)
+    get = gzip.compress(rpc.encode({1: b"a"}))
+    connection.send(call(1, rpc.path_of("KV/Range"), get[:-1], grpc_encoding="gzip"))
+    expect_equal(connection.response(1), b"", "the response to damaged gzip")
+    connection.send(call(3, rpc.path_of("KV/Range"), get, grpc_encoding="gzip"))
+    body = connection.response(3)
+    expect(body[0] == 1 and value in gzip.decompress(body[5:]), "the response is compressed")
+
+
+@case()
+def probes_are_answered_when_no_more_clients_fit(env: Any) -> None:
+    server = one_server(env)
+    with resp.Connection(server.client_address) as only:
+        expect_equal(only.ask("CONFIG", "SET", "maxclients", 1), b"OK")
+        silent = [Connection(server, b"") for _ in range(40)]
+        for path in "/health", "/livez", "/readyz?verbose":
+            expect_equal(etcd.get(server, path)[0], 200, path)
+        for port in server.port + 1000, server.etcd_port:
+            probe = Connection(server, PREFACE + call(1, CHECK), port)
+            expect(SERVING in [each.payload for each in probe.frames()], "gRPC health", port)
+        put = Connection(server, PREFACE + call(1, rpc.path_of("KV/Put"), rpc.encode({1: b"a"})))
+        refused_stream = Frame(RESET, 0, 1, struct.pack(">I", 7))
+        expect(refused_stream in put.frames(), "another call is refused")
+        for port, request in ((server.port + 1000, b"PING\r\n"),
+                              (server.etcd_port, b"POST /v3/kv/range HTTP/1.0\r\n\r\n")):
+            expect_equal(Connection(server, request, port).file.read(), b"", request)
+        expect_equal([each.file.read() for each in silent], [b""] * 40, "silent clients")
+        expect(b"connected_clients:1\r\n" in only.ask("INFO", "clients"), "probes are no clients")
 
 
 @case()
@@ -225,14 +274,16 @@ def tls_works_at_both_ports_and_plain_clients_are_told_why_they_are_refused(env)
         expect_equal(etcd.ctl_json(url, *trust, "member", "list")["members"][0]["clientURLs"],
                      [url])
     context = ssl.create_default_context(cafile=authority)
-    context.set_alpn_protocols(["h2"])
-    with context.wrap_socket(socket.create_connection((HOST, server.etcd_port), timeout=20),
-                             server_hostname=HOST) as secure:
-        expect_equal(secure.selected_alpn_protocol(), "h2")
-    context.set_alpn_protocols(["h2", "http/1.1"])  # as curl and browsers do
+    both, http_port = ["http/1.1", "h2"], int(server.http_address.split(":")[1])
+    for port, offer, selected in ((server.port + 1000, both, "h2"), (server.etcd_port, both, "h2"),
+                                  (http_port, both, "http/1.1"),
+                                  (server.etcd_port, ["http/1.1"], "http/1.1")):
+        context.set_alpn_protocols(offer)
+        with context.wrap_socket(socket.create_connection((HOST, port), timeout=20),
+                                 server_hostname=HOST) as secure:
+            expect_equal(secure.selected_alpn_protocol(), selected, "ALPN at port %d" % port)
     web = http.client.HTTPSConnection(HOST, server.etcd_port, timeout=20, context=context)
     web.request("POST", "/v3/kv/range", etcd.encode({"key": b"a"}))
-    expect(web.sock.selected_alpn_protocol() != "h2", "the gateway has no HTTP/2")
     expect(b'"value":"MQ=="' in web.getresponse().read(), "the value")
     expect("requires TLS" in etcd.get(server, "/version")[1], "the gateway's refusal")
     expect(any(b"requires TLS" in each.payload for each in Connection(server).frames()), "GOAWAY")

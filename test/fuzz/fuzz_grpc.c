@@ -15,12 +15,14 @@ static void check_messages(struct slice body)
     for (;;) {
         struct slice message;
         const struct slice rest = slice_of(body.data + again.size, body.size - again.size);
-        if (grpc_find_message(rest, MESSAGE_SIZE_MAX, &message) != GRPC_FOUND_MESSAGE) {
+        const enum grpc_found found = grpc_find_message(rest, MESSAGE_SIZE_MAX, &message);
+        if (found != GRPC_FOUND_MESSAGE && found != GRPC_FOUND_COMPRESSED) {
             break;
         }
         CHECK(message.size <= MESSAGE_SIZE_MAX);
         (void)protobuf_is_message(message);
-        grpc_put_prefix(&again, (uint32_t)message.size);
+        grpc_write_prefix(buf_extend(&again, GRPC_PREFIX_SIZE), found == GRPC_FOUND_COMPRESSED,
+                          (uint32_t)message.size);
         buf_append_slice(&again, message);
         const struct slice cut = slice_of(rest.data, GRPC_PREFIX_SIZE + message.size - 1);
         CHECK(grpc_find_message(cut, MESSAGE_SIZE_MAX, &message) == GRPC_FOUND_PART);

@@ -9,8 +9,14 @@ decoders = {
     ),
     'fuzz_grpc': files('../../src/front/etcd/grpc/framing.c'),
     'fuzz_http': files('../../src/front/http/http_request.c'),
+    'fuzz_streams': files(
+        '../../src/front/etcd/gateway/websocket_frames.c', '../../src/front/etcd/grpc/gzip.c',
+    ),
 }
-foreach name : ['fuzz_config', 'fuzz_gateway', 'fuzz_grpc', 'fuzz_http', 'fuzz_native', 'fuzz_rdb', 'fuzz_resp', 'fuzz_s3']
+foreach name : [
+    'fuzz_config', 'fuzz_gateway', 'fuzz_grpc', 'fuzz_http', 'fuzz_native', 'fuzz_rdb', 'fuzz_resp',
+    'fuzz_s3', 'fuzz_streams',
+]
     fuzz_targets += executable(
         get_option('fuzz') ? name : name + '_replay',
         get_option('fuzz') ? files(name + '.c') : files(name + '.c', 'replay.c'),
@@ -18,7 +24,7 @@ foreach name : ['fuzz_config', 'fuzz_gateway', 'fuzz_grpc', 'fuzz_http', 'fuzz_n
         include_directories: include_directories('../wire'),
         link_with: name == 'fuzz_resp' ? [] : [wire_messages, cli_lib],
         link_args: get_option('fuzz') ? ['-fsanitize=fuzzer'] : [],
-        dependencies: [wire, redis, kv] + (name == 'fuzz_resp' ? [front_redis] : []),
+        dependencies: [wire, redis, kv, zlib] + (name == 'fuzz_resp' ? [front_redis] : []),
     )
 endforeach
 

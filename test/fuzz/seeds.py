@@ -6,6 +6,7 @@ Usage: seeds.py TARGET FOLDER
 """
 
 import glob
+import gzip
 import hashlib
 import os
 import random
@@ -108,6 +109,14 @@ def bucket() -> Iterator[bytes]:
     yield b"*.b.test:443, 10.0.0.0/31,[::2]:443 fd00::/8"
 
 
+def streams() -> Iterator[bytes]:
+    """Frames of a WebSocket, and gzip."""
+    yield b"\x01\x81mask\x16" + b"\x89\x82maskab" + b"\x80\x81mask\x10" + b"\x88\x80mask"
+    yield b"\x82\xfe\0\x80mask" + bytes(128) + b"\x81\xff" + bytes(7) + b"\1maskx\x8a\x80mask"
+    yield gzip.compress(b"\x0a\1a", mtime=0) + gzip.compress(b"\x12\1b", mtime=0)
+    yield gzip.compress(bytes(50000), mtime=0)
+
+
 def state() -> Iterator[bytes]:
     """Runs of 128 random steps: every 8 bytes seed one step."""
     for seed in range(64):
@@ -119,7 +128,7 @@ def write(target, folder):
     os.makedirs(folder, exist_ok=True)
     seeds = {"fuzz_config": config, "fuzz_http": http, "fuzz_native": native, "fuzz_resp": resp,
              "fuzz_rdb": rdb, "fuzz_grpc": grpc, "fuzz_gateway": gateway, "fuzz_state": state,
-             "fuzz_s3": bucket}
+             "fuzz_s3": bucket, "fuzz_streams": streams}
     for seed in seeds[target]():
         with open(os.path.join(folder, hashlib.sha1(seed).hexdigest()), "wb") as file:
             file.write(seed)

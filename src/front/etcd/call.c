@@ -24,6 +24,9 @@ enum {
     CALLS_SIZE_MAX = 256 * 1024 * 1024, /* bytes of all calls, without their messages */
     CALL_COST = 1024,                   /* about what a call and its stream take */
     REPLAY_WAIT_MS = 3000, /* how long a call waits for the replay of a restarted server */
+    MESSAGE_OVERHEAD = 512 * 1024,
+    /* A few bytes from the network can become many, so a turn decompresses only this much. */
+    INFLATED_PER_TURN = 1024 * 1024,
 };
 
 struct open_call {
@@ -36,6 +39,7 @@ struct open_call {
     struct method_stats *stats;
     uint64_t started_us;
     size_t memory; /* etcd_call_count_memory */
+    bool is_compressed;
     bool has_message;
     bool service_waits; /* for on_room */
     bool stream_waits;  /* for resume */
@@ -70,6 +74,11 @@ static void finish_stream(const struct transport *transport, void *stream,
         text = longer;
     }
     transport->finish(stream, code, text);
+}
+
+size_t call_message_size_max(const struct kvapp_node *node)
+{
+    return (size_t)node->options.etcd_max_request_bytes + MESSAGE_OVERHEAD;
 }
 
 /* ---- life ---- */
@@ -123,7 +132,9 @@ struct etcd_call *call_open(struct client_connection *connection, const struct c
         .state = open->bytes,
         .token = slice_of(open->bytes + state_size, token.size),
         .needs_leader = head->needs_leader,
+        .is_json = head->is_json,
     };
+    open->is_compressed = head->is_compressed;
     open->transport = transport;
     open->stream = stream;
     open->stats = call_stats_begin(&node->front->etcd->stats, head->method);
@@ -220,6 +231,7 @@ void etcd_call_send_begin(struct etcd_call *call, size_t size)
                          "the response has more than the 2 GiB that gRPC carries: set a limit");
     }
     if (!call->is_over) {
+        call->node->front->etcd->stats.sent_bytes += size;
         open_call_of(call)->transport->send_begin(open_call_of(call)->stream, size);
     }
 }
@@ -253,6 +265,14 @@ static bool is_free(struct open_call *open, bool is_for_service)
         (is_for_service && client_memory_pressure(&node->clients) != PRESSURE_NONE)) {
         calls_of(node)->has_more_room = true; /* Each turn asks again. */
         return false;
+    }
+    if (!is_for_service && open->is_compressed) {
+        const bool is_turn_used = calls_of(node)->inflated_size > INFLATED_PER_TURN;
+        node->shared.more_work = node->shared.more_work || is_turn_used;
+        if (is_turn_used || node_is_busy(node)) {
+            calls_of(node)->has_more_room = true;
+            return false;
+        }
     }
     return open->transport->has_room(open->stream);
 }
@@ -291,6 +311,7 @@ void call_take_message(struct etcd_call *call, struct slice message)
         return; /* The first one may have had its effect, so an error would mislead. */
     }
     open->has_message = true;
+    call->node->front->etcd->stats.received_bytes += message.size;
     if (is_too_early(call)) {
         fail(call, call->needs_leader ? ETCD_ERR_NO_LEADER : ETCD_ERR_TIMEOUT);
     } else if (protobuf_is_message(message)) {
@@ -363,6 +384,7 @@ static void resume_all(struct calls *calls)
 
 void calls_step(struct calls *calls)
 {
+    calls->inflated_size = 0;
     if (calls->has_more_room) {
         calls->has_more_room = false;
         resume_all(calls);

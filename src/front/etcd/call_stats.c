@@ -69,21 +69,48 @@ void call_stats_end(struct method_stats *stats, unsigned code, uint64_t duration
 
 /* ---- under etcd's names ---- */
 
-/* `code`: NULL if the metric has no such label */
-static void write_counter(struct buf *out, const char *metric, const struct method_stats *stats,
-                          const char *code, uint64_t value)
+enum { LABELS_SIZE = 5 };
+
+/* Returns the labels of a method. `code` is NULL if the metric has no such label. */
+static const struct metric_label *labels_of(const struct method_stats *stats, const char *code,
+                                            struct metric_label room[LABELS_SIZE])
 {
     const char *type = stats->method->takes_stream     ? "bidi_stream"
                        : stats->method->returns_stream ? "server_stream"
                                                        : "unary";
-    const struct metric_label labels[] = {
-        {"grpc_code", code},
-        {"grpc_method", stats->name},
-        {"grpc_service", stats->service},
-        {"grpc_type", type},
-        {0},
-    };
-    metric_value(out, metric, code == NULL ? labels + 1 : labels, value);
+    room[0] = (struct metric_label){"grpc_code", code};
+    room[1] = (struct metric_label){"grpc_method", stats->name};
+    room[2] = (struct metric_label){"grpc_service", stats->service};
+    room[3] = (struct metric_label){"grpc_type", type};
+    room[4] = (struct metric_label){0};
+    return code == NULL ? room + 1 : room;
+}
+
+static void write_counter(struct buf *out, const char *metric, const struct method_stats *stats,
+                          const char *code, uint64_t value)
+{
+    struct metric_label room[LABELS_SIZE];
+    metric_value(out, metric, labels_of(stats, code, room), value);
+}
+
+void call_stats_write_durations(const struct call_stats *stats, struct buf *out)
+{
+    static const char name[] = "grpc_server_handling_seconds";
+    struct histogram *all = histogram_new(HISTOGRAM_COARSE);
+    metric_head(out, name, "histogram", "How long calls of etcd's clients took, except streams.");
+    for (const struct method_stats *at = stats->first; at != NULL; at = at->next) {
+        struct metric_label room[LABELS_SIZE];
+        histogram_clear(all);
+        for (size_t i = 0; i < 2; i++) {
+            if (at->durations[i] != NULL) {
+                histogram_merge(all, at->durations[i]);
+            }
+        }
+        if (all->count > 0) {
+            metric_durations(out, name, labels_of(at, NULL, room), all);
+        }
+    }
+    free(all);
 }
 
 void call_stats_write_counters(const struct call_stats *stats, struct buf *out)

@@ -12,6 +12,9 @@ struct method_stats;
 /* Zeroed: no call was counted. */
 struct call_stats {
     struct method_stats *first; /* of the methods that were called, in that order */
+    uint64_t failed_writes;     /* that were not applied, or whose outcome is unknown */
+    uint64_t received_bytes;    /* of messages */
+    uint64_t sent_bytes;
 };
 
 void call_stats_done(struct call_stats *stats);
@@ -20,8 +23,9 @@ void call_stats_done(struct call_stats *stats);
 struct method_stats *call_stats_begin(struct call_stats *stats, const struct etcd_method *method);
 void call_stats_end(struct method_stats *stats, unsigned code, uint64_t duration_us);
 
-/* Appends the counters of gRPC to the page /metrics, under the names that etcd has for them. */
+/* Append the metrics of gRPC to the page /metrics, under the names that etcd has for them. */
 void call_stats_write_counters(const struct call_stats *stats, struct buf *out);
+void call_stats_write_durations(const struct call_stats *stats, struct buf *out);
 
 /* See write_metrics, put_commands and count_commands in front/connections.h. */
 void call_stats_write(struct kvapp_node *node, struct buf *out);

@@ -8,6 +8,7 @@
 
 struct etcd_services;
 struct kvapp_node;
+struct token_uses;
 
 /* node->front->etcd */
 struct etcd_front {
@@ -15,9 +16,11 @@ struct etcd_front {
     struct calls calls;
     struct call_stats stats;
     struct etcd_ports ports;
-    size_t snapshots; /* calls of Snapshot that are not freed */
-    size_t unsent;    /* bytes that wait in all streams of gRPC */
-    bool is_leaving;  /* The clients were told that the server stops. */
+    struct token_uses *token_uses;      /* NULL until a token is used */
+    uint64_t timeless_tokens_expire_ms; /* see auth/token_expiry.h */
+    size_t snapshots;                   /* calls of Snapshot that are not freed */
+    size_t unsent;                      /* bytes that wait in all streams of HTTP/2 */
+    bool is_leaving;                    /* The clients were told that the server stops. */
 };
 
 void etcd_front_init(struct kvapp_node *node);

@@ -3,6 +3,7 @@
 #include "access/user.h"
 #include "base/protobuf.h"
 #include "front/etcd/auth/token.h"
+#include "front/etcd/auth/token_expiry.h"
 #include "front/etcd_logins.h"
 #include "front/front.h"
 #include "io/tls.h"
@@ -42,9 +43,21 @@ static void set_name(struct etcd_client *client, const char *name)
 static const char *certified_name(const struct etcd_call *call)
 {
     const struct client_connection *connection = call->connection;
-    const bool counts = !call->is_over && connection->stream != NULL &&
-                        connection->protocol == connection->front->grpc;
+    const bool counts = !call->is_over && connection->stream != NULL && !call->is_json;
     return counts ? io_tls_peer(connection->stream) : "";
+}
+
+/* A call that has begun in time keeps its token, however long it waits for a lock or for events. */
+static bool has_valid_token(struct etcd_call *call, struct token_claim *claim)
+{
+    claim->issued_ms = token_read_time(call->token);
+    if (!token_is_valid(call->token, claim)) {
+        return false;
+    }
+    if (token_use(call->node, call->token, claim->issued_ms)) {
+        call->has_fresh_token = true;
+    }
+    return call->has_fresh_token;
 }
 
 static enum etcd_error find_etcd_user(struct etcd_call *call, const struct items *auth,
@@ -53,7 +66,7 @@ static enum etcd_error find_etcd_user(struct etcd_call *call, const struct items
     const bool exists = auth_find(auth, AUTH_USER, client->name, &client->user);
     if (call->token.size > 0) {
         client->stamp = claim->stamp = protobuf_number(client->user, AUTH_USER_STAMP);
-        if (!exists || !token_is_valid(call->token, claim)) {
+        if (!exists || !has_valid_token(call, claim)) {
             return ETCD_ERR_AUTH_TOKEN;
         }
     }
@@ -71,7 +84,7 @@ static enum etcd_error find_acl_user(struct etcd_call *call, struct token_claim 
     struct acl_rights rights = acl_rights_of(call->node, client->name);
     claim->stamp = rights.stamp;
     if (client->name.size == 0 || !rights.is_on ||
-        (call->token.size > 0 && !token_is_valid(call->token, claim))) {
+        (call->token.size > 0 && !has_valid_token(call, claim))) {
         set_name(client, user_default_name);
         rights = acl_rights_of(call->node, client->name);
         if (!rights.is_open || !rights.may_use_etcd) {
@@ -151,7 +164,7 @@ enum etcd_error etcd_rights_of_user(struct etcd_call *call)
 enum etcd_error etcd_rights_to_list_members(struct etcd_call *call)
 {
     const bool is_enabled = auth_facts(user_changes_etcd_auth(call->node)).enabled != 0;
-    return is_enabled ? ETCD_OK : etcd_rights_of_user(call);
+    return is_enabled || call->connection->is_at_etcd_port ? ETCD_OK : etcd_rights_of_user(call);
 }
 
 enum etcd_error etcd_rights_of_root(struct etcd_call *call)

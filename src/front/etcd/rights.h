@@ -42,7 +42,8 @@ enum etcd_error etcd_rights_to_read(struct etcd_call *call, struct slice key,
                                     struct slice range_end);
 /* For what every user may do. */
 enum etcd_error etcd_rights_of_user(struct etcd_call *call);
-/* For MemberList, which clients of etcd's users call before they log in. */
+/* For MemberList, which Patroni calls before it logs in. Without `auth enable`, only the etcd port
+ * allows that: a cluster that only has Redis clients does not show its members to strangers. */
 enum etcd_error etcd_rights_to_list_members(struct etcd_call *call);
 /* For administration of the cluster. */
 enum etcd_error etcd_rights_of_root(struct etcd_call *call);

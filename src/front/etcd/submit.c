@@ -2,9 +2,12 @@
 
 #include "base/memory.h"
 #include "base/protobuf.h"
+#include "commands/string/uploads.h"
+#include "front/etcd/etcd_front.h"
 #include "front/etcd/notes.h"
 #include "front/etcd/rights.h"
 #include "front/etcd/services.h"
+#include "front/front.h"
 #include "node/node.h"
 
 #include <stdlib.h>
@@ -13,6 +16,7 @@ enum {
     STEPS_PER_TURN = 8, /* of long reads, which take up to a millisecond each */
     SCRATCH_KEPT = 64 * 1024,
     REQUEST_WAIT_MS = 5000, /* plus two election timeouts, as in etcd */
+    PARTS_PER_SHARE = 4, /* A part of an upload leaves room in the node's queue for other writes. */
 };
 
 /* A request of a call. If it has no command, the call only waits for a later turn. */
@@ -20,6 +24,7 @@ struct pending {
     struct list link;
     struct etcd_call *call; /* NULL: see etcd_submit_cleanup */
     etcd_on_reply *on_reply;
+    struct pending *next; /* of a part of an upload: what is sent when the part is stored */
     struct etcd_audited *audited;
     uint64_t due_ms;
     uint64_t deadline_ms; /* Until then, it is sent again if it was not executed. */
@@ -56,6 +61,14 @@ static bool is_unwanted(const struct pending *pending)
     return pending->call != NULL && pending->call->is_over;
 }
 
+/* Each request gets the whole time, also late in an outage. Clients retry a limited number of times
+ * without a long pause, so immediate errors would use up their retries. */
+static void set_deadline(const struct kvapp_node *node, struct pending *pending)
+{
+    pending->deadline_ms = shared_now_ms(&node->shared) + REQUEST_WAIT_MS +
+                           2 * (uint64_t)node->config.timing.election_max_ms;
+}
+
 /* ---- ending ---- */
 
 static enum etcd_error error_of(int status)
@@ -69,6 +82,7 @@ static enum etcd_error error_of(int status)
     case KV_ERR_OUTCOME_UNKNOWN:
         return ETCD_ERR_TIMEOUT_LEADER_FAILED;
     case KV_ERR_TIMEOUT:
+    case KV_ERR_UPLOAD_GONE:
         return ETCD_ERR_TIMEOUT;
     case KV_ERR_STOPPED:
         return ETCD_ERR_STOPPED;
@@ -89,11 +103,42 @@ static bool has_old_rights(const struct pending *pending)
                      etcd_rights_since(pending->call->node, pending->rights_version));
 }
 
+static void pending_free(struct pending *pending)
+{
+    if (pending->call != NULL) {
+        etcd_call_unref(pending->call);
+    }
+    free(pending);
+}
+
+static void send_now(struct kvapp_node *node, struct pending *pending);
+
+/* Sends the next part of an upload, or its call. After a failure, the upload expires. */
+static void continue_upload(struct pending *part)
+{
+    struct kvapp_node *node = part->call->node;
+    set_deadline(node, part->next);
+    send_now(node, part->next);
+    pending_free(part);
+}
+
 static void end(struct pending *pending, const struct result *result)
 {
     struct etcd_call *call = pending->call;
     const int status = result->reply.status;
+    if (pending->next != NULL && status == 0) {
+        continue_upload(pending);
+        return;
+    }
+    while (pending->next != NULL) {
+        struct pending *part = pending;
+        pending = part->next;
+        pending_free(part);
+    }
     etcd_audit_end(pending->audited, result);
+    if (status != 0 && call != NULL && pending->size > 0 && !pending->is_read) {
+        call->node->front->etcd->stats.failed_writes++;
+    }
     if (call != NULL && !call->is_over && !(pending->is_read && has_old_rights(pending))) {
         if (status == 0) {
             pending->on_reply(call, &result->reply);
@@ -103,10 +148,7 @@ static void end(struct pending *pending, const struct result *result)
                                                       : kvapp_err_sentence(status));
         }
     }
-    if (call != NULL) {
-        etcd_call_unref(call);
-    }
-    free(pending);
+    pending_free(pending);
 }
 
 static void end_with(struct pending *pending, int status)
@@ -132,14 +174,6 @@ static void put_off(struct kvapp_node *node, struct pending *pending, uint64_t d
             submitter->later_ms = pending->due_ms;
         }
     }
-}
-
-/* Each request gets the whole time, also late in an outage. Clients retry a limited number of times
- * without a long pause, so immediate errors would use up their retries. */
-static void set_deadline(const struct kvapp_node *node, struct pending *pending)
-{
-    pending->deadline_ms = shared_now_ms(&node->shared) + REQUEST_WAIT_MS +
-                           2 * (uint64_t)node->config.timing.election_max_ms;
 }
 
 /* Takes a request that was certainly not logged. After its deadline it ends with `status`. */
@@ -243,18 +277,23 @@ static void note_rights(struct pending *pending)
     pending->rights_version = etcd_rights_version(pending->call->node);
 }
 
-/* Prepares a call of the state machine. Without a client, nobody checks rights for it. */
+/* Prepares a call of the state machine. Without a client, nobody checks rights for it. `upload` is
+ * the third argument of an extended call, or NULL. */
 static struct pending *prepare_call(struct kvapp_node *node, struct etcd_call *call,
                                     const struct etcd_client *client, enum etcd_call_number number,
-                                    struct slice request, etcd_on_reply *on_reply)
+                                    struct slice request, const struct slice *upload,
+                                    etcd_on_reply *on_reply)
 {
     struct buf arguments = {0};
     const uint64_t random = number == ETCD_CALL_LEASE_GRANT ? io_random(node->io) : 0;
     struct command command = etcd_call_make(number, request, random, &arguments);
     if (client != NULL) {
         etcd_client_put(client, &arguments);
-        command.arguments = buf_slice(&arguments);
     }
+    if (upload != NULL) {
+        buf_put_sized(&arguments, *upload);
+    }
+    command.arguments = buf_slice(&arguments);
     struct pending *pending = prepare(node, call, &command, on_reply);
     buf_done(&arguments);
     if (client != NULL) {
@@ -263,18 +302,71 @@ static struct pending *prepare_call(struct kvapp_node *node, struct etcd_call *c
     return pending;
 }
 
+/* Logs a request that fits no entry in parts, one at a time, and then its call. Only the log can
+ * carry an upload, so a Txn that only reads is logged, too. */
+static void submit_in_parts(struct etcd_call *call, const struct etcd_client *client,
+                            enum etcd_kind kind, struct etcd_summary summary, struct slice request,
+                            etcd_on_reply *on_reply)
+{
+    struct kvapp_node *node = call->node;
+    if (!etcd_call_count_memory(call, request.size)) {
+        return;
+    }
+    const struct upload upload = {.id = io_random(node->io),
+                                  .size = (uint32_t)request.size,
+                                  .may_free = !summary.needs_space};
+    struct buf reference = {0};
+    upload_encode(&upload, &reference);
+    const struct slice argument = buf_slice(&reference);
+    summary.writes = true;
+    struct pending *first = prepare_call(node, call, client, etcd_call_for(kind, &summary),
+                                         slice_of(NULL, 0), &argument, on_reply);
+    first->audited = etcd_audit_begin(call, client, kind, request);
+    buf_done(&reference);
+    const size_t part_size =
+        memory_limit_share(&node->memory, PARTS_PER_SHARE * VALUE_SIZE_MAX) / PARTS_PER_SHARE;
+    for (size_t end = request.size; end > 0;) {
+        const size_t offset = (end - 1) / part_size * part_size;
+        const struct command command =
+            upload_part(&upload, offset, slice_of(request.data + offset, end - offset));
+        struct pending *part = prepare(node, call, &command, NULL);
+        part->next = first;
+        first = part;
+        end = offset;
+    }
+    send_now(node, first);
+}
+
+/* Below its feature level, only a request beyond the default limits is extended, so that ordinary
+ * requests leave a rollback possible. */
+static bool is_extended(const struct kvapp_node *node, enum etcd_kind kind, struct slice request)
+{
+    struct etcd_summary summary;
+    return node->level.used >= LEVEL_ETCD_EXTENDED ||
+           (node->options.etcd_max_txn_ops > ETCD_OPERATIONS_MAX &&
+            etcd_request_check(kind, request, &summary) != ETCD_OK);
+}
+
 bool etcd_submit_request(struct etcd_call *call, enum etcd_kind kind, struct slice request,
                          etcd_on_reply *on_reply)
 {
     struct etcd_summary summary;
     struct etcd_client client;
-    if (etcd_fail(call, etcd_request_check(kind, request, &summary)) ||
+    const struct etcd_limits limits = {.size = call->node->options.etcd_max_request_bytes,
+                                       .operations = call->node->options.etcd_max_txn_ops};
+    if (etcd_fail(call, etcd_request_check_within(&limits, kind, request, &summary)) ||
         etcd_fail(call, etcd_rights_for_request(call, kind, request, &client))) {
         return false;
     }
     etcd_note_keys(call, kind, request);
+    if (request.size > ETCD_REQUEST_SIZE_MAX) {
+        submit_in_parts(call, &client, kind, summary, request, on_reply);
+        return !call->is_over;
+    }
+    const struct slice no_upload = {0};
     struct pending *pending =
-        prepare_call(call->node, call, &client, etcd_call_for(kind, &summary), request, on_reply);
+        prepare_call(call->node, call, &client, etcd_call_for(kind, &summary), request,
+                     is_extended(call->node, kind, request) ? &no_upload : NULL, on_reply);
     if (summary.is_serializable && etcd_rights_allow_stale(call->node)) {
         pending->reads = KVAPP_READS_STALE;
     } else if (summary.writes) {
@@ -288,7 +380,7 @@ void etcd_submit_auth(struct etcd_call *call, const struct etcd_client *client, 
                       etcd_on_reply *on_reply)
 {
     struct pending *pending =
-        prepare_call(call->node, call, client, ETCD_CALL_AUTH, change, on_reply);
+        prepare_call(call->node, call, client, ETCD_CALL_AUTH, change, NULL, on_reply);
     pending->audited = client == NULL ? NULL : etcd_audit_begin_auth(call, client, change);
     send_now(call->node, pending);
 }
@@ -298,8 +390,8 @@ void etcd_submit_cleanup(struct kvapp_node *node, struct slice txn)
     struct etcd_summary summary;
     if (node->shared.state == NODE_SERVING &&
         etcd_request_check(ETCD_TXN, txn, &summary) == ETCD_OK) {
-        send_now(node,
-                 prepare_call(node, NULL, NULL, etcd_call_for(ETCD_TXN, &summary), txn, NULL));
+        send_now(node, prepare_call(node, NULL, NULL, etcd_call_for(ETCD_TXN, &summary), txn, NULL,
+                                    NULL));
     }
 }
 

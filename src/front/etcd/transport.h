@@ -1,6 +1,6 @@
 /*
  * The side of a call (call.h) that transports see. A transport has a stream for each call: one of
- * HTTP/2, or a connection of the gateway. The two part when the call is over. Then the stream still
+ * gRPC, or an exchange of the gateway. The two part when the call is over. Then the stream still
  * sends what it has, and the call waits for its last reference.
  */
 #ifndef FRONT_ETCD_TRANSPORT_H
@@ -9,8 +9,6 @@
 #include "base/list.h"
 #include "front/etcd/call.h"
 #include "front/etcd/status.h"
-
-enum { CALL_MESSAGE_SIZE_MAX = 2 * 1024 * 1024 }; /* bytes of a client's message */
 
 /* What a call does with its stream. */
 struct transport {
@@ -28,17 +26,24 @@ struct call_head {
     const struct etcd_method *method;
     struct slice token; /* is copied */
     bool needs_leader;
+    bool is_compressed;  /* Its messages may be. */
+    bool is_json;        /* It has come through the gateway. */
     uint64_t timeout_us; /* 0: none */
 };
 
 /* All calls of a server. */
 struct calls {
     struct list open;
-    struct list cramped; /* open calls that wait for room */
-    struct list ended;   /* calls that are over and have no references */
-    size_t count;        /* of all calls that are not freed */
-    bool has_more_room;  /* Clients have read something since `cramped` was looked at. */
+    struct list cramped;  /* open calls that wait for room */
+    struct list ended;    /* calls that are over and have no references */
+    size_t count;         /* of all calls that are not freed */
+    size_t inflated_size; /* bytes that were decompressed in this turn */
+    bool has_more_room;   /* Clients have read something since `cramped` was looked at. */
 };
+
+/* Returns the most bytes that a transport accepts for a client's message. As in etcd, that is a
+ * little more than a request may have. */
+size_t call_message_size_max(const struct kvapp_node *node);
 
 /* Opens a call. Returns NULL if the server takes no more; then it has called transport->finish. */
 struct etcd_call *call_open(struct client_connection *connection, const struct call_head *head,

@@ -80,7 +80,7 @@ static void put_clients(const struct kvapp_node *node, struct buf *out)
     for (size_t i = 0; front->protocols[i] != NULL; i++) {
         front->protocols[i]->count_commands(node, &counts);
     }
-    json_put_number(out, "clients", front->count);
+    json_put_number(out, "clients", front_client_count(front));
     json_put_number(out, "client_reads", counts.reads);
     json_put_number(out, "client_writes", counts.writes);
 }

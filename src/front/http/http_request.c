@@ -244,7 +244,7 @@ static int take_requested_with(struct head *head, struct slice value)
 
 static int take_origin(struct head *head, struct slice value)
 {
-    (void)value;
+    head->request.origin = value;
     head->request.has_origin = true;
     return 0;
 }
@@ -258,6 +258,62 @@ static int take_has_leader(struct head *head, struct slice value)
 static int take_grpc_timeout(struct head *head, struct slice value)
 {
     head->request.grpc_timeout = value;
+    return 0;
+}
+
+static int take_token(struct head *head, struct slice value)
+{
+    head->request.token = value;
+    return 0;
+}
+
+static int take_token_unless_known(struct head *head, struct slice value)
+{
+    return head->request.token.size == 0 ? take_token(head, value) : 0;
+}
+
+static int take_upgrade(struct head *head, struct slice value)
+{
+    while (value.size > 0) {
+        struct slice protocol;
+        (void)take_until(&value, ',', &protocol);
+        head->request.websocket.is_wanted =
+            head->request.websocket.is_wanted || equals(trim(protocol), "websocket");
+    }
+    return 0;
+}
+
+static int take_websocket_key(struct head *head, struct slice value)
+{
+    head->request.websocket.key = value;
+    return 0;
+}
+
+static int take_websocket_version(struct head *head, struct slice value)
+{
+    head->request.websocket.version = value;
+    return 0;
+}
+
+static int take_websocket_protocol(struct head *head, struct slice value)
+{
+    struct slice first;
+    if (take_until(&value, ',', &first) && equals(trim(first), "Bearer")) {
+        head->request.websocket.bearer = trim(value);
+    }
+    return 0;
+}
+
+static int take_cookie(struct head *head, struct slice value)
+{
+    while (value.size > 0) {
+        struct slice cookie;
+        struct slice name;
+        (void)take_until(&value, ';', &cookie);
+        if (take_until(&cookie, '=', &name) && equals(trim(name), "token")) {
+            head->request.websocket.cookie = trim(cookie);
+        }
+    }
     return 0;
 }
 
@@ -275,6 +331,13 @@ static const struct {
     {"Origin", take_origin},
     {"Grpc-Metadata-Hasleader", take_has_leader},
     {"Grpc-Timeout", take_grpc_timeout},
+    {"Grpc-Metadata-Token", take_token},
+    {"Grpc-Metadata-Authorization", take_token_unless_known},
+    {"Upgrade", take_upgrade},
+    {"Sec-WebSocket-Key", take_websocket_key},
+    {"Sec-WebSocket-Version", take_websocket_version},
+    {"Sec-WebSocket-Protocol", take_websocket_protocol},
+    {"Cookie", take_cookie},
 };
 
 static int take_header(struct head *head, struct slice line)
@@ -390,8 +453,10 @@ const char *http_reason(int status)
         {405, "Method Not Allowed"},
         {408, "Request Timeout"},
         {409, "Conflict"},
+        {415, "Unsupported Media Type"},
         {417, "Expectation Failed"},
         {421, "Misdirected Request"},
+        {426, "Upgrade Required"},
         {429, "Too Many Requests"},
         {431, "Request Header Fields Too Large"},
         {500, "Internal Server Error"},

@@ -24,12 +24,21 @@ struct http_request {
     bool is_post;               /* which is one of HTTP_OTHER */
     bool is_version_1_0;
     bool has_origin; /* A browser sends the request for a web page. */
+    struct slice origin;
     /* bytes that follow the headers; UINT64_MAX: not known, because of a Transfer-Encoding */
     uint64_t body_size;
     bool is_chunked; /* That encoding is the one that http_body.h reads. */
     /* Metadata for etcd's gateway. */
     bool needs_leader;
     struct slice grpc_timeout;
+    struct slice token; /* of Grpc-Metadata-Token, or else of Grpc-Metadata-Authorization */
+    struct {
+        bool is_wanted; /* Upgrade: websocket */
+        struct slice key;
+        struct slice version;
+        struct slice bearer; /* the token in "Sec-WebSocket-Protocol: Bearer, TOKEN" */
+        struct slice cookie; /* the one named `token` */
+    } websocket;
 };
 
 /* Why a request is refused. */

@@ -105,7 +105,7 @@ static void write_tls(const struct kvapp_node *node, struct buf *out)
 static void write_clients(const struct front *front, struct buf *out)
 {
     const struct front_counts *counts = &front->counts;
-    metric_gauge(out, "kvapp_connections", "Connected clients.", front->count);
+    metric_gauge(out, "kvapp_connections", "Connected clients.", front_client_count(front));
     metric_counter(out, "kvapp_connections_accepted_total", "Connections of clients.",
                    counts->accepted);
     metric_counter(out, "kvapp_connections_rejected_total",

@@ -74,7 +74,7 @@ void info_clients(struct kvapp_node *node, struct buf *out)
     buf_print(out,
               "connected_clients:%zu\r\nmaxclients:%zu\r\nblocked_clients:%zu\r\n"
               "tracking_clients:%zu\r\n",
-              node->front->count, node->front->count_max, blocked,
+              front_client_count(node->front), node->front->count_max, blocked,
               node->front->redis->tracking.count);
 }
 

@@ -12,7 +12,7 @@ static void a_message_is_found_once_its_last_byte_is_there(void **state)
     (void)state;
     struct buf body = {0};
     struct slice message;
-    grpc_put_prefix(&body, 258);
+    grpc_write_prefix(buf_extend(&body, GRPC_PREFIX_SIZE), false, 258);
     assert_memory_equal(body.data, "\0\0\0\1\2", GRPC_PREFIX_SIZE);
     while (body.size < GRPC_PREFIX_SIZE + 258) {
         assert_int_equal(grpc_find_message(buf_slice(&body), 258, &message), GRPC_FOUND_PART);
@@ -24,15 +24,15 @@ static void a_message_is_found_once_its_last_byte_is_there(void **state)
     buf_done(&body);
 }
 
-static void the_prefix_alone_shows_a_large_or_compressed_message(void **state)
+static void the_prefix_alone_shows_a_large_or_malformed_message(void **state)
 {
     (void)state;
     struct slice message;
     assert_int_equal(grpc_find_message(slice_of("\0\xff\xff\xff\xff", 5), 9, &message),
                      GRPC_FOUND_TOO_LARGE);
     assert_int_equal(message.size, UINT32_MAX);
-    assert_int_equal(grpc_find_message(slice_of("\1\0\0\0\1", 5), 9, &message),
-                     GRPC_FOUND_COMPRESSED);
+    assert_int_equal(grpc_find_message(slice_of("\2\0\0\0\1", 5), 9, &message),
+                     GRPC_FOUND_MALFORMED);
 }
 
 static void a_timeout_has_up_to_eight_digits_and_a_unit(void **state)
@@ -113,7 +113,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_message_is_found_once_its_last_byte_is_there),
-        cmocka_unit_test(the_prefix_alone_shows_a_large_or_compressed_message),
+        cmocka_unit_test(the_prefix_alone_shows_a_large_or_malformed_message),
         cmocka_unit_test(a_timeout_has_up_to_eight_digits_and_a_unit),
         cmocka_unit_test(the_text_of_a_status_cannot_leave_its_header),
         cmocka_unit_test(chunks_end_behind_their_trailers),

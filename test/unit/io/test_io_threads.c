@@ -177,7 +177,7 @@ static void tls_gets_what_was_on_its_way_when_it_started(void **state)
     io_submit(world->io);
     (void)usleep(20 * 1000);
 
-    io_tls_accept(world->io, server.stream, tls, IO_TLS_CLIENTS_IGNORED, slice_of(NULL, 0));
+    io_tls_accept(world->io, server.stream, tls, IO_TLS_CLIENTS_IGNORED, NULL, slice_of(NULL, 0));
     io_tls_free(tls);
     end_send(&server, "early", 5);
     end_receive(&server);

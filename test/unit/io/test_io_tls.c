@@ -114,7 +114,8 @@ static void start_tls(struct end *client, struct end *server)
 {
     struct io_tls *shown = tls_of(client->world, files.server);
     struct io_tls *none = tls_of(client->world, NULL);
-    io_tls_accept(server->io, server->stream, shown, IO_TLS_CLIENTS_IGNORED, slice_of(NULL, 0));
+    io_tls_accept(server->io, server->stream, shown, IO_TLS_CLIENTS_IGNORED, NULL,
+                  slice_of(NULL, 0));
     io_tls_connect(client->io, client->stream, none, "server.example");
     io_tls_free(shown);
     io_tls_free(none);
@@ -545,7 +546,7 @@ static void meet(struct world *world, const struct meeting *meeting)
     local_pair(world, &client, &server);
     struct io_tls *shown = tls_of(world, meeting->server);
     struct io_tls *own = tls_of(world, meeting->client);
-    io_tls_accept(world->io, server.stream, shown, meeting->rule, slice_of(NULL, 0));
+    io_tls_accept(world->io, server.stream, shown, meeting->rule, NULL, slice_of(NULL, 0));
     io_tls_connect(world->io, client.stream, own, meeting->name);
     end_receive(&client);
     end_receive(&server);
@@ -618,7 +619,8 @@ static void a_busy_client_learns_why_it_was_refused(void **state)
     local_pair(world, &client, &server);
     struct io_tls *shown = tls_of(world, files.server);
     struct io_tls *none = tls_of(world, NULL);
-    io_tls_accept(world->io, server.stream, shown, IO_TLS_CLIENTS_REQUIRED, slice_of(NULL, 0));
+    io_tls_accept(world->io, server.stream, shown, IO_TLS_CLIENTS_REQUIRED, NULL,
+                  slice_of(NULL, 0));
     io_tls_connect(world->io, client.stream, none, NULL);
     server.close_in_receive = true;
     end_receive(&client);
@@ -855,7 +857,8 @@ static void an_authority_is_enough_without_its_root(void **state)
     char reason[1000];
     assert_int_equal(io_tls_flaws(shown, reason, sizeof reason), 0);
     local_pair(world, &client, &server);
-    io_tls_accept(world->io, server.stream, shown, IO_TLS_CLIENTS_REQUIRED, slice_of(NULL, 0));
+    io_tls_accept(world->io, server.stream, shown, IO_TLS_CLIENTS_REQUIRED, NULL,
+                  slice_of(NULL, 0));
     io_tls_connect(world->io, client.stream, shown, "server.example");
     greet(&client, &server);
     assert_string_equal(io_tls_peer(server.stream), "issued");

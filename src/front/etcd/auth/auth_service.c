@@ -6,6 +6,7 @@
 #include "base/protobuf.h"
 #include "etcd/keyspace.h"
 #include "front/etcd/auth/token.h"
+#include "front/etcd/auth/token_expiry.h"
 #include "front/etcd/rights.h"
 #include "front/etcd/services.h"
 #include "front/etcd_logins.h"
@@ -260,7 +261,8 @@ static enum etcd_error log_in(struct etcd_call *call, const struct items *auth, 
 {
     const struct etcd_logins *logins = call->node->front->etcd_logins;
     const struct slice password = asked(call, ASKED_ARGUMENT);
-    struct token_claim claim = {.facts = auth_facts(auth), .name = name};
+    struct token_claim claim = {
+        .facts = auth_facts(auth), .name = name, .issued_ms = token_issue_time_ms(call->node)};
     bool is_right;
     if (claim.facts.enabled != 0) {
         char hash[PASSWORD_HASH_SIZE + 1];

@@ -6,10 +6,14 @@
 #include "front/front.h"
 #include "front/http/metrics_text.h"
 #include "node/node.h"
+#include "peers/peers.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
 
 static void write_raft(const struct kvapp_node *node, struct buf *out)
 {
-    static const char syncs[] = "etcd_disk_wal_fsync_duration_seconds";
     const uint64_t last = raft_last_index(node->core.raft);
     const uint64_t committed = node->core.commit_index;
     metric_gauge(out, "etcd_server_has_leader", "Whether this server knows a leader.",
@@ -25,10 +29,66 @@ static void write_raft(const struct kvapp_node *node, struct buf *out)
                    kv_applied_index(node->machine.kv));
     metric_gauge(out, "etcd_server_proposals_pending", "Entries that are not committed yet.",
                  last > committed ? last - committed : 0);
-    if (node->write_phases.durations[WRITE_PHASE_DISK] != NULL) {
-        metric_head(out, syncs, "histogram", "Leader: how long its disk took for a write batch.");
-        metric_durations(out, syncs, NULL, node->write_phases.durations[WRITE_PHASE_DISK]);
+    metric_counter(out, "etcd_server_proposals_failed_total",
+                   "Writes of etcd's clients that failed, or whose outcome is unknown.",
+                   node->front->etcd->stats.failed_writes);
+}
+
+/* Alerts need the series before it has a value. `durations` may be NULL. */
+static void write_durations(struct buf *out, const char *name, const struct metric_label *labels,
+                            const struct histogram *durations)
+{
+    struct histogram *empty = durations == NULL ? histogram_new(HISTOGRAM_COARSE) : NULL;
+    metric_durations(out, name, labels, durations == NULL ? empty : durations);
+    free(empty);
+}
+
+static void write_disk(const struct kvapp_node *node, struct buf *out)
+{
+    static const char syncs[] = "etcd_disk_wal_fsync_duration_seconds";
+    static const char commits[] = "etcd_disk_backend_commit_duration_seconds";
+    struct storage_stats stats;
+    storage_stats(node->core.storage, &stats);
+    metric_head(out, syncs, "histogram", "How long durable writes to the log took.");
+    write_durations(out, syncs, NULL, stats.write_durations);
+    metric_head(out, commits, "histogram", "Leader: how long it took to apply a write batch.");
+    write_durations(out, commits, NULL, node->write_phases.durations[WRITE_PHASE_APPLY]);
+}
+
+/* Writes one metric for each other member. As in etcd, ids are hexadecimal. */
+static void write_per_peer(const struct kvapp_node *node, struct buf *out, const char *name,
+                           bool is_histogram)
+{
+    for (size_t i = 0; i < node->peers->outbound_count; i++) {
+        const struct outbound *outbound = &node->peers->outbounds[i];
+        char id[24];
+        const struct metric_label labels[] = {{"To", id}, {0}};
+        if (outbound->id == 0 || node_member(&node->core, outbound->id) == NULL) {
+            continue;
+        }
+        (void)snprintf(id, sizeof id, "%" PRIx64, outbound->id);
+        if (is_histogram) {
+            write_durations(out, name, labels, outbound->round_trips);
+        } else {
+            metric_value(out, name, labels, outbound->failures);
+        }
     }
+}
+
+static void write_network(const struct kvapp_node *node, struct buf *out)
+{
+    static const char failures[] = "etcd_network_peer_sent_failures_total";
+    static const char round_trips[] = "etcd_network_peer_round_trip_time_seconds";
+    const struct call_stats *stats = &node->front->etcd->stats;
+    metric_head(out, failures, "counter", "Failed connections and dropped messages to a member.");
+    write_per_peer(node, out, failures, false);
+    metric_head(out, round_trips, "histogram",
+                "Leader: how long a member took to acknowledge new entries.");
+    write_per_peer(node, out, round_trips, true);
+    metric_counter(out, "etcd_network_client_grpc_received_bytes_total",
+                   "Bytes of the messages from etcd's clients.", stats->received_bytes);
+    metric_counter(out, "etcd_network_client_grpc_sent_bytes_total",
+                   "Bytes of the messages to etcd's clients.", stats->sent_bytes);
 }
 
 static void write_state(const struct kvapp_node *node, const struct map *map, struct buf *out)
@@ -58,8 +118,11 @@ void etcd_write_metrics(struct kvapp_node *node, struct buf *out)
     }
     call_stats_write(node, out);
     call_stats_write_counters(stats, out);
+    call_stats_write_durations(stats, out);
     if (node->core.raft != NULL) {
         write_raft(node, out);
+        write_disk(node, out);
+        write_network(node, out);
     }
     if (node->core.raft != NULL && etcd_map(node) != NULL) {
         write_state(node, etcd_map(node), out);

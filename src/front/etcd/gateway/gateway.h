@@ -1,9 +1,20 @@
-/* HTTP/1.1 at the etcd port: the JSON gateway, and the pages about version and health. */
+/* The etcd port beside gRPC: the JSON gateway, and the pages about version and health. */
 #ifndef FRONT_ETCD_GATEWAY_GATEWAY_H
 #define FRONT_ETCD_GATEWAY_GATEWAY_H
 
 #include "front/connections.h"
 
+struct http2_headers;
+struct http2_streams;
+
+/* HTTP/1.1, and WebSockets. */
 extern const struct protocol gateway_protocol;
+
+/* HTTP/2: creates the stream `id` for a request that is not gRPC. */
+void gateway_begin_stream(struct http2_streams *streams, int32_t id,
+                          const struct http2_headers *headers);
+
+/* Whether the path, which may have a query, is that of a health check. */
+bool gateway_is_probe(struct slice path);
 
 #endif

@@ -1,6 +1,7 @@
 #include "front/etcd/gateway/pages.h"
 
 #include "front/etcd/cluster/cluster.h"
+#include "front/etcd/gateway/gateway.h"
 #include "front/etcd/rights.h"
 #include "node/health.h"
 #include "node/node.h"
@@ -145,4 +146,11 @@ bool gateway_page_write(struct kvapp_node *node, const struct http_request *requ
     const char *base =
         slice_has_prefix(request->path, slice_of_string("/livez")) ? "/livez" : "/readyz";
     return write_checks(node, request, base, ret_page);
+}
+
+bool gateway_is_probe(struct slice path)
+{
+    return slice_has_prefix(path, slice_of_string("/health")) ||
+           slice_has_prefix(path, slice_of_string("/livez")) ||
+           slice_has_prefix(path, slice_of_string("/readyz"));
 }

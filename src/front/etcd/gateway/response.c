@@ -1,13 +1,10 @@
 #include "front/etcd/gateway/response.h"
 
 #include "base/json.h"
-#include "front/connections.h"
 #include "front/etcd/status.h"
 #include "front/http/http_request.h"
 
 enum { CHUNK_SIZE = 64 * 1024 }; /* of the text of a large message */
-
-static const char json_type[] = "application/json";
 
 static const int http_statuses[CALL_STATUSES] = {
     [CALL_OK] = 200,
@@ -35,58 +32,16 @@ void response_done(struct response *response)
     buf_done(&response->json);
 }
 
-/* ---- HTTP ---- */
-
-/* The connection is open: its call is cancelled when it closes. */
-static struct buf *out_of(const struct response *response)
+static void send_whole(const struct response *response, int status)
 {
-    return send_buffer_begin(&response->connection->out);
+    response->carrier->send_whole(response->context, status, JSON_CONTENT_TYPE,
+                                  buf_slice(&response->json));
 }
 
-/* Writes all headers but the one that tells where the body ends. */
-static void put_head(struct response *response, int status, const char *type, struct buf *out)
+static void send_chunk(struct response *response, bool ends_message)
 {
-    response->has_head = true;
-    buf_print(out,
-              "HTTP/1.1 %d %s\r\nContent-Type: %s\r\nX-Content-Type-Options: nosniff\r\n"
-              "Connection: %s\r\n",
-              status, http_reason(status), type, response->is_last ? "close" : "keep-alive");
-}
-
-void response_continue(const struct response *response)
-{
-    buf_print(out_of(response), "HTTP/1.1 100 Continue\r\n\r\n");
-    connection_reply_end(response->connection);
-}
-
-void response_page(struct response *response, int status, const char *type, struct slice body)
-{
-    struct buf *out = out_of(response);
-    put_head(response, status, type, out);
-    buf_print(out, "Content-Length: %zu\r\n\r\n", body.size);
-    if (!response->lacks_body) {
-        buf_append_slice(out, body);
-    }
-    connection_reply_end(response->connection);
-}
-
-/* Sends `json` as one chunk. An empty one ends the body. */
-static void send_chunk(struct response *response)
-{
-    struct buf *out = out_of(response);
-    if (!response->has_head) {
-        response->is_last = response->is_last || response->lacks_chunks;
-        put_head(response, 200, json_type, out);
-        buf_print(out, "%s\r\n", response->lacks_chunks ? "" : "Transfer-Encoding: chunked\r\n");
-    }
-    if (response->lacks_chunks) {
-        buf_append_slice(out, buf_slice(&response->json));
-    } else {
-        buf_print(out, "%zx\r\n", response->json.size);
-        buf_append_slice(out, buf_slice(&response->json));
-        buf_append(out, "\r\n", 2);
-    }
-    connection_reply_end(response->connection);
+    response->has_chunks = true;
+    response->carrier->send_chunk(response->context, buf_slice(&response->json), ends_message);
     buf_clear(&response->json);
     buf_shrink(&response->json, 8 * CHUNK_SIZE);
 }
@@ -114,7 +69,7 @@ static void write_error(struct response *response, int status, unsigned code, co
 void response_error(struct response *response, int status, unsigned code, const char *text)
 {
     write_error(response, status, code, text);
-    response_page(response, status, json_type, buf_slice(&response->json));
+    send_whole(response, status);
 }
 
 /* ---- messages ---- */
@@ -124,7 +79,7 @@ static void end_message(struct response *response)
     json_object_end(&response->object, &response->json);
     if (response->is_stream) {
         buf_append(&response->json, "}\n", 2);
-        send_chunk(response);
+        send_chunk(response, true);
         buf_shrink(&response->json, 0);
         buf_shrink(&response->part, 0);
     }
@@ -157,27 +112,25 @@ void response_put(struct response *response, struct slice piece)
     if (response->message_left == 0) {
         end_message(response);
     } else if (!response->is_stream && response->json.size >= CHUNK_SIZE) {
-        send_chunk(response);
+        send_chunk(response, false);
     }
 }
 
 void response_finish(struct response *response, unsigned code, const char *text)
 {
-    if (!response->has_head && code == CALL_OK) {
-        response_page(response, 200, json_type, buf_slice(&response->json));
-    } else if (!response->has_head) {
+    if (!response->has_chunks && code == CALL_OK) {
+        send_whole(response, 200);
+    } else if (!response->has_chunks) {
         response_error(response, http_statuses[code], code, text);
     } else if (code != CALL_OK && !response->is_stream) {
-        /* Within a message, only a body without its end tells the client of the failure. */
-        response->is_last = true;
-        connection_mark_dirty(response->connection);
+        response->carrier->end_chunks(response->context, false); /* It is within a message. */
     } else {
         if (code != CALL_OK) {
             write_error(response, http_statuses[code], code, text);
         }
         if (response->json.size > 0) {
-            send_chunk(response);
+            send_chunk(response, true);
         }
-        send_chunk(response);
+        response->carrier->end_chunks(response->context, true);
     }
 }

@@ -1,7 +1,7 @@
 /*
- * The response to one request of the gateway.
+ * The JSON of the response to one request of the gateway. A carrier delivers it.
  *
- *     a small message, an error, a page   one piece, with Content-Length
+ *     a small message, an error, a page   whole
  *     a large message                     chunks, written as its fields come
  *     a stream                            a chunk for each message: {"result":...} and a line feed
  */
@@ -10,32 +10,40 @@
 
 #include "front/etcd/gateway/json.h"
 
-struct client_connection;
+#define JSON_CONTENT_TYPE "application/json"
+
+/* HTTP/1.1, HTTP/2 or a WebSocket. */
+struct carrier {
+    /* Sends a whole response. `type` is a literal. */
+    void (*send_whole)(void *context, int status, const char *type, struct slice body);
+    /* Sends some JSON, which is not empty, of a response with the status 200. */
+    void (*send_chunk)(void *context, struct slice json, bool ends_message);
+    /* Ends the chunks. If they are not complete, the client must notice that. */
+    void (*end_chunks)(void *context, bool is_complete);
+    /* These do what the functions of `struct transport` say. */
+    bool (*has_room)(const void *context);
+    void (*resume)(void *context);
+    /* Returns why a message of this size cannot be sent, or NULL. May be NULL. */
+    const char *(*refuses)(const void *context, size_t size);
+};
 
 /* The caller sets the first group of fields, and the others begin as zeros. */
 struct response {
-    struct client_connection *connection;
+    const struct carrier *carrier;
+    void *context;
     const struct schema_field *fields; /* of its messages */
     bool is_stream;
-    /* The connection is closed after this response. response.c sets it, too, if only closing can
-     * tell the client that the body has ended or failed. */
-    bool is_last;
-    bool lacks_chunks; /* The client speaks HTTP/1.0. */
-    bool lacks_body;   /* The request is HEAD. */
 
-    bool has_head;       /* The status line and the headers are written. */
+    bool has_chunks;
     size_t message_left; /* bytes of the present message that have not come yet */
     struct buf part;     /* of a field of that message */
     struct json_object object;
-    struct buf json; /* text that is not in the connection's buffer yet */
+    struct buf json; /* text that the carrier has not got yet */
 };
 
 void response_done(struct response *response);
 
-/* Lets a client send its body: "100 Continue". */
-void response_continue(const struct response *response);
-/* These two write a whole response. `code` is a status of gRPC. */
-void response_page(struct response *response, int status, const char *type, struct slice body);
+/* Sends a whole response. `code` is a status of gRPC. */
 void response_error(struct response *response, int status, unsigned code, const char *text);
 
 /* These do what the functions of `struct transport` say. */

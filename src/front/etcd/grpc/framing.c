@@ -9,8 +9,8 @@ enum grpc_found grpc_find_message(struct slice body, size_t size_max, struct sli
     if (body.size < GRPC_PREFIX_SIZE) {
         return GRPC_FOUND_PART;
     }
-    if (body.data[0] != 0) {
-        return GRPC_FOUND_COMPRESSED;
+    if (body.data[0] > 1) {
+        return GRPC_FOUND_MALFORMED;
     }
     const size_t size = __builtin_bswap32(get_u32(body.data + 1));
     if (size > size_max) {
@@ -21,13 +21,13 @@ enum grpc_found grpc_find_message(struct slice body, size_t size_max, struct sli
         return GRPC_FOUND_PART;
     }
     *ret_message = slice_of(body.data + GRPC_PREFIX_SIZE, size);
-    return GRPC_FOUND_MESSAGE;
+    return body.data[0] == 1 ? GRPC_FOUND_COMPRESSED : GRPC_FOUND_MESSAGE;
 }
 
-void grpc_put_prefix(struct buf *out, uint32_t size)
+void grpc_write_prefix(uint8_t prefix[GRPC_PREFIX_SIZE], bool is_compressed, uint32_t size)
 {
-    buf_put_u8(out, 0);
-    buf_put_u32(out, __builtin_bswap32(size));
+    prefix[0] = is_compressed;
+    put_u32(prefix + 1, __builtin_bswap32(size));
 }
 
 bool grpc_parse_timeout(struct slice text, uint64_t *ret_us)

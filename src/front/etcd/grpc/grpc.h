@@ -1,12 +1,17 @@
-/* Connections of gRPC: HTTP/2, with a stream for each call. */
+/* Calls of gRPC, each on a stream of HTTP/2. */
 #ifndef FRONT_ETCD_GRPC_GRPC_H
 #define FRONT_ETCD_GRPC_GRPC_H
 
-#include "front/connections.h"
+#include "base/bytes.h"
 
-extern const struct protocol grpc_protocol;
+struct http2_headers;
+struct http2_streams;
 
-/* Tells every client to begin its next calls at another server (GOAWAY). */
-void grpc_send_away(struct kvapp_node *node);
+/* Creates the stream `id`, and opens its call or refuses it. */
+void grpc_begin_call(struct http2_streams *streams, int32_t id,
+                     const struct http2_headers *headers);
+
+/* Whether the path is that of a health check. */
+bool grpc_is_probe(struct slice path);
 
 #endif

@@ -1,0 +1,79 @@
+#include "front/etcd/auth/token_expiry.h"
+
+#include "base/hash.h"
+#include "base/memory.h"
+#include "front/etcd/etcd_front.h"
+#include "front/front.h"
+#include "node/node.h"
+
+enum { LEVEL_TOKEN_TIMES = 8, SETS = 2048, WAYS = 8 };
+
+/* The hash of a token selects a set, in which it replaces the least recently used one. */
+struct token_uses {
+    struct token_slot {
+        uint64_t hash;
+        uint64_t expires_ms; /* on the monotonic clock */
+    } sets[SETS][WAYS];
+};
+
+/* A level is only logged when all members understand it, so it need not be committed. */
+static bool has_times(const struct kvapp_node *node)
+{
+    return node->level.used >= LEVEL_TOKEN_TIMES ||
+           (node->core.raft != NULL &&
+            level_of(&raft_membership(node->core.raft)->membership) >= LEVEL_TOKEN_TIMES);
+}
+
+void token_expiry_step(struct kvapp_node *node)
+{
+    if (node->core.raft != NULL && !has_times(node)) {
+        node->front->etcd->timeless_tokens_expire_ms =
+            shared_now_ms(&node->shared) + node->options.etcd_token_ttl_ms;
+    }
+}
+
+uint64_t token_issue_time_ms(struct kvapp_node *node)
+{
+    if (!has_times(node)) {
+        return 0;
+    }
+    /* The cluster time of an idle follower lags, which must not shorten the token's life. */
+    const uint64_t cluster_ms = cluster_clock_now_ms(&node->clock);
+    const uint64_t wall_ms = io_wall_ms(node->io);
+    return cluster_ms > wall_ms ? cluster_ms : wall_ms;
+}
+
+static struct token_slot *slot_for(struct etcd_front *etcd, uint64_t hash)
+{
+    if (etcd->token_uses == NULL) {
+        etcd->token_uses = memory_new(1, sizeof *etcd->token_uses);
+    }
+    struct token_slot *set = etcd->token_uses->sets[hash % SETS];
+    struct token_slot *oldest = set;
+    for (struct token_slot *slot = set; slot < set + WAYS; slot++) {
+        if (slot->hash == hash) {
+            return slot;
+        }
+        oldest = slot->expires_ms < oldest->expires_ms ? slot : oldest;
+    }
+    return oldest;
+}
+
+bool token_use(struct kvapp_node *node, struct slice token, uint64_t issued_ms)
+{
+    const uint64_t ttl_ms = node->options.etcd_token_ttl_ms;
+    if (ttl_ms == 0) {
+        return true;
+    }
+    const uint64_t now_ms = shared_now_ms(&node->shared);
+    const uint64_t hash = hash_bytes(token.data, token.size);
+    struct token_slot *slot = slot_for(node->front->etcd, hash);
+    const bool is_new =
+        issued_ms == 0 ? !has_times(node) || now_ms < node->front->etcd->timeless_tokens_expire_ms
+                       : cluster_clock_now_ms(&node->clock) < issued_ms + ttl_ms;
+    const bool is_fresh = is_new || (slot->hash == hash && now_ms < slot->expires_ms);
+    if (is_fresh) {
+        *slot = (struct token_slot){.hash = hash, .expires_ms = now_ms + ttl_ms};
+    }
+    return is_fresh;
+}

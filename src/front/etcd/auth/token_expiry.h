@@ -1,0 +1,24 @@
+/*
+ * A token expires when it has not been used for --etcd-token-ttl. As in etcd, each server only
+ * knows of the uses that it has seen itself. It remembers a limited number of tokens; for any other
+ * token, the login counts as the last use. For a token without a time, the rise of the feature
+ * level counts as the login.
+ */
+#ifndef FRONT_ETCD_AUTH_TOKEN_EXPIRY_H
+#define FRONT_ETCD_AUTH_TOKEN_EXPIRY_H
+
+#include "base/bytes.h"
+
+struct kvapp_node;
+struct token_uses; /* is released with free() */
+
+/* Call it in each turn. */
+void token_expiry_step(struct kvapp_node *node);
+
+/* Returns the `issued_ms` for a new token. */
+uint64_t token_issue_time_ms(struct kvapp_node *node);
+
+/* Takes a token with a valid signature. Returns false if it has expired; otherwise renews it. */
+bool token_use(struct kvapp_node *node, struct slice token, uint64_t issued_ms);
+
+#endif

@@ -1,0 +1,48 @@
+/*
+ * One request to the gateway with its response, whichever protocol carries them. The request's body
+ * is a JSON object for each message, and may continue while responses are sent.
+ *
+ *     head ─► a page, an error, or a call:  body ─► objects ─► call ─► response ─► carrier
+ *
+ * Web pages must not reach a server through the browser of somebody near it. So the server refuses
+ * an unknown Host (http_host.h), and requests with an Origin, which browsers add to each POST.
+ */
+#ifndef FRONT_ETCD_GATEWAY_EXCHANGE_H
+#define FRONT_ETCD_GATEWAY_EXCHANGE_H
+
+#include "front/etcd/gateway/response.h"
+#include "front/http/http_request.h"
+
+struct client_connection;
+struct etcd_call;
+
+/* The carrier sets `connection`, `response.carrier` and `response.context`; the rest is zero. */
+struct exchange {
+    struct client_connection *connection;
+    struct response response;
+    const struct schema_route *route;
+    struct etcd_call *call; /* NULL: the response is complete */
+    struct json_scan scan;
+    bool has_message;
+    bool has_last_message;
+    bool waits_for_room; /* until the carrier's `resume` */
+};
+
+/* Cancels the call, unless it is over, and frees the buffers. It may be called again. */
+void exchange_done(struct exchange *exchange);
+
+/* Returns false, and sends the refusal, if the request may come from a web page. */
+bool exchange_admits(struct exchange *exchange, const struct http_request *request);
+/* Opens the call that an admitted request names, or sends a page or an error. */
+void exchange_begin(struct exchange *exchange, const struct http_request *request);
+
+/* Takes whole objects from the start of the body's text, and returns their size. The next call must
+ * begin with the text that this one has left. */
+size_t exchange_take(struct exchange *exchange, struct slice text);
+/* The body has ended, and `rest` was not taken. */
+void exchange_take_end(struct exchange *exchange, struct slice rest);
+
+/* Returns the bytes that the response has allocated. */
+size_t exchange_memory(const struct exchange *exchange);
+
+#endif

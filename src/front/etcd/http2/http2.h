@@ -1,0 +1,12 @@
+/* Connections of HTTP/2. Each stream is a call of gRPC, or a request to the gateway. */
+#ifndef FRONT_ETCD_HTTP2_HTTP2_H
+#define FRONT_ETCD_HTTP2_HTTP2_H
+
+#include "front/connections.h"
+
+extern const struct protocol http2_protocol;
+
+/* Tells every client to begin its next calls at another server (GOAWAY). */
+void http2_send_away(struct kvapp_node *node);
+
+#endif

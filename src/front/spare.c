@@ -1,0 +1,91 @@
+#include "front/spare.h"
+
+#include "base/memory.h"
+#include "front/front.h"
+#include "node/node.h"
+
+#include <stdlib.h>
+
+enum {
+    SPARES_MAX = 16,
+    SILENCE_US = 1000 * 1000,      /* until the first bytes */
+    LIFETIME_US = 3 * 1000 * 1000, /* from then on */
+};
+
+struct spare {
+    struct list link; /* in spares->open */
+    struct client_connection *connection;
+    struct io_timer deadline;
+    enum spare_cause cause;
+    bool is_probe;
+};
+
+static void on_deadline(struct io_timer *timer)
+{
+    connection_abort(CONTAINER_OF(timer, struct spare, deadline)->connection);
+}
+
+static void set_deadline(const struct client_connection *connection, uint64_t after_us)
+{
+    struct io *io = connection->node->io;
+    io_timer_set(io, &connection->spare->deadline, io_now_us(io) + after_us);
+}
+
+void spare_begin(struct client_connection *connection, enum spare_cause cause)
+{
+    struct spares *spares = &connection->front->spares;
+    size_t open_count = 0;
+    for (const struct list *at = spares->open.next; at != &spares->open; at = at->next) {
+        open_count++;
+    }
+    if (open_count == SPARES_MAX) {
+        connection_abort(CONTAINER_OF(spares->open.next, struct spare, link)->connection);
+    }
+    struct spare *spare = memory_new(1, sizeof *spare);
+    spare->connection = connection;
+    spare->cause = cause;
+    list_init(&spare->link);
+    list_push(&spares->open, &spare->link);
+    spares->count++;
+    io_timer_init(&spare->deadline, on_deadline);
+    connection->spare = spare;
+    set_deadline(connection, SILENCE_US);
+}
+
+void spare_heard(struct client_connection *connection)
+{
+    set_deadline(connection, LIFETIME_US);
+}
+
+void spare_note_probe(struct client_connection *connection)
+{
+    connection->spare->is_probe = true;
+}
+
+void spare_lost(struct client_connection *connection)
+{
+    struct spare *spare = connection->spare;
+    struct front *front = connection->front;
+    list_remove(&spare->link);
+    io_timer_cancel(front->node->io, &spare->deadline);
+    if (spare->is_probe) {
+        return;
+    }
+    front->counts.rejected++;
+    if (spare->cause == SPARE_TOO_MANY) {
+        TRACE(&front->node->trace, TRACE_WARN, "rejected a client: %zu are connected",
+              front_client_count(front));
+    } else {
+        TRACE(&front->node->trace, TRACE_WARN,
+              "rejected a client: there is no memory for more than %zu connections; use fewer, or "
+              "add memory",
+              front_client_count(front));
+    }
+}
+
+void spare_end(struct client_connection *connection)
+{
+    connection->front->spares.count--;
+    free(connection->spare);
+    connection->spare = NULL;
+}
