@@ -7,7 +7,7 @@ from typing import Any
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
 import rpc
-from tap import case, expect, expect_equal, run
+from tap import case, expect, expect_equal, release_of, run, wait_until
 
 import etcd
 
@@ -52,6 +52,20 @@ def each_server_has_its_own_limits_and_all_apply_what_one_accepts(env: Any) -> N
         found = rpc.Client(server).call("KV/Range", {1: b"a"}).part(2).bytes(5)
         expect(found == value, "the value after a restart", server.id)
     cluster.wait_equal()
+
+
+@case(timeout=60)
+def large_requests_end_at_the_memory_limit_and_deletes_make_room(env: Any) -> None:
+    server = env.cluster(1, binary=release_of(env), arguments=[
+        "--etcd-max-request-bytes", "8M", "--memory-max", "200M"]).servers[0]
+    client, value = rpc.Client(server), bytes(7 << 20)
+    errors = (rpc.error_of(client.put, b"key-%d" % number, value) for number in range(40))
+    expect_equal(next(error for error in errors if error),
+                 ("RESOURCE_EXHAUSTED", "etcdserver: mvcc: database space exceeded"))
+    revision = client.call("KV/DeleteRange", rpc.prefix(b"key-")).revision
+    expect(revision > 3, "some values were stored", revision)
+    client.call("KV/Compact", {1: revision, 2: 1})
+    wait_until(lambda: rpc.error_of(client.put, b"a", value) is None, 20, "there is room again")
 
 
 if __name__ == "__main__":
