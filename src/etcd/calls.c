@@ -208,22 +208,6 @@ static enum etcd_error execute_checked(const struct call *call, struct writer *w
     return error == ETCD_OK && !fits ? ETCD_ERR_RESPONSE_TOO_LARGE : error;
 }
 
-/* The upload is gone afterwards. It is missing if it has expired during an outage. */
-static enum etcd_error execute_uploaded(const struct call *call, struct writer *writer,
-                                        struct arguments arguments)
-{
-    struct store *store = writer->store;
-    const struct upload upload = upload_decode(arguments.upload);
-    struct buf request = {0};
-    const bool is_complete = upload_read(&store->map, &upload, &request);
-    (void)upload_remove(&store->map, &upload);
-    arguments.request = buf_slice(&request);
-    const enum etcd_error error =
-        is_complete ? execute_checked(call, writer, &arguments) : ETCD_ERR_TIMEOUT;
-    buf_done(&request);
-    return error;
-}
-
 static void execute_call(struct store *store, struct reader *reader, struct reply *reply)
 {
     const struct arguments arguments = read_arguments(reader);
@@ -234,9 +218,7 @@ static void execute_call(struct store *store, struct reader *reader, struct repl
     (void)buf_extend(page, AT_FIELDS);
     struct writer writer = writer_begin(store);
     writer.is_of_level_7 = !arguments.is_extended && (call->row.flags & ROW_WRITES) != 0;
-    const enum etcd_error error = arguments.upload.size > 0
-                                      ? execute_uploaded(call, &writer, arguments)
-                                      : execute_checked(call, &writer, &arguments);
+    const enum etcd_error error = execute_checked(call, &writer, &arguments);
     if (error == ETCD_OK) {
         writer_commit(&writer);
     } else {

@@ -5,6 +5,7 @@
 #include "commands/call.h"
 #include "commands/executor/fork_notes.h"
 #include "commands/operations.h"
+#include "commands/string/uploads.h"
 #include "etcd/calls.h"
 #include "values/savepoint.h"
 
@@ -210,6 +211,29 @@ run_transaction(struct store *store, const struct command *batch, struct reply *
     store->map.keeps_old_root = false;
 }
 
+/* Executes a call of etcd with its uploaded request in place. The upload is gone afterwards. */
+static __attribute__((noinline)) void
+run_uploaded_etcd_call(struct store *store, const struct command *call, struct reply *reply)
+{
+    const struct upload upload = upload_decode(etcd_call_upload(call));
+    struct reader reader = reader_of(call->arguments);
+    struct buf arguments = {0};
+    (void)reader_sized(&reader);
+    buf_put_u32(&arguments, upload.size);
+    const bool is_complete = upload_read(&store->map, &upload, &arguments);
+    (void)upload_remove(&store->map, &upload);
+    if (is_complete) {
+        struct command whole = *call;
+        buf_put_sized(&arguments, reader_sized(&reader)); /* the caller */
+        buf_put_sized(&arguments, slice_of(NULL, 0));
+        whole.arguments = buf_slice(&arguments);
+        executor_write(store, &whole, reply);
+    } else {
+        reply->status = KV_ERR_UPLOAD_GONE;
+    }
+    buf_done(&arguments);
+}
+
 void executor_run(struct store *store, const struct command *command, struct reply *reply)
 {
     const bool has_budget = executor_has_budget(store);
@@ -218,7 +242,11 @@ void executor_run(struct store *store, const struct command *command, struct rep
         if (etcd_is_call(command)) {
             store->room = executor_large_room(store, 0);
         }
-        executor_write(store, command, reply);
+        if (etcd_is_call(command) && etcd_call_upload(command).size > 0) {
+            run_uploaded_etcd_call(store, command, reply);
+        } else {
+            executor_write(store, command, reply);
+        }
     } else if (has_budget && (command->options & OPTION_PARTLY) == 0 &&
                may_exceed_budget(store, command)) {
         run_transaction(store, command, reply);

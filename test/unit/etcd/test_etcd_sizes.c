@@ -107,8 +107,7 @@ static void an_uploaded_value_passes_a_snapshot_as_newest_and_as_older_version(v
     const struct slice none = {0};
     assert_int_equal(call_extended(&driver, ETCD_CALL_PUT, none, buf_slice(&reference)).revision,
                      2);
-    assert_int_equal(call_extended(&driver, ETCD_CALL_PUT, none, buf_slice(&reference)).error,
-                     ETCD_ERR_TIMEOUT);
+    assert_int_equal(uploads_memory(map_of(&driver)), 0);
     assert_int_equal(send_text(&driver, ETCD_PUT, "1='k' 5=1").revision, 3);
     reload(&driver);
     for (int revision = 2; revision <= 3; revision++) {
