@@ -464,8 +464,9 @@ struct workload *workload_new(struct simulation *simulation)
     workload->simulation = simulation;
     workload->actor_count = simulation_draw(simulation, 2, ACTORS_MAX);
     workload->key_count = simulation_draw(simulation, 4, KEYS_MAX);
-    workload->value_size_max =
-        simulation_draw_wide(simulation, 64, LIMIT(128 * 1024, VALUE_SIZE_MAX));
+    /* The model has no limit for replies, so the values of a whole pipeline must fit in one. */
+    workload->value_size_max = simulation_draw_wide(
+        simulation, 64, LIMIT(128 * 1024, REPLY_SIZE_MAX / (PIPELINE_NOTES_MAX + 2)));
     uint64_t rate_us = simulation_draw(simulation, RATE_MS_MIN, RATE_MS_MAX) * 1000;
     workload->flooded.run = flooded;
     for (size_t i = 0; i <= workload->key_count; i++) {
