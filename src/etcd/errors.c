@@ -2,6 +2,8 @@
 
 #include "base/assert.h"
 
+STATIC_CHECK(ETCD_ERR_PERMISSION_DENIED == 54, "servers of version 0.4 know these numbers");
+
 /* Status codes of gRPC. */
 enum {
     CANCELED = 1,
@@ -59,6 +61,7 @@ static const struct {
     [ETCD_ERR_BAD_TRANSFEREE] = {PRECONDITION, "etcdserver: bad leader transferee"},
     [ETCD_ERR_WATCH_CANCELED] = {CANCELED, "etcdserver: watch canceled"},
 
+    [ETCD_ERR_MEMBER_EXISTS] = {PRECONDITION, "etcdserver: member ID already exist"},
     [ETCD_ERR_PEER_URL_EXISTS] = {PRECONDITION, "etcdserver: Peer URLs already exists"},
     [ETCD_ERR_MEMBER_BAD_URLS] = {INVALID, "etcdserver: given member URLs are invalid"},
     [ETCD_ERR_MEMBER_NOT_FOUND] = {NOT_FOUND, "etcdserver: member not found"},
