@@ -256,7 +256,7 @@ static void put_translation(const struct translation *translation, struct buf *o
     }
     for (size_t i = 0; i < DIRECTIVES; i++) {
         const struct slice name = translation->advised[i];
-        if (name.size > 0) {
+        if (name.size > 0 && directives[i].advice != NULL) {
             buf_print(out, "\n    # %.*s: %s", (int)name.size, (const char *)name.data,
                       directives[i].advice);
         }
