@@ -30,14 +30,16 @@ static bool copy_etcd_auth(struct kvapp_node *node)
     struct user_changes *changes = &node->user_changes;
     const struct map *map =
         node->machine.kv == NULL || node->load.has_dropped_state ? NULL : kv_map(node->machine.kv);
-    if (map == NULL || auth_digest(map) == changes->etcd_digest) {
+    /* A loaded snapshot may have the same users in another tree. The old tree is then freed. */
+    if (map == NULL || auth_items(map)->elements.root == changes->etcd_auth.elements.root) {
         return false;
     }
+    const bool has_changed = auth_digest(map) != changes->etcd_digest;
     user_changes_done(changes);
     changes->etcd_auth = *auth_items(map);
     changes->etcd_digest = auth_digest(map);
     elements_share(changes->etcd_auth.elements.root);
-    return true;
+    return has_changed;
 }
 
 const struct items *user_changes_etcd_auth(struct kvapp_node *node)
