@@ -197,9 +197,11 @@ static void begin(struct scene *scene)
     assert_true(run_until(scene, all_have_applied));
 }
 
+/* The servers forget how far they had applied, so that only a leader lets them apply again. */
 static void restart_all(struct scene *scene)
 {
     for (size_t i = 0; i < SERVERS; i++) {
+        scene->servers[i].node->quarantine.record->mark = (struct replay_mark){0};
         crash(&scene->servers[i]);
         boot(scene, i);
     }
