@@ -189,7 +189,10 @@ void etcd_history_check_error(struct etcd_history *history, struct etcd_note *no
                               const char *message)
 {
     struct simulation *simulation = history->simulation;
-    note->is_refused = is_refusal(status, message);
+    /* A stream that requires a leader ends without one, even while its keepalive is in the log. */
+    const bool is_cut_off =
+        note->request.call == API_KEEP_ALIVE && strcmp(message, "etcdserver: no leader") == 0;
+    note->is_refused = is_refusal(status, message) && !is_cut_off;
     if (note->is_refused && note->applied != 0) {
         simulation_fail(simulation, "exactly-once",
                         "etcd's request %" PRIu64 " was applied, but gets \"%s\"", note->number,
