@@ -10,7 +10,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 
 import resp
 from cluster import HOST
-from tap import case, expect, expect_equal, run, wait_until
+from tap import case, expect, expect_equal, release_of, run, wait_until
 
 TOLERANCE_S = 0.15  # of the time at which a key expires
 CONTENTION_S = 0.35  # delay on a busy machine
@@ -675,11 +675,13 @@ def is_up(server):
 
 @case(timeout=90)
 def a_restarted_server_answers_while_it_applies_its_log(env):
-    server = env.cluster(size=1).wait_leader()
+    server = env.cluster(size=1, binary=release_of(env)).wait_leader()
     with connect(server, timeout=30.0) as connection:
         connection.ask("SET", "k", b"x" * 1000000)
-        for _ in range(10):  # Few bytes, but much work, which the restarted server repeats.
-            connection.pipeline([("APPEND", "k", "x")] * 40)
+        # Few bytes, but much work to repeat. In the first second of a replay, all requests wait.
+        enough = server.cpu_seconds() + 3
+        while server.cpu_seconds() < enough:
+            connection.pipeline([("SETRANGE", "k", 0, "y")] * 40)
     server.kill()
     server.start()
     wait_until(lambda: is_up(server), 20, "it answers")
