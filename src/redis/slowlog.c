@@ -52,8 +52,10 @@ static size_t put_arguments(const struct slow_request *slow, struct buf *out)
 {
     const struct resp_request *request = &slow->request;
     const size_t shown = request->count > ARGUMENTS_MAX ? ARGUMENTS_MAX - 1 : request->count;
-    const struct request_secrets secrets =
-        slow->is_about_keys ? (struct request_secrets){0} : request_secrets_of(request);
+    struct request_secrets secrets = {0};
+    if (!slow->is_about_keys) {
+        secrets = request_secrets_of(request);
+    }
     for (size_t i = 0; i < shown; i++) {
         const bool is_secret = !slow->is_about_keys && request_secrets_have(&secrets, i);
         put_argument(is_secret ? slice_of_string("(redacted)") : request->arguments[i], out);
