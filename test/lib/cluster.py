@@ -222,7 +222,9 @@ def cpu_seconds_of(process):
     folder = "/proc/%d/task" % process.pid
     spent = 0
     for task in os.listdir(folder):
-        with open(os.path.join(folder, task, "schedstat"), encoding="ascii") as file:
+        # io_uring's worker threads may exit at any time.
+        with (contextlib.suppress(FileNotFoundError, ProcessLookupError),
+              open(os.path.join(folder, task, "schedstat"), encoding="ascii") as file):
             spent += int(file.read().split()[0])
     return spent / 1e9
 

@@ -679,9 +679,10 @@ def a_restarted_server_answers_while_it_applies_its_log(env):
     with connect(server, timeout=30.0) as connection:
         connection.ask("SET", "k", b"x" * 1000000)
         # Few bytes, but much work to repeat. In the first second of a replay, all requests wait.
-        enough = server.cpu_seconds() + 3
+        enough = server.cpu_seconds() + 6
         while server.cpu_seconds() < enough:
-            connection.pipeline([("SETRANGE", "k", 0, "y")] * 40)
+            # A turn applies up to 128 entries, so the replay needs thousands for many turns.
+            connection.pipeline([("SETRANGE", "k", 0, "y")] * 4)
     server.kill()
     server.start()
     wait_until(lambda: is_up(server), 20, "it answers")
