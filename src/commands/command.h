@@ -409,6 +409,9 @@ struct lcs_match {
 void lcs_match_encode(const struct lcs_match *match, struct buf *out);
 bool lcs_match_next(struct reader *reader, struct lcs_match *ret_match); /* false at the end */
 
+/* Bytes of one reply without data in the reply to a batch, including its u32 size. */
+enum { BATCH_EMPTY_REPLY_SIZE = 4 + 28 };
+
 void reply_encode(const struct reply *reply, struct buf *out);
 int reply_decode(struct slice bytes, struct reply *ret_reply); /* 0 or KV_ERR_MALFORMED */
 

@@ -9,8 +9,6 @@
 #include "peers/peers.h"
 #include "wire/forward.h"
 
-enum { EMPTY_REPLY_SIZE = 32 }; /* of a reply without data in the reply to a batch */
-
 /* Reads the next loan from the replies to a batch. Returns false if there is none. */
 static bool next_loan(struct reader *replies, struct loan *ret_loan)
 {
@@ -29,7 +27,7 @@ static bool may_have_loans(const struct reply *reply)
     struct reader replies = reader_of(reply->data);
     struct loan loan;
     return reply->is_loan ||
-           (reply->data.size > reply->count * EMPTY_REPLY_SIZE && next_loan(&replies, &loan));
+           (reply->data.size > reply->count * BATCH_EMPTY_REPLY_SIZE && next_loan(&replies, &loan));
 }
 
 /* A question for the end of a loan ends it. No request has the tag 0, so the response is ignored.

@@ -144,6 +144,13 @@ const struct item *map_find(const struct map *map, struct slice key, struct item
     return item == NULL || map_is_expired(map, item) ? NULL : item;
 }
 
+const struct item *map_find_stored(const struct map *map, unsigned database, struct slice key,
+                                   struct item *room)
+{
+    return database < map->database_count ? items_get(&map->databases[database].items, key, room)
+                                          : NULL;
+}
+
 void map_count_read(struct map *map, const struct item *item)
 {
     uint64_t *count = item == NULL ? &map->counts.misses : &map->counts.hits;

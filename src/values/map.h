@@ -141,6 +141,10 @@ static inline bool map_is_expired(const struct map *map, const struct item *item
  * are valid until the next write to the map. */
 const struct item *map_find(const struct map *map, struct slice key, struct item *room);
 
+/* As map_find, but in any database, which need not exist. Also returns an expired key. */
+const struct item *map_find_stored(const struct map *map, unsigned database, struct slice key,
+                                   struct item *room);
+
 /* As map_find, for a command that returns the key's value or facts. Counts whether the key exists.
  */
 const struct item *map_read(struct map *map, struct slice key, struct item *room);

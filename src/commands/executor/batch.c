@@ -24,10 +24,7 @@
 #include "commands/string/bitmap.h"
 #include "commands/string/uploads.h"
 
-/* bytes of an encoded reply without data, and of the u32 size before it */
-enum { EMPTY_REPLY_SIZE = 4 + 28 };
-
-STATIC_CHECK(REPLY_SIZE_MAX - BATCH_COUNT_MAX * EMPTY_REPLY_SIZE >= VALUE_SIZE_MAX,
+STATIC_CHECK(REPLY_SIZE_MAX - BATCH_COUNT_MAX * BATCH_EMPTY_REPLY_SIZE >= VALUE_SIZE_MAX,
              "the first value of a batch always fits");
 
 static void check_guard(struct store *store, const struct command *command, struct reply *reply)
@@ -57,10 +54,10 @@ static void execute(struct store *store, const struct command *command, struct s
 
 void batch_add_reply(struct buf *replies, const struct reply *reply)
 {
-    buf_put_u32(replies, (uint32_t)(EMPTY_REPLY_SIZE - 4 + reply->data.size));
+    buf_put_u32(replies, (uint32_t)(BATCH_EMPTY_REPLY_SIZE - 4 + reply->data.size));
     size_t before = replies->size;
     reply_encode(reply, replies);
-    CHECK(replies->size - before == EMPTY_REPLY_SIZE - 4 + reply->data.size);
+    CHECK(replies->size - before == BATCH_EMPTY_REPLY_SIZE - 4 + reply->data.size);
 }
 
 uint64_t batch_skip(const struct command *guard, struct reader *commands, struct buf *replies)
@@ -169,7 +166,7 @@ void batch_execute(struct store *store, const struct command *batch, struct repl
 {
     size_t room = store->room;
     uint64_t left = reader_count_sized(reader_of(batch->commands));
-    if (left * EMPTY_REPLY_SIZE > room) {
+    if (left * BATCH_EMPTY_REPLY_SIZE > room) {
         reply->status = KV_ERR_REPLY_TOO_LARGE;
         return;
     }
@@ -190,7 +187,7 @@ void batch_execute(struct store *store, const struct command *batch, struct repl
     store->work.shared = shared_work(store, batch, is_alone);
     for (const uint8_t *from = commands.at; command_next(&commands, &command); from = commands.at) {
         struct reply one = {0};
-        store->room = room - store->replies.size - left * EMPTY_REPLY_SIZE;
+        store->room = room - store->replies.size - left * BATCH_EMPTY_REPLY_SIZE;
         store->work.own = own_work(store, &command);
         if (store->work.noted > noted_max && command_is_call(command.operation)) {
             one.status = KV_ERR_TOO_MUCH_WORK;
@@ -213,7 +210,7 @@ void batch_execute(struct store *store, const struct command *batch, struct repl
         if (replies != NULL) {
             batch_add_reply(replies, &one);
         } else if (executor_has_budget(store)) {
-            room -= EMPTY_REPLY_SIZE + one.data.size;
+            room -= BATCH_EMPTY_REPLY_SIZE + one.data.size;
         }
         const bool fails = command.operation == OPERATION_GUARD && one.status != 0;
         const uint64_t count = 1 + (fails ? batch_skip(&command, &commands, replies) : 0);

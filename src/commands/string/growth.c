@@ -4,14 +4,6 @@
 #include "commands/call.h"
 #include "commands/string/bitmap.h"
 
-static const struct item *find_item(const struct map *map, unsigned database, struct slice key,
-                                    struct item *room)
-{
-    return map != NULL && database < map->database_count
-               ? items_get(&map->databases[database].items, key, room)
-               : NULL;
-}
-
 /* ---- BITOP ---- */
 
 static uint64_t growth_of_command(const struct map *map, struct slice bytes)
@@ -30,7 +22,8 @@ static uint64_t growth_of_command(const struct map *map, struct slice bytes)
     uint64_t stored = 0;
     for ((void)reader_sized(&arguments); arguments.left > 0;) {
         struct item room;
-        const struct item *item = find_item(map, call.database, reader_sized(&arguments), &room);
+        const struct item *item =
+            map_find_stored(map, call.database, reader_sized(&arguments), &room);
         if (item != NULL && item->type == TYPE_LARGE_STRING) {
             const struct string_value string = string_value_of(item);
             size = string.size > size ? string.size : size;
@@ -79,7 +72,7 @@ uint64_t bitop_growth(const struct map *map, struct slice write)
 static uint64_t stored_weight(const struct map *map, unsigned database, struct slice key)
 {
     struct item room;
-    const struct item *item = find_item(map, database, key, &room);
+    const struct item *item = map == NULL ? NULL : map_find_stored(map, database, key, &room);
     return item == NULL ? 0 : item_weight(item);
 }
 

@@ -193,9 +193,7 @@ static bool returns_large_string(const struct map *map, struct slice bytes)
     struct slice key;
     for (command_keys_begin(&keys, &command); command_keys_next(&keys, &key);) {
         struct item room;
-        const struct item *item = keys.database < map->database_count
-                                      ? items_get(&map->databases[keys.database].items, key, &room)
-                                      : NULL;
+        const struct item *item = map_find_stored(map, keys.database, key, &room);
         if (item != NULL && item->type == TYPE_LARGE_STRING) {
             return true;
         }
