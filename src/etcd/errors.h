@@ -39,7 +39,7 @@ enum etcd_error {
     ETCD_ERR_BAD_TRANSFEREE,
     ETCD_ERR_WATCH_CANCELED,
 
-    ETCD_ERR_MEMBER_EXISTS, /* only from version 0.4 */
+    ETCD_ERR_MEMBER_EXISTS, /* Only servers of version 0.4 send it. */
     ETCD_ERR_PEER_URL_EXISTS,
     ETCD_ERR_MEMBER_BAD_URLS,
     ETCD_ERR_MEMBER_NOT_FOUND,

@@ -84,7 +84,7 @@ enum {
     PIECE_HEADER_SIZE = 8,
     ITEM_HEADER_SIZE = 40,
     RECORD_HAS_MEMBERS = 0x40, /* in the type of an item's record */
-    RECORD_CONTINUES = 0x80,   /* the same */
+    RECORD_CONTINUES = 0x80,   /* added to the type */
     SNAPSHOT_FORMAT_FIRST = 2, /* only what the first release had */
     SNAPSHOT_FORMAT_COLLECTIONS = 3,
     SNAPSHOT_FORMAT_USERS = 4,

@@ -21,7 +21,7 @@ static bool next_loan(struct reader *replies, struct loan *ret_loan)
     return false;
 }
 
-/* The reply may be that to a single command, whose value could look like a list of replies. */
+/* May be wrongly true if a single command returns a value that looks like a batch's replies. */
 static bool may_have_loans(const struct reply *reply)
 {
     struct reader replies = reader_of(reply->data);
@@ -30,8 +30,8 @@ static bool may_have_loans(const struct reply *reply)
            (reply->data.size > reply->count * BATCH_EMPTY_REPLY_SIZE && next_loan(&replies, &loan));
 }
 
-/* A question for the end of a loan ends it. No request has the tag 0, so the response is ignored.
- */
+/* Releases a loan by asking for the bytes after its last one. The request has the tag 0, so this
+ * server ignores the response. */
 static void end_loan(struct kvapp_node *node, const struct loan *loan)
 {
     struct send_buffer *out = peers_send_buffer(node->peers, loan->server);

@@ -36,7 +36,7 @@ struct attempt {
     struct io_close close;
     struct buf out;    /* what is being sent */
     uint64_t sent;     /* bytes of the file */
-    uint64_t received; /* the same */
+    uint64_t received; /* bytes written to the file */
     uint64_t deadline_us;
     struct buf connect; /* the request to a proxy */
     struct io_send connect_send;
@@ -64,13 +64,14 @@ static bool read_block(struct s3 *s3, const struct s3_request *request, uint64_t
     return true;
 }
 
-bool s3_exchange_add_up(struct s3 *s3, const struct s3_request *request, struct s3_checksums *sums)
+bool s3_exchange_checksum(struct s3 *s3, const struct s3_request *request,
+                          struct s3_checksums *sums)
 {
     EVP_MD_CTX *sha256 = EVP_MD_CTX_new();
     EVP_MD_CTX *md5 = EVP_MD_CTX_new();
     const int has_sha256 = EVP_DigestInit(sha256, EVP_sha256());
     CHECK(has_sha256 == 1);
-    /* A system that keeps to FIPS has no MD5. */
+    /* MD5 is not available in FIPS mode. */
     const bool has_md5 = request->size > 0 && EVP_DigestInit(md5, EVP_md5()) == 1;
     struct buf block = {0};
     uint64_t done = 0;

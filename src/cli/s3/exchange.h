@@ -5,7 +5,8 @@
 #include "cli/s3/request.h"
 
 /* Computes the checksums of the request's body. Returns false if its file cannot be read. */
-bool s3_exchange_add_up(struct s3 *s3, const struct s3_request *request, struct s3_checksums *sums);
+bool s3_exchange_checksum(struct s3 *s3, const struct s3_request *request,
+                          struct s3_checksums *sums);
 
 /* Sends the request, and waits. Returns whether a complete response has arrived, with any status.
  */

@@ -88,7 +88,7 @@ static struct refusal refusal_of(unsigned status, const char *code, const char *
             return refusals[i];
         }
     }
-    /* An error after the status 200 is one that the server met while it worked. */
+    /* An error in the body of a 200 response occurred after S3 had accepted the request. */
     const bool passes = is_transient(status) || status == 200;
     return (struct refusal){
         .failure = passes ? S3_PASSING : S3_REFUSED,

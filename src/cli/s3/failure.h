@@ -15,7 +15,7 @@ void s3_fail_by_response(struct s3 *s3, struct s3_request *request);
 /* The proxy has not opened a tunnel. */
 void s3_fail_by_proxy(struct s3 *s3, const struct http_response *response);
 
-/* The response is a success, but not one of S3. Returns false. */
+/* The status is a success, but the response is not in S3's format. Returns false. */
 bool s3_fail_as_other_server(struct s3 *s3);
 
 #endif

@@ -82,7 +82,7 @@ static bool back_off(struct s3 *s3, const struct s3_request *request)
 bool s3_request_run(struct s3 *s3, struct s3_request *request)
 {
     struct s3_checksums sums;
-    if (!s3_exchange_add_up(s3, request, &sums)) {
+    if (!s3_exchange_checksum(s3, request, &sums)) {
         return false;
     }
     for (;;) {

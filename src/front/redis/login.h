@@ -38,7 +38,7 @@ bool login_is_certain(const struct client_connection *connection);
 /* Whether the server asks for the present users for so long that clients should not wait any more.
  * The leader may never answer, for example if the cluster refuses a server whose disk was wiped. */
 bool login_discovery_is_late(const struct kvapp_node *node);
-/* Whether a request that needs better users should wait for them, instead of failing. */
+/* Whether a request that needs up-to-date users should wait for them, instead of failing. */
 bool login_awaits_users(const struct kvapp_node *node);
 extern const char login_unlearned_sentence[]; /* what its clients are told */
 

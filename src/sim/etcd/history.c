@@ -189,7 +189,7 @@ void etcd_history_check_error(struct etcd_history *history, struct etcd_note *no
                               const char *message)
 {
     struct simulation *simulation = history->simulation;
-    /* A stream that requires a leader ends without one, even while its keepalive is in the log. */
+    /* Losing the leader ends a require-leader stream, even if its keepalive is already logged. */
     const bool is_cut_off =
         note->request.call == API_KEEP_ALIVE && strcmp(message, "etcdserver: no leader") == 0;
     note->is_refused = is_refusal(status, message) && !is_cut_off;

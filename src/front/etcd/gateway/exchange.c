@@ -78,7 +78,8 @@ size_t exchange_memory(const struct exchange *exchange)
 
 /* ---- the head ---- */
 
-/* Libraries for WebSockets send the server's own address as the Origin. No web page has it. */
+/* WebSocket libraries send the server's own address as the Origin. That is safe to accept, since
+ * this port serves no web page. */
 static bool is_own_origin(const struct http_request *request)
 {
     const struct slice origin = request->origin;
