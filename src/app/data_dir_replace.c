@@ -248,7 +248,9 @@ int data_dir_replace_begin(struct data_dir_replace *replace)
         return fail(replace, "opening", "");
     }
     int err = 0;
-    if (replace->replaces && has(directory, replace->names.before)) {
+    /* An attempt that was interrupted before its first move has left this directory empty. */
+    if (replace->replaces && has(directory, replace->names.before) &&
+        unlinkat(directory, replace->names.before, AT_REMOVEDIR) != 0) {
         (void)snprintf(replace->sentence, sizeof replace->sentence,
                        "%s/%s holds what was there before an earlier %s; move it away first",
                        replace->path, replace->names.before, replace->name);

@@ -254,6 +254,16 @@ static void what_was_whole_but_never_moved_is_made_anew(void **state)
     assert_int_equal(access("DIR/test.whole", F_OK), -1);
 }
 
+static void an_empty_directory_for_the_old_files_is_no_obstacle(void **state)
+{
+    (void)state;
+    struct data_dir_replace replace;
+    make_scene(&replace, true);
+    assert_int_equal(mkdir("DIR/before-test", 0700), 0);
+    assert_int_equal(data_dir_replace_begin(&replace), 0);
+    assert_true(all_are("old"));
+}
+
 static void what_was_there_before_is_never_overwritten(void **state)
 {
     (void)state;
@@ -309,6 +319,7 @@ int main(void)
         IN_A_FOLDER(a_replacement_stopped_anywhere_can_continue),
         IN_A_FOLDER(a_folder_that_cannot_be_listed_is_not_taken_for_an_empty_one),
         IN_A_FOLDER(what_was_whole_but_never_moved_is_made_anew),
+        IN_A_FOLDER(an_empty_directory_for_the_old_files_is_no_obstacle),
         IN_A_FOLDER(what_was_there_before_is_never_overwritten),
         IN_A_FOLDER(files_of_others_stay_and_are_found),
         IN_A_FOLDER(nothing_is_moved_while_a_server_runs),
