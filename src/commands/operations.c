@@ -257,11 +257,12 @@ bool return_previous_value(struct store *store, const struct command *command,
 
 bool spend_work(struct store *store, uint64_t work, struct reply *reply)
 {
-    bool affords = work_budget_spend(&store->work, work);
-    if (!affords) {
+    if (!work_budget_spend(&store->work, work)) {
         *reply = (struct reply){.status = KV_ERR_TOO_MUCH_WORK};
+        return false;
     }
-    return affords;
+    pause_point(work / PAUSE_COPIED_BYTES);
+    return true;
 }
 
 size_t item_copy_size(const struct item *item)

@@ -194,7 +194,7 @@ bool return_previous_value(struct store *store, const struct command *command,
 bool result_fits(const struct store *store, struct reply *reply);
 
 /* Spends the command's work. Returns false, with the status set, if the work budget is too small:
- * the command must then change nothing. */
+ * the command must then change nothing. May pause (base/pause.h). */
 bool spend_work(struct store *store, uint64_t work, struct reply *reply);
 
 /* Inserts the last key that a page has looked at, with its size, at the beginning of the page. */

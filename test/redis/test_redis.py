@@ -681,7 +681,6 @@ def a_restarted_server_answers_while_it_applies_its_log(env):
         # Few bytes, but much work to repeat. In the first second of a replay, all requests wait.
         enough = server.cpu_seconds() + 6
         while server.cpu_seconds() < enough:
-            # A turn applies up to 128 entries, so the replay needs thousands for many turns.
             connection.pipeline([("SETRANGE", "k", 0, "y")] * 4)
     server.kill()
     server.start()

@@ -78,6 +78,20 @@ static void on_failure(struct pauser *pauser, size_t size)
     look(watcher);
 }
 
+/* Until pause_end, commands pause wherever they can. */
+static void watch(struct watcher *watcher, struct kv *kv)
+{
+    kv_keep_figures(kv);
+    *watcher = (struct watcher){
+        .pauser = {.pause = on_pause, .wait_for_memory = on_failure, .allocations = 0},
+        .kv = kv,
+        .applied = kv_applied_index(kv),
+        .digest = kv_digest(kv),
+        .keys = kv_key_count(kv),
+    };
+    pause_begin(&watcher->pauser);
+}
+
 /* Executes the command; with a watcher, it pauses wherever it can. */
 static uint64_t execute(struct driver *driver, const char *line, struct watcher *watcher)
 {
@@ -86,15 +100,7 @@ static uint64_t execute(struct driver *driver, const char *line, struct watcher 
         assert_int_equal(reply.status, 0);
         return hash_bytes(reply.data.data, reply.data.size);
     }
-    kv_keep_figures(driver->kv);
-    *watcher = (struct watcher){
-        .pauser = {.pause = on_pause, .wait_for_memory = on_failure, .allocations = 0},
-        .kv = driver->kv,
-        .applied = kv_applied_index(driver->kv),
-        .digest = kv_digest(driver->kv),
-        .keys = kv_key_count(driver->kv),
-    };
-    pause_begin(&watcher->pauser);
+    watch(watcher, driver->kv);
     const uint64_t hash = execute(driver, line, NULL);
     pause_end();
     return hash;
@@ -146,6 +152,34 @@ static void a_command_does_the_same_with_pauses_and_failing_allocations(void **s
     }
     driver_done(&plain);
     driver_done(&paused);
+}
+
+/* Such a command has a few bytes, so one turn may get many of them. */
+static void commands_that_read_or_rewrite_a_whole_string_pause(void **state)
+{
+    (void)state;
+    static const struct command rewrites[] = {
+        {.operation = OPERATION_APPEND},
+        {.operation = OPERATION_SET_RANGE, .number = 7},
+    };
+    static const char *const lines[] = {"setbit k 900000 1", "bitcount k", "bitop not inverse k"};
+    struct driver driver = driver_new(1, 1);
+    struct watcher watcher;
+    put_sized(&driver, text("k"), 100000);
+    for (size_t i = 0; i < COUNT_OF(lines); i++) {
+        (void)execute(&driver, lines[i], &watcher);
+        assert_true(watcher.pauses > 0);
+    }
+    for (size_t i = 0; i < COUNT_OF(rewrites); i++) {
+        struct command command = rewrites[i];
+        command.key = text("k");
+        command.value = text("x");
+        watch(&watcher, driver.kv);
+        assert_int_equal(apply(&driver, command).status, 0);
+        pause_end();
+        assert_true(watcher.pauses > 0);
+    }
+    driver_done(&driver);
 }
 
 /* ---- what others do in a pause ---- */
@@ -274,6 +308,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_command_does_the_same_with_pauses_and_failing_allocations),
+        cmocka_unit_test(commands_that_read_or_rewrite_a_whole_string_pause),
         cmocka_unit_test(a_snapshot_may_be_freed_while_a_command_waits_for_memory),
         cmocka_unit_test(deleted_keys_are_freed_while_a_command_waits_for_memory),
     };
