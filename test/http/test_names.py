@@ -68,9 +68,10 @@ def both_http_ports_answer_for_the_names_in_the_certificate_and_the_options(env:
 
 @case()
 def http_names_takes_a_star_and_refuses_what_is_no_name(env: Environment):
-    server = env.cluster(size=1, arguments=["--http-names", "*"]).servers[0]
+    server = env.cluster(size=1, arguments=["--http-names", "fd00::7,[fd00::8],*"]).servers[0]
     expect_equal(ask(HOST, server.port + HTTP_OFFSET, "/status", "any.example")[0], 200)
-    for names in "a.example:80", "http://a.example", "a*.example", "*.", "a" * 300, "abc," * 1100:
+    for names in ("a.example:80", "[::1]:80", "http://a.example", "a*.example", "*.", "a" * 300,
+                  "abc," * 1100):
         done = env.run("server", "--data-dir", server.data, "--http-names", names)
         expect(done.returncode != 0 and b"--http-names takes" in done.stderr, names, done.stderr)
 
@@ -108,7 +109,7 @@ def a_cluster_works_with_ipv6_addresses_alone(env: Environment):
         server.arguments = cluster + trust + [
             "--bind", member, "--data-dir", server.data, "--io", env.io, "--etcd-port",
             str(etcd_port), "--tls", "allow", "--tls-cert", certs + "/server-__1.pem",
-            "--tls-key", certs + "/server-__1-key.pem"]
+            "--tls-key", certs + "/server-__1-key.pem", "--redis-writes", "moved"]
         server.start()
     client = ["client", *cluster, *trust]
     wait_until(lambda: env.run(*client, "put", "a", "b").returncode == 0, 30, "a write")
@@ -122,6 +123,10 @@ def a_cluster_works_with_ipv6_addresses_alone(env: Environment):
         listed = json.loads(ask("::1", etcd_port, "/v3/cluster/member/list", body="{}")[1])
         expect_equal([one["clientURLs"] for one in listed["members"]],
                      [["http://[::1]:%d" % port] for port in etcd_ports], "the URLs for etcd")
+    ports = [server.port + CLIENT_OFFSET for server in servers]
+    moved = [b"MOVED 15495 ::1:%d" % port for port in ports]
+    wait_until(lambda: any(ask_redis("::1", port, "SET", "a", "b") in moved for port in ports),
+               10, "a redirection without brackets")
 
 
 if __name__ == "__main__":

@@ -74,6 +74,16 @@ static bool is_listed(const char *list, const char *name)
     return false;
 }
 
+/* An IPv6 address may come with or without brackets. */
+static bool is_ip_address(const char *host)
+{
+    char bare[ADDRESS_SIZE_MAX];
+    char address[ADDRESS_SIZE_MAX + 4];
+    struct io_address ignored;
+    (void)snprintf(address, sizeof address, "[%s]:1", address_without_brackets(host, bare));
+    return io_address_parse(address, &ignored) == 0;
+}
+
 static bool is_host_of(const char *address, const char *name)
 {
     char host[ADDRESS_SIZE_MAX];
@@ -103,16 +113,13 @@ static bool is_member(const struct kvapp_node *node, const char *name)
 bool http_host_is_known(const struct kvapp_node *node, struct slice host)
 {
     char name[ADDRESS_SIZE_MAX];
-    char address[ADDRESS_SIZE_MAX + 2];
-    struct io_address ignored;
     const size_t size = host_size(host);
     if (size == 0 || size >= sizeof name || memchr(host.data, 0, size) != NULL) {
         return false;
     }
     memcpy(name, host.data, size);
     name[size] = 0;
-    (void)snprintf(address, sizeof address, "%s:1", name);
-    return io_address_parse(address, &ignored) == 0 || strcasecmp(name, "localhost") == 0 ||
+    return is_ip_address(name) || strcasecmp(name, "localhost") == 0 ||
            is_same(node->config.monitoring_host, name) || is_same(node->config.proxy_host, name) ||
            is_host_of(node->config.address, name) || is_host_of(node->config.listen, name) ||
            is_host_of(node->config.join, name) || is_member(node, name) ||
@@ -127,7 +134,7 @@ bool http_host_take_names(const char *list, struct node_config *config)
         const char *domain = strncmp(name, "*.", 2) == 0 ? name + 2 : name;
         const bool is_name =
             domain[0] != '\0' && domain[0] != '.' && strpbrk(domain, ":/*") == NULL;
-        if (!is_name && strcmp(name, "*") != 0) {
+        if (!is_name && strcmp(name, "*") != 0 && !is_ip_address(name)) {
             return false;
         }
     }

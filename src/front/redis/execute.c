@@ -79,14 +79,15 @@ bool redis_redirect_write(const struct client_connection *connection, const stru
         raft_role(node->core.raft) == RAFT_LEADER) {
         return false;
     }
-    char address[ADDRESS_SIZE_MAX];
-    if (!members_leader_address(node, address)) {
+    struct member_address leader;
+    if (node->core.leader == 0 || !members_find_leader(node, &leader)) {
         redis_error_of(KV_ERR_NO_LEADER, NULL, writer);
     } else if (node->options.redis_writes == KVAPP_REDIS_MOVED) {
         size_t place = 0;
         size_t key_count = redis_keys(row, request, &place, 1);
         unsigned slot = key_count == 0 ? 0 : redis_slot(request->arguments[place]);
-        resp_error(writer, "MOVED %u %s", slot, address);
+        /* Clients split the address at its last colon, and do not remove brackets. */
+        resp_error(writer, "MOVED %u %s:%u", slot, leader.host, leader.port);
     } else {
         resp_error(writer, "READONLY You can't write against a read only replica.");
     }
