@@ -109,8 +109,12 @@ static size_t find_script(const struct resp_request *request)
 
 /* ---- requests ---- */
 
-struct request_secrets request_secrets_of(const struct resp_request *request)
+struct request_secrets request_secrets_of(const struct resp_request *request,
+                                          struct slice stored_script)
 {
+    if (calls_with_password(stored_script)) {
+        return (struct request_secrets){.arguments = request->arguments, .script_at = 2};
+    }
     const size_t place = find_script(request);
     const bool is_secret = place != 0 && calls_with_password(request->arguments[place]);
     return (struct request_secrets){.arguments = request->arguments,

@@ -9,11 +9,14 @@
 
 struct request_secrets {
     const struct slice *arguments;
-    size_t script_at; /* the place of a script that handles passwords; SIZE_MAX: there is none */
+    /* where a script that handles passwords begins, or else its arguments; SIZE_MAX: nowhere */
+    size_t script_at;
 };
 
-/* The result borrows the request's arguments. */
-struct request_secrets request_secrets_of(const struct resp_request *request);
+/* `stored_script` is the text that an EVALSHA or FCALL runs, and empty for other requests. The
+ * result borrows the request's arguments. */
+struct request_secrets request_secrets_of(const struct resp_request *request,
+                                          struct slice stored_script);
 
 bool request_secrets_have(const struct request_secrets *secrets, size_t place);
 

@@ -219,7 +219,11 @@ def monitor_and_slowlog_hide_the_passwords_of_scripts(env):
     cluster = env.cluster(size=1, arguments=("--slowlog-log-slower-than", "0"))
     address = cluster.wait_leader().client_address
     library = "#!lua name=a\nredis.register_function('f', function() %s end)"
+    stored = "return redis.call('ACL', 'SETUSER', 'me', ARGV[1])"
+    resp.ask(address, "FUNCTION", "LOAD", library % "redis.call('AUTH', 'me')")
     lines = [shlex.join(words) for words in [
+        ("EVALSHA", resp.ask(address, "SCRIPT", "LOAD", stored).decode(), "0", ">secret"),
+        ("FCALL", "f", "0", "secret"),
         ("EVAL", "return redis.call('AUTH', 'secret')", "0"),
         ("EVAL_RO", 'return redis.pcall ( "hello", 3, "auth", "me", ARGV[1])', "0", "secret"),
         ("SCRIPT", "LOAD", "redis.call([[ACL]], 'SETUSER', 'me', '>secret')"),

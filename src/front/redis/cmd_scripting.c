@@ -126,6 +126,28 @@ bool eval_translate(struct client_connection *connection, const struct resp_requ
                       commands);
 }
 
+static struct slice library_of(const struct kvapp_node *node, struct slice name)
+{
+    const struct map *map = node->load.has_dropped_state ? NULL : kv_map(node->machine.kv);
+    struct stored_function function;
+    return map != NULL && functions_find(map, name, &function) ? function.text : slice_of(NULL, 0);
+}
+
+struct slice stored_script_of(const struct kvapp_node *node, const struct resp_request *request)
+{
+    struct slice text = {0};
+    if (request->count < 2) {
+        return text;
+    }
+    const struct slice name = request->arguments[0];
+    if (redis_argument_is(name, "evalsha") || redis_argument_is(name, "evalsha_ro")) {
+        (void)script_cache_find(&node->front->redis->script_cache, request->arguments[1], &text);
+    } else if (redis_argument_is(name, "fcall") || redis_argument_is(name, "fcall_ro")) {
+        text = library_of(node, request->arguments[1]);
+    }
+    return text;
+}
+
 /* ---- commands that do not fit one log entry, while the cluster has no uploads ---- */
 
 bool large_translate(struct client_connection *connection, const struct resp_request *request,

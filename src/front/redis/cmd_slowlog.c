@@ -130,12 +130,15 @@ static void after_replies(const struct redis_answered *answered)
         }
         latency_note(&node->latency, LATENCY_COMMAND, duration_us);
         if (is_slow && (request->form.row->flags & ROW_SKIP_SLOWLOG) == 0) {
+            const struct resp_request arguments =
+                pipeline_batch_arguments(&redis->batch, request, &decoder);
             const struct slow_request slow = {
-                .request = pipeline_batch_arguments(&redis->batch, request, &decoder),
+                .request = arguments,
                 .is_about_keys =
                     request->kind == REPLY_STORE &&
                     (request->form.row->flags &
                      (ROW_CHANGES_USERS | ROW_CHANGES_SETTINGS | ROW_HAS_LIBRARY)) == 0,
+                .stored_script = stored_script_of(node, &arguments),
                 .time_s = io_wall_ms(node->io) / 1000,
                 .duration_us = duration_us,
                 .address = address,

@@ -109,6 +109,10 @@ bool eval_translate(struct client_connection *connection, const struct resp_requ
 bool large_translate(struct client_connection *connection, const struct resp_request *request,
                      const struct resp_writer *writer, struct buf *commands);
 
+/* Returns the script of an EVALSHA, or the library of an FCALL. The text is empty for other
+ * requests, and if this server does not have it. It is borrowed until the next request or entry. */
+struct slice stored_script_of(const struct kvapp_node *node, const struct resp_request *request);
+
 /* ---- cmd_function.c ---- */
 
 /* Runs the libraries of a FUNCTION LOAD or RESTORE, and puts their records for the log in place of

@@ -67,7 +67,8 @@ static void put_request(const struct kvapp_node *node, uint8_t database, const c
 {
     /* Quoting makes a byte up to four. */
     const size_t size_max = memory_limit_share(&node->memory, 4 * RESP_REQUEST_SIZE_MAX) / 4;
-    const struct request_secrets secrets = request_secrets_of(request);
+    const struct request_secrets secrets =
+        request_secrets_of(request, stored_script_of(node, request));
     buf_print(out, "[%u %s]", database, client);
     for (size_t i = 0; i < request->count; i++) {
         buf_put_u8(out, ' ');
