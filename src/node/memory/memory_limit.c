@@ -369,8 +369,8 @@ void memory_limit_step(struct memory_limit *limit)
         look_beside_state(limit);
     }
     const uint64_t state = state_size(limit) + limit->beside_state;
-    const bool is_due = memory_limit_is_due(limit, now_us, state) ||
-                        (limit->is_cache && limit->max_read != memory_limit_max(limit));
+    const bool is_due =
+        memory_limit_is_due(limit, now_us, state) || limit->max_read != memory_limit_max(limit);
     if (is_due) {
         read_memory(limit, now_us, state);
     }

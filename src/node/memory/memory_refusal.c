@@ -57,6 +57,7 @@ static struct memory_usage usage_of_nearest(const struct memory_limit *limit)
 {
     const struct peer_memory *memory = &limit->nearest.memory;
     struct memory_usage usage = limit->usage;
+    memory_usage_measure(&usage, limit->machine->kv);
     if (limit->nearest.id == limit->shared->config->id) {
         /* Every server has a few clients, and disconnecting those would not help. */
         const uint64_t bytes = limit->clients->totals.buffers + limit->clients->totals.connections;

@@ -1,6 +1,7 @@
 """Cluster-wide settings: by option, file, environment and client, and what wins after a restart."""
 
 import os
+import re
 import signal
 import sys
 from typing import Any
@@ -63,6 +64,18 @@ def each_setting_comes_from_an_option_a_file_or_a_client(env: Any) -> None:
         listed = env.json(cluster, "config", "get")["servers"][0]["options"]
         for name, (_, shown) in SETTINGS.items():
             expect_equal((setting(cluster.servers[0], name), listed[name]), (shown, shown), name)
+
+
+@case(timeout=60)
+def the_first_refusal_after_a_fast_fill_says_what_the_keys_take(env: Any) -> None:
+    server = env.cluster(size=1, arguments=["--maxmemory", "40mb"]).wait_leader()
+    wait_until(lambda: setting(server, "maxmemory") == str(40 << 20), 10, "the limit")
+    with resp.Connection(server.client_address) as connection:
+        replies = (connection.ask("SET", "key%d" % i, b"x" * 200000) for i in range(250))
+        refusal = next(reply for reply in replies if reply != b"OK")
+        stored_mib = connection.ask("DBSIZE") * 200000 / 2**20
+    reported = re.search(rb"keys take ([\d.]+) MiB", refusal)
+    expect(reported and 1 < stored_mib < float(reported[1]) + 1, "the keys' size", refusal)
 
 
 @case(timeout=60)
