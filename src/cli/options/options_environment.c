@@ -121,9 +121,11 @@ int parser_read_environment(const struct parser *parser, environment_fn environm
             continue;
         }
         const char *text = environment(context, option->environment);
+        /* A cluster-wide setting is never a port, and a password may look like an address. */
         const bool is_ours =
-            text != NULL &&
-            !options_is_of_kubernetes(slice_of_string(option->environment), slice_of_string(text));
+            text != NULL && (option->is_cluster_wide ||
+                             !options_is_of_kubernetes(slice_of_string(option->environment),
+                                                       slice_of_string(text)));
         int err = is_ours ? read_variable(parser, option, text) : 0;
         if (err != 0) {
             return err;

@@ -2,6 +2,8 @@
 #include "cli/options/options.h"
 
 #include "base/prng.h"
+#include "cli/options/config_file.h"
+#include "wire/config.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -263,10 +265,12 @@ static void a_client_finds_the_servers_of_this_machine(void **state)
 static void variables_of_kubernetes_are_no_options(void **state)
 {
     (void)state;
-    static const char *const settings[] = {"KVAPP_HTTP_PORT=tcp://10.96.12.7:80", NULL};
+    static const char *const settings[] = {"KVAPP_HTTP_PORT=tcp://10.96.12.7:80",
+                                           "KVAPP_REQUIREPASS=tcp://secret", NULL};
     struct parsed parsed;
     parse_well(&parsed, "server", settings);
     assert_false(options_given(&parsed.options, OPTION_HTTP_PORT));
+    assert_true(options_given(&parsed.options, OPTION_REQUIREPASS));
     options_done(&parsed.options);
     static const struct {
         const char *name;
@@ -593,6 +597,17 @@ static void the_option_table_is_valid_and_help_lists_every_option(void **state)
     }
 }
 
+/* Released clients refuse a longer list, so more options need a change of the protocol. */
+static void all_options_of_a_server_fit_into_the_reply_to_config_get(void **state)
+{
+    (void)state;
+    size_t count = 1; /* --config is listed, too. */
+    for (size_t i = 0; i < OPTION_COUNT; i++) {
+        count += config_file_has(&option_table[i]) && !option_table[i].is_cluster_wide;
+    }
+    assert_in_range(count, 1, CONFIG_SETTINGS_MAX);
+}
+
 static void an_option_of_two_commands_has_a_help_text_for_each(void **state)
 {
     (void)state;
@@ -634,6 +649,7 @@ int main(void)
         cmocka_unit_test(data_dir_options_of_recover_are_added_to_the_arguments),
         cmocka_unit_test(a_command_in_the_shell_accepts_only_its_own_options),
         cmocka_unit_test(the_option_table_is_valid_and_help_lists_every_option),
+        cmocka_unit_test(all_options_of_a_server_fit_into_the_reply_to_config_get),
         cmocka_unit_test(an_option_of_two_commands_has_a_help_text_for_each),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
