@@ -2,7 +2,9 @@
 
 import os
 import sys
+import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
@@ -51,6 +53,7 @@ def the_newest_backup_is_restored_verified_and_exported_over_tls(env):
             done = env.run("verify", word, environment=variables)
             expect(done.stdout.decode().startswith(meant + ": a backup, and all is right"),
                    "what verify says", done)
+        bucket.objects["über all/a&b+c"] = b""  # how some servers show a directory
         done = env.run("export", "--backup", url, "-", environment=variables)
         expect(done.stdout.startswith(b"REDIS"), "an export", done.stderr)
         copy = env.cluster(size=1, start=False)
@@ -193,6 +196,38 @@ def a_bucket_is_reached_by_its_host_name_and_through_a_proxy(env: Environment) -
                 ({"AWS_ENDPOINT_URL": "https://other.test"}, 3, "certificate")):
             text = back_up(env, cluster, {**named, **variables}, URL, status=status)
             expect(remedy in text and "hidden" not in text, "it says %r" % remedy, text)
+
+
+@case(timeout=60)
+def simultaneous_backups_do_not_delete_each_other(env: Environment) -> None:
+    cluster = env.cluster(size=1)
+    with Bucket() as bucket, ThreadPoolExecutor() as pool:
+        both = threading.Barrier(2, timeout=20)
+
+        def keep_in_step(method: str, _: dict) -> None:
+            """Both programs have uploaded before either lists, and read before either deletes."""
+            if method == "GET":
+                both.wait()
+        bucket.on_request = keep_in_step
+        texts = pool.map(lambda _: back_up(env, cluster, bucket.variables(), "--keep", "1", URL),
+                         range(2))
+        _, newest = max((int(text.split()[-1]), text.split(": OK")[0]) for text in texts)
+        expect_equal(["s3://vault/" + key for key in bucket.keys()], [newest], "backups")
+
+
+@case(timeout=60)
+def keep_reports_a_backup_that_it_cannot_read(env: Environment) -> None:
+    cluster = env.cluster(size=1)
+    with Bucket() as bucket:
+        old = back_up(env, cluster, bucket.variables(), URL).split(": OK")[0]
+
+        def refuse_reads(method: str, query: dict) -> None:
+            if method == "GET" and not query:
+                raise Refusal(400, "KMS.DisabledException")
+        bucket.on_request = refuse_reads
+        text = back_up(env, cluster, bucket.variables(), "--keep", "1", URL)
+        expect(old + " cannot be read" in text and "KMS.Disabled" in text, "the note", text)
+        expect_equal(len(bucket.keys()), 2, "backups")
 
 
 @case(timeout=60)

@@ -326,6 +326,11 @@ static void note_what_stays(const struct backup_job *job)
             "since it cannot read them; let a lifecycle rule of the bucket expire them\n",
             place->name, place->archived_count);
     }
+    if (place->unreadable[0] != '\0') {
+        (void)fprintf(job->cli->remarks,
+                      "Note: --keep neither counts nor deletes a backup that it cannot read; %s\n",
+                      place->unreadable);
+    }
     if (place->s3.keeps_versions) {
         (void)fprintf(
             job->cli->remarks,

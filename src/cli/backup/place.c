@@ -27,8 +27,7 @@ void backup_place_write_name(char name[BACKUP_NAME_SIZE], time_t time, uint64_t 
     (void)snprintf(name, BACKUP_NAME_SIZE, NAME_START "%s-%" PRIu64 ".backup", text, index);
 }
 
-/* Reads what backup_place_write_name has written, and nothing else. */
-static bool read_name(const char *name, struct placed_backup *ret_backup)
+bool backup_place_read_name(const char *name, struct placed_backup *ret_backup)
 {
     struct tm parts = {0};
     const char *at = strptime(name, NAME_START "%Y%m%dT%H%M%SZ-", &parts);
@@ -123,7 +122,7 @@ static void add_to_list(void *context, const char *name, uint64_t size)
 {
     struct placed_backups *list = context;
     struct placed_backup found;
-    if (read_name(name, &found)) {
+    if (backup_place_read_name(name, &found)) {
         found.size = size;
         list->at = memory_make_room(list->at, list->count, &list->capacity, sizeof *list->at);
         list->at[list->count++] = found;
@@ -197,11 +196,14 @@ bool backup_place_read(struct backup_place *place, const char *name, size_t size
         if (s3_get_first(&place->s3, name, size, out)) {
             return true;
         }
-        /* An object that is gone, empty or archived is no reason to keep all others. */
+        /* An object that is gone, archived or unreadable is no reason to keep all others. */
         const enum s3_failure failure = place->s3.failure;
         place->archived_count += failure == S3_ARCHIVED;
-        return failure == S3_MISSING || failure == S3_REFUSED || failure == S3_ARCHIVED ||
-               fail(place, name, "cannot be read");
+        (void)fail(place, name, "cannot be read");
+        if (failure == S3_REFUSED) {
+            memcpy(place->unreadable, place->error, sizeof place->unreadable);
+        }
+        return failure == S3_MISSING || failure == S3_REFUSED || failure == S3_ARCHIVED;
     }
     char *path = backup_place_path(place, name);
     const int file = open(path, O_RDONLY | O_CLOEXEC);
@@ -240,7 +242,7 @@ uint64_t backup_place_room(const struct backup_place *place)
 static bool is_given_up(const char *name)
 {
     struct placed_backup backup;
-    return read_name(name, &backup) && backup.time < time(NULL) - UPLOAD_S_MAX;
+    return backup_place_read_name(name, &backup) && backup.time < time(NULL) - UPLOAD_S_MAX;
 }
 
 bool backup_place_upload(struct backup_place *place, const char *name, int file, uint64_t size)
@@ -272,14 +274,17 @@ char *backup_place_download(struct backup_place *place, int file)
     if (s3->prefix[0] == '\0') {
         return download_newest(place, file);
     }
-    if (s3_get(s3, "", file)) {
-        return memory_copy_string(place->name);
-    }
-    /* A key with rights for PREFIX/ alone is denied PREFIX itself. */
+    const bool is_read = s3_get(s3, "", file);
+    /* Some servers, such as SeaweedFS, return an empty object for a directory. A key with
+     * permissions for PREFIX/ alone is denied PREFIX itself. */
+    const bool may_be_directory = is_read ? lseek(file, 0, SEEK_END) == 0
+                                          : s3->failure == S3_MISSING || s3->failure == S3_DENIED;
     struct placed_backup named;
-    const char *last = strrchr(place->name, '/') + 1;
-    if ((s3->failure == S3_MISSING || s3->failure == S3_DENIED) && !read_name(last, &named)) {
+    if (may_be_directory && !backup_place_read_name(strrchr(place->name, '/') + 1, &named)) {
         return download_newest(place, file);
+    }
+    if (is_read) {
+        return memory_copy_string(place->name);
     }
     (void)fail(place, "", "cannot be read");
     return NULL;

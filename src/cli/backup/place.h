@@ -22,7 +22,8 @@ struct backup_place {
     char *identity; /* the same for all who write there, wherever they were started */
     bool is_bucket;
     struct s3 s3;
-    size_t archived_count; /* objects that backup_place_read has found in an archive */
+    size_t archived_count;              /* objects that backup_place_read has found in an archive */
+    char unreadable[BACKUP_ERROR_SIZE]; /* why it has last skipped any other object, or empty */
     char error[BACKUP_ERROR_SIZE];
 };
 
@@ -46,6 +47,9 @@ bool backup_place_init(struct backup_place *place, const char *word);
 void backup_place_done(struct backup_place *place);
 
 void backup_place_write_name(char name[BACKUP_NAME_SIZE], time_t time, uint64_t index);
+
+/* Parses what backup_place_write_name has written. Returns false for any other name. */
+bool backup_place_read_name(const char *name, struct placed_backup *ret_backup);
 
 /* Returns the path or URL of a file there; the caller frees it. */
 char *backup_place_path(const struct backup_place *place, const char *name);

@@ -56,6 +56,18 @@ static int delete_from(struct backup_place *place, const struct placed_backups *
     return deleted;
 }
 
+/*
+ * Returns how many of the other backups stay beside the one named `own`. A newer one always stays:
+ * with --keep 1, two programs that finish together would otherwise delete each other's backup.
+ */
+static size_t count_kept(const struct placed_backups *others, const char *own, uint64_t keep)
+{
+    struct placed_backup stored;
+    const bool has_newer = others->count > 0 && backup_place_read_name(own, &stored) &&
+                           compare_age(&others->at[0], &stored) < 0;
+    return keep == 1 && has_newer ? 1 : (size_t)keep - 1;
+}
+
 int backup_rotation_trim(const struct backup_rotation *rotation, const char *newest, uint64_t keep)
 {
     struct placed_backups list;
@@ -65,7 +77,7 @@ int backup_rotation_trim(const struct backup_rotation *rotation, const char *new
     int deleted = 0;
     if (list.count > keep) {
         deleted = choose_own(rotation, newest, &list)
-                      ? delete_from(rotation->place, &list, (size_t)keep - 1, false)
+                      ? delete_from(rotation->place, &list, count_kept(&list, newest, keep), false)
                       : -1;
     }
     free(list.at);

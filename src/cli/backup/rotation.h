@@ -16,8 +16,8 @@ struct backup_rotation {
 };
 
 /* Deletes the oldest backups until `keep` (at least 1) are left. `newest` is the name of the one
- * that was just verified, and always stays. Returns how many it has deleted, or -1 with a message
- * in the place. */
+ * that was just verified, and always stays. So does the cluster's newest backup, if that is another
+ * one. Returns how many it has deleted, or -1 with a message in the place. */
 int backup_rotation_trim(const struct backup_rotation *rotation, const char *newest, uint64_t keep);
 
 /*

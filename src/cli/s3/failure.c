@@ -52,6 +52,7 @@ static const struct refusal {
 } refusals[] = {
     {"NoSuchBucket", S3_REFUSED, "create the bucket first"},
     {"NoSuchKey", S3_MISSING, NULL},
+    {"InvalidRange", S3_MISSING, NULL}, /* An empty object has no first bytes. */
     {"AccessDenied", S3_DENIED, "see the permissions of the key for this bucket"},
     {"InvalidAccessKeyId", S3_REFUSED, "see AWS_ACCESS_KEY_ID and AWS_ENDPOINT_URL"},
     {"SignatureDoesNotMatch", S3_REFUSED, "see AWS_SECRET_ACCESS_KEY"},

@@ -124,8 +124,20 @@ static void the_newest_backup_stays_when_the_clock_was_wrong(void **state)
     (void)add(noon + 2000000, 1, 11);
     char newest[256];
     (void)snprintf(newest, sizeof newest, "%s", add(noon, 1, 11));
-    assert_int_equal(trim(newest, 1), 2);
+    assert_int_equal(trim(newest, 1), 1);
     assert_int_equal(access(newest, F_OK), 0);
+    assert_int_equal(trim(add(noon + 1, 1, 12), 1), 2);
+    assert_int_equal(newest_time(noon + 2000000), noon + 1);
+}
+
+static void a_newer_backup_of_another_program_stays(void **state)
+{
+    (void)state;
+    (void)add(noon - 3600, 1, 9);
+    (void)add(noon - 1, 1, 11);
+    assert_int_equal(trim(add(noon, 1, 10), 1), 1);
+    assert_int_equal(trim("kvapp-20261223T115959Z-11.backup", 1), 1);
+    assert_int_equal(newest_time(noon), noon - 1);
 }
 
 static void the_time_of_the_newest_backup_is_in_its_name(void **state)
@@ -146,6 +158,7 @@ int main(void)
         IN_FOLDER(the_oldest_backups_of_the_same_cluster_are_deleted),
         IN_FOLDER(files_that_the_command_has_not_written_stay),
         IN_FOLDER(the_newest_backup_stays_when_the_clock_was_wrong),
+        IN_FOLDER(a_newer_backup_of_another_program_stays),
         IN_FOLDER(the_time_of_the_newest_backup_is_in_its_name),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
