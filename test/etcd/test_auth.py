@@ -232,6 +232,20 @@ def a_token_expires_unless_it_is_used_but_its_open_calls_continue(env: Any) -> N
 
 
 @case()
+def a_restart_of_a_follower_does_not_revive_an_expired_token(env: Any) -> None:
+    cluster = etcd.cluster(env, arguments=["--etcd-token-ttl", "2s"])
+    follower, get = cluster.followers()[0], {"key": b"a"}
+    _, app = enable(follower)
+    time.sleep(2.1)
+    follower.kill()
+    follower.start()
+    cluster.wait_equal()
+    expect_equal(outcome(follower, "kv/range", get, app), INVALID_TOKEN)
+    expect_equal(outcome(follower, "kv/range", get, log_in(follower, "app", "app's password")),
+                 "OK", "a new token")
+
+
+@case()
 def wrong_passwords_are_slowed_and_recorded(env):
     path = os.path.join(env.folder, "audit")
     cluster = etcd.cluster(env, 1, ["--audit", path, "--audit-keys", "a"])

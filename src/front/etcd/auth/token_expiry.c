@@ -32,15 +32,18 @@ void token_expiry_step(struct kvapp_node *node)
     }
 }
 
-uint64_t token_issue_time_ms(struct kvapp_node *node)
+/* A follower counts the cluster time from its newest entry. After a restart in an idle cluster,
+ * that time lags by the age of the entry, which must neither shorten nor extend a token's life. */
+static uint64_t token_time_ms(struct kvapp_node *node)
 {
-    if (!has_times(node)) {
-        return 0;
-    }
-    /* The cluster time of an idle follower lags, which must not shorten the token's life. */
     const uint64_t cluster_ms = cluster_clock_now_ms(&node->clock);
     const uint64_t wall_ms = io_wall_ms(node->io);
     return cluster_ms > wall_ms ? cluster_ms : wall_ms;
+}
+
+uint64_t token_issue_time_ms(struct kvapp_node *node)
+{
+    return has_times(node) ? token_time_ms(node) : 0;
 }
 
 static struct token_slot *slot_for(struct etcd_front *etcd, uint64_t hash)
@@ -70,7 +73,7 @@ bool token_use(struct kvapp_node *node, struct slice token, uint64_t issued_ms)
     struct token_slot *slot = slot_for(node->front->etcd, hash);
     const bool is_new =
         issued_ms == 0 ? !has_times(node) || now_ms < node->front->etcd->timeless_tokens_expire_ms
-                       : cluster_clock_now_ms(&node->clock) < issued_ms + ttl_ms;
+                       : token_time_ms(node) < issued_ms + ttl_ms;
     const bool is_fresh = is_new || (slot->hash == hash && now_ms < slot->expires_ms);
     if (is_fresh) {
         *slot = (struct token_slot){.hash = hash, .expires_ms = now_ms + ttl_ms};
