@@ -7,7 +7,9 @@
 #include <stdlib.h>
 
 enum {
-    SPARES_MAX = 16,
+    SPARES_MIN = 16,
+    /* Before a probe is read, its port and the other one can accept a few hundred connections. */
+    SPARES_MAX = 512,
     SILENCE_US = 1000 * 1000,      /* until the first bytes */
     LIFETIME_US = 3 * 1000 * 1000, /* from then on */
 };
@@ -31,6 +33,17 @@ static void set_deadline(const struct client_connection *connection, uint64_t af
     io_timer_set(io, &connection->spare->deadline, io_now_us(io) + after_us);
 }
 
+/* Spare connections beyond SPARES_MIN only use memory and file descriptors that nothing needs. */
+static bool has_room(const struct front *front, size_t open_count)
+{
+    if (open_count < SPARES_MIN) {
+        return true;
+    }
+    return open_count < SPARES_MAX &&
+           client_memory_admits(&front->node->clients, TLS_CONNECTION_COST) &&
+           (front->count < front->count_limit || front->count < io_descriptors_max() / 2);
+}
+
 void spare_begin(struct client_connection *connection, enum spare_cause cause)
 {
     struct spares *spares = &connection->front->spares;
@@ -38,7 +51,7 @@ void spare_begin(struct client_connection *connection, enum spare_cause cause)
     for (const struct list *at = spares->open.next; at != &spares->open; at = at->next) {
         open_count++;
     }
-    if (open_count == SPARES_MAX) {
+    if (!has_room(connection->front, open_count)) {
         connection_abort(CONTAINER_OF(spares->open.next, struct spare, link)->connection);
     }
     struct spare *spare = memory_new(1, sizeof *spare);

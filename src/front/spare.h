@@ -3,8 +3,8 @@
  * Otherwise Kubernetes or a load balancer would take a busy server for a dead one.
  *
  * A probe is only recognized by its request. So a connection beyond the limit is accepted as a
- * spare one, and rejected as soon as it turns out to be no probe. There are only a few of them,
- * each lives for seconds, and a new one replaces the oldest.
+ * spare one, and rejected as soon as it turns out to be no probe. Each lives for seconds. When
+ * there is no room for more of them, a new one replaces the oldest.
  */
 #ifndef FRONT_SPARE_H
 #define FRONT_SPARE_H

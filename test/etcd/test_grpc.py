@@ -185,6 +185,12 @@ def probes_are_answered_when_no_more_clients_fit(env: Any) -> None:
                               (server.etcd_port, b"POST /v3/kv/range HTTP/1.0\r\n\r\n")):
             expect_equal(Connection(server, request, port).file.read(), b"", request)
         expect_equal([each.file.read() for each in silent], [b""] * 40, "silent clients")
+        server.pause()  # It then accepts the probe and a burst of clients before it reads any.
+        probe = Connection(server, PREFACE + call(1, CHECK))
+        burst = [Connection(server, b"PING\r\n") for _ in range(100)]
+        server.resume()
+        expect(SERVING in [each.payload for each in probe.frames()], "a probe before a burst")
+        expect_equal([each.file.read() for each in burst], [b""] * 100, "the burst")
         expect(b"connected_clients:1\r\n" in only.ask("INFO", "clients"), "probes are no clients")
 
 
