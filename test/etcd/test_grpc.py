@@ -195,6 +195,17 @@ def probes_are_answered_when_no_more_clients_fit(env: Any) -> None:
 
 
 @case()
+def a_large_put_that_is_cancelled_is_dropped_with_its_parts(env: Any) -> None:
+    server = etcd.cluster(env, size=1, arguments=["--etcd-max-request-bytes", "4M"]).servers[0]
+    put = gzip.compress(rpc.encode({1: b"a", 2: bytes(3 << 20)}))
+    connection = Connection(server)
+    connection.send(call(1, rpc.path_of("KV/Put"), put, grpc_encoding="gzip") +
+                    frame(RESET, 0, 1, struct.pack(">I", 8)) + call(3, CHECK))
+    expect_equal(connection.response(3), SERVING)
+    expect_equal(rpc.Client(server).put(b"b", bytes(4000000)), 2, "the revision of a later put")
+
+
+@case()
 def frames_that_break_the_protocol_end_only_their_connection(env):
     server = one_server(env)
     good = Connection(server)

@@ -25,6 +25,7 @@ struct pending {
     struct etcd_call *call; /* NULL: see etcd_submit_cleanup */
     etcd_on_reply *on_reply;
     struct pending *next; /* of a part of an upload: what is sent when the part is stored */
+    uint64_t upload_id;   /* of the call that follows the parts; 0: it has no upload */
     struct etcd_audited *audited;
     uint64_t due_ms;
     uint64_t deadline_ms; /* Until then, it is sent again if it was not executed. */
@@ -113,7 +114,19 @@ static void pending_free(struct pending *pending)
 
 static void send_now(struct kvapp_node *node, struct pending *pending);
 
-/* Sends the next part of an upload, or its call. After a failure, the upload expires. */
+static struct pending *prepare(struct kvapp_node *node, struct etcd_call *call,
+                               const struct command *command, etcd_on_reply *on_reply);
+
+/* Frees the memory of an upload that nothing will use. If this fails too, the upload expires. */
+static void drop_upload(struct kvapp_node *node, uint64_t id)
+{
+    const struct command drop = {.operation = OPERATION_DROP_PARTS, .last = (int64_t)id};
+    if (node->shared.state == NODE_SERVING) {
+        send_now(node, prepare(node, NULL, &drop, NULL));
+    }
+}
+
+/* Sends the next part of an upload, or its call. */
 static void continue_upload(struct pending *part)
 {
     struct kvapp_node *node = part->call->node;
@@ -125,11 +138,16 @@ static void continue_upload(struct pending *part)
 static void end(struct pending *pending, const struct result *result)
 {
     struct etcd_call *call = pending->call;
-    const int status = result->reply.status;
-    if (pending->next != NULL && status == 0) {
-        continue_upload(pending);
-        return;
+    if (pending->next != NULL && result->reply.status == 0) {
+        /* The remaining parts of a call that is over no longer count as its client's memory. */
+        static const struct result abandoned = {.reply.status = KV_ERR_TIMEOUT};
+        if (!is_unwanted(pending)) {
+            continue_upload(pending);
+            return;
+        }
+        result = &abandoned;
     }
+    const int status = result->reply.status;
     while (pending->next != NULL) {
         struct pending *part = pending;
         pending = part->next;
@@ -147,6 +165,9 @@ static void end(struct pending *pending, const struct result *result)
                              result->sentence != NULL ? result->sentence
                                                       : kvapp_err_sentence(status));
         }
+    }
+    if (status != 0 && call != NULL && pending->upload_id != 0) {
+        drop_upload(call->node, pending->upload_id);
     }
     pending_free(pending);
 }
@@ -321,6 +342,7 @@ static void submit_in_parts(struct etcd_call *call, const struct etcd_client *cl
     summary.writes = true;
     struct pending *first = prepare_call(node, call, client, etcd_call_for(kind, &summary),
                                          slice_of(NULL, 0), &argument, on_reply);
+    first->upload_id = upload.id;
     first->audited = etcd_audit_begin(call, client, kind, request);
     buf_done(&reference);
     const size_t part_size =
