@@ -127,7 +127,10 @@ static void trap(struct state_machine *machine, void *context)
     if (is_forced ||
         (machine->index == faults->index && (faults->victims & 1u << server->number) != 0)) {
         faults->has_struck = true;
-        fiber_pause(machine->fiber); /* The process dies at the end of this turn. */
+        /* The process dies at the end of this turn, which may resume the entry before that. */
+        for (;;) {
+            fiber_pause(machine->fiber);
+        }
     }
 }
 
