@@ -1,5 +1,6 @@
 #include "sim/internals.h"
 
+#include "peers/peers.h"
 #include "raft/internal.h"
 #include "storage/recovery.h"
 #include "storage/storage_internal.h"
@@ -42,6 +43,18 @@ bool internals_spares_sectors(const struct storage *storage, bool *ret_known)
 uint64_t internals_snapshot_size(const struct storage *storage)
 {
     return storage->snapshots.newest_size;
+}
+
+uint64_t internals_transfer_size(const struct peers *peers)
+{
+    uint64_t size = 0;
+    for (size_t i = 0; i < peers->outbound_count; i++) {
+        const struct snapshot_send *transfer = &peers->snapshot_sends[i];
+        if (snapshot_send_index(transfer) != 0 && transfer->file.offer.size > size) {
+            size = transfer->file.offer.size;
+        }
+    }
+    return size;
 }
 
 bool internals_window_is_full(const struct raft *raft)

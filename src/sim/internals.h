@@ -1,10 +1,11 @@
-/* Reads internal state of Raft and the storage that their interfaces do not show. */
+/* Reads internal state of Raft, the storage and the peers that their interfaces do not show. */
 #ifndef SIM_INTERNALS_H
 #define SIM_INTERNALS_H
 
 #include <stdbool.h>
 #include <stdint.h>
 
+struct peers;
 struct raft;
 struct storage;
 
@@ -24,6 +25,8 @@ bool internals_has_retried_read(const struct storage *storage);
 bool internals_spares_sectors(const struct storage *storage, bool *ret_known);
 /* Returns the size of the newest snapshot's file, or 0. */
 uint64_t internals_snapshot_size(const struct storage *storage);
+/* Returns the size of the largest snapshot that is being sent, or 0. It may be an older one. */
+uint64_t internals_transfer_size(const struct peers *peers);
 /* Whether a leader waits because a follower's window of appends is full. */
 bool internals_window_is_full(const struct raft *raft);
 

@@ -239,9 +239,11 @@ static uint64_t transfers_us(const struct cluster *cluster)
     uint64_t size = 0;
     for (size_t i = 0; i < cluster->count; i++) {
         const struct kvapp_node *node = cluster->servers[i].node;
-        if (node != NULL && node->core.storage != NULL &&
-            internals_snapshot_size(node->core.storage) > size) {
-            size = internals_snapshot_size(node->core.storage);
+        if (node != NULL && node->core.storage != NULL) {
+            const uint64_t newest = internals_snapshot_size(node->core.storage);
+            const uint64_t sent = internals_transfer_size(node->peers);
+            size = newest > size ? newest : size;
+            size = sent > size ? sent : size;
         }
     }
     return 2 * size * 1000 * 1000 / cluster->snapshot_rate;
