@@ -2,6 +2,8 @@
 
 #include "base/memory.h"
 #include "base/number.h"
+#include "front/front.h"
+#include "front/redis/connection.h"
 #include "sim/cluster.h"
 #include "sim/redis_link.h"
 #include "sim/redis_replies.h"
@@ -58,7 +60,7 @@ struct script_clients {
     bool is_asking;
     uint64_t subscription_count;
     uint64_t subscription; /* the number of the present one; 0: none is confirmed */
-    uint64_t skips;        /* of its server, at the confirmation */
+    uint64_t gaps;         /* gaps_of its server, at the confirmation */
     uint64_t applied;      /* of its server, when the newest PING was sent */
     size_t newest;         /* the last message that the listener has got */
     size_t checked;        /* messages that need not be checked again */
@@ -300,6 +302,13 @@ bool script_clients_applied(struct workload *workload, uint64_t index,
 
 /* ---- the listener ---- */
 
+/* Counts the chances of a server to lose logged messages: a snapshot has none, and a message that
+ * is delivered ahead of the log ends the delivery of earlier ones. */
+static uint64_t gaps_of(const struct kvapp_node *node)
+{
+    return node->apply.skips + node->front->redis->pubsub.scripts.early_count;
+}
+
 static void listener_next(struct sim_event *event)
 {
     struct script_clients *clients = CONTAINER_OF(event, struct script_clients, listener.next);
@@ -307,9 +316,8 @@ static void listener_next(struct sim_event *event)
     if (clients->simulation->workload->quiet || clients->is_asking) {
         return;
     }
-    /* A snapshot has no messages. */
     const bool knows_all = clients->subscription != 0 && node != NULL && node->machine.kv != NULL &&
-                           node->apply.skips == clients->skips;
+                           gaps_of(node) == clients->gaps;
     clients->applied = knows_all ? kv_applied_index(node->machine.kv) : 0;
     clients->is_asking = true;
     send_text(&clients->listener,
@@ -400,7 +408,7 @@ static size_t listener_received(struct redis_link *link, struct slice bytes)
             check_messages(clients);
         } else {
             clients->subscription = ++clients->subscription_count;
-            clients->skips = node_of(link) == NULL ? 0 : node_of(link)->apply.skips;
+            clients->gaps = node_of(link) == NULL ? 0 : gaps_of(node_of(link));
         }
         clients->is_asking = false;
         pause_link(link);

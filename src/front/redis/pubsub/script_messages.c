@@ -108,6 +108,7 @@ static bool pass_on(struct kvapp_node *node, const struct waiting_message *messa
     }
     const bool is_new =
         publication->index == 0 || (!is_left_to_log && take_if_new(messages_of(node), publication));
+    messages_of(node)->early_count += is_new && publication->index > logged_index;
     pubsub_queue(node, is_new ? message->source : FROM_NOWHERE, message->sender, publication);
     return true;
 }

@@ -9,7 +9,8 @@
  * newer than the last one. The first way loses messages in a partition or a pause, and the log
  * still has them. So a Publication waits until its entry is applied, and later Publications wait
  * behind it. It is delivered only if the log does not bring it: when a snapshot replaces the entry,
- * or while the server cannot store or apply entries.
+ * or while the server cannot store or apply entries. Earlier messages whose Publication is missing
+ * are then lost, since the log would bring them out of order.
  *
  * Messages are not logged if a member is too old for that, or if those of one request have more
  * than LOGGED_MESSAGES_SIZE_MAX bytes. Then there is only the first way.
@@ -38,6 +39,7 @@ struct message_id {
 struct script_messages {
     struct caller caller;     /* of scripts whose messages are not logged */
     struct message_id newest; /* the last logged message that was delivered or skipped */
+    uint64_t early_count;     /* messages that were delivered before their entry was applied */
     struct buf waiting;       /* Publications of other servers, as records */
     size_t waiting_at;        /* the oldest record */
 };
