@@ -4,6 +4,7 @@
 #include "base/limits.h"
 #include "base/number.h"
 #include "commands/dump/load.h"
+#include "commands/executor/executor.h"
 #include "commands/operations.h"
 #include "commands/reply_value.h"
 #include "commands/settings.h"
@@ -509,6 +510,9 @@ void call_execute(struct store *store, const struct command *command, struct rep
     buf_clear(&store->page);
     event_rename(&store->map, row->event != NULL ? row->event : row->name);
     row->execute(store, &arguments, reply);
+    if (reply_lacks_memory(reply)) {
+        store->wait = 0; /* The client keeps its place in the queue and tries again. */
+    }
     if (reply->status == 0 && store->page.size > store->room &&
         store->page.data[0] == VALUE_ERROR) {
         reply->status = KV_ERR_REPLY_TOO_LARGE; /* After an error, nothing has changed. */

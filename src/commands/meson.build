@@ -11,7 +11,7 @@ commands_sources = files(
     'sorted_set/sorted_set_reply.c', 'sorted_set/sorted_set_run.c', 'stream/stream_delete.c',
     'geo/angles.c', 'geo/area.c', 'geo/geo.c', 'geo/points.c',
     'geo/search.c', 'stream/stream.c', 'stream/stream_arguments.c', 'stream/stream_claim.c',
-    'stream/group_reader.c',
+    'stream/group_reader.c', 'stream/read_request.c',
     'stream/stream_group_commands.c', 'stream/stream_info.c', 'stream/stream_read.c',
     'stream/stream_rows.c', 'string/lcs.c', 'string/string.c', 'string/bitfield.c',
     'string/bitmap.c', 'string/hyperloglog.c', 'string/hyperloglog_commands.c',

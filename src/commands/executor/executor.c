@@ -42,12 +42,16 @@ bool command_needs_space(const struct command *command)
 }
 
 /* Whether the work or growth of a command may be out of proportion to its size. That is assumed for
- * every call whose row does not say otherwise. Calls that wait only move an element. */
+ * every call whose row does not say otherwise. Calls that wait only move an element, except for
+ * those of streams. */
 static bool is_heavy(const struct command *command)
 {
-    return command_is_call(command->operation)
-               ? (call_row(command->number)->flags & (ROW_FAST | ROW_BLOCKING)) == 0
-               : operation_has(command->operation, IS_HEAVY);
+    if (!command_is_call(command->operation)) {
+        return operation_has(command->operation, IS_HEAVY);
+    }
+    const struct command_row *row = call_row(command->number);
+    return (row->flags & ROW_BLOCKING) != 0 ? strcmp(row->group, "stream") == 0
+                                            : (row->flags & ROW_FAST) == 0;
 }
 
 /* Whether the transaction needs a savepoint. A savepoint may double the state's memory, and deletes

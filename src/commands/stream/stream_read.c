@@ -3,37 +3,25 @@
  *
  * XREADGROUP also notes what it has delivered to which consumer, stream by stream: a client may
  * name one twice. Both commands return as many entries as fit into the reply; clients ask again for
- * the others. So a log entry stays a short step, too.
+ * the others. So a log entry stays a short step, too. XREADGROUP is allowed when memory is full, so
+ * that queues can drain, but it stops before a stream whose pending entries exceed the memory
+ * budget.
  */
 #include "commands/stream/stream_commands.h"
 
 #include "base/assert.h"
-#include "base/limits.h"
+#include "base/pause.h"
 #include "commands/call.h"
-#include "commands/executor/fork_notes.h"
+#include "commands/executor/executor.h"
+#include "commands/stream/read_request.h"
 #include "commands/waits.h"
 
 #include <stdlib.h>
 
 enum {
-    DELIVERIES_MAX = LIMIT(10000, 200), /* entries of a stream that XREADGROUP delivers at once */
-    CLAIM_PAUSE_MS = 20, /* A client that waits with CLAIM is not looked at more often. */
-};
-
-/* What the arguments say. */
-struct request {
-    bool is_group; /* XREADGROUP */
-    bool has_group;
-    bool needs_no_ack; /* NOACK: entries do not become pending */
-    bool claims;       /* CLAIM: pending entries that have been idle for long come first */
-    uint64_t min_idle_ms;
-    uint64_t now_ms; /* cluster time */
-    struct slice group;
-    struct slice consumer;
-    uint64_t count; /* entries of each stream; 0: all */
-    size_t streams;
-    struct reader keys;
-    struct reader ids; /* as many */
+    CLAIM_PAUSE_MS = 20,  /* A client that waits with CLAIM is not looked at more often. */
+    PENDING_WEIGHT = 100, /* about the weight of the two records of a pending entry */
+    WORK_NAME_BYTE = 8,   /* Names are copied and compared several times for each stream. */
 };
 
 /* What one stream is asked for. */
@@ -50,113 +38,6 @@ struct delivery {
     struct stream_id id;
     bool is_new; /* It was not delivered to anybody before. */
 };
-
-/* ---- arguments ---- */
-
-static bool fail_group_only(struct store *store, const char *option)
-{
-    return fail_with(store,
-                     "ERR The %s option is only supported by XREADGROUP. You called XREAD instead.",
-                     option);
-}
-
-/* Reads keys and ids, which are all that is left. */
-static bool take_streams(struct store *store, struct reader *arguments, struct request *request)
-{
-    const size_t count = reader_count_sized(*arguments);
-    if (count % 2 != 0) {
-        return fail(store, "ERR Unbalanced XREAD list of streams: for each stream key an ID or '$' "
-                           "must be specified.");
-    }
-    request->streams = count / 2;
-    request->keys = *arguments;
-    for (size_t i = 0; i < request->streams; i++) {
-        (void)reader_sized(arguments);
-    }
-    request->ids = *arguments;
-    *arguments = (struct reader){0};
-    return true;
-}
-
-/* BLOCK was read before the command was logged. A script cannot wait. */
-static bool take_block(struct store *store, struct reader *arguments, const struct request *request)
-{
-    (void)reader_sized(arguments);
-    return store->notes == NULL || !store->notes->is_for_script ||
-           fail_with(store, "ERR %s command is not allowed with BLOCK option from scripts",
-                     request->is_group ? "xreadgroup" : "xread");
-}
-
-static bool take_count(struct store *store, struct reader *arguments, struct request *request)
-{
-    int64_t count = 0;
-    const bool is_valid = parse_integer(store, reader_sized(arguments), &count);
-    request->count = count < 0 ? 0 : (uint64_t)count;
-    return is_valid;
-}
-
-static bool take_claim(struct store *store, struct reader *arguments, struct request *request)
-{
-    int64_t ms = 0;
-    if (!request->is_group) {
-        return fail_group_only(store, "CLAIM");
-    }
-    if (!parse_count(store, reader_sized(arguments), INT64_MIN,
-                     "ERR min-idle-time is not an integer or out of range", &ms)) {
-        return false;
-    }
-    request->claims = true;
-    request->min_idle_ms = (uint64_t)ms;
-    return ms >= 0 || fail(store, "ERR min-idle-time must be a positive integer");
-}
-
-static bool take_option(struct store *store, struct reader *arguments, struct request *request)
-{
-    const struct slice word = reader_sized(arguments);
-    const bool has_value = arguments->left > 0;
-    if (has_value && slice_is_word(word, "block")) {
-        return take_block(store, arguments, request);
-    }
-    if (has_value && slice_is_word(word, "count")) {
-        return take_count(store, arguments, request);
-    }
-    if (has_value && store->is_newer && slice_is_word(word, "claim")) {
-        return take_claim(store, arguments, request);
-    }
-    if (has_value && slice_is_word(word, "streams")) {
-        return take_streams(store, arguments, request);
-    }
-    if (slice_is_word(word, "group") && reader_count_sized(*arguments) >= 2) {
-        request->has_group = true;
-        request->group = reader_sized(arguments);
-        request->consumer = reader_sized(arguments);
-        return request->is_group || fail_group_only(store, "GROUP");
-    }
-    if (slice_is_word(word, "noack")) {
-        request->needs_no_ack = true;
-        return request->is_group || fail_group_only(store, "NOACK");
-    }
-    return fail_syntax(store);
-}
-
-static bool parse_request(struct store *store, struct reader *arguments, bool is_group,
-                          struct request *ret_request)
-{
-    struct request request = {.is_group = is_group, .now_ms = store->map.time_ms};
-    while (arguments->left > 0) {
-        if (!take_option(store, arguments, &request)) {
-            return false;
-        }
-    }
-    *ret_request = request;
-    if (request.streams == 0) {
-        return fail_syntax(store);
-    }
-    if (is_group && (request.count == 0 || request.count > DELIVERIES_MAX)) {
-        ret_request->count = DELIVERIES_MAX;
-    }
-    return request.has_group || !is_group || fail(store, "ERR Missing GROUP option for XREADGROUP");
-}
 
 /* ---- one stream ---- */
 
@@ -193,10 +74,12 @@ static bool parse_after(struct store *store, struct slice id, bool is_group, str
 }
 
 /* Reads the next key and id, and opens the stream. Returns false after an error. */
-static bool next_wanted(struct store *store, struct request *request, struct wanted *ret_wanted)
+static bool next_wanted(struct store *store, struct read_request *request,
+                        struct wanted *ret_wanted)
 {
     struct wanted wanted = {.key = reader_sized(&request->keys)};
     const struct slice id = reader_sized(&request->ids);
+    pause_point(request->group.size + request->consumer.size);
     if (!read_stream(store, wanted.key, &wanted.stream)) {
         return false;
     }
@@ -214,7 +97,7 @@ static bool next_wanted(struct store *store, struct request *request, struct wan
     return true;
 }
 
-static bool is_history(const struct request *request, const struct wanted *wanted)
+static bool is_history(const struct read_request *request, const struct wanted *wanted)
 {
     return request->is_group && !wanted->is_new;
 }
@@ -225,13 +108,13 @@ static bool has_new(const struct wanted *wanted)
            stream_id_compare(stream_top(&wanted->stream), wanted->after) > 0;
 }
 
-static uint64_t ms_until_claim(const struct request *request, const struct wanted *wanted)
+static uint64_t ms_until_claim(const struct read_request *request, const struct wanted *wanted)
 {
     return claim_ms_until(&wanted->stream, &wanted->group, request->min_idle_ms, request->now_ms);
 }
 
 /* Whether there is something to return. A consumer's history is returned even if it is empty. */
-static bool has_entries(const struct request *request, const struct wanted *wanted)
+static bool has_entries(const struct read_request *request, const struct wanted *wanted)
 {
     return is_history(request, wanted) || has_new(wanted) ||
            (request->claims && ms_until_claim(request, wanted) == 0);
@@ -254,7 +137,7 @@ static void note(struct buf *deliveries, struct stream_id id, bool is_new)
 
 /* Puts an entry. With CLAIM, it says for how long it was idle, and how often it was delivered.
  * Returns false if the reply is full. */
-static bool put_delivery(struct store *store, const struct request *request,
+static bool put_delivery(struct store *store, const struct read_request *request,
                          const struct stream_entry *entry, const struct stream_pending *pending,
                          struct buf *deliveries)
 {
@@ -272,13 +155,13 @@ static bool put_delivery(struct store *store, const struct request *request,
     return true;
 }
 
-static bool wants_more(const struct request *request, const struct buf *deliveries)
+static bool wants_more(const struct read_request *request, const struct buf *deliveries)
 {
     return request->count == 0 || deliveries->size / sizeof(struct delivery) < request->count;
 }
 
 /* Puts the entries that CLAIM takes over. Returns false if the reply is full. */
-static bool put_claimed(struct store *store, const struct request *request,
+static bool put_claimed(struct store *store, const struct read_request *request,
                         const struct wanted *wanted, struct buf *deliveries)
 {
     size_t count = 0;
@@ -295,8 +178,8 @@ static bool put_claimed(struct store *store, const struct request *request,
 }
 
 /* Puts the entries behind `after`. */
-static void put_new(struct store *store, const struct request *request, const struct wanted *wanted,
-                    struct buf *deliveries)
+static void put_new(struct store *store, const struct read_request *request,
+                    const struct wanted *wanted, struct buf *deliveries)
 {
     struct stream_walk walk;
     struct stream_entry entry;
@@ -312,7 +195,7 @@ static void put_new(struct store *store, const struct request *request, const st
 }
 
 /* Puts the entries behind `after` that are pending for the consumer. */
-static void put_history(struct store *store, const struct request *request,
+static void put_history(struct store *store, const struct read_request *request,
                         const struct wanted *wanted, struct buf *deliveries)
 {
     struct stream_consumer consumer;
@@ -367,7 +250,7 @@ static void deliver(struct stream *stream, struct stream_group *group, uint32_t 
 }
 
 /* Notes in the stream what was delivered, and that the consumer was there. */
-static void change_stream(struct store *store, const struct request *request, struct slice key,
+static void change_stream(struct store *store, const struct read_request *request, struct slice key,
                           const struct buf *deliveries)
 {
     struct stream stream;
@@ -388,10 +271,23 @@ static void change_stream(struct store *store, const struct request *request, st
     stream_close(&store->map, &stream);
 }
 
+/* Returns the weight that change_stream adds: the pending entries, and a new consumer, whose name
+ * is stored twice. */
+static uint64_t delivery_growth(const struct read_request *request, const struct wanted *wanted,
+                                const struct buf *deliveries)
+{
+    struct stream_consumer consumer;
+    const bool is_known =
+        consumer_find(&wanted->stream, &wanted->group, request->consumer, &consumer);
+    const bool adds_pending = wanted->is_new && !request->needs_no_ack;
+    return (is_known ? 0 : 2 * request->consumer.size) +
+           (adds_pending ? deliveries->size / sizeof(struct delivery) * PENDING_WEIGHT : 0);
+}
+
 /* ---- all streams ---- */
 
 /* Checks all keys and ids. */
-static bool check_streams(struct store *store, struct request request)
+static bool check_streams(struct store *store, struct read_request request)
 {
     struct wanted wanted = {0};
     for (size_t i = 0; i < request.streams; i++) {
@@ -403,7 +299,7 @@ static bool check_streams(struct store *store, struct request request)
 }
 
 /* Returns the work of looking for idle entries. */
-static uint64_t claim_work(struct store *store, struct request request)
+static uint64_t claim_work(struct store *store, struct read_request request)
 {
     struct wanted wanted = {0};
     uint64_t count = 0;
@@ -414,8 +310,16 @@ static uint64_t claim_work(struct store *store, struct request request)
     return count * WORK_ELEMENT_READ;
 }
 
+/* Returns the work of looking up the group and the consumer in every stream. Released feature
+ * levels do not count it. */
+static uint64_t names_work(const struct store *store, const struct read_request *request)
+{
+    const uint64_t size = request->group.size + request->consumer.size;
+    return executor_has_budget(store) ? request->streams * size * WORK_NAME_BYTE : 0;
+}
+
 /* Puts the entries of one stream. Returns false if not even the first one fits the reply. */
-static bool put_stream(struct store *store, const struct request *request,
+static bool put_stream(struct store *store, const struct read_request *request,
                        const struct wanted *wanted, struct buf *deliveries)
 {
     buf_clear(deliveries);
@@ -426,7 +330,7 @@ static bool put_stream(struct store *store, const struct request *request,
 }
 
 /* Executes both commands: puts the entries of all streams that have any, or null. */
-static void read_streams(struct store *store, struct request request, struct reply *reply)
+static void read_streams(struct store *store, struct read_request request, struct reply *reply)
 {
     struct buf deliveries = {0};
     uint64_t count = 0;
@@ -443,6 +347,16 @@ static void read_streams(struct store *store, struct request request, struct rep
             break;
         }
         if (request.is_group) {
+            const uint64_t growth = delivery_growth(&request, &wanted, &deliveries);
+            /* Earlier streams are delivered, unless the executor undoes them with a transaction. */
+            if (growth > growth_left(store) && count > 0 && !store->map.keeps_old_root) {
+                store->page.size = size;
+                break;
+            }
+            if (!growth_fits(store, growth, reply)) {
+                buf_done(&deliveries);
+                return;
+            }
             change_stream(store, &request, wanted.key, &deliveries);
         }
         count++;
@@ -457,16 +371,17 @@ static void read_streams(struct store *store, struct request request, struct rep
 
 void execute_xread(struct store *store, struct reader *arguments, struct reply *reply)
 {
-    struct request request;
-    if (parse_request(store, arguments, false, &request) && check_streams(store, request)) {
+    struct read_request request;
+    if (read_request_parse(store, arguments, false, &request) && check_streams(store, request)) {
         read_streams(store, request, reply);
     }
 }
 
 void execute_xreadgroup(struct store *store, struct reader *arguments, struct reply *reply)
 {
-    struct request request;
-    if (parse_request(store, arguments, true, &request) && check_streams(store, request) &&
+    struct read_request request;
+    if (read_request_parse(store, arguments, true, &request) &&
+        spend_work(store, names_work(store, &request), reply) && check_streams(store, request) &&
         spend_work(store, claim_work(store, request), reply)) {
         read_streams(store, request, reply);
     }
@@ -477,14 +392,14 @@ void execute_xreadgroup(struct store *store, struct reader *arguments, struct re
 void wait_fix_stream_ids(struct store *store, struct slice command, struct buf *ret_command)
 {
     struct command call;
-    struct request request;
+    struct read_request request;
     struct buf arguments = {0};
     CHECK(command_decode(command, &call) == 0);
     map_select(&store->map, call.database);
     store->is_newer = call.number != call_row(call.number)->number;
     buf_clear(&store->page);
     struct reader reader = reader_of(call.arguments);
-    CHECK(parse_request(store, &reader, false, &request));
+    CHECK(read_request_parse(store, &reader, false, &request));
     /* The ids are the last arguments. */
     buf_append(&arguments, call.arguments.data, (size_t)(request.ids.at - call.arguments.data));
     for (size_t i = 0; i < request.streams; i++) {
@@ -510,7 +425,7 @@ void wait_fix_stream_ids(struct store *store, struct slice command, struct buf *
 /* Selects the database of an XREAD or XREADGROUP and reads its arguments. Returns false if they are
  * wrong. */
 static bool open_request(struct store *store, struct slice command, uint64_t now_ms,
-                         struct request *ret_request)
+                         struct read_request *ret_request)
 {
     struct command call;
     CHECK(command_decode(command, &call) == 0);
@@ -520,14 +435,14 @@ static bool open_request(struct store *store, struct slice command, uint64_t now
     buf_clear(&store->page);
     struct reader reader = reader_of(call.arguments);
     const bool is_group = operation_is_write(call.operation);
-    const bool is_valid = parse_request(store, &reader, is_group, ret_request);
+    const bool is_valid = read_request_parse(store, &reader, is_group, ret_request);
     ret_request->now_ms = now_ms;
     return is_valid;
 }
 
 bool wait_can_read_group(struct store *store, struct slice command, uint64_t now_ms)
 {
-    struct request request;
+    struct read_request request;
     if (!open_request(store, command, now_ms, &request)) {
         return true;
     }
@@ -540,7 +455,7 @@ bool wait_can_read_group(struct store *store, struct slice command, uint64_t now
 }
 
 /* Opens the stream for a waiting client, which reads after `id`. */
-static enum group_state find_state(struct store *store, const struct request *request,
+static enum group_state find_state(struct store *store, const struct read_request *request,
                                    struct slice id, struct wanted *wanted)
 {
     buf_clear(&store->page);
@@ -558,7 +473,7 @@ static enum group_state find_state(struct store *store, const struct request *re
 size_t wait_find_stream(struct store *store, struct slice command, uint64_t now_ms,
                         enum group_state *ret_state)
 {
-    struct request request = {0};
+    struct read_request request = {0};
     const bool is_valid = open_request(store, command, now_ms, &request);
     *ret_state = GROUP_HAS_NOTHING;
     for (size_t place = 0; is_valid && place < request.streams; place++) {
@@ -574,7 +489,7 @@ size_t wait_find_stream(struct store *store, struct slice command, uint64_t now_
 enum group_state wait_group_state(struct store *store, const struct group_reader *reader,
                                   struct slice key, uint64_t now_ms, uint64_t *ret_pause_ms)
 {
-    const struct request request = {
+    const struct read_request request = {
         .is_group = true,
         .group = reader->group,
         .claims = reader->claims,

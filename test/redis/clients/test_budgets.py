@@ -182,6 +182,21 @@ def a_transaction_of_commands_that_search_in_vain_is_limited(env: Environment) -
 
 
 @case()
+def a_long_consumer_name_in_many_streams_stays_within_the_limits(env: Environment) -> None:
+    cluster = small_cluster(env, size=1)
+    keys = [f"jobs:{number}" for number in range(3000)]
+    with connect(cluster.wait_leader()) as one:
+        one.pipeline([["XGROUP", "CREATE", key, "g", 0, "MKSTREAM"] for key in keys])
+        streams = ["STREAMS", *keys, *[0] * len(keys)]
+        expect_refused(one.ask("XREADGROUP", "GROUP", "g", b"c" * 500_000, *streams),
+                       b"too much work", "1.5 GB of names")
+        read = ["XREADGROUP", "GROUP", "g", b"c" * 50_000, *streams]
+        expect_refused(transaction(one, [["SET", "first", 1], read]), b"OOM", "300 MB of consumers")
+        expect_equal(one.ask("XINFO", "CONSUMERS", keys[0], "g"), [], "consumers")
+        expect_unharmed(cluster, one, len(keys))
+
+
+@case()
 def a_script_with_large_writes_delivers_only_the_entries_that_it_saw(env: Environment) -> None:
     script = """local jobs = redis.call('XREADGROUP', 'GROUP', 'g', 'one', 'STREAMS', 'jobs', '>')
                 redis.call('SET', 'report', string.rep('x', 2000000))

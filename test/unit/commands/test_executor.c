@@ -284,12 +284,52 @@ static void a_transaction_in_a_session_does_no_more_than_its_replies_allow(void 
         (void)snprintf(line, sizeof line, "xreadgroup group %d consumer streams stream >", i);
         add_call(&commands, line);
     }
-    struct command batch = batch_of(&commands, 0, allowing(driver, MB));
+    struct command batch = batch_of(&commands, 0, allowing(driver, 100 * MB));
     batch.session = open_session(driver);
     batch.sequence = 1;
     const uint64_t weight = kv_weight(driver->kv);
     assert_in_range(apply(driver, batch).count, 1, GROUPS / 4);
     assert_in_range(kv_weight(driver->kv) - weight, 1, 20 * MB);
+    buf_done(&commands);
+}
+
+/* Creates the streams 0 to 2, each with the group g and 1,000 entries. */
+static void add_streams(struct driver *driver)
+{
+    char line[64];
+    for (int i = 0; i < 3000; i++) {
+        (void)snprintf(line, sizeof line, "xadd %d * field value", i % 3);
+        (void)execute_line(driver, line);
+    }
+    for (int i = 0; i < 3; i++) {
+        (void)snprintf(line, sizeof line, "xgroup|create create %d g 0", i);
+        (void)execute_line(driver, line);
+    }
+}
+
+static void pending_entries_stay_within_the_memory_budget(void **state)
+{
+    enum { ONE_STREAM = 150 * 1000 };
+    struct driver *driver = *state;
+    struct buf commands = {0};
+    add_streams(driver);
+    add_call(&commands, "xreadgroup group g consumer streams 0 1 2 > > >");
+    const uint64_t digest = keys_digest(driver);
+    const struct memory_budget budget = allowing(driver, ONE_STREAM);
+
+    /* A transaction is refused as a whole. */
+    assert_int_equal(apply(driver, batch_of(&commands, 0, budget)).status, KV_ERR_FULL);
+    assert_int_equal(keys_digest(driver), digest);
+
+    /* A single command delivers the streams that fit, and is refused if none does. */
+    assert_int_equal(apply(driver, batch_of(&commands, OPTION_PARTLY, budget)).status, 0);
+    assert_int_not_equal(keys_digest(driver), digest);
+    assert_true(kv_weight(driver->kv) <= budget.weight_max);
+    assert_int_equal(apply(driver, batch_of(&commands, OPTION_PARTLY, budget)).status, KV_ERR_FULL);
+
+    /* Entries of released feature levels have no budget. */
+    assert_int_equal(apply(driver, batch_of(&commands, 0, (struct memory_budget){0})).status, 0);
+    assert_true(kv_weight(driver->kv) > budget.weight_max);
     buf_done(&commands);
 }
 
@@ -308,6 +348,7 @@ int main(void)
         TEST(clients_cannot_choose_a_budget),
         TEST(a_write_whose_reply_does_not_fit_is_undone),
         TEST(a_transaction_in_a_session_does_no_more_than_its_replies_allow),
+        TEST(pending_entries_stay_within_the_memory_budget),
         TEST(the_weight_is_near_the_memory_and_survives_a_snapshot),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
