@@ -169,6 +169,7 @@ void quarantine_offer_snapshots(struct kvapp_node *node)
             (void)snapshot_ask(&node->snapshot);
         } else if (newest >= index && now_ms >= member->snapshot_ms) {
             member->snapshot_ms = now_ms + SNAPSHOT_PERIOD_MS;
+            /* Without the snapshot's term, the request never replaces one of Raft. */
             const struct raft_message request = {
                 .type = RAFT_SNAPSHOT_REQUEST,
                 .from = node->config.id,
