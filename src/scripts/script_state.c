@@ -2,6 +2,7 @@
 
 #include "base/limits.h"
 #include "commands/store.h"
+#include "commands/stream/stream_commands.h"
 #include "commands/string/loans.h"
 #include "kv/kv.h"
 #include "redis/command_table.h"
@@ -279,10 +280,10 @@ static bool execute_other(struct script_state *state, const struct command_row *
 static bool lacks_memory(struct script_state *state, const struct command_row *row,
                          const struct resp_writer *writer)
 {
-    /* XREADGROUP may add pending entries to full memory, but not from the last of the reserve. */
+    /* Pending entries may be added to full memory, but not from the last of the reserve. */
     const bool lacks = (row->flags & ROW_DENYOOM) != 0
                            ? state->is_exhausted || (state->is_full && !state->may_fill)
-                           : state->is_exhausted && strcmp(row->name, "xreadgroup") == 0;
+                           : state->is_exhausted && row_delivers_entries(row);
     state->may_fill = state->may_fill || (!lacks && (row->flags & ROW_WRITES) != 0);
     if (lacks) {
         resp_error(writer, "OOM command not allowed when used memory > 'maxmemory'.");

@@ -5,6 +5,7 @@
 #include "commands/call.h"
 #include "commands/executor/fork_notes.h"
 #include "commands/operations.h"
+#include "commands/stream/stream_commands.h"
 #include "commands/string/uploads.h"
 #include "etcd/calls.h"
 #include "values/savepoint.h"
@@ -42,16 +43,14 @@ bool command_needs_space(const struct command *command)
 }
 
 /* Whether the work or growth of a command may be out of proportion to its size. That is assumed for
- * every call whose row does not say otherwise. Calls that wait only move an element, except for
- * those of streams. */
+ * every call whose row does not say otherwise. Calls that wait only move an element. */
 static bool is_heavy(const struct command *command)
 {
     if (!command_is_call(command->operation)) {
         return operation_has(command->operation, IS_HEAVY);
     }
     const struct command_row *row = call_row(command->number);
-    return (row->flags & ROW_BLOCKING) != 0 ? strcmp(row->group, "stream") == 0
-                                            : (row->flags & ROW_FAST) == 0;
+    return (row->flags & (ROW_FAST | ROW_BLOCKING)) == 0 || row_delivers_entries(row);
 }
 
 /* Whether the transaction needs a savepoint. A savepoint may double the state's memory, and deletes

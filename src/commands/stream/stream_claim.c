@@ -8,6 +8,7 @@
 #include "base/limits.h"
 #include "base/memory.h"
 #include "base/number.h"
+#include "commands/executor/executor.h"
 
 #include <stdlib.h>
 
@@ -26,7 +27,33 @@ struct claims {
     struct buf removed; /* struct stream_id: pending entries that were deleted */
 };
 
-enum { ID_REPLY_SIZE = 48 }; /* more than an id takes in a reply */
+enum {
+    ID_REPLY_SIZE = 48,   /* more than an id takes in a reply */
+    PENDING_WEIGHT = 100, /* about the weight of the two records of a pending entry */
+};
+
+bool row_delivers_entries(const struct command_row *row)
+{
+    return row->execute == execute_xreadgroup || row->execute == execute_xclaim ||
+           row->execute == execute_xautoclaim;
+}
+
+uint64_t delivery_weight(const struct stream *stream, const struct stream_group *group,
+                         struct slice consumer_name, uint64_t count)
+{
+    struct stream_consumer consumer;
+    const bool is_known = consumer_find(stream, group, consumer_name, &consumer);
+    return (is_known ? 0 : 2 * consumer_name.size) + count * PENDING_WEIGHT;
+}
+
+/* Whether the memory budget allows the consumer, and `count` new pending entries. */
+static bool claims_fit(struct store *store, const struct claims *claims, uint64_t count,
+                       struct reply *reply)
+{
+    const uint64_t weight =
+        delivery_weight(&claims->stream, &claims->group, claims->consumer_name, count);
+    return growth_fits(store, weight, reply);
+}
 
 /* Whether the reply has room for what was put from `size` on, and for the ids that follow the
  * entries. If not, removes that again. */
@@ -200,7 +227,8 @@ static void claim(struct store *store, struct reader *arguments, struct claims *
     struct reader ids;
     if (!parse_min_idle(store, reader_sized(arguments),
                         "ERR Invalid min-idle-time argument for XCLAIM", claims) ||
-        !parse_claim(store, arguments, claims, &options, &ids)) {
+        !parse_claim(store, arguments, claims, &options, &ids) ||
+        !claims_fit(store, claims, options.is_forced ? reader_count_sized(ids) : 0, reply)) {
         return;
     }
     if (stream_id_compare(options.last, claims->group.last) > 0) {
@@ -360,7 +388,8 @@ void execute_xautoclaim(struct store *store, struct reader *arguments, struct re
     claims.consumer_name = reader_sized(arguments);
     if (parse_autoclaim(store, arguments, &claims, &from, &count) &&
         open_stream(store, claims.key, &claims.stream) &&
-        require_group(store, &claims.stream, claims.key, claims.group_name, &claims.group)) {
+        require_group(store, &claims.stream, claims.key, claims.group_name, &claims.group) &&
+        claims_fit(store, &claims, 0, reply)) {
         autoclaim(store, &claims, from, count, reply);
     }
     buf_done(&claims.removed);

@@ -90,6 +90,16 @@ static inline uint64_t idle_ms(uint64_t now_ms, uint64_t since_ms)
     return now_ms > since_ms ? now_ms - since_ms : 0;
 }
 
+/* ---- stream_claim.c: the memory of deliveries ---- */
+
+/* Whether the row is XREADGROUP, XCLAIM or XAUTOCLAIM. These are allowed when memory is full, so
+ * that queues can drain, but they add pending entries and consumers. */
+bool row_delivers_entries(const struct command_row *row);
+
+/* Returns the weight of so many new pending entries, and of their consumer if that is new. */
+uint64_t delivery_weight(const struct stream *stream, const struct stream_group *group,
+                         struct slice consumer_name, uint64_t count);
+
 /* ---- stream_claim.c: XREADGROUP with CLAIM ---- */
 
 /* Returns the pending entries among which it looks for idle ones. */

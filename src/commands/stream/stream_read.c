@@ -19,9 +19,8 @@
 #include <stdlib.h>
 
 enum {
-    CLAIM_PAUSE_MS = 20,  /* A client that waits with CLAIM is not looked at more often. */
-    PENDING_WEIGHT = 100, /* about the weight of the two records of a pending entry */
-    WORK_NAME_BYTE = 8,   /* Names are copied and compared several times for each stream. */
+    CLAIM_PAUSE_MS = 20, /* A client that waits with CLAIM is not looked at more often. */
+    WORK_NAME_BYTE = 8,  /* Names are copied and compared several times for each stream. */
 };
 
 /* What one stream is asked for. */
@@ -271,17 +270,13 @@ static void change_stream(struct store *store, const struct read_request *reques
     stream_close(&store->map, &stream);
 }
 
-/* Returns the weight that change_stream adds: the pending entries, and a new consumer, whose name
- * is stored twice. */
+/* Returns the weight that change_stream adds. */
 static uint64_t delivery_growth(const struct read_request *request, const struct wanted *wanted,
                                 const struct buf *deliveries)
 {
-    struct stream_consumer consumer;
-    const bool is_known =
-        consumer_find(&wanted->stream, &wanted->group, request->consumer, &consumer);
     const bool adds_pending = wanted->is_new && !request->needs_no_ack;
-    return (is_known ? 0 : 2 * request->consumer.size) +
-           (adds_pending ? deliveries->size / sizeof(struct delivery) * PENDING_WEIGHT : 0);
+    return delivery_weight(&wanted->stream, &wanted->group, request->consumer,
+                           adds_pending ? deliveries->size / sizeof(struct delivery) : 0);
 }
 
 /* ---- all streams ---- */

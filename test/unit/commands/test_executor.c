@@ -333,6 +333,30 @@ static void pending_entries_stay_within_the_memory_budget(void **state)
     buf_done(&commands);
 }
 
+static void claims_stay_within_the_memory_budget(void **state)
+{
+    static const struct {
+        const char *line;
+        int status;
+    } claims[] = {
+        {"xclaim 0 g known 0 0-1 justid", 0},
+        {"xclaim 0 g known 0 0-1 force justid", KV_ERR_FULL},
+        {"xclaim 0 g unknown 0 0-1 justid", KV_ERR_FULL},
+        {"xautoclaim 0 g known 0 0 justid", 0},
+        {"xautoclaim 0 g unknown 0 0 justid", KV_ERR_FULL},
+    };
+    struct driver *driver = *state;
+    add_streams(driver);
+    (void)execute_line(driver, "xreadgroup group g known count 5 streams 0 >");
+    for (size_t i = 0; i < sizeof claims / sizeof claims[0]; i++) {
+        struct buf commands = {0};
+        add_call(&commands, claims[i].line);
+        const struct command batch = batch_of(&commands, OPTION_PARTLY, allowing(driver, 1));
+        assert_int_equal(apply(driver, batch).status, claims[i].status);
+        buf_done(&commands);
+    }
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, begin, end)
 
 int main(void)
@@ -349,6 +373,7 @@ int main(void)
         TEST(a_write_whose_reply_does_not_fit_is_undone),
         TEST(a_transaction_in_a_session_does_no_more_than_its_replies_allow),
         TEST(pending_entries_stay_within_the_memory_budget),
+        TEST(claims_stay_within_the_memory_budget),
         TEST(the_weight_is_near_the_memory_and_survives_a_snapshot),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
