@@ -2,9 +2,9 @@
 What Helm makes of the chart, without a cluster: which values it refuses, what the others become,
 and that every object has only fields that Kubernetes knows, with values of the right type.
 
-Needs Helm, as chart.py says, and Go, which fetches the types of Kubernetes.
+Needs Helm, as chart.py says, and Go 1.21 or later, which fetches the types of Kubernetes.
 """
-# packages: git golang-go prometheus python3-yaml
+# packages: git prometheus python3-yaml
 
 import json
 import os
@@ -15,8 +15,9 @@ import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
+import libraries
 from cluster import environment_of
-from tap import Skip, case, expect, expect_equal, run
+from tap import case, expect, expect_equal, run
 
 import yaml
 
@@ -258,8 +259,7 @@ def all_pods_keep_to_the_chosen_nodes_and_servers_still_avoid_each_other(_env):
 
 @case(timeout=600)
 def kubernetes_knows_every_field(env):
-    if shutil.which("go") is None:
-        raise Skip("Go is missing")
+    libraries.need(["go", "version"], (1, 21))
     folder = os.path.join(env.folder, "check")
     os.mkdir(folder)
     shutil.copy(os.path.join(ROOT, "test", "accept", "check_manifests.go"),

@@ -3,6 +3,7 @@ etcd's client libraries, each at a follower. Every program in etcd/clients write
 value twice, puts a second key with a short lease, lists both, and watches all that from the start.
 """
 # packages: python3-etcd3 python3-etcd3gw nodejs npm default-jdk-headless maven protobuf-compiler
+# packages: libprotobuf-dev
 
 import os
 import subprocess

@@ -72,14 +72,19 @@ class Project:
         expect(failure is None, "%s failed:\n%s" % (words[0], failure))
 
 
-def need(words, oldest):
-    """`words` print the version of a program."""
-    text = ""
-    if shutil.which(words[0]) is not None:
-        text = subprocess.run(words, capture_output=True, check=False, text=True).stdout
-    found = re.search(r"(\d+)\.(\d+)", text)
-    if found is None or (int(found[1]), int(found[2])) < oldest:
-        raise Skip("this needs %s %d.%d or later" % (words[0], *oldest))
+def need(words: list[str], oldest: tuple[int, int]) -> None:
+    """
+    `words` print the version of a program. Debian's Go is too old, and ./dev puts Debian's programs
+    first, so a newer one that comes later in PATH is moved to the front.
+    """
+    for program in filter(None, (shutil.which(words[0], path=path) for path in os.get_exec_path())):
+        done = subprocess.run([program, *words[1:]], capture_output=True, check=False, text=True)
+        found = re.search(r"(\d+)\.(\d+)", done.stdout)
+        if found and (int(found[1]), int(found[2])) >= oldest:
+            if program != shutil.which(words[0]):
+                os.environ["PATH"] = os.path.dirname(program) + os.pathsep + os.environ["PATH"]
+            return
+    raise Skip("this needs %s %d.%d or later" % (words[0], *oldest))
 
 
 def python(env, text, library):
