@@ -46,6 +46,7 @@ struct script_runner {
     struct fiber *fiber;  /* runs the scripts of a batch */
     struct pauser pauser; /* lets a single command of a script pause */
     bool is_running;      /* A script has paused. */
+    bool may_pause;       /* The script is still queued, so the next batch continues it. */
     bool is_logging;      /* It has ended, and the parts of its changes are being logged. */
     struct script_state state;
     struct buf script;   /* the script that runs; its record in the queue may move */
@@ -193,8 +194,11 @@ static bool read_script(struct script_runner *runner, const struct request *requ
         return true;
     }
     const struct upload upload = upload_decode(slice_of(queued.data + 1, queued.size - 1));
-    if (upload_read(&kv_store(runner->state.kv)->map, &upload, &runner->script) &&
-        runner->script.size > 0 && runner->script.data[0] > SCRIPT_KILL &&
+    runner->may_pause = true;
+    const bool is_complete =
+        upload_read(&kv_store(runner->state.kv)->map, &upload, &runner->script);
+    runner->may_pause = false;
+    if (is_complete && runner->script.size > 0 && runner->script.data[0] > SCRIPT_KILL &&
         script_request_check(buf_slice(&runner->script)) == 0) {
         return true;
     }
@@ -226,9 +230,11 @@ static bool run(struct script_runner *runner, struct request request)
     const uint64_t room = client_memory_request_room(&node->clients);
     node->front->redis->interpreter.memory_max = room > MEMORY_MIN ? room : MEMORY_MIN;
     request.prepared = memory_new(1, sizeof *request.prepared);
+    runner->may_pause = true;
     const bool is_usable =
         script_run(&node->front->redis->interpreter, &runner->state, buf_slice(&runner->script),
                    (uint32_t)io_random(node->io), request.prepared, entries);
+    runner->may_pause = false;
     if (!is_usable) {
         buf_clear(&runner->state.messages); /* The script was ended, or its changes discarded. */
     }
@@ -302,9 +308,13 @@ static void pause(struct script_state *state)
     fiber_pause(runner->fiber);
 }
 
+/* Refusing or answering a request also runs on the fiber, and may pass a pause point. */
 static void pause_command(struct pauser *pauser)
 {
-    fiber_pause(CONTAINER_OF(pauser, struct script_runner, pauser)->fiber);
+    const struct script_runner *runner = CONTAINER_OF(pauser, struct script_runner, pauser);
+    if (runner->may_pause) {
+        fiber_pause(runner->fiber);
+    }
 }
 
 /* Lets the scripts run until they pause or end. `budget` is the work that commands may do. Returns
