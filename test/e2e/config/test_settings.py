@@ -10,7 +10,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 
 import resp
 from cluster import Server
-from tap import case, expect, expect_equal, run, wait_until
+from tap import case, expect, expect_equal, release_of, run, wait_until
 
 # name: (as written, as shown)
 SETTINGS = {
@@ -68,7 +68,8 @@ def each_setting_comes_from_an_option_a_file_or_a_client(env: Any) -> None:
 
 @case(timeout=60)
 def the_first_refusal_after_a_fast_fill_says_what_the_keys_take(env: Any) -> None:
-    server = env.cluster(size=1, arguments=["--maxmemory", "40mb"]).wait_leader()
+    cluster = env.cluster(size=1, arguments=["--maxmemory", "40mb"], binary=release_of(env))
+    server = cluster.wait_leader()
     wait_until(lambda: setting(server, "maxmemory") == str(40 << 20), 10, "the limit")
     with resp.Connection(server.client_address) as connection:
         replies = (connection.ask("SET", "key%d" % i, b"x" * 200000) for i in range(250))
