@@ -504,7 +504,9 @@ void etcd_submitter_step(struct etcd_submitter *submitter)
         return;
     }
     for (int i = 0; i < STEPS_PER_TURN && !list_empty(&submitter->due); i++) {
-        end_with(CONTAINER_OF(list_pop(&submitter->due), struct pending, link), 0);
+        struct list *first = list_pop(&submitter->due);
+        CHECK(submitter->due.next != first); /* The static analyzer cannot infer this. */
+        end_with(CONTAINER_OF(first, struct pending, link), 0);
     }
     node->shared.more_work = node->shared.more_work || !list_empty(&submitter->due);
 }
