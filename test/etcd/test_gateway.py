@@ -185,7 +185,9 @@ def the_pages_tell_the_version_and_whether_there_is_a_leader(env):
     expect("[+]linearizable_read ok\n" in etcd.get(server, "/readyz?verbose")[1], "no checks")
     cluster.servers[1].kill()
     wait_until(lambda: etcd.get(server, "/readyz")[0] == 503, 10, "not ready")
-    expect_equal(etcd.get(server, "/health"), (503, '{"health":"false","reason":"RAFT NO LEADER"}'))
+    # A follower notices the broken connection immediately, but keeps its leader until a timeout.
+    no_leader = (503, '{"health":"false","reason":"RAFT NO LEADER"}')
+    wait_until(lambda: etcd.get(server, "/health") == no_leader, 10, "no leader")
     expect_equal([etcd.get(server, path)[0] for path in (
         "/livez", "/health?serializable=true", "/readyz?exclude=linearizable_read",
         "/readyz/non_learner", "/readyz/other")], [200, 200, 200, 200, 404])
