@@ -76,14 +76,15 @@ static void apply_request(struct etcd_history *history, const struct record *rec
                      record->index, number, TEXT(note->answer));
 }
 
-/* After an outage, the leader logs a keepalive for each lease. */
-static void restart_lease(struct etcd_history *history, const struct record *record,
-                          struct slice request)
+/* The leader logs a keepalive for each lease after an outage, and compacts the history that a jump
+ * of the clock has made old. */
+static void apply_duty(struct etcd_history *history, const struct record *record,
+                       enum api_call call, struct slice request)
 {
     buf_clear(&history->expected);
-    etcd_model_write(&history->model, API_KEEP_ALIVE, request, record, &history->expected);
-    SIMULATION_TRACE(history->simulation, "etcd", "entry %" PRIu64 " restarts a lease: %.*s",
-                     record->index, TEXT(history->expected));
+    etcd_model_write(&history->model, call, request, record, &history->expected);
+    SIMULATION_TRACE(history->simulation, "etcd", "entry %" PRIu64 " has the leader's %s: %.*s",
+                     record->index, api_path(call), TEXT(history->expected));
 }
 
 void etcd_history_apply(struct etcd_history *history, const struct record *record,
@@ -95,7 +96,9 @@ void etcd_history_apply(struct etcd_history *history, const struct record *recor
     if (command->number == ETCD_CALL_END_LEASES) {
         end_leases(history, record);
     } else if (command->number == ETCD_CALL_LEASE_KEEP_ALIVE && !has_client) {
-        restart_lease(history, record, request);
+        apply_duty(history, record, API_KEEP_ALIVE, request);
+    } else if (command->number == ETCD_CALL_COMPACT && !has_client) {
+        apply_duty(history, record, API_COMPACT, request);
     } else if (command->number != ETCD_CALL_SWEEP) {
         apply_request(history, record, request);
     }
