@@ -1,9 +1,10 @@
 """
 Runs everything that is too slow for .ci/run, with a new seed and within a time budget.
 
-Searches have no natural end, so each gets a share of the budget. The other steps take the time that
-they need, and the acceptance tests come last, in an order that depends on the seed. When the budget
-is spent, the current step is interrupted and the table lists the remaining ones as not run.
+Two steps run at a time, because many of them mostly wait. Searches have no natural end, so each
+gets a share of the budget. The other steps take the time that they need, and the acceptance tests
+come last, in an order that depends on the seed. When the budget is spent, the current steps are
+interrupted and the table lists the remaining ones as not run.
 """
 
 import argparse
@@ -11,6 +12,7 @@ import os
 import random
 import re
 import shlex
+import signal
 import sys
 import time
 
@@ -26,6 +28,16 @@ RACES_SHARE = 0.05
 SOAK_SHARE = 0.02  # for each acceptance test that would otherwise run for an hour
 SOAK_S_MIN = 120
 SEEDS_PER_RUN = 10**6
+STEPS_AT_ONCE = 2
+# These write to the build directories that all steps use, or measure latency.
+ALONE = ("check", "build", "tests", "accept_large", "accept_pipelines")
+# The steps that write to one directory or package cache.
+RESOURCES = {
+    "build-fuzz": r"fuzz_.*",
+    "build-static": r"static|accept_(arm64|image|processors)",
+    "build-kubernetes": r"accept_(etcd_)?kubernetes",
+    "npm and Maven": r"accept_(cache|etcd_clients|manual|queues)",
+}
 UNITS_S = {"": 1, "s": 1, "m": 60, "h": 3600}
 
 
@@ -52,10 +64,11 @@ def steps(budget_s: int, seed: int) -> dict[str, str]:
     acceptance = stems("test/accept/test_*.py")
     random.Random(seed).shuffle(acceptance)
     return {
+        "check": "check",
+        "build": "build",
+        "tests": "test --spread %d all" % seed,
         "simulator": "sim " + simulation,
         "simulator_tiny": "sim --tiny " + simulation,
-        "tests": "test --spread %d all" % seed,
-        "check": "check",
         "mutations": "mutations",
         "races": "races %d" % share(RACES_SHARE),
         **{name: "fuzz %d %s.c" % (share(FUZZ_SHARE / len(fuzzers)), name) for name in fuzzers},
@@ -67,13 +80,31 @@ def steps(budget_s: int, seed: int) -> dict[str, str]:
     }
 
 
-def run_step(name: str, arguments: str, environment: dict[str, str], timeout_s: float) -> Result:
+def job_of(name: str, arguments: str, environment: dict[str, str], budget_s: int) -> Job:
     log = shlex.quote(os.path.join(LOGS, name + ".log"))
     variables = " ".join("%s=%s" % variable for variable in environment.items())
-    job = Job(name, name, ["sh", "-c", "exec ./dev %s >%s 2>&1" % (arguments, log)],
-              "%s ./dev %s" % (variables, arguments), timeout_s, environment)
-    [result] = Scheduler([job]).run()
-    return result
+    resource = next((key for key, users in RESOURCES.items() if re.fullmatch(users, name)), None)
+    return Job(name, name, ["sh", "-c", "exec ./dev %s >%s 2>&1" % (arguments, log)],
+               "%s ./dev %s" % (variables, arguments), budget_s, environment, alone=name in ALONE,
+               resource=resource)
+
+
+def run_jobs(jobs: list[Job], budget_s: int) -> dict[str, Result]:
+    """The results by name. Jobs that have not started within the budget have none."""
+    scheduler = Scheduler(jobs, STEPS_AT_ONCE)
+    results = {}
+    signal.signal(signal.SIGALRM, signal.default_int_handler)
+    signal.alarm(budget_s)
+    try:
+        for result in scheduler.run():
+            results[result.job.name] = result
+            print(time.strftime("%H:%M:%S"), row(result.job.name, result))
+    except KeyboardInterrupt:
+        for process in scheduler.running:
+            results[process.job.name] = Result(process.job, None, "", "",
+                                               time.monotonic() - process.started, 0)
+    signal.alarm(0)
+    return results
 
 
 def commands_to_repeat(job: Job) -> list[str]:
@@ -105,24 +136,19 @@ def main() -> int:
     parser.add_argument("--seed", type=int, default=random.randrange(1, 2**31))
     options = parser.parse_intermixed_args()
     sys.stdout.reconfigure(line_buffering=True)
-    chosen = {name: arguments for name, arguments in steps(options.budget, options.seed).items()
-              if any(word in name for word in options.names or [""])}
-    if not chosen:
+    every = steps(options.budget, options.seed)
+    names = {name for name in every if any(word in name for word in options.names or [""])}
+    if not names:
         parser.error("no step's name contains " + " or ".join(options.names))
+    # Without the build, two steps could start it at the same time.
+    chosen = [name for name in every if name in names or name == "build"]
     os.chdir(ROOT)
     os.makedirs(LOGS, exist_ok=True)
-    deadline = time.monotonic() + options.budget
     environment = {"TEST_SEED": str(options.seed),
                    "KVAPP_SOAK_SECONDS": str(max(SOAK_S_MIN, round(options.budget * SOAK_SHARE)))}
-    results: dict[str, Result] = {}
-    try:
-        for name, arguments in chosen.items():
-            if (left_s := deadline - time.monotonic()) <= 0:
-                break
-            print(time.strftime("%H:%M:%S"), "./dev", arguments)
-            results[name] = run_step(name, arguments, environment, left_s)
-    except KeyboardInterrupt:
-        print("interrupted")
+    print("%d steps with seed %d; each is listed when it ends" % (len(chosen), options.seed))
+    results = run_jobs([job_of(name, every[name], environment, options.budget) for name in chosen],
+                       options.budget)
     print("\nseed %d; the output of each step is in %s/STEP.log\n" % (options.seed, LOGS))
     print("%-24s %-12s %7s  %s" % ("step", "result", "seconds", "to repeat"))
     for name in chosen:

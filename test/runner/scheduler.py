@@ -43,6 +43,7 @@ class Job:
     directory: str | None = None
     alone: bool = False  # no other foreground job runs at the same time
     background: bool = False
+    resource: str | None = None  # jobs with the same resource run one after another
 
 
 @dataclasses.dataclass
@@ -177,9 +178,14 @@ class Scheduler:
         return len(active) < self.slots_min or (self.load.has_room()
                                                 and len(active) < self.slots_max)
 
+    def next_job(self) -> Job | None:
+        busy = {process.job.resource for process in self.running} - {None}
+        return next((job for job in self.foreground if job.resource not in busy), None)
+
     def start_jobs(self) -> None:
-        while self.foreground and self.may_start(self.foreground[0]):
-            self.running.append(Process(self.foreground.popleft(), idle=False))
+        while (job := self.next_job()) and self.may_start(job):
+            self.foreground.remove(job)
+            self.running.append(Process(job, idle=False))
         idle = bool(self.active(background=False))
         while self.background and len(self.active(background=True)) < self.slots_min:
             self.running.append(Process(self.background.popleft(), idle))
