@@ -3,7 +3,7 @@
 #define APP_CLUSTER_OPTIONS_H
 
 #include "cli/password.h"
-#include "commands/settings.h"
+#include "commands/admin/settings.h"
 #include "kvapp/node.h"
 
 struct cluster_options {

@@ -10,7 +10,7 @@
 
 #include "base/glob.h"
 #include "base/memory.h"
-#include "commands/settings.h"
+#include "commands/admin/settings.h"
 
 #include <stdio.h>
 #include <stdlib.h>

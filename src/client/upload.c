@@ -1,8 +1,8 @@
-/* Writes a value that does not fit one log entry: in parts, as commands/string/uploads.h describes.
+/* Writes a value that does not fit one log entry: in parts, as commands/large/uploads.h describes.
  */
 #include "client/client.h"
 
-#include "commands/string/uploads.h"
+#include "commands/large/uploads.h"
 
 static int send_parts(struct kvapp_client *client, const struct upload *upload, struct slice value)
 {

@@ -3,12 +3,12 @@
 #include "access/user.h"
 #include "base/limits.h"
 #include "base/number.h"
+#include "commands/admin/settings.h"
 #include "commands/dump/load.h"
 #include "commands/executor/executor.h"
+#include "commands/internal_call.h"
 #include "commands/operations.h"
 #include "commands/reply_value.h"
-#include "commands/settings.h"
-#include "etcd/calls.h"
 
 #include <strings.h>
 
@@ -47,12 +47,13 @@ static const struct command_rows *const files[] = {
 
 enum { FILES = sizeof files / sizeof files[0], NUMBERS_PER_FILE = 100 };
 
-STATIC_CHECK(FILES *NUMBERS_PER_FILE < ETCD_CALL_FIRST, "etcd's calls have numbers of their own");
+STATIC_CHECK(FILES *NUMBERS_PER_FILE < INTERNAL_CALL_FIRST,
+             "internal calls have their own numbers");
 
 const struct command_row *call_row(int64_t number)
 {
     if (number < NUMBERS_PER_FILE || number >= FILES * NUMBERS_PER_FILE) {
-        return etcd_call_row(number);
+        return internal_call_row(number);
     }
     const struct command_rows *file = files[number / NUMBERS_PER_FILE];
     const size_t place = (size_t)(number % NUMBERS_PER_FILE) - 1;
@@ -370,8 +371,8 @@ int call_check(const struct command *call, bool is_large)
         (is_uploaded ? row->value_at == 0 : call->value.size > 0)) {
         return KV_ERR_INVALID;
     }
-    if (etcd_is_call(call)) {
-        return etcd_call_is_valid(call) && call->session == 0 ? 0 : KV_ERR_INVALID;
+    if (command_is_internal(call)) {
+        return internal_call_is_valid(call) && call->session == 0 ? 0 : KV_ERR_INVALID;
     }
     const bool has_large_strings = is_large && call->arguments.size > VALUE_SIZE_MAX &&
                                    has_only_strings(row, reader_of(call->arguments));
@@ -425,8 +426,8 @@ uint32_t command_level(const struct command *command)
     if ((command->options & OPTION_LARGE) != 0) {
         return LEVEL_LARGE_STRINGS;
     }
-    if (etcd_is_call(command)) {
-        return etcd_call_level(command);
+    if (command_is_internal(command)) {
+        return internal_call_of(command).is_extended ? LEVEL_ETCD_EXTENDED : LEVEL_ETCD;
     }
     if (command_is_call(command->operation)) {
         const struct command_row *row = call_row(command->number);

@@ -11,9 +11,9 @@
 #include "base/limits.h"
 #include "base/pause.h"
 #include "commands/call.h"
+#include "commands/internal_call.h"
+#include "commands/large/uploads.h"
 #include "commands/operations.h"
-#include "commands/string/uploads.h"
-#include "etcd/calls.h"
 
 enum { REPLY_MORE = 1 << 0, REPLY_LOAN = 1 << 1 };
 
@@ -239,6 +239,19 @@ struct slice command_key(struct slice bytes, struct slice *ret_element)
     return is_call ? first : command.key;
 }
 
+int64_t command_call_number(struct slice bytes)
+{
+    struct reader reader = reader_of(bytes);
+    struct command command;
+    command.number = 0;
+    if (command_is_call(reader_u8(&reader))) {
+        const unsigned parts = reader_u16(&reader);
+        (void)reader_u8(&reader); /* the database */
+        read_parts(&reader, parts & (2 * COMMAND_NUMBER - 1), &command);
+    }
+    return command.number;
+}
+
 static int command_check_session(const struct command *command)
 {
     if (command->session == 0) {
@@ -392,7 +405,7 @@ static int check_commands(const struct command *batch, bool is_large)
             return err;
         }
         const struct operation_row *row = operation_row(command.operation);
-        bool allowed = is_batched(row) && command.session == 0 && !etcd_is_call(&command) &&
+        bool allowed = is_batched(row) && command.session == 0 && !command_is_internal(&command) &&
                        !changes_uploads(&command) && command.budget.weight_max == 0 &&
                        (may_write || (row->traits & IS_WRITE) == 0);
         err = allowed ? check_alone(row, &command, is_large) : KV_ERR_INVALID;
@@ -431,7 +444,7 @@ static bool is_only_for_log(const struct command *command)
 
 int command_check(const struct command *command)
 {
-    if (etcd_is_call(command)) {
+    if (command_is_internal(command)) {
         return KV_ERR_COMMAND_UNKNOWN; /* Only servers make these calls. */
     }
     return is_only_for_log(command) ? KV_ERR_INVALID : check(command, false);

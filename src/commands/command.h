@@ -55,7 +55,7 @@ enum operation {
     OPERATION_READ_BATCH = 26,
     OPERATION_CALL = 27,      /* a write that has the number of its row instead of an operation */
     OPERATION_READ_CALL = 28, /* the same for a read */
-    OPERATION_PART = 29,      /* adds bytes to an upload: commands/string/uploads.h */
+    OPERATION_PART = 29,      /* adds bytes to an upload: commands/large/uploads.h */
     OPERATION_DROP_PARTS = 30,
     OPERATION_JOIN = 31, /* only in log entries: executes the commands in an upload */
 };
@@ -276,6 +276,9 @@ int command_decode(struct slice bytes, struct command *ret_command);
  * first two arguments of a call for a key and an element of its collection, as they mostly are. */
 struct slice command_key(struct slice bytes, struct slice *ret_element);
 
+/* Returns the number of an encoded call without decoding all of it. 0: the command is no call. */
+int64_t command_call_number(struct slice bytes);
+
 /*
  * Checks limits and meaning. A command that fails gets this error as its reply and is not logged.
  * Returns 0, KV_ERR_COMMAND_UNKNOWN, KV_ERR_KEY_EMPTY, KV_ERR_KEY_TOO_LARGE, KV_ERR_VALUE_TOO_LARGE
@@ -357,7 +360,7 @@ bool command_needs_parts(struct slice bytes, size_t count);
 struct reply {
     int status; /* 0 or KV_ERR_* */
     bool more;
-    bool is_loan; /* The data stand for a large string: string/loans.h. */
+    bool is_loan; /* The data stand for a large string: large/loans.h. */
     uint64_t revision;
     uint64_t count;
     struct slice data; /* borrowed */

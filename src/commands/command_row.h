@@ -38,7 +38,8 @@ enum command_row_flag {
     /* the command may become more calls than one log entry has room for. Below LEVEL_UPLOADS the
      * leader then executes it as a script (front/redis/cmd_scripting.c) */
     ROW_MAY_BE_LARGE = 1 << 17,
-    /* the reply depends on the requests before it, so these get their replies first */
+    /* the reply depends on the requests before it, so these get their replies first. An internal
+     * call is the first entry that a turn applies. */
     ROW_BEGINS_BATCH = 1 << 18,
     /* an argument has texts of libraries, which the log has with their functions */
     ROW_HAS_LIBRARY = 1 << 19,

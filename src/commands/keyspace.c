@@ -4,11 +4,11 @@
 #include "base/limits.h"
 #include "base/mutation.h"
 #include "base/number.h"
+#include "commands/admin/settings.h"
 #include "commands/arguments.h"
 #include "commands/call.h"
 #include "commands/operations.h"
 #include "commands/rendering.h"
-#include "commands/settings.h"
 #include "values/victims.h"
 
 /* RANDOM looks at this many items for one that has not expired, which takes about 10 µs. If all of

@@ -1,11 +1,11 @@
 commands_sources = files(
     'arguments.c', 'blocking.c', 'call.c', 'collection_scan.c', 'command.c', 'expiry.c',
     'executor/batch.c', 'executor/executor.c', 'executor/fork_notes.c',
-    'function_commands.c', 'functions.c', 'hash.c', 'hash_expiry.c', 'keys.c',
+    'function_commands.c', 'functions.c', 'hash.c', 'hash_expiry.c', 'internal_call.c', 'keys.c',
     'keyspace.c', 'largest_keys.c', 'list.c', 'list_positions.c', 'member_heap.c', 'operations.c',
     'ranges.c', 'rendering.c', 'scan.c', 'set.c', 'set_algebra.c', 'sort.c', 'translation.c',
-    'dump/backups.c', 'settings.c',
-    'users.c', 'dump/dump.c', 'dump/dump_stream.c', 'dump/load.c', 'dump/load_arguments.c',
+    'admin/backups.c', 'admin/settings.c',
+    'admin/users.c', 'dump/dump.c', 'dump/dump_stream.c', 'dump/load.c', 'dump/load_arguments.c',
     'dump/restore.c', 'sorted_set/sorted_set.c', 'sorted_set/sorted_set_algebra.c',
     'sorted_set/sorted_set_combine.c', 'sorted_set/sorted_set_range.c',
     'sorted_set/sorted_set_reply.c', 'sorted_set/sorted_set_run.c', 'stream/stream_delete.c',
@@ -16,7 +16,7 @@ commands_sources = files(
     'stream/stream_rows.c', 'string/lcs.c', 'string/string.c', 'string/bitfield.c',
     'string/bitmap.c', 'string/hyperloglog.c', 'string/hyperloglog_commands.c',
     'string/string_compare.c', 'string/string_lcs.c', 'string/string_numbers.c',
-    'string/string_parts.c', 'string/uploads.c', 'string/loans.c', 'string/growth.c',
+    'string/string_parts.c', 'large/uploads.c', 'large/loans.c', 'string/growth.c',
 )
 commands_lib = static_library(
     'commands',

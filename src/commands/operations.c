@@ -11,8 +11,8 @@
 #include "base/limits.h"
 #include "base/pause.h"
 #include "commands/executor/fork_notes.h"
+#include "commands/large/uploads.h"
 #include "commands/reply_value.h"
-#include "commands/string/uploads.h"
 
 /* Name, function, traits, the parts of a command (those that it needs, those that it may have, and
  * its options), and the command of Redis that does the same. */

@@ -11,8 +11,8 @@
 
 #include "commands/command.h"
 #include "commands/executor/executor.h"
+#include "commands/large/loans.h"
 #include "commands/store.h"
-#include "commands/string/loans.h"
 
 typedef void operation_function(struct store *store, const struct command *command,
                                 struct reply *reply);

@@ -1,6 +1,6 @@
 #include "commands/rendering.h"
 
-#include "commands/string/loans.h"
+#include "commands/large/loans.h"
 
 struct reply store_replies_next(struct store_replies *replies)
 {

@@ -34,7 +34,7 @@ struct rendering_context {
     uint64_t now_ms;       /* cluster time, for TTL */
     const struct map *map; /* this server's keys, to end the page of a SCAN; NULL: not available */
     struct slice notes;    /* what `translate` has noted */
-    /* Where the strings of loans (string/loans.h) go: */
+    /* Where the strings of loans (large/loans.h) go: */
     struct buf *gaps;    /* The reply leaves them out, and this gets a struct reply_gap for each. */
     struct loans *loans; /* Without `gaps`, they are copied from here. */
 };

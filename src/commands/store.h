@@ -29,7 +29,7 @@ struct store {
     struct buf value;              /* a new value, while it is computed */
     struct buf replies;            /* the replies to the commands of a batch */
     struct loans *loans;           /* of this server; NULL: nobody reads large strings of replies */
-    bool reads_may_lend;           /* The reply to a read may have a loan (string/loans.h), */
+    bool reads_may_lend;           /* The reply to a read may have a loan (large/loans.h), */
     bool call_may_lend;            /* and so may that to the call that is being executed. */
     struct string_value uploaded;  /* with blocks: it stands for the command's value (uploads.h) */
     bool is_joined;                /* A JOIN is being executed. */

@@ -1,8 +1,6 @@
 #include "etcd/calls.h"
 
-#include "commands/command_row.h"
 #include "commands/reply_value.h"
-#include "commands/string/uploads.h"
 #include "etcd/auth.h"
 #include "etcd/execute.h"
 #include "etcd/messages.h"
@@ -14,6 +12,8 @@ enum {
     AT_REVISION = AT_ERROR + 1,
     AT_FIELDS = AT_REVISION + 8,
 };
+
+STATIC_CHECK((int)ETCD_CALL_END == (int)INTERNAL_CALL_END, "each internal call has a row");
 
 struct call {
     struct command_row row;
@@ -44,7 +44,9 @@ static const struct call calls[ETCD_CALL_END - ETCD_CALL_FIRST] = {
     CALL(ETCD_CALL_TXN, "txn", GROWS, ETCD_TXN, etcd_execute_txn),
     CALL(ETCD_CALL_TXN_WITHOUT_PUTS, "txn-delete", ROW_WRITES, ETCD_TXN, etcd_execute_txn),
     CALL(ETCD_CALL_TXN_READ, "txn-read", ROW_READS, ETCD_TXN, etcd_execute_txn),
-    CALL(ETCD_CALL_COMPACT, "compact", ROW_WRITES, ETCD_COMPACT, etcd_execute_compact),
+    /* Watches first get a turn for the changes that it will remove. */
+    CALL(ETCD_CALL_COMPACT, "compact", ROW_WRITES | ROW_BEGINS_BATCH, ETCD_COMPACT,
+         etcd_execute_compact),
     CALL(ETCD_CALL_LEASE_GRANT, "grant", GROWS, ETCD_LEASE_GRANT, etcd_execute_grant),
     CALL(ETCD_CALL_LEASE_REVOKE, "revoke", ROW_WRITES, ETCD_LEASE_REVOKE, etcd_execute_revoke),
     CALL(ETCD_CALL_LEASE_KEEP_ALIVE, "keep-alive", ROW_WRITES, ETCD_LEASE_KEEP_ALIVE,
@@ -55,54 +57,10 @@ static const struct call calls[ETCD_CALL_END - ETCD_CALL_FIRST] = {
     CALL(ETCD_CALL_AUTH, "auth", ROW_WRITES, ETCD_INTERNAL, etcd_execute_auth),
 };
 
-const struct command_row *etcd_call_row(int64_t number)
+const struct command_row *internal_call_row(int64_t number)
 {
     const bool exists = number >= ETCD_CALL_FIRST && number < ETCD_CALL_END;
     return exists ? &calls[number - ETCD_CALL_FIRST].row : NULL;
-}
-
-struct arguments {
-    struct slice request;
-    struct slice caller;
-    struct slice upload;
-    bool has_caller;
-    bool is_extended;
-};
-
-static struct arguments read_arguments(struct reader *reader)
-{
-    struct arguments arguments = {.request = reader_sized(reader)};
-    arguments.has_caller = reader->left > 0;
-    if (arguments.has_caller) {
-        arguments.caller = reader_sized(reader);
-    }
-    arguments.is_extended = reader->left > 0;
-    if (arguments.is_extended) {
-        arguments.upload = reader_sized(reader);
-    }
-    return arguments;
-}
-
-bool etcd_call_is_valid(const struct command *call)
-{
-    struct reader reader = reader_of(call->arguments);
-    const struct arguments arguments = read_arguments(&reader);
-    const bool refers_to_upload = arguments.upload.size == UPLOAD_REFERENCE_SIZE &&
-                                  arguments.request.size == 0 && call->operation == OPERATION_CALL;
-    return reader.left == 0 && arguments.request.size <= ETCD_REQUEST_SIZE_MAX &&
-           (arguments.upload.size == 0 || refers_to_upload);
-}
-
-uint32_t etcd_call_level(const struct command *call)
-{
-    struct reader reader = reader_of(call->arguments);
-    return read_arguments(&reader).is_extended ? LEVEL_ETCD_EXTENDED : LEVEL_ETCD;
-}
-
-struct slice etcd_call_upload(const struct command *call)
-{
-    struct reader reader = reader_of(call->arguments);
-    return read_arguments(&reader).upload;
 }
 
 enum etcd_call_number etcd_call_for(enum etcd_kind kind, const struct etcd_summary *summary)
@@ -121,7 +79,7 @@ enum etcd_call_number etcd_call_for(enum etcd_kind kind, const struct etcd_summa
 struct command etcd_call_make(enum etcd_call_number number, struct slice request, uint64_t random,
                               struct buf *arguments)
 {
-    const bool writes = (etcd_call_row(number)->flags & ROW_WRITES) != 0;
+    const bool writes = (internal_call_row(number)->flags & ROW_WRITES) != 0;
     buf_clear(arguments);
     buf_put_sized(arguments, request);
     return (struct command){
@@ -187,7 +145,7 @@ uint64_t etcd_call_kept_size(const struct map *map, const struct command *call)
 
 /* Checks the request again, because the log and other servers may bring any bytes. */
 static enum etcd_error execute_checked(const struct call *call, struct writer *writer,
-                                       const struct arguments *arguments)
+                                       const struct internal_call *arguments)
 {
     const struct slice request = arguments->request;
     struct etcd_summary summary;
@@ -210,7 +168,7 @@ static enum etcd_error execute_checked(const struct call *call, struct writer *w
 
 static void execute_call(struct store *store, struct reader *reader, struct reply *reply)
 {
-    const struct arguments arguments = read_arguments(reader);
+    const struct internal_call arguments = internal_call_read(reader);
     const struct call *call = &calls[store->row->number - ETCD_CALL_FIRST];
     struct buf *page = &store->page;
     (void)reply;

@@ -115,7 +115,7 @@ void etcd_call_describe(const struct command *call, etcd_word_writer *put_word, 
     const struct slice request = reader_sized(&arguments);
     const uint64_t first = protobuf_number(request, 1);
     struct etcd_summary summary;
-    if (etcd_call_upload(call).size > 0) {
+    if (internal_call_of(call).upload.size > 0) {
         buf_print(out, " from an upload");
         return;
     }

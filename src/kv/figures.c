@@ -3,7 +3,10 @@
  * trees may be in the middle of a change. So these functions then return what was kept before the
  * call. The counts may be some entries older than the applied index, its time and its digest.
  */
-#include "commands/users.h"
+#include "commands/admin/users.h"
+#include "etcd/auth.h"
+#include "etcd/calls.h"
+#include "etcd/keyspace.h"
 #include "kv/state.h"
 
 void kv_keep_position(struct kv *kv)
@@ -153,4 +156,29 @@ void kv_backups(const struct kv *kv, struct backup_summary *ret_summary)
 uint64_t kv_index_before_notes(const struct kv *kv)
 {
     return kv->last_note == kv_applied_index(kv) ? kv->before_notes : kv_applied_index(kv);
+}
+
+/* ---- etcd's keyspace ---- */
+
+uint64_t kv_kept_size(const struct map *map, struct slice write)
+{
+    struct command call;
+    const bool is_internal =
+        command_call_number(write) >= INTERNAL_CALL_FIRST && command_decode(write, &call) == 0;
+    return is_internal ? etcd_call_kept_size(map, &call) : 0;
+}
+
+uint64_t kv_history_bytes(const struct map *map)
+{
+    return etcd_is_used(map) ? etcd_sizes(map).history_bytes : 0;
+}
+
+uint64_t kv_etcd_users_digest(const struct map *map)
+{
+    return auth_digest(map);
+}
+
+bool kv_internal_reply_is_cut_off(const struct reply *reply)
+{
+    return etcd_reply_decode(reply->data).error == ETCD_ERR_RESPONSE_TOO_LARGE;
 }

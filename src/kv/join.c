@@ -1,9 +1,9 @@
 /*
- * JOIN: executes commands that were logged in parts (commands/string/uploads.h) as one step. They
+ * JOIN: executes commands that were logged in parts (commands/large/uploads.h) as one step. They
  * are a client's request or transaction, or the effects of a script. Either all are executed, or
  * none.
  */
-#include "commands/string/uploads.h"
+#include "commands/large/uploads.h"
 #include "kv/state.h"
 
 /* The commands of an upload. */

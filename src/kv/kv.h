@@ -108,7 +108,7 @@ size_t kv_prefetch(const struct kv *kv, const struct slice commands[], size_t co
 void kv_query(struct kv *kv, const struct command *command, size_t reply_size_max,
               struct reply *ret_reply);
 /* The same. If `may_lend`, the reply has loans in place of large strings, from the store's `loans`
- * (commands/string/loans.h). */
+ * (commands/large/loans.h). */
 void kv_query_lending(struct kv *kv, const struct command *command, size_t reply_size_max,
                       bool may_lend, struct reply *ret_reply);
 /* Call it directly before a query: limits the memory that it uses beside its reply (scratch_fits).
@@ -205,7 +205,7 @@ uint64_t kv_session_count(const struct kv *kv);
 /* Whether clients are served that do not log in: the user `default` is on and needs no password. */
 bool kv_needs_no_password(const struct kv *kv);
 
-/* Returns what the cluster remembers of its backups: commands/dump/backups.h. */
+/* Returns what the cluster remembers of its backups: commands/admin/backups.h. */
 void kv_backups(const struct kv *kv, struct backup_summary *ret_summary);
 
 /* Returns the last applied entry that is no note of a backup, or a later one. A snapshot with this
@@ -344,5 +344,14 @@ uint64_t kv_load_memory(const struct kv_load *load);
 
 /* Gives up loading. Takes NULL. */
 void kv_load_free(struct kv_load *load);
+
+/* ---- what the node must know of etcd's keyspace ---- */
+
+/* As etcd_call_kept_size, for any encoded write. */
+uint64_t kv_kept_size(const struct map *map, struct slice write);
+uint64_t kv_history_bytes(const struct map *map);
+uint64_t kv_etcd_users_digest(const struct map *map);
+/* Whether the reply to an internal call, with status 0, says that the response was too large. */
+bool kv_internal_reply_is_cut_off(const struct reply *reply);
 
 #endif

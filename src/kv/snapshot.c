@@ -4,8 +4,8 @@
  */
 #include "base/memory.h"
 #include "base/mutation.h"
+#include "commands/admin/users.h"
 #include "commands/functions.h"
-#include "commands/users.h"
 #include "kv/state.h"
 #include "values/collection.h"
 

@@ -3,7 +3,7 @@
 #define KV_STATE_H
 
 #include "base/limits.h"
-#include "commands/dump/backups.h"
+#include "commands/admin/backups.h"
 #include "commands/store.h"
 #include "kv/kv.h"
 #include "kv/session.h"

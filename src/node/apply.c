@@ -7,7 +7,7 @@
 #include "node/node.h"
 
 #include "base/mutation.h"
-#include "etcd/calls.h"
+#include "commands/internal_call.h"
 
 #include <inttypes.h>
 #include <limits.h>
@@ -104,13 +104,10 @@ static bool begin_entry(struct apply *apply, struct slice encoded, struct reply 
     return false;
 }
 
-/* Returns the number of the command if it is one of etcd's calls, or 0. */
-static int64_t etcd_call_of(struct slice bytes)
+static bool must_begin_turn(struct slice command)
 {
-    struct command command;
-    const bool is_call = bytes.size > 0 && bytes.data[0] == OPERATION_CALL &&
-                         command_decode(bytes, &command) == 0 && etcd_is_call(&command);
-    return is_call ? command.number : 0;
+    const struct command_row *row = internal_call_row(command_call_number(command));
+    return row != NULL && (row->flags & ROW_BEGINS_BATCH) != 0;
 }
 
 /* The entry is applied: answers the requests that wait for it. */
@@ -133,7 +130,7 @@ static void end_entry(struct kvapp_node *node, struct reply reply)
     }
     if (kv_last_events(node->machine.kv).size > 0 || kv_has_new_changes(node->machine.kv) ||
         entry.kind == ENTRY_PUBLISHING ||
-        etcd_call_of(entry_command(entry.kind, entry.payload)) != 0) {
+        command_call_number(entry_command(entry.kind, entry.payload)) >= INTERNAL_CALL_FIRST) {
         reads_announce_commit(&node->reads, entry.index); /* Clients of followers may wait. */
     }
     if (entry.kind == ENTRY_PUBLISHING && !node->apply.is_void) {
@@ -272,8 +269,8 @@ void apply_committed(struct kvapp_node *node)
             !next_entry(&node->apply, &encoded)) {
             return;
         }
-        if (n > 0 && etcd_call_of(first_command(encoded)) == ETCD_CALL_COMPACT) {
-            break; /* etcd's watches first get a turn for the changes that it will remove. */
+        if (n > 0 && must_begin_turn(first_command(encoded))) {
+            break;
         }
         if (!begin_entry(&node->apply, encoded, &reply)) {
             return;

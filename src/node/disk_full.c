@@ -27,7 +27,7 @@
  */
 #include "node/disk_full.h"
 
-#include "commands/dump/backups.h"
+#include "commands/admin/backups.h"
 #include "commands/executor/executor.h"
 #include "commands/operations.h"
 #include "node/node.h"

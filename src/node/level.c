@@ -1,8 +1,8 @@
 #include "node/level.h"
 
 #include "base/mutation.h"
+#include "commands/admin/backups.h"
 #include "commands/call.h"
-#include "commands/dump/backups.h"
 #include "node/node.h"
 
 #include <inttypes.h>

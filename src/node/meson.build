@@ -20,7 +20,7 @@ node_lib = static_library(
     'waits/held_replies.c', 'waits/queued_wait.c', 'waits/served_waits.c', 'waits/stream_ends.c',
     'waits/stream_waits.c',
     'waits/wait_command.c', 'waits/wait_messages.c', 'waits/wait_queue.c', 'waits/wait_serve.c',
-    'waits/waits.c', 'waits/user_changes.c',
+    'waits/waits.c', 'user_changes.c',
     include_directories: inc,
     dependencies: [base, raft, storage, kv, wire, io],
 )

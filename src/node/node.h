@@ -54,7 +54,7 @@
 #include "node/state_machine.h"
 #include "node/step.h"
 #include "node/tls.h"
-#include "node/waits/user_changes.h"
+#include "node/user_changes.h"
 #include "node/waits/waits.h"
 #include "node/write_phases.h"
 

@@ -190,7 +190,7 @@ static bool waits_for_sizes(struct kvapp_node *node, uint64_t kept_max, uint64_t
 static uint64_t growth_of(const struct kvapp_node *node, struct slice command, uint64_t kept_max)
 {
     const struct map *map = kv_map(node->machine.kv);
-    return kept_max > ETCD_REQUEST_SIZE_MAX ? memory_limit_kept_size(map, command)
+    return kept_max > ETCD_REQUEST_SIZE_MAX ? kv_kept_size(map, command)
                                             : bitop_growth(map, command);
 }
 
@@ -266,7 +266,7 @@ static uint64_t stage_writes(struct kvapp_node *node, uint64_t room)
     struct buf with_budget = {0};
     while (request_queue_peek(&node->proposer.writes, &request, &command) &&
            (!node->eviction.is_active || request.is_read || eviction_admits_write(node, command))) {
-        const uint64_t kept_max = request.is_read ? 0 : memory_limit_kept_size(NULL, command);
+        const uint64_t kept_max = request.is_read ? 0 : kv_kept_size(NULL, command);
         if (kept_max > 0 && waits_for_sizes(node, kept_max, first + count)) {
             break;
         }

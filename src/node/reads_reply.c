@@ -6,7 +6,7 @@
 #include "node/node.h"
 
 #include "base/amounts.h"
-#include "etcd/calls.h"
+#include "commands/internal_call.h"
 
 static uint64_t age_ms(struct reads *reads)
 {
@@ -67,7 +67,7 @@ static bool execute(struct reads *reads, const struct request *request, struct s
     /* Scratch memory is freed before the reply is copied. etcd's replies may become JSON, which
      * makes them a third larger. */
     kv_limit_scratch(machine->kv, (REPLY_COPIES - 1) * reads->room);
-    const size_t room = etcd_is_call(&command) && reads->room > 2 * REPLY_ROOM_MIN
+    const size_t room = command_is_internal(&command) && reads->room > 2 * REPLY_ROOM_MIN
                             ? reads->room / 4 * 3
                             : reads->room;
     return state_machine_query(machine, &command, least(room, reply_size_max(request, &command)),

@@ -53,7 +53,7 @@ struct request {
     bool may_go_to_leader;     /* a read that fails with KV_ERR_NOT_LEADER if this server is so far
                                   behind that the leader should answer it: reads_need_leader */
     bool has_large_reply; /* The reply may be larger than a frame, because it is not sent in one. */
-    bool takes_loans;     /* a read whose reply may have loans: commands/string/loans.h */
+    bool takes_loans;     /* a read whose reply may have loans: commands/large/loans.h */
     bool is_parked;       /* see request_park */
 };
 

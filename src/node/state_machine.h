@@ -14,7 +14,7 @@
 #include "base/memory.h"
 #include "base/pause.h"
 #include "commands/command.h"
-#include "commands/string/loans.h"
+#include "commands/large/loans.h"
 
 struct crash_record;
 struct fiber;

@@ -74,7 +74,7 @@ bool forward_has_way(struct kvapp_node *node);
  * sent, since there is no such leader or too many requests wait for a response.
  *
  * If this server has checked the client's rights, `users` is the users_digest at that time. The
- * leader answers KV_ERR_BUSY if that is outdated: node/waits/user_changes.h.
+ * leader answers KV_ERR_BUSY if that is outdated: node/user_changes.h.
  */
 bool forward_send_checked(const struct request *client, struct slice command,
                           const uint64_t *users);

@@ -1,6 +1,6 @@
 /*
  * The leader's reply to a forwarded write may have loans in place of large strings
- * (commands/string/loans.h). They would be lost with the leader while the client reads. So the
+ * (commands/large/loans.h). They would be lost with the leader while the client reads. So the
  * follower waits until it has applied the entry, uses its own reply, and ends the leader's loans.
  */
 #include "peers/forward.h"

@@ -1,7 +1,7 @@
 /* The leader takes a request that another server has forwarded, and responds: see forward.c. */
 #include "peers/forward.h"
 
-#include "etcd/calls.h"
+#include "commands/internal_call.h"
 #include "node/node.h"
 #include "peers/peers.h"
 #include "scripts/script.h"
@@ -99,7 +99,7 @@ int forward_take_request(struct kvapp_node *node, uint64_t from, struct slice pa
         err = command_decode(request.command, &command);
         if (err == 0) {
             is_read = !operation_is_write(command.operation);
-            is_etcd = etcd_is_call(&command);
+            is_etcd = command_is_internal(&command);
             err = is_etcd || command.operation == OPERATION_JOIN ? command_check_logged(&command)
                                                                  : command_check(&command);
         }

@@ -2,7 +2,7 @@
 
 #include "base/memory.h"
 #include "base/number.h"
-#include "commands/users.h"
+#include "commands/admin/users.h"
 #include "redis/command_table.h"
 
 #include <stdio.h>

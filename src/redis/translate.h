@@ -5,8 +5,8 @@
 #ifndef REDIS_TRANSLATE_H
 #define REDIS_TRANSLATE_H
 
+#include "commands/large/loans.h"
 #include "commands/rendering.h"
-#include "commands/string/loans.h"
 #include "redis/command_table.h"
 
 /* As command_translate. The request has passed redis_check. Appends the commands and the notes, and

@@ -30,7 +30,7 @@
  * SCRIPT_KILL u8 │ u8, 1 for a function, else 0: ends what runs at the moment. The answer comes at
  * once, and nothing is logged.
  *
- * SCRIPT_UPLOADED u8 │ reference: a large request is in this upload (commands/string/uploads.h).
+ * SCRIPT_UPLOADED u8 │ reference: a large request is in this upload (commands/large/uploads.h).
  */
 enum {
     SCRIPT_UPLOADED = 251,

@@ -1,9 +1,9 @@
 #include "scripts/script_state.h"
 
 #include "base/limits.h"
+#include "commands/large/loans.h"
 #include "commands/store.h"
 #include "commands/stream/stream_commands.h"
-#include "commands/string/loans.h"
 #include "kv/kv.h"
 #include "redis/command_table.h"
 

@@ -12,7 +12,7 @@
 #define SCRIPTS_SCRIPT_STATE_H
 
 #include "base/prng.h"
-#include "commands/string/uploads.h"
+#include "commands/large/uploads.h"
 #include "kv/kv.h"
 #include "redis/accounts.h"
 #include "redis/command_table.h"

@@ -15,7 +15,7 @@
 #ifndef SERVER_CONFIGURED_SETTINGS_H
 #define SERVER_CONFIGURED_SETTINGS_H
 
-#include "commands/settings.h"
+#include "commands/admin/settings.h"
 #include "node/request.h"
 
 struct kvapp_node_options;

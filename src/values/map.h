@@ -20,17 +20,17 @@ struct usage;
 
 enum {
     /* Clients cannot select the databases behind theirs: */
-    USERS_DATABASE = DATABASES, /* commands/users.h */
+    USERS_DATABASE = DATABASES, /* commands/admin/users.h */
     LIBRARIES_DATABASE,         /* commands/functions.h */
     FUNCTIONS_DATABASE,
-    BACKUPS_DATABASE,   /* commands/dump/backups.h */
+    BACKUPS_DATABASE,   /* commands/admin/backups.h */
     SETTINGS_DATABASE,  /* values/settings.h */
     ETCD_KEYS_DATABASE, /* src/etcd */
     ETCD_HISTORY_DATABASE,
     ETCD_CHANGES_DATABASE,
     ETCD_LEASES_DATABASE,
     ETCD_FACTS_DATABASE,
-    UPLOADS_DATABASE,   /* commands/string/uploads.h */
+    UPLOADS_DATABASE,   /* commands/large/uploads.h */
     ETCD_AUTH_DATABASE, /* etcd/auth.h */
     STORED_DATABASES,
 };

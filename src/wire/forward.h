@@ -13,7 +13,7 @@
  * leader's followers have. The reply has the last index of each as its data, in any order.
  *
  * With FORWARD_LOAN a server asks for a piece of a large string that the other one has lent in a
- * reply (commands/string/loans.h). The reply has the bytes as its data, or the status NOT_FOUND.
+ * reply (commands/large/loans.h). The reply has the bytes as its data, or the status NOT_FOUND.
  *
  *     FORWARD_LOAN u8 │ number u64 │ last u64 │ offset u32 │ size u32
  *

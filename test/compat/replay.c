@@ -111,7 +111,7 @@ static void print_missing(const struct occurrences *seen, uint32_t level)
             printf("missing %s\n", row->name);
         }
     }
-    for (int64_t number = ETCD_CALL_FIRST; (row = etcd_call_row(number)) != NULL; number++) {
+    for (int64_t number = ETCD_CALL_FIRST; (row = internal_call_row(number)) != NULL; number++) {
         if (row->level <= level && number != ETCD_CALL_TXN_READ && !seen->calls[number]) {
             printf("missing %s\n", row->name);
         }

@@ -191,7 +191,7 @@ static void describe_call(const struct command *call, struct buf *out)
 {
     const struct command_row *row = call_row(call->number);
     buf_print(out, "%s", row->name);
-    if (etcd_is_call(call)) {
+    if (command_is_internal(call)) {
         etcd_call_describe(call, append_etcd_word, out);
         return;
     }

@@ -220,7 +220,7 @@ struct option {
     enum option_id means; /* for a short form: the option that it sets */
     char letter;          /* such as v for -v; 0: none */
     bool at_run_time;     /* the option may change while a server runs */
-    bool is_cluster_wide; /* a setting of commands/settings.h, which checks the value, too */
+    bool is_cluster_wide; /* a setting of commands/admin/settings.h, which checks the value, too */
     bool tells_default;   /* The help texts name the default, since commands differ in it. */
     const char *alone;    /* the value if none follows the option; NULL: it needs one */
     const char *off;      /* valid besides the range: "0", or a text for UINT64_MAX; NULL: none */

@@ -4,7 +4,7 @@
 #include "base/address_list.h"
 #include "base/assert.h"
 #include "base/number.h"
-#include "commands/settings.h"
+#include "commands/admin/settings.h"
 
 #include <stdio.h>
 #include <strings.h>

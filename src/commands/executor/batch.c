@@ -20,9 +20,9 @@
  */
 #include "base/limits.h"
 #include "commands/executor/fork_notes.h"
+#include "commands/large/uploads.h"
 #include "commands/operations.h"
 #include "commands/string/bitmap.h"
-#include "commands/string/uploads.h"
 
 STATIC_CHECK(REPLY_SIZE_MAX - BATCH_COUNT_MAX * BATCH_EMPTY_REPLY_SIZE >= VALUE_SIZE_MAX,
              "the first value of a batch always fits");

@@ -4,10 +4,10 @@
 #include "base/pause.h"
 #include "commands/call.h"
 #include "commands/executor/fork_notes.h"
+#include "commands/internal_call.h"
+#include "commands/large/uploads.h"
 #include "commands/operations.h"
 #include "commands/stream/stream_commands.h"
-#include "commands/string/uploads.h"
-#include "etcd/calls.h"
 #include "values/savepoint.h"
 
 enum {
@@ -218,16 +218,15 @@ run_transaction(struct store *store, const struct command *batch, struct reply *
 static __attribute__((noinline)) void
 run_uploaded_etcd_call(struct store *store, const struct command *call, struct reply *reply)
 {
-    const struct upload upload = upload_decode(etcd_call_upload(call));
-    struct reader reader = reader_of(call->arguments);
+    const struct internal_call parts = internal_call_of(call);
+    const struct upload upload = upload_decode(parts.upload);
     struct buf arguments = {0};
-    (void)reader_sized(&reader);
     buf_put_u32(&arguments, upload.size);
     const bool is_complete = upload_read(&store->map, &upload, &arguments);
     (void)upload_remove(&store->map, &upload);
     if (is_complete) {
         struct command whole = *call;
-        buf_put_sized(&arguments, reader_sized(&reader)); /* the caller */
+        buf_put_sized(&arguments, parts.caller);
         buf_put_sized(&arguments, slice_of(NULL, 0));
         whole.arguments = buf_slice(&arguments);
         executor_write(store, &whole, reply);
@@ -242,10 +241,10 @@ void executor_run(struct store *store, const struct command *command, struct rep
     const bool has_budget = executor_has_budget(store);
     if (command->operation != OPERATION_BATCH) {
         store->work.shared = has_budget ? executor_single_work(store) : UINT64_MAX;
-        if (etcd_is_call(command)) {
+        if (command_is_internal(command)) {
             store->room = executor_large_room(store, 0);
         }
-        if (etcd_is_call(command) && etcd_call_upload(command).size > 0) {
+        if (command_is_internal(command) && internal_call_of(command).upload.size > 0) {
             run_uploaded_etcd_call(store, command, reply);
         } else {
             executor_write(store, command, reply);

@@ -2,7 +2,7 @@
 
 #include "base/memory.h"
 #include "base/protobuf.h"
-#include "commands/string/uploads.h"
+#include "commands/large/uploads.h"
 #include "front/etcd/etcd_front.h"
 #include "front/etcd/notes.h"
 #include "front/etcd/rights.h"

@@ -2,7 +2,7 @@
 
 #include "base/memory.h"
 #include "base/mutation.h"
-#include "commands/users.h"
+#include "commands/admin/users.h"
 #include "front/front.h"
 #include "front/native/native.h"
 #include "io/tls.h"

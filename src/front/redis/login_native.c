@@ -2,8 +2,8 @@
  * The users of native clients. Their commands need the same rights as the commands of Redis that do
  * the same, so one set of rules holds for both.
  */
+#include "commands/admin/backups.h"
 #include "commands/call.h"
-#include "commands/dump/backups.h"
 #include "commands/operations.h"
 #include "front/front.h"
 #include "front/redis/login.h"

@@ -200,7 +200,7 @@ static size_t reject_forbidden(struct client_connection *connection)
 }
 
 /* The store executes only what the present users allow. A read has waited for them, so it is
- * checked again before its reply. node/waits/user_changes.h has the rest. */
+ * checked again before its reply. node/user_changes.h has the rest. */
 static bool may_use_batch(struct client_connection *connection)
 {
     struct kvapp_node *node = connection->node;

@@ -1,6 +1,6 @@
 #include "node/memory/entry_budget.h"
 
-#include "etcd/calls.h"
+#include "commands/internal_call.h"
 #include "node/node.h"
 
 #include <inttypes.h>
@@ -21,13 +21,6 @@ struct memory_budget entry_budget_choose(const struct kvapp_node *node)
                                   .evictable = most > growth ? most - growth : 0};
 }
 
-static bool is_etcd_call(struct slice bytes)
-{
-    struct command command;
-    CHECK(command_decode(bytes, &command) == 0);
-    return etcd_is_call(&command);
-}
-
 struct slice entry_budget_add(const struct kvapp_node *node, struct slice command,
                               struct buf *scratch)
 {
@@ -40,7 +33,8 @@ struct slice entry_budget_add(const struct kvapp_node *node, struct slice comman
     if (memory_limit_left(&node->memory) < for_deletes && !disk_full_concerns(command)) {
         budget.weight_max += for_deletes;
         /* XREADGROUP is not refused when memory is full, so each one would raise the ceiling. */
-        if (memory_limit_is_exhausted(&node->memory) && !is_etcd_call(command)) {
+        if (memory_limit_is_exhausted(&node->memory) &&
+            command_call_number(command) < INTERNAL_CALL_FIRST) {
             budget.weight_max = kv_weight(node->machine.kv) + 1; /* 0 means no budget */
         }
     }

@@ -3,8 +3,7 @@
 #include "base/amounts.h"
 #include "base/memory.h"
 #include "base/mutation.h"
-#include "commands/string/uploads.h"
-#include "etcd/calls.h"
+#include "commands/large/uploads.h"
 #include "node/node.h"
 #include "values/victims.h"
 
@@ -463,13 +462,6 @@ bool memory_limit_spares(const struct memory_limit *limit, struct slice write)
     const uint64_t used = uploads < above ? uploads : above;
     return !memory_limit_is_exhausted(limit) &&
            used + command.value.size <= (part > SPARED_MIN ? part : SPARED_MIN);
-}
-
-uint64_t memory_limit_kept_size(const struct map *map, struct slice write)
-{
-    struct command call;
-    const bool is_call = write.data[0] == OPERATION_CALL && command_decode(write, &call) == 0;
-    return is_call ? etcd_call_kept_size(map, &call) : 0;
 }
 
 uint64_t memory_limit_left(const struct memory_limit *limit)

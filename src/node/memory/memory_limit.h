@@ -178,9 +178,6 @@ bool memory_limit_is_exhausted(const struct memory_limit *limit);
  * for the entries of a large delete (OPTION_MAY_FREE), whose parts may use some of the reserve. */
 bool memory_limit_spares(const struct memory_limit *limit, struct slice write);
 
-/* As etcd_call_kept_size, for any encoded write. */
-uint64_t memory_limit_kept_size(const struct map *map, struct slice write);
-
 /* Leader: returns the bytes by which the state may still grow. */
 uint64_t memory_limit_left(const struct memory_limit *limit);
 

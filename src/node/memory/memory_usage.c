@@ -1,6 +1,5 @@
 #include "node/memory/memory_usage.h"
 
-#include "etcd/keyspace.h"
 #include "kv/kv.h"
 #include "values/changes.h"
 
@@ -37,7 +36,7 @@ void memory_usage_measure(struct memory_usage *usage, const struct kv *kv)
         return;
     }
     const uint64_t state = kv_memory(kv);
-    const uint64_t history = etcd_is_used(map) ? etcd_sizes(map).history_bytes : 0;
+    const uint64_t history = kv_history_bytes(map);
     const uint64_t stream = changes_size(map).memory;
     usage->bytes[MEMORY_KEYS] = state > history + stream ? state - history - stream : 0;
     usage->bytes[MEMORY_ETCD_HISTORY] = history;

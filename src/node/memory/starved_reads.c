@@ -1,7 +1,7 @@
 #include "node/memory/starved_reads.h"
 
 #include "base/amounts.h"
-#include "etcd/calls.h"
+#include "commands/internal_call.h"
 #include "node/node.h"
 
 #include <inttypes.h>
@@ -25,8 +25,8 @@ static bool is_cut_off(const struct reply *reply, size_t room)
 bool starved_reads_lacked_room(const struct command *command, const struct reply *reply,
                                size_t room)
 {
-    if (reply->status == 0 && etcd_is_call(command)) {
-        return etcd_reply_decode(reply->data).error == ETCD_ERR_RESPONSE_TOO_LARGE;
+    if (reply->status == 0 && command_is_internal(command)) {
+        return kv_internal_reply_is_cut_off(reply);
     }
     if (reply->status != 0 || command->operation != OPERATION_READ_BATCH) {
         return is_cut_off(reply, room);

@@ -2,7 +2,7 @@
 
 #include "base/hash.h"
 #include "commands/call.h"
-#include "commands/string/uploads.h"
+#include "commands/large/uploads.h"
 
 #include <stdio.h>
 

@@ -18,7 +18,7 @@ struct held_replies {
     struct list all; /* struct held_reply */
 };
 
-/* Keeps the reply to a write, because of the entry `cause`. node/waits/user_changes.h does that,
+/* Keeps the reply to a write, because of the entry `cause`. node/user_changes.h does that,
  * too. */
 void held_replies_hold(struct held_replies *replies, uint64_t cause, const struct request *request,
                        const struct reply *reply);

@@ -211,7 +211,7 @@ bool etcd_clients_applied(struct etcd_clients *clients, const struct record *rec
 {
     struct command command;
     if (clients == NULL || bytes.size == 0 || command_decode(bytes, &command) != 0 ||
-        !etcd_is_call(&command)) {
+        !command_is_internal(&command)) {
         return false;
     }
     etcd_history_apply(&clients->history, record, &command);

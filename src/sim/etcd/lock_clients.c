@@ -352,7 +352,7 @@ bool lock_clients_wrote(const struct lock_clients *clients, struct slice bytes)
 {
     struct command command;
     return clients != NULL && bytes.size > 0 && command_decode(bytes, &command) == 0 &&
-           etcd_is_call(&command);
+           command_is_internal(&command);
 }
 
 bool lock_clients_are_finished(const struct lock_clients *clients)

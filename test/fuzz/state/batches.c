@@ -3,7 +3,7 @@
 
 #include "base/memory.h"
 #include "commands/call.h"
-#include "commands/string/uploads.h"
+#include "commands/large/uploads.h"
 #include "redis/translate.h"
 
 #include <stdio.h>

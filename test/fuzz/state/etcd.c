@@ -245,7 +245,7 @@ static void submit_request(struct run *run)
         const struct command call =
             etcd_call_make(number, buf_slice(&request), prng_next(&run->random), &arguments);
         if (run->traces) {
-            printf("# %s\n", etcd_call_row(number)->name);
+            printf("# %s\n", internal_call_row(number)->name);
         }
         const struct reply reply = submit(run, &call);
         CHECK(reply.status != 0 || protobuf_is_message(etcd_reply_decode(reply.data).fields));

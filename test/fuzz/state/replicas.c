@@ -3,7 +3,7 @@
 
 #include "base/relocation.h"
 #include "commands/call.h"
-#include "commands/string/uploads.h"
+#include "commands/large/uploads.h"
 #include "etcd/calls.h"
 #include "tree/tree_memory.h"
 
@@ -92,7 +92,7 @@ void check_growth(const struct memory_budget *budget, uint64_t before, uint64_t 
 static bool is_growth_limited(const struct run *run, const struct command *command)
 {
     return command->budget.weight_max != 0 && !kv_has_new_changes(run->leader) &&
-           (!etcd_is_call(command) || command_needs_space(command));
+           (!command_is_internal(command) || command_needs_space(command));
 }
 
 /* Returns the size of the request that an entry executes. */
@@ -153,7 +153,7 @@ struct reply apply_bytes(struct run *run, struct slice entry)
     struct command command;
     bool may_change = false;
     if (command_decode(entry, &command) == 0) {
-        const bool is_local = command.operation == OPERATION_JOIN || etcd_is_call(&command);
+        const bool is_local = command.operation == OPERATION_JOIN || command_is_internal(&command);
         may_change =
             check_reply(run, &command, &reply, is_local ? LOCAL_REPLY_SIZE_MAX : REPLY_SIZE_MAX);
         check_same_reply(&command, &reply, &second);
@@ -257,7 +257,7 @@ struct reply submit(struct run *run, const struct command *command)
     command_encode(command, &bytes);
     const size_t count = reader_count_sized(reader_of(command->commands));
     struct reply reply;
-    if (command_needs_parts(buf_slice(&bytes), count) && !etcd_is_call(command)) {
+    if (command_needs_parts(buf_slice(&bytes), count) && !command_is_internal(command)) {
         run_reached(run, EVENT_JOINED);
         reply = join(run, buf_slice(&bytes), command_level(command));
         if (reply.status == 0) {

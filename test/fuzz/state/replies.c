@@ -70,7 +70,7 @@ static bool check_one(struct run *run, const struct command *command, const stru
         struct loan loan;
         CHECK(loan_decode(reply->data, &loan) || command->operation == OPERATION_JOIN);
         run_reached(run, EVENT_LOAN);
-    } else if (etcd_is_call(command)) {
+    } else if (command_is_internal(command)) {
         return check_etcd(run, command, reply);
     } else if (command_is_call(command->operation)) {
         check_value(reply->data);

@@ -6,7 +6,7 @@
 
 #include "commands/call.h"
 #include "commands/dump/dump.h"
-#include "commands/string/uploads.h"
+#include "commands/large/uploads.h"
 #include "values/hash_fields.h"
 
 #include <stdio.h>

@@ -61,7 +61,7 @@ static bool every_command_succeeds(struct coverage *coverage)
         all &= has_succeeded(coverage, operation_name(operation));
     }
     for (int64_t number = ETCD_CALL_FIRST; number < ETCD_CALL_END; number++) {
-        all &= has_succeeded(coverage, etcd_call_row(number)->name);
+        all &= has_succeeded(coverage, internal_call_row(number)->name);
     }
     return all;
 }

@@ -3,7 +3,7 @@
 #include "../kv/kv_words.h"
 #include "commands/call.h"
 #include "commands/executor/executor.h"
-#include "commands/string/uploads.h"
+#include "commands/large/uploads.h"
 #include "values/savepoint.h"
 
 enum { MB = 1000 * 1000 };

@@ -1,6 +1,6 @@
 /* Large requests and answers, long histories, and memory. */
 #include "base/pause.h"
-#include "commands/string/uploads.h"
+#include "commands/large/uploads.h"
 #include "etcd_driver.h"
 
 #include <inttypes.h>

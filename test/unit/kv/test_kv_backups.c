@@ -1,7 +1,7 @@
 /* What the cluster remembers of backups, and whose turn it is. */
 #include "../kv/kv_lines.h"
 #include "../kv/kv_snapshots.h"
-#include "commands/dump/backups.h"
+#include "commands/admin/backups.h"
 
 enum { MINUTE = 60 * 1000, HOUR = 60 * MINUTE, START = 100 * HOUR };
 

@@ -1,8 +1,8 @@
 /* Strings above 1 MiB in the state machine: old entries, snapshots, sessions and loans. */
 #include "base/hash.h"
+#include "commands/large/loans.h"
 #include "commands/reply_value.h"
 #include "commands/store.h"
-#include "commands/string/loans.h"
 #include "kv_snapshots.h"
 #include "kv_words.h"
 

@@ -1,5 +1,5 @@
 /* Writes that take several entries: uploads, and series. */
-#include "commands/string/uploads.h"
+#include "commands/large/uploads.h"
 #include "kv_snapshots.h"
 
 enum { PART_SIZE = 700 * 1000, SIZE = 3 * PART_SIZE };

@@ -2,9 +2,9 @@
 #include "../kv/kv_lines.h"
 #include "../kv/kv_snapshots.h"
 #include "base/limits.h"
+#include "commands/admin/users.h"
 #include "commands/call.h"
 #include "commands/reply_value.h"
-#include "commands/users.h"
 #include "kv/state.h"
 
 enum { DELUSER = 1101, SETUSER = 1102 };

@@ -1,6 +1,6 @@
 /*
  * Sends the large strings of replies. A reply has a gap for each one, and a loan that stands for it
- * (commands/string/loans.h). The connection holds back what follows the gap, and takes no requests
+ * (commands/large/loans.h). The connection holds back what follows the gap, and takes no requests
  * until all gaps are filled:
  *
  *     the client has read enough ─┬─ this server has the loan ──────────────────► next piece

@@ -1,6 +1,6 @@
 /*
  * Requests that do not fit one log entry. Their bytes go to the store as uploads, in parts
- * (commands/string/uploads.h). There are two cases:
+ * (commands/large/uploads.h). There are two cases:
  *
  *     large_value.c     The value of a string is uploaded while it arrives, and is never here as a
  *                       whole. The request then has a short stand-in in its place.
@@ -14,7 +14,7 @@
 #ifndef FRONT_REDIS_LARGE_LARGE_H
 #define FRONT_REDIS_LARGE_LARGE_H
 
-#include "commands/string/uploads.h"
+#include "commands/large/uploads.h"
 #include "front/redis/connection.h"
 
 /* Bytes of the commands of a request or transaction. That leaves room for their batch's header. */

@@ -10,8 +10,8 @@
 #include "front/redis/execute.h"
 #include "node/node.h"
 
+#include "commands/admin/settings.h"
 #include "commands/call.h"
-#include "commands/settings.h"
 #include "values/events.h"
 
 #include <inttypes.h>

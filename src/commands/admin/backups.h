@@ -6,8 +6,8 @@
  * need to do nothing for it, and FLUSHALL keeps it. All times are cluster times: the clocks of the
  * programs do not matter.
  */
-#ifndef COMMANDS_DUMP_BACKUPS_H
-#define COMMANDS_DUMP_BACKUPS_H
+#ifndef COMMANDS_ADMIN_BACKUPS_H
+#define COMMANDS_ADMIN_BACKUPS_H
 
 #include "base/bytes.h"
 

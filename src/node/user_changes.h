@@ -11,8 +11,8 @@
  * leader refuses its writes (user_changes_are_known). Changes of etcd's users are held in the same
  * way.
  */
-#ifndef NODE_WAITS_USER_CHANGES_H
-#define NODE_WAITS_USER_CHANGES_H
+#ifndef NODE_USER_CHANGES_H
+#define NODE_USER_CHANGES_H
 
 #include "base/limits.h"
 #include "node/waits/held_replies.h"

@@ -18,8 +18,8 @@
  * - A command whose upload is incomplete or gone fails with KV_ERR_UPLOAD_GONE. So does a whole
  *   batch with OPTION_UPLOADED, before it executes anything.
  */
-#ifndef COMMANDS_STRING_UPLOADS_H
-#define COMMANDS_STRING_UPLOADS_H
+#ifndef COMMANDS_LARGE_UPLOADS_H
+#define COMMANDS_LARGE_UPLOADS_H
 
 #include "base/limits.h"
 #include "commands/operations.h"

@@ -1,9 +1,9 @@
-#include "commands/settings.h"
+#include "commands/admin/settings.h"
 
 #include "access/user.h"
+#include "commands/admin/users.h"
 #include "commands/arguments.h"
 #include "commands/call.h"
-#include "commands/users.h"
 
 #include <stdio.h>
 

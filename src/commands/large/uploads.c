@@ -1,5 +1,5 @@
 /* The key of an upload is its id (u64) and its number (u32). */
-#include "commands/string/uploads.h"
+#include "commands/large/uploads.h"
 
 #include "base/mutation.h"
 

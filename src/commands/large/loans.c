@@ -1,4 +1,4 @@
-#include "commands/string/loans.h"
+#include "commands/large/loans.h"
 
 #include "base/memory.h"
 #include "rdb/crc64.h"

@@ -3,8 +3,8 @@
  * Clients change them with KV.CONFIG, KV.NOTIFY and ACL SETUSER. Servers submit the values of their
  * options with KV.CONFIGURE.
  */
-#ifndef COMMANDS_SETTINGS_H
-#define COMMANDS_SETTINGS_H
+#ifndef COMMANDS_ADMIN_SETTINGS_H
+#define COMMANDS_ADMIN_SETTINGS_H
 
 #include "commands/command_row.h"
 #include "values/settings.h"

@@ -9,8 +9,8 @@
  * Loans are no part of the state, and outlive a state that a snapshot replaces. One ends when its
  * last byte is read, or when nobody has read or renewed it for LOAN_SECONDS.
  */
-#ifndef COMMANDS_LOANS_H
-#define COMMANDS_LOANS_H
+#ifndef COMMANDS_LARGE_LOANS_H
+#define COMMANDS_LARGE_LOANS_H
 
 #include "base/hash_table.h"
 #include "base/list.h"

@@ -1,7 +1,7 @@
-#include "node/waits/user_changes.h"
+#include "node/user_changes.h"
 
 #include "base/mutation.h"
-#include "commands/users.h"
+#include "commands/admin/users.h"
 #include "etcd/auth.h"
 #include "node/node.h"
 

@@ -13,7 +13,7 @@
  *     taken_ms │ every_ms │ expected_ms │ watched │ by, sized
  *     │ for each schedule: destination │ holder │ claimed_ms │ taken_ms │ took_ms
  */
-#include "commands/dump/backups.h"
+#include "commands/admin/backups.h"
 
 #include "base/hash.h"
 #include "commands/arguments.h"

@@ -4,8 +4,8 @@
  * digests have the users without doing anything for them. FLUSHALL keeps them, and no command that
  * counts or lists keys shows them.
  */
-#ifndef COMMANDS_USERS_H
-#define COMMANDS_USERS_H
+#ifndef COMMANDS_ADMIN_USERS_H
+#define COMMANDS_ADMIN_USERS_H
 
 #include "base/bytes.h"
 

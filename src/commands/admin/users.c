@@ -1,4 +1,4 @@
-#include "commands/users.h"
+#include "commands/admin/users.h"
 
 #include "access/user.h"
 #include "commands/arguments.h"
