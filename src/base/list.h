@@ -63,7 +63,9 @@ static inline struct list *list_pop(struct list *list)
     if (first == list) {
         return NULL;
     }
-    list_remove(first);
+    list->next = first->next;
+    first->next->prev = list;
+    list_init(first);
     return first;
 }
 

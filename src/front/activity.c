@@ -7,7 +7,6 @@
 #include "commands/largest_keys.h"
 #include "commands/operations.h"
 #include "front/front.h"
-#include "node/node.h"
 
 #include <stdlib.h>
 
@@ -242,10 +241,9 @@ static void put_largest(struct activity_response *response, struct buf *entries,
     }
 }
 
-struct activity_response activity_look(struct kvapp_node *node, struct buf *entries)
+struct activity_response activity_look(struct front *front, struct buf *entries)
 {
-    struct front *front = node->front;
-    const uint64_t now_us = io_now_us(node->io);
+    const uint64_t now_us = io_now_us(front->io);
     if (front->activity == NULL) {
         front->activity = begin(now_us);
     }
@@ -255,19 +253,19 @@ struct activity_response activity_look(struct kvapp_node *node, struct buf *entr
         end_window(activity, now_us);
     }
     struct activity_response response = {
-        .id = node->config.id,
+        .id = front->config->id,
         .time_us = now_us,
         .window_us = activity->last->duration_us,
         .reads = activity->last->counts[READS],
         .writes = activity->last->counts[WRITES],
-        .keys = kv_key_count(node->machine.kv),
+        .keys = kv_key_count(view_keys(front->node)),
         .visited = activity->largest.visited,
     };
     for (size_t i = 0; i < NAMED_KINDS; i++) {
         put_names(&response, entries, activity->last, (enum activity_kind)i);
     }
-    for (size_t i = 0; front->protocols[i] != NULL; i++) {
-        response.count += front->protocols[i]->put_commands(node, entries);
+    for (size_t i = 0; front->clients->protocols[i] != NULL; i++) {
+        response.count += front->clients->protocols[i]->put_commands(front, entries);
     }
     put_largest(&response, entries, largest_keys_found(&activity->largest));
     return response;
@@ -277,17 +275,19 @@ struct activity_response activity_look(struct kvapp_node *node, struct buf *entr
 
 void activity_step(struct kvapp_node *node)
 {
-    struct activity *activity = node->front->activity;
-    const uint64_t now_us = io_now_us(node->io);
+    struct front *front = front_of(node);
+    struct activity *activity = front->activity;
+    const uint64_t now_us = io_now_us(front->io);
     if (activity == NULL || now_us < activity->step_us) {
         return;
     }
     if (now_us - activity->looked_us > IDLE_MS_MAX * 1000) {
         activity_free(activity);
-        node->front->activity = NULL;
+        front->activity = NULL;
         return;
     }
-    const struct map *map = kv_map(node->machine.kv); /* NULL: a command is changing the keys */
+    const struct map *map =
+        kv_map(view_keys(front->node)); /* NULL: a command is changing the keys */
     const bool is_over = map != NULL && largest_keys_step(&activity->largest, map, STEP_KEYS);
     const uint64_t pause_ms = is_over ? WALK_PAUSE_MS : STEP_PAUSE_MS;
     activity->step_us = now_us + 1000 * pause_ms;
@@ -295,7 +295,8 @@ void activity_step(struct kvapp_node *node)
 
 uint64_t activity_next_us(const struct kvapp_node *node)
 {
-    return node->front->activity == NULL ? UINT64_MAX : node->front->activity->step_us;
+    const struct front *front = front_of(node);
+    return front->activity == NULL ? UINT64_MAX : front->activity->step_us;
 }
 
 void activity_free(struct activity *activity)

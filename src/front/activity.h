@@ -28,7 +28,7 @@ void activity_note_script(const struct client_connection *connection, struct sli
                           uint8_t database, struct slice keys);
 
 /* Returns what happened, without the request's id. The entries are written to `entries`. */
-struct activity_response activity_look(struct kvapp_node *node, struct buf *entries);
+struct activity_response activity_look(struct front *front, struct buf *entries);
 
 /* Looks at some more keys to find the largest ones, and ends the counting if nobody looks. Call it
  * in each turn. */

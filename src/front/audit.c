@@ -7,7 +7,6 @@
 #include "commands/call.h"
 #include "commands/reply_value.h"
 #include "front/front.h"
-#include "node/node.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -27,9 +26,9 @@ struct expected_end {
 
 /* ---- records ---- */
 
-static void put_time(const struct kvapp_node *node, struct buf *record)
+static void put_time(const struct front *front, struct buf *record)
 {
-    const uint64_t now_ms = io_wall_ms(node->io);
+    const uint64_t now_ms = io_wall_ms(front->io);
     const time_t seconds = (time_t)(now_ms / 1000);
     char text[32];
     struct tm parts;
@@ -40,8 +39,8 @@ static void put_time(const struct kvapp_node *node, struct buf *record)
 
 struct buf *audit_begin(const struct client_connection *connection, const char *event)
 {
-    const struct kvapp_node *node = connection->node;
-    if (node->options.audit == NULL) {
+    const struct front *front = connection->front;
+    if (front->options->audit == NULL) {
         return NULL;
     }
     struct buf *record = memory_new(1, sizeof *record);
@@ -49,8 +48,8 @@ struct buf *audit_begin(const struct client_connection *connection, const char *
     if (connection->stream != NULL) {
         io_stream_peer(connection->stream, address);
     }
-    put_time(node, record);
-    audit_number(record, "node", node->config.id);
+    put_time(front, record);
+    audit_number(record, "node", front->config->id);
     audit_text(record, "event", slice_of_string(event));
     audit_text(record, "address", slice_of_string(address));
     if (connection->user != NULL) {
@@ -77,7 +76,7 @@ void audit_number(struct buf *record, const char *name, uint64_t number)
 void audit_end(const struct client_connection *connection, struct buf *record)
 {
     if (record != NULL) {
-        const struct kvapp_node_options *options = &connection->node->options;
+        const struct kvapp_node_options *options = connection->front->options;
         buf_append(record, "}", 2); /* with the NUL */
         options->audit(options->audit_context, (const char *)record->data);
         buf_done(record);
@@ -215,7 +214,7 @@ static void expect_users(struct client_connection *connection, const struct requ
 static void expect_command(struct client_connection *connection, const struct request *request,
                            const struct command *command, uint32_t place)
 {
-    const char *prefixes = connection->node->config.audit_keys;
+    const char *prefixes = connection->front->config->audit_keys;
     /* These may delete recorded keys without naming them. */
     if (prefixes[0] != '\0' &&
         (command->operation == OPERATION_DELETE_RANGE || command->operation == OPERATION_CLEAR)) {
@@ -240,7 +239,7 @@ void audit_expect_write(struct client_connection *connection, const struct reque
                         struct slice bytes)
 {
     struct command command;
-    if (connection->node->options.audit == NULL || command_decode(bytes, &command) != 0 ||
+    if (connection->front->options->audit == NULL || command_decode(bytes, &command) != 0 ||
         !operation_is_write(command.operation)) {
         return;
     }
@@ -264,8 +263,8 @@ void audit_expect_write(struct client_connection *connection, const struct reque
 void audit_expect_key(struct client_connection *connection, const struct request *request,
                       const char *command, uint8_t database, struct slice key)
 {
-    const struct kvapp_node *node = connection->node;
-    if (node->options.audit != NULL && is_recorded(node->config.audit_keys, key)) {
+    const struct front *front = connection->front;
+    if (front->options->audit != NULL && is_recorded(front->config->audit_keys, key)) {
         struct buf *record = begin_write(connection, command, database);
         audit_text(record, "key", key);
         expect(connection, request, 0, false, record);
@@ -275,7 +274,7 @@ void audit_expect_key(struct client_connection *connection, const struct request
 void audit_expect_range(struct client_connection *connection, const struct request *request,
                         const char *command, struct slice key, struct slice end)
 {
-    const char *prefixes = connection->node->config.audit_keys;
+    const char *prefixes = connection->front->config->audit_keys;
     if (end.size > 0 ? prefixes[0] != '\0' : is_recorded(prefixes, key)) {
         struct buf *record = audit_begin(connection, "write");
         audit_text(record, "command", slice_of_string(command));
@@ -321,7 +320,8 @@ void audit_expect_admin(struct client_connection *connection, const struct reque
                                                          [ADMIN_SNAPSHOT] = "snapshot",
                                                          [ADMIN_UPGRADE] = "upgrade",
                                                          [ADMIN_VOID] = "void"};
-    if (connection->node->options.audit == NULL || admin->dry_run || events[admin->verb] == NULL) {
+    if (connection->front->options->audit == NULL || admin->dry_run ||
+        events[admin->verb] == NULL) {
         return;
     }
     struct buf *record = audit_begin(connection, events[admin->verb]);

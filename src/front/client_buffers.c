@@ -3,7 +3,6 @@
 #include "base/amounts.h"
 #include "base/memory.h"
 #include "front/front.h"
-#include "node/node.h"
 
 #include <stdlib.h>
 
@@ -29,7 +28,7 @@ size_t client_buffers_of(const struct client_connection *connection)
 struct client_totals client_buffers_measure(const struct front *front)
 {
     struct client_totals totals = {0};
-    const struct list *all = &front->connections;
+    const struct list *all = &front->clients->connections;
     for (const struct list *at = all->next; at != all; at = at->next) {
         const struct client_connection *connection =
             CONTAINER_OF(at, struct client_connection, link);
@@ -44,7 +43,7 @@ struct client_totals client_buffers_measure(const struct front *front)
 
 bool client_buffers_are_too_large(const struct client_connection *connection)
 {
-    return connection->node->clients.pressure != PRESSURE_NONE && !connection->front->is_http &&
+    return connection->front->memory->pressure != PRESSURE_NONE && !connection->port->is_http &&
            client_buffers_of(connection) > SMALL_CLIENT_SIZE;
 }
 
@@ -91,16 +90,16 @@ static void shrink(struct client_connection *connection)
 static void evict(const struct candidate *candidate)
 {
     struct client_connection *connection = candidate->connection;
-    struct kvapp_node *node = connection->node;
+    struct front *front = connection->front;
     char address[ADDRESS_SIZE_MAX];
     char own[SIZE_TEXT];
     char all[SIZE_TEXT];
     io_stream_peer(connection->stream, address);
-    TRACE(&node->trace, TRACE_WARN,
+    TRACE(front->trace, TRACE_WARN,
           "closing the connection of %s, which holds %s of requests and unread replies: memory is "
           "short, and clients take %s; fix that client or add memory",
           address, memory_size_text(candidate->size, own),
-          memory_size_text(node->clients.totals.buffers, all));
+          memory_size_text(front->memory->totals.buffers, all));
     connection->front->buffers.evicted++;
     connection_abort(connection);
 }
@@ -118,14 +117,15 @@ static uint64_t excess(const struct client_memory *memory, bool is_critical)
 
 static void reclaim(struct front *front, uint64_t now_us)
 {
-    struct client_memory *memory = &front->node->clients;
+    struct client_memory *memory = front->memory;
     const bool is_critical = memory->pressure == PRESSURE_CRITICAL;
     const bool takes_any = is_critical || (memory->pressure == PRESSURE_SHORT &&
                                            now_us >= memory->pressed_us + PRESSED_US_MAX);
-    struct candidate *candidates = memory_new(front->count, sizeof *candidates);
+    struct candidate *candidates = memory_new(front->clients->count, sizeof *candidates);
     size_t count = 0;
     uint64_t freed = 0;
-    for (struct list *at = front->connections.next; at != &front->connections; at = at->next) {
+    for (struct list *at = front->clients->connections.next; at != &front->clients->connections;
+         at = at->next) {
         struct client_connection *connection = CONTAINER_OF(at, struct client_connection, link);
         const size_t before = client_buffers_of(connection);
         if (connection->stream == NULL || connection->closing) {
@@ -153,25 +153,21 @@ static void reclaim(struct front *front, uint64_t now_us)
     }
 }
 
-static bool is_needed(const struct kvapp_node *node)
+void client_buffers_step(struct kvapp_node *node)
 {
-    return node->clients.pressure != PRESSURE_NONE || !starved_reads_none(&node->reads.starved);
-}
-
-void client_buffers_step(struct front *front)
-{
-    struct kvapp_node *node = front->node;
-    if (!is_needed(node) || io_now_us(node->io) < front->buffers.check_us) {
+    struct front *front = front_of(node);
+    if (!client_memory_is_needed(front->node) || io_now_us(front->io) < front->buffers.check_us) {
         return;
     }
-    front->buffers.check_us = io_now_us(node->io) + CHECK_US;
-    client_memory_read(&node->clients);
-    if (is_needed(node)) {
-        reclaim(front, io_now_us(node->io));
+    front->buffers.check_us = io_now_us(front->io) + CHECK_US;
+    client_memory_read(front->memory);
+    if (client_memory_is_needed(front->node)) {
+        reclaim(front, io_now_us(front->io));
     }
 }
 
-uint64_t client_buffers_next_us(const struct front *front)
+uint64_t client_buffers_next_us(const struct kvapp_node *node)
 {
-    return is_needed(front->node) ? front->buffers.check_us : UINT64_MAX;
+    const struct front *front = front_of(node);
+    return client_memory_is_needed(front->node) ? front->buffers.check_us : UINT64_MAX;
 }

@@ -15,6 +15,7 @@
 
 struct client_connection;
 struct front;
+struct kvapp_node;
 
 enum {
     /* Bytes of buffers up to which memory pressure does not delay a client. */
@@ -37,9 +38,9 @@ struct client_totals client_buffers_measure(const struct front *front);
 bool client_buffers_are_too_large(const struct client_connection *connection);
 
 /* Call it once a turn. */
-void client_buffers_step(struct front *front);
+void client_buffers_step(struct kvapp_node *node);
 
 /* Returns when the next turn is due because of memory pressure, or UINT64_MAX. */
-uint64_t client_buffers_next_us(const struct front *front);
+uint64_t client_buffers_next_us(const struct kvapp_node *node);
 
 #endif

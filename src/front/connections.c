@@ -2,7 +2,6 @@
 
 #include "base/memory.h"
 #include "front/front.h"
-#include "node/node.h"
 #include "wire/frame_reader.h"
 
 #include <stdlib.h>
@@ -30,7 +29,7 @@ static void on_closed(struct io_close *close)
     connection->closing = false;
     connection->stream = NULL;
     connection->out.stream = NULL;
-    connection->front->count--;
+    connection->port->count--;
     if (connection->spare != NULL) {
         spare_end(connection);
     }
@@ -48,7 +47,7 @@ void connection_abort(struct client_connection *connection)
     }
     connection->closing = true;
     connection->ended = true;
-    waits_give_up(&connection->node->waits, &connection->caller);
+    waits_give_up(&connection->caller);
     send_buffer_clear(&connection->out);
     backup_lost(connection);
     if (connection->protocol != NULL && connection->protocol->lost != NULL) {
@@ -59,7 +58,7 @@ void connection_abort(struct client_connection *connection)
         spare_lost(connection);
     }
     list_remove(&connection->stuck);
-    io_stream_close(connection->node->io, connection->stream, &connection->close);
+    io_stream_close(connection->front->io, connection->stream, &connection->close);
 }
 
 /* ---- replies ---- */
@@ -69,9 +68,9 @@ static uint64_t out_max(const struct client_connection *connection)
     if (connection->must_log_in) {
         return STRANGER_OUT_MAX;
     }
-    return connection->node->clients.pressure != PRESSURE_NONE
+    return connection->front->memory->pressure != PRESSURE_NONE
                ? PRESSED_OUT_MAX
-               : memory_limit_share(&connection->node->memory, CLIENT_OUT_MAX);
+               : memory_limit_share(connection->front->limit, CLIENT_OUT_MAX);
 }
 
 bool connection_is_clogged(const struct client_connection *connection)
@@ -90,7 +89,7 @@ static bool takes_replies(const struct caller *caller)
 void connection_mark_dirty(struct client_connection *connection)
 {
     if (list_empty(&connection->dirty)) {
-        list_push(&connection->front->dirty, &connection->dirty);
+        list_push(&connection->port->dirty, &connection->dirty);
     }
 }
 
@@ -142,22 +141,22 @@ void connection_accept(struct client_connection *connection, const struct reques
 bool connection_is_full(const struct client_connection *connection)
 {
     return connection->waiting >= CLIENT_WAITING_MAX || connection_is_clogged(connection) ||
-           node_is_busy(connection->node);
+           node_is_busy(connection->front->node);
 }
 
 static void start_receiving(struct client_connection *connection)
 {
-    struct kvapp_node *node = connection->node;
-    connection->active_us = io_now_us(node->io);
-    connection->receive.is_frugal = client_memory_is_tight(&node->clients);
-    io_receive_start(node->io, connection->stream, &connection->receive);
+    struct front *front = connection->front;
+    connection->active_us = io_now_us(front->io);
+    connection->receive.is_frugal = client_memory_is_tight(front->memory);
+    io_receive_start(front->io, connection->stream, &connection->receive);
 }
 
 static void pause_receiving(struct client_connection *connection)
 {
     if (!connection->paused) {
         connection->paused = true;
-        io_receive_pause(connection->node->io, connection->stream);
+        io_receive_pause(connection->front->io, connection->stream);
     }
 }
 
@@ -165,7 +164,7 @@ void connection_end(struct client_connection *connection)
 {
     if (!connection->ended) {
         connection->ended = true;
-        waits_give_up(&connection->node->waits, &connection->caller);
+        waits_give_up(&connection->caller);
         list_remove(&connection->stuck);
         pause_receiving(connection);
     }
@@ -174,17 +173,17 @@ void connection_end(struct client_connection *connection)
 
 static void take_bytes(struct client_connection *connection, struct slice bytes)
 {
-    const enum memory_pressure pressure = client_memory_pressure(&connection->node->clients);
+    const enum memory_pressure pressure = client_memory_pressure(connection->front->memory);
     int result = connection->protocol->take(connection, bytes);
     if (result == 0 && (unfinished_waits(connection) ||
-                        (pressure == PRESSURE_CRITICAL && !connection->front->is_http))) {
+                        (pressure == PRESSURE_CRITICAL && !connection->port->is_http))) {
         result = FRAME_READER_PAUSE;
     }
     if (result == FRAME_READER_PAUSE) {
         pause_receiving(connection);
     }
     if (connection->paused && !connection->ended && list_empty(&connection->stuck)) {
-        list_push(&connection->front->stuck, &connection->stuck);
+        list_push(&connection->port->stuck, &connection->stuck);
     }
 }
 
@@ -194,9 +193,9 @@ static void use_protocol(struct client_connection *connection, const struct prot
     protocol->open(connection);
 }
 
-static const struct protocol *protocol_by_byte(const struct front *front, uint8_t first)
+static const struct protocol *protocol_by_byte(const struct port *port, uint8_t first)
 {
-    const struct protocol *const *protocol = front->protocols;
+    const struct protocol *const *protocol = port->protocols;
     while (!(*protocol)->begins_with(first)) {
         protocol++;
     }
@@ -207,18 +206,18 @@ static const struct protocol *protocol_by_byte(const struct front *front, uint8_
  * bytes that have arrived before these. */
 static struct slice choose_protocol(struct client_connection *connection, struct slice bytes)
 {
-    const struct front *front = connection->front;
-    const struct slice earlier = slice_of(front->grpc->preface, connection->preface_size);
-    const struct slice missing = slice_of_string(front->grpc->preface + earlier.size);
+    const struct port *port = connection->port;
+    const struct slice earlier = slice_of(port->grpc->preface, connection->preface_size);
+    const struct slice missing = slice_of_string(port->grpc->preface + earlier.size);
     if (slice_has_prefix(bytes, missing)) {
-        use_protocol(connection, front->grpc);
+        use_protocol(connection, port->grpc);
     } else if (slice_has_prefix(missing, bytes)) {
         connection->preface_size += (uint8_t)bytes.size;
     } else if (connection->is_at_etcd_port) {
-        use_protocol(connection, front->gateway);
+        use_protocol(connection, port->gateway);
     } else {
         use_protocol(connection,
-                     protocol_by_byte(front, *(earlier.size > 0 ? earlier : bytes).data));
+                     protocol_by_byte(port, *(earlier.size > 0 ? earlier : bytes).data));
     }
     return earlier;
 }
@@ -227,15 +226,15 @@ static void refuse(struct client_connection *connection, const char *sentence)
 {
     char peer[ADDRESS_SIZE_MAX];
     io_stream_peer(connection->stream, peer);
-    TRACE(&connection->node->trace, TRACE_WARN, "refused the client %s: %s", peer, sentence);
+    TRACE(connection->front->trace, TRACE_WARN, "refused the client %s: %s", peer, sentence);
     connection->protocol->refuse(connection, sentence);
 }
 
 /* Whether there is no memory for this cost of a connection. The HTTP port has its own small limit.
  */
-static bool lacks_memory(const struct front *front, size_t cost)
+static bool lacks_memory(const struct port *port, size_t cost)
 {
-    return !front->is_http && !client_memory_admits(&front->node->clients, cost);
+    return !port->is_http && !client_memory_admits(port->front->memory, cost);
 }
 
 static void start_tls(struct client_connection *connection, struct slice bytes)
@@ -243,14 +242,14 @@ static void start_tls(struct client_connection *connection, struct slice bytes)
     static const char *const of_client_port[] = {"h2", NULL};
     static const char *const of_etcd_port[] = {"h2", "http/1.1", NULL};
     static const char *const of_http_port[] = {"http/1.1", NULL};
-    const struct node_tls *tls = &connection->node->tls;
+    const struct node_tls *tls = connection->front->tls;
     if (connection->spare == NULL &&
-        lacks_memory(connection->front, TLS_CONNECTION_COST - CONNECTION_COST)) {
+        lacks_memory(connection->port, TLS_CONNECTION_COST - CONNECTION_COST)) {
         spare_begin(connection, SPARE_NO_MEMORY);
         spare_heard(connection);
     }
-    io_tls_accept(connection->node->io, connection->stream, tls->tls, tls->clients,
-                  connection->front->is_http    ? of_http_port
+    io_tls_accept(connection->front->io, connection->stream, tls->tls, tls->clients,
+                  connection->port->is_http     ? of_http_port
                   : connection->is_at_etcd_port ? of_etcd_port
                                                 : of_client_port,
                   bytes);
@@ -260,7 +259,7 @@ static void start_tls(struct client_connection *connection, struct slice bytes)
 /* Looks at the first bytes of a client. Returns false if the protocol does not get them. */
 static bool begin(struct client_connection *connection, struct slice bytes)
 {
-    const struct node_tls *tls = &connection->node->tls;
+    const struct node_tls *tls = connection->front->tls;
     const bool wants_tls = connection->preface_size == 0 && bytes.data[0] == IO_TLS_FIRST_BYTE;
     const bool is_plain = !io_tls_is_on(connection->stream);
     if (connection->spare != NULL && is_plain && connection->preface_size == 0) {
@@ -301,7 +300,7 @@ static void receive_failed(struct client_connection *connection, int64_t result)
     if (result == IO_ERR_TLS) {
         char peer[ADDRESS_SIZE_MAX];
         io_stream_peer(connection->stream, peer);
-        TRACE(&connection->node->trace, TRACE_WARN, "TLS with the client %s failed: %s", peer,
+        TRACE(connection->front->trace, TRACE_WARN, "TLS with the client %s failed: %s", peer,
               io_tls_error(connection->stream));
     }
     connection_abort(connection);
@@ -317,8 +316,8 @@ static void on_received(struct io_receive *receive, struct slice bytes, int64_t 
         receive_failed(connection, result);
         return;
     }
-    connection->front->counts.received_bytes += bytes.size;
-    connection->active_us = io_now_us(connection->node->io);
+    connection->port->counts.received_bytes += bytes.size;
+    connection->active_us = io_now_us(connection->front->io);
     if (bytes.size == 0) {
         connection->paused = true; /* At the end of the stream, io stops receiving by itself. */
         connection_end(connection);
@@ -334,7 +333,7 @@ static void on_received(struct io_receive *receive, struct slice bytes, int64_t 
 static void on_sent(struct send_buffer *out, int64_t error)
 {
     struct client_connection *connection = CONTAINER_OF(out, struct client_connection, out);
-    connection->front->counts.sent_bytes += out->sent_bytes;
+    connection->port->counts.sent_bytes += out->sent_bytes;
     out->sent_bytes = 0;
     if (error != 0) {
         connection_abort(connection);
@@ -374,14 +373,14 @@ static void flush(struct client_connection *connection)
     }
 }
 
-static void flush_all(struct front *front)
+static void flush_all(struct port *port)
 {
-    if (list_empty(&front->dirty)) {
+    if (list_empty(&port->dirty)) {
         return;
     }
     struct list turn;
     list_init(&turn);
-    list_move(&turn, &front->dirty);
+    list_move(&turn, &port->dirty);
     for (struct list *at = list_pop(&turn); at != NULL; at = list_pop(&turn)) {
         flush(CONTAINER_OF(at, struct client_connection, dirty));
     }
@@ -406,50 +405,50 @@ static bool may_resume(struct client_connection *connection)
            !connection->out.is_holding && unfinished_may_go_on(connection);
 }
 
-static void resume_all(struct front *front)
+static void resume_all(struct port *port)
 {
-    if (list_empty(&front->stuck)) {
+    if (list_empty(&port->stuck)) {
         return;
     }
-    struct kvapp_node *node = front->node;
     struct list turn;
     list_init(&turn);
-    list_move(&turn, &front->stuck);
+    list_move(&turn, &port->stuck);
     for (struct list *at = list_pop(&turn); at != NULL; at = list_pop(&turn)) {
         struct client_connection *connection = CONTAINER_OF(at, struct client_connection, stuck);
-        list_push(&front->stuck, at);
-        const bool has_room = !node_is_busy(node) && node->clients.pressure != PRESSURE_CRITICAL;
-        if ((front->is_http || has_room) && may_resume(connection)) {
+        list_push(&port->stuck, at);
+        const bool has_room =
+            !node_is_busy(port->front->node) && port->front->memory->pressure != PRESSURE_CRITICAL;
+        if ((port->is_http || has_room) && may_resume(connection)) {
             resume(connection);
-            node->shared.more_work = true;
+            node_wake(port->front->node);
         }
     }
 }
 
 void front_resume(struct kvapp_node *node)
 {
-    if (node->shared.state == NODE_SERVING &&
-        node->shared.waiting_bytes <= memory_limit_share(&node->memory, NODE_WAITING_MAX) / 2) {
-        resume_all(node->front);
+    struct front *front = front_of(node);
+    if (view_is_serving(front->node) && node_has_room(front->node)) {
+        resume_all(front->clients);
     }
 }
 
-void front_flush(struct kvapp_node *node)
+void front_flush(struct front *front)
 {
-    flush_all(node->front);
-    native_stats_end_turn(node);
-    if (node->front->http != NULL) {
-        resume_all(node->front->http);
-        flush_all(node->front->http);
+    flush_all(front->clients);
+    native_stats_end_turn(front);
+    if (front->http != NULL) {
+        resume_all(front->http);
+        flush_all(front->http);
     }
 }
 
 /* ---- all connections ---- */
 
 /* Closes the connection whose last request is the oldest. Returns false if all are being closed. */
-static bool make_room(struct front *front)
+static bool make_room(struct port *port)
 {
-    const struct list *all = &front->connections;
+    const struct list *all = &port->connections;
     for (struct list *at = all->next; at != all; at = at->next) {
         struct client_connection *connection = CONTAINER_OF(at, struct client_connection, link);
         if (!connection->closing && connection->stream != NULL) {
@@ -460,26 +459,25 @@ static bool make_room(struct front *front)
     return false;
 }
 
-static void admit(struct front *front, struct io_stream *stream, int64_t error,
-                  bool is_at_etcd_port)
+static void admit(struct port *port, struct io_stream *stream, int64_t error, bool is_at_etcd_port)
 {
-    struct kvapp_node *node = front->node;
+    struct front *front = port->front;
     if (stream == NULL) {
-        TRACE(&node->trace, TRACE_WARN, "cannot accept a client: %s", io_error_sentence(error));
+        TRACE(front->trace, TRACE_WARN, "cannot accept a client: %s", io_error_sentence(error));
         return;
     }
-    const bool is_full = front_client_count(front) >= front->count_max;
-    if (is_full && front->is_http && !make_room(front)) {
-        TRACE(&node->trace, TRACE_WARN, "rejected a client: %zu are connected", front->count);
-        front->counts.rejected++;
-        io_stream_close(node->io, stream, NULL);
+    const bool is_full = port_client_count(port) >= port->count_max;
+    if (is_full && port->is_http && !make_room(port)) {
+        TRACE(front->trace, TRACE_WARN, "rejected a client: %zu are connected", port->count);
+        port->counts.rejected++;
+        io_stream_close(front->io, stream, NULL);
         return;
     }
     struct client_connection *connection = memory_new(1, sizeof *connection);
-    caller_init(&connection->caller, node, on_result);
+    caller_init(&connection->caller, front->node, on_result);
     connection->caller.takes_replies = takes_replies;
-    connection->node = node;
     connection->front = front;
+    connection->port = port;
     connection->stream = stream;
     connection->is_at_etcd_port = is_at_etcd_port;
     connection->receive.on_done = on_received;
@@ -487,22 +485,22 @@ static void admit(struct front *front, struct io_stream *stream, int64_t error,
     list_init(&connection->link);
     list_init(&connection->dirty);
     list_init(&connection->stuck);
-    const uint64_t delay_ms = front->is_http ? 0 : node->config.timing.client_delay_ms;
-    send_buffer_init(&connection->out, node->io, delay_ms * 1000, on_sent);
+    const uint64_t delay_ms = port->is_http ? 0 : front->config->timing.client_delay_ms;
+    send_buffer_init(&connection->out, front->io, delay_ms * 1000, on_sent);
     connection->out.stream = stream;
-    list_push(&front->connections, &connection->link);
-    front->count++;
-    if (is_full && !front->is_http) {
+    list_push(&port->connections, &connection->link);
+    port->count++;
+    if (is_full && !port->is_http) {
         spare_begin(connection, SPARE_TOO_MANY);
-    } else if (lacks_memory(front, CONNECTION_COST)) {
+    } else if (lacks_memory(port, CONNECTION_COST)) {
         spare_begin(connection, SPARE_NO_MEMORY);
     } else {
-        front->counts.accepted++;
+        port->counts.accepted++;
     }
-    if (front->is_http) {
-        use_protocol(connection, front->protocols[0]);
+    if (port->is_http) {
+        use_protocol(connection, port->protocols[0]);
     }
-    if (node->shared.state == NODE_SERVING || front->is_http) {
+    if (view_is_serving(front->node) || port->is_http) {
         start_receiving(connection);
     } else {
         connection->paused = true;
@@ -511,33 +509,32 @@ static void admit(struct front *front, struct io_stream *stream, int64_t error,
 
 static void on_accepted(struct io_accept *accept, struct io_stream *stream, int64_t error)
 {
-    admit(CONTAINER_OF(accept, struct front, accept), stream, error, false);
+    admit(CONTAINER_OF(accept, struct port, accept), stream, error, false);
 }
 
 static void on_accepted_for_etcd(struct io_accept *accept, struct io_stream *stream, int64_t error)
 {
-    admit(CONTAINER_OF(accept, struct front, etcd_accept), stream, error, true);
+    admit(CONTAINER_OF(accept, struct port, etcd_accept), stream, error, true);
 }
 
-struct front *front_new(struct kvapp_node *node)
+struct port *port_new(struct front *front)
 {
-    struct front *front = memory_new(1, sizeof *front);
-    front->node = node;
-    front->count_max = CLIENTS_MAX;
-    front->count_limit = CLIENTS_MAX;
-    front->accept.on_done = on_accepted;
-    front->etcd_accept.on_done = on_accepted_for_etcd;
-    list_init(&front->connections);
-    list_init(&front->spares.open);
-    list_init(&front->dirty);
-    list_init(&front->stuck);
-    backups_init(front);
-    return front;
+    struct port *port = memory_new(1, sizeof *port);
+    port->front = front;
+    port->count_max = CLIENTS_MAX;
+    port->count_limit = CLIENTS_MAX;
+    port->accept.on_done = on_accepted;
+    port->etcd_accept.on_done = on_accepted_for_etcd;
+    list_init(&port->connections);
+    list_init(&port->spares.open);
+    list_init(&port->dirty);
+    list_init(&port->stuck);
+    return port;
 }
 
-void front_start(struct kvapp_node *node)
+void front_start(struct front *front)
 {
-    struct list *all = &node->front->connections;
+    struct list *all = &front->clients->connections;
     for (struct list *at = all->next; at != all; at = at->next) {
         struct client_connection *connection = CONTAINER_OF(at, struct client_connection, link);
         connection->paused = false;

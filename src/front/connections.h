@@ -16,11 +16,13 @@
 #include "front/unfinished.h"
 #include "io/io.h"
 #include "io/send_buffer.h"
+#include "node/memory/client_memory.h"
 #include "node/request.h"
 
 struct account;
 struct client_connection;
 struct front;
+struct port;
 struct unconfirmed_login;
 
 struct command_counts {
@@ -48,6 +50,9 @@ struct protocol {
                   const struct result *result);
     /* Appends what the protocol has held back, before the turn's replies are sent. May be NULL. */
     void (*flush)(struct client_connection *connection);
+    /* The rules of the connection's user may have changed, or certainly have. If the user is gone,
+     * the connection has ended. May be NULL. */
+    void (*user_changed)(struct client_connection *connection, bool has_new_rules, bool is_gone);
     /* The connection is being closed, though requests may still be open. May be NULL. */
     void (*lost)(struct client_connection *connection);
     /* Whether the protocol can handle more bytes now. NULL: always */
@@ -64,21 +69,21 @@ struct protocol {
     void (*shrink)(struct client_connection *connection);
     /* Appends the durations of all requests to the page /metrics: metrics_write_requests. The HTTP
      * port has none. */
-    void (*write_metrics)(struct kvapp_node *node, struct buf *out);
+    void (*write_metrics)(struct front *front, struct buf *out);
     /* Appends the number of requests of each command, and how long they took, as entries of
      * wire/activity.h. Returns how many entries there are. */
-    uint32_t (*put_commands)(const struct kvapp_node *node, struct buf *out);
+    uint32_t (*put_commands)(const struct front *front, struct buf *out);
     /* Adds how many commands have read and written keys since the start. */
-    void (*count_commands)(const struct kvapp_node *node, struct command_counts *counts);
+    void (*count_commands)(const struct front *front, struct command_counts *counts);
 };
 
 struct client_connection {
     struct caller caller;
-    struct list link;  /* in front->connections */
-    struct list dirty; /* in front->dirty while bytes wait to be sent */
-    struct list stuck; /* in front->stuck while backpressure keeps the server from reading */
-    struct kvapp_node *node;
-    struct front *front;             /* the port at which the client connected */
+    struct list link;  /* in port->connections */
+    struct list dirty; /* in port->dirty while bytes wait to be sent */
+    struct list stuck; /* in port->stuck while backpressure keeps the server from reading */
+    struct front *front;
+    struct port *port;               /* at which the client connected */
     const struct protocol *protocol; /* NULL until the first byte has arrived, except for HTTP */
     void *state;                     /* what `protocol` stores for this connection */
     struct io_stream *stream;        /* NULL once closed */
@@ -97,7 +102,7 @@ struct client_connection {
     size_t call_memory;   /* bytes that its calls of etcd's API keep: etcd_call_count_memory */
     uint64_t active_us;   /* when it last received bytes, or was resumed */
 
-    /* The user: src/front/redis/login.c. */
+    /* The user: src/front/users/login.c. */
     const struct account *limits; /* NULL: the user may do everything, so nothing is checked */
     struct account *account;
     const char *user;      /* its name; NULL: not known yet */

@@ -1,49 +1,60 @@
-/* A port for clients as a whole: its protocols and listeners, and how it stops. */
+/* The client side as a whole: its ports, and how it stops. */
 #include "front/front.h"
 
-#include "base/amounts.h"
+#include "base/memory.h"
 #include "front/activity.h"
-#include "node/node.h"
 
 #include <stdlib.h>
 
-void front_add_protocol(struct front *front, const struct protocol *protocol)
+void port_add_protocol(struct port *port, const struct protocol *protocol)
 {
     size_t count = 0;
-    while (front->protocols[count] != NULL) {
+    while (port->protocols[count] != NULL) {
         count++;
     }
     CHECK(count < PROTOCOLS_MAX);
-    front->protocols[count] = protocol;
+    port->protocols[count] = protocol;
+}
+
+struct front *front_new(const struct front *process)
+{
+    struct front *front = memory_new(1, sizeof *front);
+    *front = *process;
+    front->clients = port_new(front);
+    backups_init(front);
+    return front;
 }
 
 void front_free(struct front *front)
 {
-    if (front != NULL) {
-        CHECK(list_empty(&front->connections));
-        native_stats_done(&front->native_stats);
-        audit_done(&front->audit);
-        activity_free(front->activity);
-        free(front);
-    }
+    CHECK(front_is_closed(front));
+    backups_done(front);
+    native_stats_done(&front->native_stats);
+    audit_done(&front->audit);
+    activity_free(front->activity);
+    free(front->clients);
+    free(front->http);
+    free(front);
 }
 
 int front_listen(struct kvapp_node *node, const struct io_addresses *addresses)
 {
-    node->front->accept.uses_threads = true;
-    return io_listen_all(node->io, addresses, &node->front->accept, &node->front->listeners);
+    struct front *front = front_of(node);
+    front->clients->accept.uses_threads = true;
+    return io_listen_all(front->io, addresses, &front->clients->accept, &front->clients->listeners);
 }
 
 int front_listen_for_etcd(struct kvapp_node *node, const struct io_addresses *addresses)
 {
-    struct front *front = node->front;
-    front->etcd_accept.uses_threads = true;
-    return io_listen_all(node->io, addresses, &front->etcd_accept, &front->etcd_listeners);
+    struct front *front = front_of(node);
+    front->clients->etcd_accept.uses_threads = true;
+    return io_listen_all(front->io, addresses, &front->clients->etcd_accept,
+                         &front->clients->etcd_listeners);
 }
 
-static void close_all(struct front *front)
+static void close_all(struct port *port)
 {
-    struct list *all = &front->connections;
+    struct list *all = &port->connections;
     struct list *at = all->next;
     while (at != all) {
         struct client_connection *connection = CONTAINER_OF(at, struct client_connection, link);
@@ -52,31 +63,34 @@ static void close_all(struct front *front)
     }
 }
 
-void front_close_http(struct kvapp_node *node)
+void front_close_http(struct front *front)
 {
-    if (node->front->http != NULL) {
-        io_listeners_close(node->io, &node->front->http->listeners);
-        io_listeners_close(node->io, &node->front->http->browser_listeners);
-        close_all(node->front->http);
+    if (front->http != NULL) {
+        io_listeners_close(front->io, &front->http->listeners);
+        io_listeners_close(front->io, &front->http->browser_listeners);
+        close_all(front->http);
     }
 }
 
-void front_stop(struct kvapp_node *node)
+void front_close(struct front *front)
 {
-    close_all(node->front);
-    front_close_http(node);
+    io_listeners_close(front->io, &front->clients->listeners);
+    io_listeners_close(front->io, &front->clients->etcd_listeners);
+    close_all(front->clients);
+    front_close_http(front);
 }
 
-bool front_is_closed(const struct kvapp_node *node)
+bool front_is_closed(const struct front *front)
 {
-    const struct front *http = node->front->http;
-    return list_empty(&node->front->connections) &&
+    const struct port *http = front->http;
+    return list_empty(&front->clients->connections) &&
            (http == NULL || list_empty(&http->connections));
 }
 
 bool front_is_drained(const struct kvapp_node *node)
 {
-    const struct list *all = &node->front->connections;
+    const struct front *front = front_of(node);
+    const struct list *all = &front->clients->connections;
     for (const struct list *at = all->next; at != all; at = at->next) {
         const struct client_connection *connection =
             CONTAINER_OF(at, struct client_connection, link);
@@ -89,8 +103,9 @@ bool front_is_drained(const struct kvapp_node *node)
 
 uint64_t front_next_us(const struct kvapp_node *node)
 {
-    uint64_t next_us = least(activity_next_us(node), client_buffers_next_us(node->front));
-    const struct list *dirty = &node->front->dirty;
+    const struct front *front = front_of(node);
+    uint64_t next_us = UINT64_MAX;
+    const struct list *dirty = &front->clients->dirty;
     for (const struct list *at = dirty->next; at != dirty; at = at->next) {
         uint64_t us = send_buffer_next_us(&CONTAINER_OF(at, struct client_connection, dirty)->out);
         next_us = us < next_us ? us : next_us;

@@ -4,17 +4,22 @@
 #ifndef FRONT_FRONT_H
 #define FRONT_FRONT_H
 
+#include "base/trace.h"
 #include "front/audit.h"
 #include "front/client_buffers.h"
 #include "front/connections.h"
 #include "front/native/backup.h"
 #include "front/native/native_stats.h"
+#include "node/config.h"
+#include "node/interface/observe.h"
+#include "node/interface/submit.h"
+#include "node/interface/view.h"
+#include "node/latency_monitor.h"
+#include "node/memory/key_uses.h"
+#include "node/memory/memory_limit.h"
+#include "node/tls.h"
 
-struct activity;
-struct etcd_front;
-struct etcd_logins;
 struct io_process;
-struct redis_server;
 
 /* What the clients of this server have done since the process started. */
 struct front_counts {
@@ -24,49 +29,9 @@ struct front_counts {
     uint64_t sent_bytes;
 };
 
-struct frame;
-
-/* The answer to a frame that the user of the connection may not send. */
-struct login_refusal {
-    uint64_t request_id;
-    int status; /* KV_ERR_LOGIN or KV_ERR_FORBIDDEN */
-    char sentence[256];
-};
-
-/* The users of native clients and of the HTTP port: src/front/redis/login_native.c. */
-struct native_logins {
-    void (*open)(struct client_connection *connection);
-    void (*close)(struct client_connection *connection);
-    /*
-     * Makes a connection that of a user. Returns false if the answer has to wait until
-     * connection->login_due_ms. Otherwise *ret_name is the user's name, or NULL if the name or the
-     * password is wrong. Without a name in `user`, the client only asks which user it has.
-     */
-    bool (*log_in)(struct client_connection *connection, struct slice user, struct slice password,
-                   const char **ret_name);
-    /* Whether the rules in an ACL SETUSER name commands that there are. If not, writes the error.
-     */
-    bool (*accepts_rules)(struct client_connection *connection, const struct command *command,
-                          char *ret_error, size_t error_size);
-    /* Whether a connection with limits may send the frame: 0, the status of the refusal, or
-     * FRAME_READER_RETRY if that is not known before connection->login_due_ms. */
-    int (*check)(struct client_connection *connection, const struct frame *frame,
-                 struct login_refusal *ret_refusal);
-    /* Whether the user has changed since the request was checked. */
-    bool (*has_old_rights)(struct client_connection *connection, const struct request *request);
-    /* Whether a client of the HTTP port may see what INFO tells, and with `keys` also the names of
-     * all keys; `user` is empty if it sent no login. Returns 0, KV_ERR_LOGIN, KV_ERR_FORBIDDEN,
-     * KV_ERR_NO_LEADER if the server has not caught up, or FRAME_READER_RETRY as above. */
-    int (*may_watch)(struct client_connection *connection, struct slice user, struct slice password,
-                     bool keys);
-};
-
-/* A port for clients, and its connections. */
-struct front {
-    struct kvapp_node *node;
-    /* The HTTP port has connections of its own, so that monitoring works when no client can
-     * connect. Of the clients' port: the HTTP port, or NULL if there is none. */
-    struct front *http;
+/* A port and its connections. */
+struct port {
+    struct front *front;
     /* This is the HTTP port: it is served in every state of the server, however busy that is. A new
      * connection replaces the oldest one if there are too many. */
     bool is_http;
@@ -78,27 +43,12 @@ struct front {
     struct list dirty;
     struct list stuck;
     struct unfinished unfinished;
-    struct client_buffers buffers;
     struct front_counts counts;
-    struct native_stats native_stats;
-    struct audit audit;
-    struct activity *activity; /* NULL: nobody looks at what clients do */
-    /* io_process, or NULL in the simulator, where the process is not this server */
-    void (*process)(struct io_process *ret_process);
-    uint64_t process_start_ms; /* io_process_start_ms */
-    /* Of the clients' port: where browsers find the HTTP port; "" if there is none. */
-    char http_address[ADDRESS_SIZE_MAX + 16];
     struct io_listeners listeners;
     struct io_listeners browser_listeners; /* of the HTTP port, if browsers refuse its number */
     struct io_accept accept;
     const struct protocol *protocols[PROTOCOLS_MAX]; /* in the order in which they are asked; the
                                                         last one is followed by NULL */
-    /* only of the clients' port */
-    struct backup backups[BACKUPS_MAX];
-    const struct native_logins *logins;
-    const struct etcd_logins *etcd_logins;
-    struct redis_server *redis; /* what src/redis stores for all its connections */
-    struct etcd_front *etcd;
     const struct protocol *grpc; /* the last of `protocols`, but its preface is tried first */
     /* The etcd port is a second entrance to the clients' port. A connection that does not begin
      * with the preface of gRPC speaks `gateway` there. */
@@ -107,34 +57,87 @@ struct front {
     const struct protocol *gateway;
 };
 
-/* Returns the number of connections without the spare ones. */
-static inline size_t front_client_count(const struct front *front)
+struct front {
+    /* The replicated group. Fronts use it only through the headers of node/interface. */
+    struct kvapp_node *node;
+
+    /* The process, which src/server lends to the fronts. */
+    struct io *io;
+    const struct node_config *config;
+    const struct kvapp_node_options *options;
+    const struct trace *trace;
+    const struct node_tls *tls;
+    struct client_memory *memory;
+    struct memory_limit *limit;
+    struct loans *loans;
+    struct latency_monitor *latency;
+    struct peers *peers; /* for peers/messages.h */
+    struct reports *reports;
+    /* io_process, or NULL in the simulator, where the process is not this server */
+    void (*process)(struct io_process *ret_process);
+    uint64_t process_start_ms; /* io_process_start_ms */
+
+    struct port *clients;
+    /* The HTTP port has connections of its own, so that monitoring works when no client can
+     * connect. NULL: there is none. */
+    struct port *http;
+    char http_address[ADDRESS_SIZE_MAX + 16]; /* where browsers find it; "" if there is none */
+
+    struct client_buffers buffers;
+    struct audit audit;
+    struct activity *activity; /* NULL: nobody looks at what clients do */
+    struct users *users;
+    struct native_stats native_stats;
+    struct backup backups[BACKUPS_MAX];
+    struct redis_server *redis;
+    struct etcd_front *etcd;
+};
+
+static inline uint64_t front_now_ms(const struct front *front)
 {
-    return front->count - front->spares.count;
+    return io_now_us(front->io) / 1000;
 }
 
-struct front *front_new(struct kvapp_node *node);
+/* Returns how clients read that cannot choose: never stale, and by a lease if --reads says so. */
+static inline enum kvapp_reads front_reads(const struct front *front)
+{
+    return front->options->reads == KVAPP_READS_LEASE ? KVAPP_READS_LEASE
+                                                      : KVAPP_READS_LINEARIZABLE;
+}
+
+/* Returns the number of connections without the spare ones. */
+static inline size_t port_client_count(const struct port *port)
+{
+    return port->count - port->spares.count;
+}
+
+struct port *port_new(struct front *front);
 /* A connection that begins with no preface gets the first protocol that accepts its first byte. */
-void front_add_protocol(struct front *front, const struct protocol *protocol);
-/* Call it when every connection is closed. NULL is fine. */
+void port_add_protocol(struct port *port, const struct protocol *protocol);
+
+/* `process` has the node and the process. Call front_free when every connection is closed. */
+struct front *front_new(const struct front *process);
 void front_free(struct front *front);
 
 int front_listen(struct kvapp_node *node, const struct io_addresses *addresses);
 int front_listen_for_etcd(struct kvapp_node *node, const struct io_addresses *addresses);
 /* Connections that were accepted while the server started are read from now on. */
-void front_start(struct kvapp_node *node);
+void front_start(struct front *front);
 /* Sends what the turn has produced. */
-void front_flush(struct kvapp_node *node);
+void front_flush(struct front *front);
+/* Closes the HTTP port, if there is one, and starts to close its connections. */
+void front_close_http(struct front *front);
+/* Closes all ports, and starts to close every connection. */
+void front_close(struct front *front);
+bool front_is_closed(const struct front *front);
+
+/* ---- for the table of the turn ---- */
+
 /* Reads again from connections that waited for room. */
 void front_resume(struct kvapp_node *node);
-/* Closes the HTTP port, if there is one, and starts to close its connections. */
-void front_close_http(struct kvapp_node *node);
-/* Starts to close every connection, and the HTTP port. */
-void front_stop(struct kvapp_node *node);
-bool front_is_closed(const struct kvapp_node *node);
 /* Whether every reply has been sent. */
 bool front_is_drained(const struct kvapp_node *node);
-/* The earliest time at which a delayed reply may be sent, or activity_step has something to do. */
+/* The earliest time at which a delayed reply may be sent. */
 uint64_t front_next_us(const struct kvapp_node *node);
 
 #endif

@@ -3,11 +3,11 @@ front_lib = static_library(
     'activity.c', 'audit.c', 'client_buffers.c', 'connections.c', 'front.c', 'spare.c', 'unfinished.c',
     'http/http.c', 'http/http_activity.c',
     'http/http_cluster.c', 'http/http_host.c', 'http/http_pages.c', 'http/http_request.c',
-    'http/http_status.c', 'http/metrics.c', 'http/metrics_text.c', 'native/backup.c',
+    'http/http_status.c', 'http/metrics.c', 'native/backup.c',
     'native/config.c', 'native/native.c', 'native/native_stats.c', 'http/browser_ports.c',
-    'http/http_body.c',
+    'http/http_body.c', 'users/login.c', 'users/login_etcd.c', 'users/login_native.c',
     include_directories: inc,
-    dependencies: [base, peers, pages, node, raft, storage, kv, wire, io],
+    dependencies: [base, access, peers, pages, node, storage, kv, wire, redis, io],
 )
 front = declare_dependency(link_with: front_lib, include_directories: inc)
 
@@ -25,18 +25,17 @@ front_redis_lib = static_library(
     'redis/cmd_server.c', 'redis/cmd_slowlog.c', 'redis/cmd_transactions.c', 'redis/cmd_wait.c',
     'redis/command_metrics.c', 'redis/connection.c', 'redis/connection_requests.c',
     'redis/execute.c', 'redis/features.c', 'redis/info_cluster.c', 'redis/info_server.c',
-    'redis/info_stats.c', 'redis/login.c', 'redis/login_native.c', 'redis/login_redis.c',
+    'redis/info_stats.c', 'redis/login_redis.c',
     'redis/large/large_command.c', 'redis/large/large_value.c', 'redis/large/upload.c',
-    'redis/login_etcd.c',
     'redis/members.c', 'redis/pipeline_batch.c', 'redis/pubsub/cmd_pubsub.c',
     'redis/pubsub/pubsub.c', 'redis/pubsub/pubsub_events.c', 'redis/pubsub/pubsub_peers.c',
-    'redis/pubsub/script_messages.c', 'redis/replies.c', 'redis/script_run.c', 'redis/sentinel.c',
+    'redis/pubsub/script_messages.c', 'redis/replies.c', 'redis/script_host.c', 'redis/sentinel.c',
     'redis/sentinel_role.c', 'redis/server/client_limits.c', 'redis/server/cmd_admin.c',
     'redis/server/cmd_config.c', 'redis/server/cmd_debug.c', 'redis/server/config_of_cluster.c',
     'redis/server/kept_parameters.c',
     'redis/server/parameters.c', 'redis/server_stats.c', 'redis/submit.c',
     include_directories: inc,
-    dependencies: [base, access, front, peers, node, raft, storage, kv, wire, redis, scripts, io],
+    dependencies: [base, access, front, peers, node, storage, kv, wire, redis, scripts, io],
 )
 front_redis = declare_dependency(link_with: front_redis_lib, include_directories: inc)
 
@@ -55,11 +54,11 @@ front_etcd_lib = static_library(
     'etcd/grpc/framing.c', 'etcd/grpc/grpc.c', 'etcd/grpc/gzip.c',
     'etcd/http2/connection.c', 'etcd/http2/headers.c', 'etcd/http2/stream.c',
     'etcd/kv_service.c', 'etcd/lease_service.c', 'etcd/notes.c', 'etcd/rights.c',
-    'etcd/services.c', 'etcd/submit.c',
+    'etcd/services.c', 'etcd/submit.c', 'etcd/auth/users.c', 'etcd/leader/duties.c', 'etcd/leader/outage.c',
     'etcd/lock/contest.c', 'etcd/lock/election_service.c', 'etcd/lock/lock_service.c',
     'etcd/watch/events.c', 'etcd/watch/range_index.c', 'etcd/watch/stream.c', 'etcd/watch/watches.c',
     include_directories: inc,
-    dependencies: [base, access, front, peers, node, raft, storage, kv, etcd, wire, io, nghttp2, openssl,
+    dependencies: [base, access, front, peers, node, storage, kv, etcd, wire, io, nghttp2, openssl,
                    zlib],
 )
 front_etcd = declare_dependency(link_with: front_etcd_lib, include_directories: inc)

@@ -2,7 +2,6 @@
 
 #include "base/memory.h"
 #include "front/front.h"
-#include "node/node.h"
 
 #include <stdlib.h>
 
@@ -29,29 +28,29 @@ static void on_deadline(struct io_timer *timer)
 
 static void set_deadline(const struct client_connection *connection, uint64_t after_us)
 {
-    struct io *io = connection->node->io;
+    struct io *io = connection->front->io;
     io_timer_set(io, &connection->spare->deadline, io_now_us(io) + after_us);
 }
 
 /* Spare connections beyond SPARES_MIN only use memory and file descriptors that nothing needs. */
-static bool has_room(const struct front *front, size_t open_count)
+static bool has_room(const struct port *port, size_t open_count)
 {
     if (open_count < SPARES_MIN) {
         return true;
     }
     return open_count < SPARES_MAX &&
-           client_memory_admits(&front->node->clients, TLS_CONNECTION_COST) &&
-           (front->count < front->count_limit || front->count < io_descriptors_max() / 2);
+           client_memory_admits(port->front->memory, TLS_CONNECTION_COST) &&
+           (port->count < port->count_limit || port->count < io_descriptors_max() / 2);
 }
 
 void spare_begin(struct client_connection *connection, enum spare_cause cause)
 {
-    struct spares *spares = &connection->front->spares;
+    struct spares *spares = &connection->port->spares;
     size_t open_count = 0;
     for (const struct list *at = spares->open.next; at != &spares->open; at = at->next) {
         open_count++;
     }
-    if (!has_room(connection->front, open_count)) {
+    if (!has_room(connection->port, open_count)) {
         connection_abort(CONTAINER_OF(spares->open.next, struct spare, link)->connection);
     }
     struct spare *spare = memory_new(1, sizeof *spare);
@@ -78,27 +77,27 @@ void spare_note_probe(struct client_connection *connection)
 void spare_lost(struct client_connection *connection)
 {
     struct spare *spare = connection->spare;
-    struct front *front = connection->front;
+    struct port *port = connection->port;
     list_remove(&spare->link);
-    io_timer_cancel(front->node->io, &spare->deadline);
+    io_timer_cancel(port->front->io, &spare->deadline);
     if (spare->is_probe) {
         return;
     }
-    front->counts.rejected++;
+    port->counts.rejected++;
     if (spare->cause == SPARE_TOO_MANY) {
-        TRACE(&front->node->trace, TRACE_WARN, "rejected a client: %zu are connected",
-              front_client_count(front));
+        TRACE(port->front->trace, TRACE_WARN, "rejected a client: %zu are connected",
+              port_client_count(port));
     } else {
-        TRACE(&front->node->trace, TRACE_WARN,
+        TRACE(port->front->trace, TRACE_WARN,
               "rejected a client: there is no memory for more than %zu connections; use fewer, or "
               "add memory",
-              front_client_count(front));
+              port_client_count(port));
     }
 }
 
 void spare_end(struct client_connection *connection)
 {
-    connection->front->spares.count--;
+    connection->port->spares.count--;
     free(connection->spare);
     connection->spare = NULL;
 }

@@ -1,13 +1,12 @@
 #include "front/unfinished.h"
 
 #include "front/front.h"
-#include "node/node.h"
 
 enum { SILENCE_US = 100 * 1000 };
 
 static void count(struct client_connection *connection, size_t size)
 {
-    struct unfinished *unfinished = &connection->front->unfinished;
+    struct unfinished *unfinished = &connection->port->unfinished;
     unfinished->bytes += size - connection->unfinished;
     connection->unfinished = size;
     if (size == 0 && unfinished->first == connection) {
@@ -17,26 +16,26 @@ static void count(struct client_connection *connection, size_t size)
 
 static uint64_t most(const struct client_connection *connection)
 {
-    return memory_limit_share(&connection->node->memory, NODE_WAITING_MAX);
+    return memory_limit_share(connection->front->limit, NODE_WAITING_MAX);
 }
 
 static void go_first(struct client_connection *connection)
 {
-    connection->front->unfinished.first = connection;
-    connection->front->unfinished.first_us = io_now_us(connection->node->io);
+    connection->port->unfinished.first = connection;
+    connection->port->unfinished.first_us = io_now_us(connection->front->io);
 }
 
 /* Whether the client has to take turns with others. */
 static bool is_limited(const struct client_connection *connection, uint64_t bytes_max)
 {
-    return (connection->unfinished > 0 && connection->front->unfinished.bytes > bytes_max) ||
-           (connection->node->clients.pressure != PRESSURE_NONE &&
+    return (connection->unfinished > 0 && connection->port->unfinished.bytes > bytes_max) ||
+           (connection->front->memory->pressure != PRESSURE_NONE &&
             client_buffers_are_too_large(connection));
 }
 
 static bool another_is_first(const struct client_connection *connection)
 {
-    const struct client_connection *first = connection->front->unfinished.first;
+    const struct client_connection *first = connection->port->unfinished.first;
     return first != NULL && first != connection && is_limited(first, 0);
 }
 
@@ -55,12 +54,12 @@ bool unfinished_waits(struct client_connection *connection)
 
 bool unfinished_may_go_on(struct client_connection *connection)
 {
-    const struct unfinished *unfinished = &connection->front->unfinished;
+    const struct unfinished *unfinished = &connection->port->unfinished;
     if (!is_limited(connection, most(connection) / 2) || unfinished->first == connection) {
         return true;
     }
     if (another_is_first(connection) &&
-        io_now_us(connection->node->io) < unfinished->first_us + SILENCE_US) {
+        io_now_us(connection->front->io) < unfinished->first_us + SILENCE_US) {
         return false;
     }
     go_first(connection);

@@ -409,11 +409,6 @@ void kv_note_written(struct kv *kv, enum map_waits waits, bool notes)
     buf_clear(&kv->store.map.written[waits].keys);
 }
 
-bool kv_has_written(const struct kv *kv, enum map_waits waits)
-{
-    return kv->store.map.written[waits].keys.size > 0;
-}
-
 struct slice kv_take_written(struct kv *kv, enum map_waits waits)
 {
     const struct slice keys = buf_slice(&kv->store.map.written[waits].keys);

@@ -149,7 +149,6 @@ void kv_note_written(struct kv *kv, enum map_waits waits, bool notes);
 /* Returns the keys that were noted since the last call: records of database u8 and key (size u32,
  * bytes). An empty key stands for all. Valid until the next entry. */
 struct slice kv_take_written(struct kv *kv, enum map_waits waits);
-bool kv_has_written(const struct kv *kv, enum map_waits waits); /* whether there are any */
 
 /* Returns the keys, for reading until the next entry; NULL while a call is suspended. */
 const struct map *kv_map(const struct kv *kv);

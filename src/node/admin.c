@@ -386,10 +386,10 @@ void admin_step(struct kvapp_node *node)
     }
 }
 
-bool admin_none(const struct admin *admin)
+bool admin_is_drained(const struct kvapp_node *node)
 {
     for (size_t i = 0; i < ADMIN_WAITING_MAX; i++) {
-        if (admin->waits[i].state != ADMIN_NONE) {
+        if (node->admin.waits[i].state != ADMIN_NONE) {
             return false;
         }
     }

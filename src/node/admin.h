@@ -40,7 +40,7 @@ void admin_submit(struct admin *admin, const struct request *request,
                   const struct admin_request *asked);
 void admin_step(struct kvapp_node *node);
 void admin_snapshot_failed(struct admin *admin, int err, const char *sentence);
-bool admin_none(const struct admin *admin);
+bool admin_is_drained(const struct kvapp_node *node);
 /* The node stops: ends the requests that still wait. */
 void admin_stop(struct admin *admin);
 

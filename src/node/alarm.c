@@ -190,8 +190,9 @@ static void mark_commit(struct alarms *alarms, uint64_t now_ms)
     }
 }
 
-void alarm_step(struct alarms *alarms)
+void alarm_step(struct kvapp_node *node)
 {
+    struct alarms *alarms = &node->alarms;
     const uint64_t now_ms = shared_now_ms(alarms->shared);
     if (now_ms >= alarms->look_ms) {
         alarms->look_ms = now_ms + LOOK_MS;

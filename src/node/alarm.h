@@ -9,6 +9,7 @@
 
 struct core;
 struct node_tls;
+struct kvapp_node;
 struct shared;
 struct state_machine;
 
@@ -37,6 +38,6 @@ struct alarms {
     struct alarm silent[MEMBERS_MAX];
 };
 
-void alarm_step(struct alarms *alarms);
+void alarm_step(struct kvapp_node *node);
 
 #endif

@@ -110,63 +110,102 @@ static bool must_begin_turn(struct slice command)
     return row != NULL && (row->flags & ROW_BEGINS_BATCH) != 0;
 }
 
-/* The entry is applied: answers the requests that wait for it. */
-static void end_entry(struct kvapp_node *node, struct reply reply)
+/* ---- what follows from an applied entry ---- */
+
+void observe_entries(struct kvapp_node *node, const struct observer *observer)
 {
-    const struct entry entry = node->apply.entry;
-    struct request request;
-    node->snapshot.log_bytes += node->apply.entry_size;
-    if (node->apply.is_void) {
-        reply.status = KV_ERR_BUSY; /* The command had no effect, so it may be sent again. */
+    CHECK(node->apply.observer_count < OBSERVERS_MAX);
+    node->apply.observers[node->apply.observer_count++] = *observer;
+}
+
+void observe_written_keys(struct kvapp_node *node, bool are_listed)
+{
+    kv_note_written(node->machine.kv, WRITES_FOR_COPIES, are_listed);
+}
+
+static void tell_observers(struct kvapp_node *node, const struct applied_entry *applied,
+                           bool has_replied)
+{
+    for (size_t i = 0; i < node->apply.observer_count; i++) {
+        const struct observer *observer = &node->apply.observers[i];
+        observer_function *function = has_replied ? observer->after_reply : observer->before_reply;
+        if (function != NULL) {
+            function(node, applied);
+        }
     }
-    const bool is_client = pending_writes_take(&node->pending_writes, entry.index, &request);
+}
+
+/* Ends the request that waits for the entry, if there is one here. Returns its caller. */
+static const struct caller *reply_to_writer(struct kvapp_node *node, const struct entry *entry,
+                                            const struct reply *reply)
+{
+    struct request request;
+    const bool is_client = pending_writes_take(&node->pending_writes, entry->index, &request);
     const bool has_orphans = !orphaned_writes_none(&node->orphaned_writes);
     if (has_orphans) {
-        orphaned_writes_applied(&node->orphaned_writes, &entry, &reply);
+        orphaned_writes_applied(&node->orphaned_writes, entry, reply);
     }
     apply_count_keys(&node->apply, is_client);
-    if (kv_last_events(node->machine.kv).size > 0 && !replay_is_old(&node->replay, &entry)) {
-        node->shared.callbacks->notify(node, kv_last_events(node->machine.kv));
-    }
-    if (kv_last_events(node->machine.kv).size > 0 || kv_has_new_changes(node->machine.kv) ||
-        entry.kind == ENTRY_PUBLISHING ||
-        command_call_number(entry_command(entry.kind, entry.payload)) >= INTERNAL_CALL_FIRST) {
-        reads_announce_commit(&node->reads, entry.index); /* Clients of followers may wait. */
-    }
-    if (entry.kind == ENTRY_PUBLISHING && !node->apply.is_void) {
-        node->shared.callbacks->publish(node, &entry);
-    }
-    const bool changes_users = user_changes_applied(node, entry.index);
-    const uint64_t served_for = waits_applied(&node->waits, entry.index, &reply);
+    const bool changes_users = user_changes_applied(node, entry->index);
+    const uint64_t served_for = waits_applied(&node->waits, entry->index, reply);
     const struct caller *writer = is_client ? request.caller : NULL;
-    if (entry_is_forwarded(entry.kind)) {
+    if (entry_is_forwarded(entry->kind)) {
         const struct caller *forwarder = node->shared.callbacks->on_forwarded_applied(
-            node, entry_forwarded(entry.kind, entry.payload), &reply);
+            node, entry_forwarded(entry->kind, entry->payload), reply);
         writer = forwarder != NULL ? forwarder : writer;
     }
     if (writer == NULL && !has_orphans) {
         state_machine_end_loans(&node->machine);
     }
-    node->apply.term = entry.term;
-    if (node->waits.queue.notes_written || node->waits.streams.notes_written ||
-        node->waits.own.count > 0) {
-        /* The next turn serves clients that wait for what was written. */
-        node->shared.more_work = true;
-    }
+    node->apply.term = entry->term;
     if (is_client && changes_users) {
-        held_replies_hold(&node->user_changes.held, entry.index, &request, &reply);
-    } else if (is_client && !held_replies_add(&node->waits.queue, served_for, &request, &reply)) {
-        const struct result result = {.reply = reply};
-        request_finish(&request, &result);
+        held_replies_hold(&node->user_changes.held, entry->index, &request, reply);
+    } else if (is_client && !held_replies_add(&node->waits.queue, served_for, &request, reply)) {
+        request_finish(&request, &(struct result){.reply = *reply});
     }
-    if (kv_has_written(node->machine.kv, WRITES_FOR_COPIES)) {
-        node->shared.callbacks->on_written(node, entry.index, writer); /* after the replies */
+    return writer;
+}
+
+static void end_entry(struct kvapp_node *node, struct reply reply)
+{
+    const struct entry entry = node->apply.entry;
+    struct kv *kv = node->machine.kv;
+    struct applied_entry applied = {
+        .index = entry.index,
+        .reply = &reply,
+        .events = kv_last_events(kv),
+        .written = kv_take_written(kv, WRITES_FOR_COPIES),
+        .is_own = node->core.role == RAFT_LEADER && entry.term == raft_term(node->core.raft),
+        .is_replayed = entry.index <= node->replay.marked_index,
+        .is_old = replay_is_old(&node->replay, &entry),
+    };
+    if (node->apply.is_void) {
+        reply.status = KV_ERR_BUSY; /* The command had no effect, so it may be sent again. */
+    } else {
+        applied.command = entry_command(entry.kind, entry.payload);
+        applied.messages = entry_messages(entry.kind, entry.payload);
     }
-    if (request_queue_size(&node->proposer.scripts) > 0 || node->proposer.waits_for_sizes) {
-        node->shared.more_work = true; /* These wait until everything is applied. */
+    if (applied.events.size > 0 || applied.messages.size > 0 || kv_has_new_changes(kv) ||
+        command_call_number(applied.command) >= INTERNAL_CALL_FIRST) {
+        reads_announce_commit(&node->reads, entry.index); /* Clients of followers may wait. */
     }
+    if (applied.messages.size > 0) {
+        held_replies_release_scripts(&node->waits.queue);
+        node->shared.callbacks->release_scripts(node);
+    }
+    tell_observers(node, &applied, false);
+    applied.writer = reply_to_writer(node, &entry, &reply);
+    tell_observers(node, &applied, true);
+    /* Blocked clients may get what was written. Scripts wait until everything is applied. */
+    node->shared.more_work |= node->waits.queue.notes_written ||
+                              node->waits.streams.notes_written || node->waits.own.count > 0 ||
+                              request_queue_size(&node->proposer.scripts) > 0 ||
+                              node->proposer.waits_for_sizes;
+    node->snapshot.log_bytes += node->apply.entry_size;
     skip_applied(&node->apply, node->apply.entry_size);
 }
+
+/* ---- the next entries ---- */
 
 static void on_read(struct storage_read *read, int err, struct slice entries, uint64_t count,
                     const char *sentence)

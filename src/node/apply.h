@@ -2,6 +2,8 @@
 #ifndef NODE_APPLY_H
 #define NODE_APPLY_H
 
+#include "node/interface/observe.h"
+#include "node/interface/view.h"
 #include "storage/storage.h"
 
 struct core;
@@ -16,15 +18,6 @@ struct apply_stall {
     uint64_t applied_index; /* the applied index at the last check */
     uint64_t since_ms;      /* when applied_index stopped rising */
     uint64_t asked_ms;      /* when leadership transfer was requested, 0: it was not */
-};
-
-/* Keys, counted since the process started, on the server that executed the command for a client. */
-struct key_counts {
-    uint64_t hits;           /* keys that were read and exist */
-    uint64_t misses;         /* keys that a command wanted to read, but that do not exist */
-    uint64_t expired;        /* expired keys that were removed. Every server removes them. */
-    uint64_t expired_fields; /* the same for the fields of hashes */
-    uint64_t evicted;        /* keys that a full cache has lost */
 };
 
 struct apply {
@@ -43,6 +36,8 @@ struct apply {
     bool is_void;              /* Its command is skipped. */
     struct apply_stall stall;
     struct key_counts keys;
+    struct observer observers[OBSERVERS_MAX];
+    size_t observer_count;
     uint64_t term;            /* of the last entry that was applied; 0: none since the start */
     uint64_t skips;           /* how often a snapshot has replaced entries that were not applied */
     uint64_t recovered_index; /* the last entry in the log when the process started */

@@ -200,8 +200,9 @@ void cluster_clock_start(struct cluster_clock *clock)
     }
 }
 
-void cluster_clock_step(struct cluster_clock *clock)
+void cluster_clock_step(struct kvapp_node *node)
 {
+    struct cluster_clock *clock = &node->clock;
     if (core_role(clock->core) == RAFT_LEADER) {
         (void)cluster_clock_now_ms(clock); /* Corrects the time even when nothing is written. */
     } else {

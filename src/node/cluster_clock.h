@@ -29,6 +29,7 @@
 
 struct core;
 struct send_buffer;
+struct kvapp_node;
 struct shared;
 struct state_machine;
 
@@ -88,7 +89,7 @@ uint64_t cluster_clock_now_ms(struct cluster_clock *clock);
 void cluster_clock_start(struct cluster_clock *clock);
 
 /* Call it once a turn. */
-void cluster_clock_step(struct cluster_clock *clock);
+void cluster_clock_step(struct kvapp_node *node);
 
 /* Call it before a message to a member is encoded. It puts this server's wall clock before some of
  * the messages. *told_us is when the member was last sent the wall clock. */

@@ -219,13 +219,6 @@ void disk_full_refuse(struct disk_full *full, const struct request *request)
                        "deletes: free some space on one of them; reads go on");
 }
 
-bool disk_full_concerns(struct slice bytes)
-{
-    struct command command;
-    CHECK(command_decode(bytes, &command) == 0);
-    return command_needs_space(&command);
-}
-
 static bool disk_is_full(const struct disk_full *full)
 {
     return (full->is_full || full->quorum != PEER_DISK_HAS_SPACE) &&
@@ -254,7 +247,7 @@ bool disk_full_rejects(struct disk_full *full, const struct request *request, st
         return true;
     }
     /* The room that is left in the log is for deletes, and notes of backups would use it up. */
-    if (!disk_full_concerns(bytes) && !(is_full && backups_is_note(bytes))) {
+    if (!write_needs_space(bytes) && !(is_full && backups_is_note(bytes))) {
         return false;
     }
     if (!is_full) {

@@ -58,9 +58,6 @@ bool disk_full_rejects(struct disk_full *full, const struct request *request, st
 bool disk_full_rejects_script(struct disk_full *full, const struct request *request,
                               struct slice command);
 
-/* Whether a command is rejected when there is no space. */
-bool disk_full_concerns(struct slice command);
-
 /* Leader: whether writes that need space are rejected now. */
 bool disk_full_is_reached(const struct disk_full *full);
 

@@ -149,8 +149,9 @@ void leadership_transfer_step(struct kvapp_node *node)
     }
 }
 
-bool leadership_transfer_is_over(const struct leadership_transfer *transfer)
+bool leadership_transfer_is_over(const struct kvapp_node *node)
 {
+    const struct leadership_transfer *transfer = &node->transfer;
     if (transfer->core->role == RAFT_LEADER) {
         return raft_transfer_target(transfer->core->raft) == 0 && successor(transfer) == 0;
     }

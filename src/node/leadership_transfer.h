@@ -22,7 +22,7 @@ struct leadership_transfer {
 
 void leadership_transfer_step(struct kvapp_node *node);
 /* Whether a node that stops need not wait any longer for another leader. */
-bool leadership_transfer_is_over(const struct leadership_transfer *transfer);
+bool leadership_transfer_is_over(const struct kvapp_node *node);
 /* Returns the time at which leadership_transfer_is_over has to be checked again, even if nothing
  * else happens. UINT64_MAX: there is none. */
 uint64_t leadership_transfer_wake_us(const struct leadership_transfer *transfer);

@@ -134,8 +134,9 @@ bool level_rejects_write(struct kvapp_node *node, const struct request *request,
     return true;
 }
 
-void level_step(struct level *level)
+void level_step(struct kvapp_node *node)
 {
+    struct level *level = &node->level;
     if (!level->stale) {
         return;
     }

@@ -102,6 +102,6 @@ bool level_explain(const struct level *level, const struct raft_member *member, 
                    char *sentence, size_t sentence_size);
 
 /* Puts a level into use once it is committed. */
-void level_step(struct level *level);
+void level_step(struct kvapp_node *node);
 
 #endif

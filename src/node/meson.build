@@ -6,7 +6,8 @@ node_lib = static_library(
     'orphaned_writes.c', 'pending_writes.c', 'propose.c', 'read_delay.c', 'reads.c',
     'reads_reply.c', 'replay.c', 'request.c', 'request_queue.c',
     'state_machine.c', 'state_digest.c', 'step.c', 'tls.c', 'write_delay.c',
-    'write_phases.c', 'etcd/duties.c', 'etcd/outage.c',
+    'write_phases.c', 'script_runner.c',
+    'interface/metrics.c', 'interface/snapshot_reader.c', 'interface/submit.c', 'interface/view.c',
     'members/membership.c', 'members/membership_plan.c', 'members/other_cluster.c',
     'memory/client_memory.c', 'memory/entry_budget.c', 'memory/eviction.c', 'memory/key_uses.c',
     'memory/memory_limit.c', 'memory/memory_refusal.c', 'memory/memory_usage.c',
@@ -22,6 +23,6 @@ node_lib = static_library(
     'waits/wait_command.c', 'waits/wait_messages.c', 'waits/wait_queue.c', 'waits/wait_serve.c',
     'waits/waits.c', 'user_changes.c',
     include_directories: inc,
-    dependencies: [base, raft, storage, kv, wire, io],
+    dependencies: [base, raft, storage, kv, wire, scripts, io],
 )
 node = declare_dependency(link_with: node_lib, include_directories: inc)

@@ -6,13 +6,7 @@
  * Functions that hand an event to Raft or stop the server take the whole node, because the effects
  * can reach every part.
  *
- * A turn (src/server/turn.c) runs each stage once, in this order; no stage calls an earlier one:
- *
- *     step           what happened ─► raft_step ─► effects
- *     propose        the writes that have gathered ─► entries, one proposal
- *     reads          the reads of the turn ─► one read index
- *     apply          committed entries ─► state machine ─► results
- *     reads          reads whose index is applied ─► results
+ * Fronts do not see this struct: they use the headers in interface/.
  */
 #ifndef NODE_NODE_H
 #define NODE_NODE_H
@@ -29,7 +23,7 @@
 #include "node/cluster_clock.h"
 #include "node/config.h"
 #include "node/disk_full.h"
-#include "node/etcd/duties.h"
+#include "node/interface/submit.h"
 #include "node/latency_monitor.h"
 #include "node/leadership_transfer.h"
 #include "node/level.h"
@@ -60,11 +54,11 @@
 
 struct front;
 struct peers;
+struct script_runner;
 struct server_state;
 
 enum {
-    NODE_WAITING_MAX = 64 * 1024 * 1024, /* bytes of all requests that are not finished */
-    LAZY_FREE_NODES = 64,                /* tree nodes of deleted data that one turn frees */
+    LAZY_FREE_NODES = 64, /* tree nodes of deleted data that one turn frees */
     REQUEST_TIMEOUT_MS = 30 * 1000,
     UNCOMMITTED_MAX = 16384, /* log entries that are proposed but not committed */
     PENDING_WRITES_MAX = 2 * UNCOMMITTED_MAX,
@@ -122,6 +116,7 @@ struct kvapp_node {
 
     struct list callers; /* struct caller */
     struct proposer proposer;
+    struct script_runner *scripts;
     struct pending_writes pending_writes;
     struct orphaned_writes orphaned_writes;
     struct write_phases write_phases;
@@ -129,18 +124,11 @@ struct kvapp_node {
     struct waits waits;
     struct user_changes user_changes;
     struct admin admin;
-    struct etcd_duties etcd_duties;
 };
 
 /* ---- node.c ---- */
 
 /* Stops the node because of an error, which the sentence explains to a person. */
 void node_fail(struct kvapp_node *node, int err, const char *sentence);
-
-/* Whether the node holds as many bytes of requests as it may. */
-static inline bool node_is_busy(const struct kvapp_node *node)
-{
-    return node->shared.waiting_bytes > memory_limit_share(&node->memory, NODE_WAITING_MAX);
-}
 
 #endif

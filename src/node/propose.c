@@ -22,7 +22,7 @@ enum { BATCH_BYTES = 64 * 1024 };
  * script will write. */
 enum { SCRIPT_ROOM = 128 * 1024 };
 
-void request_submit(const struct request *request, struct slice command)
+void submit_here(const struct request *request, struct slice command)
 {
     struct caller *caller = request->caller;
     struct proposer *proposer = &caller->node->proposer;
@@ -31,7 +31,7 @@ void request_submit(const struct request *request, struct slice command)
         reads_queue(&caller->node->reads, request, command);
         return;
     }
-    if (request->is_script && caller->node->shared.callbacks->kill_script(request, command)) {
+    if (request->is_script && script_runner_kill(request, command)) {
         return;
     }
     if (request->is_script) {
@@ -56,7 +56,7 @@ static void fail_scripts(struct kvapp_node *node, int err, const char *sentence)
 {
     struct request request;
     struct slice command;
-    node->shared.callbacks->cancel_scripts(node);
+    script_runner_cancel(node);
     while (request_queue_peek(&node->proposer.scripts, &request, &command)) {
         request_queue_take(&node->proposer.scripts);
         request_fail(&request, err, sentence);
@@ -80,10 +80,20 @@ static void reject_writes(struct kvapp_node *node, int err, const char *sentence
     }
 }
 
+bool propose_is_drained(const struct kvapp_node *node)
+{
+    return pending_writes_empty(&node->pending_writes) &&
+           orphaned_writes_none(&node->orphaned_writes) &&
+           request_queue_size(&node->proposer.writes) == 0 &&
+           request_queue_size(&node->proposer.scripts) == 0;
+}
+
 void propose_stop(struct kvapp_node *node)
 {
     struct request request;
     struct slice command;
+    pending_writes_lose_leadership(node, 0);
+    orphaned_writes_expire(&node->orphaned_writes, UINT64_MAX);
     fail_scripts(node, KV_ERR_STOPPED, NULL);
     while (request_queue_peek(&node->proposer.writes, &request, &command)) {
         take_first(&node->proposer);
@@ -167,6 +177,21 @@ static uint64_t stage_purge(struct proposer *proposer, uint64_t first, uint64_t 
     stage(proposer->core, proposer->purge_index, time_ms, buf_slice(&bytes));
     buf_done(&bytes);
     return 1;
+}
+
+uint64_t propose_expiry_us(const struct kvapp_node *node)
+{
+    if (node->config.timing.paced || !view_is_leader(node) ||
+        node->proposer.purge_index > kv_applied_index(node->machine.kv)) {
+        return UINT64_MAX;
+    }
+    const uint64_t first_us = disk_full_expiry_us(&node->disk_full);
+    uint64_t expires_ms = kv_next_expiry(node->machine.kv);
+    uint64_t time_ms = cluster_clock_now_ms(node->proposer.clock);
+    uint64_t left_ms = expires_ms > time_ms ? expires_ms - time_ms : 1;
+    const uint64_t wake_us =
+        left_ms > 1000 * 1000 ? UINT64_MAX : io_now_us(node->io) + 1000 * left_ms;
+    return wake_us > first_us ? wake_us : first_us;
 }
 
 /*
@@ -255,7 +280,7 @@ static uint64_t stage_writes(struct kvapp_node *node, uint64_t room)
     const uint64_t time_ms = cluster_clock_now_ms(&node->clock);
     uint64_t count = 0;
     if (may_run_scripts(node)) {
-        count = node->shared.callbacks->run_scripts(node, first, time_ms, room);
+        count = script_runner_batch(node, first, time_ms, room);
     }
     if (node->proposer.is_script_running) {
         return count;

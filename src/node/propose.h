@@ -5,6 +5,7 @@
 #include "node/request_queue.h"
 #include "node/write_delay.h"
 
+struct cluster_clock;
 struct core;
 struct disk_full;
 struct kvapp_node;
@@ -18,6 +19,7 @@ struct proposer {
     const struct core *core;
     const struct state_machine *machine;
     const struct level *level;
+    struct cluster_clock *clock;
     struct disk_full *disk_full;
     struct pending_writes *pending_writes;
 
@@ -40,15 +42,32 @@ struct proposer {
     uint64_t purge_index;
 };
 
-/* Takes a request that was accepted (request.h). The reads of a caller see its earlier writes. */
-void request_submit(const struct request *request, struct slice command);
 void propose_batch(struct kvapp_node *node);
 /* Stages `command` as the log entry `index`. `request` ends when the entry is applied; NULL: this
  * entry is not the last one of a script, and the request ends with the last one. `messages`: what
  * a script has published, only with a request. */
 void propose_stage(struct proposer *proposer, uint64_t index, uint64_t time_ms,
                    struct slice command, struct slice messages, const struct request *request);
-/* The node stops: ends everything that is still queued. */
+/* Returns when a leader has to log that the next key expires. */
+uint64_t propose_expiry_us(const struct kvapp_node *node);
+
+/* Whether no write is queued or waits for its entry. */
+bool propose_is_drained(const struct kvapp_node *node);
+
+/* The node stops: ends all of those. */
 void propose_stop(struct kvapp_node *node);
+
+/* ---- script_runner.c ---- */
+
+/* When everything in the log is applied: runs queued scripts and stages their entries from `first`
+ * on, at most `room`. Returns their number. A long script continues with the next call. */
+uint64_t script_runner_batch(struct kvapp_node *node, uint64_t first, uint64_t time_ms,
+                             uint64_t room);
+
+/* If the request is a SCRIPT KILL, ends the running script, answers, and returns true. */
+bool script_runner_kill(const struct request *request, struct slice command);
+
+/* Stops a script that has paused. It stays in the queue. */
+void script_runner_cancel(struct kvapp_node *node);
 
 #endif

@@ -25,7 +25,6 @@ enum { REFRESH_HEARTBEATS = 20 };
 void reads_init(struct reads *reads)
 {
     reads->fresh_ms = UINT64_MAX;
-    list_init(&reads->rounds);
     list_init(&reads->waiting);
     list_init(&reads->spare);
 }
@@ -61,8 +60,9 @@ void reads_done(struct reads *reads)
 }
 
 /* Whether no client's read is open. Empty batches and questions of followers do not count. */
-bool reads_none(const struct reads *reads)
+bool reads_none(const struct kvapp_node *node)
 {
+    const struct reads *reads = &node->reads;
     if (reads->answered < reads->answering.size || reads->resumed.size > 0 ||
         !starved_reads_none(&reads->starved)) {
         return false;
@@ -122,26 +122,6 @@ void reads_queue(struct reads *reads, const struct request *request, struct slic
                               &request->caller->read_delay);
     }
     request_append(&reads->asked[kind], request, command);
-}
-
-void reads_ask_present(struct caller *caller, uint64_t id, bool fails_without_leader)
-{
-    const struct command command = {.operation = OPERATION_COUNT};
-    struct buf bytes = {0};
-    command_encode(&command, &bytes);
-    const struct request request = {
-        .caller = caller,
-        .id = id,
-        .started_us = io_now_us(caller->node->io),
-        .size = (uint32_t)bytes.size,
-        .reads = KVAPP_READS_LINEARIZABLE,
-        .is_read = true,
-        .fails_without_leader = fails_without_leader,
-    };
-    request_accept(&request);
-    request_submit(&request, buf_slice(&bytes));
-    caller->node->shared.more_work = true;
-    buf_done(&bytes);
 }
 
 /* The reads of a caller must see its earlier writes. Returns the highest log index of such a write
@@ -316,15 +296,6 @@ static void request_round(struct kvapp_node *node)
     CHECK(err == 0);
 }
 
-void reads_request_round(struct kvapp_node *node, struct read_round *round)
-{
-    round->tag = node->reads.next_tag;
-    round->index = 0;
-    list_init(&round->link);
-    list_push(&node->reads.rounds, &round->link);
-    request_round(node); /* In a cluster of one server, this ends the round, too. */
-}
-
 static void reject_reads(struct reads *reads)
 {
     fail_records(&reads->asked[READ_LEADER], KV_ERR_NOT_LEADER);
@@ -383,11 +354,6 @@ void reads_request_index(struct kvapp_node *node)
 
 void reads_set_index(struct reads *reads, uint64_t tag, uint64_t index)
 {
-    struct list *rounds = &reads->rounds;
-    while (rounds->next != rounds &&
-           CONTAINER_OF(rounds->next, struct read_round, link)->tag <= tag) {
-        CONTAINER_OF(list_pop(rounds), struct read_round, link)->index = index;
-    }
     struct list *waiting = &reads->waiting;
     for (struct list *at = waiting->next; at != waiting; at = at->next) {
         struct read_batch *batch = CONTAINER_OF(at, struct read_batch, link);
@@ -513,8 +479,9 @@ static void stop_answering(struct reads *reads)
     buf_done(&left);
 }
 
-void reads_stop(struct reads *reads)
+void reads_stop(struct kvapp_node *node)
 {
+    struct reads *reads = &node->reads;
     for (size_t kind = 0; kind < READ_REMOTE; kind++) {
         fail_records(&reads->asked[kind], KV_ERR_STOPPED);
         buf_clear(&reads->asked[kind]);
@@ -526,8 +493,9 @@ void reads_stop(struct reads *reads)
     }
 }
 
-uint64_t reads_late_since_ms(const struct reads *reads)
+uint64_t reads_late_since_ms(const struct kvapp_node *node)
 {
+    const struct reads *reads = &node->reads;
     uint64_t since_ms = shared_now_ms(reads->shared);
     for (const struct list *at = reads->waiting.next; at != &reads->waiting; at = at->next) {
         const struct read_batch *batch = CONTAINER_OF(at, struct read_batch, link);
@@ -544,7 +512,7 @@ bool reads_need_leader(const struct kvapp_node *node)
     if (core->role == RAFT_LEADER || core->leader == 0) {
         return false;
     }
-    const uint64_t late_ms = shared_now_ms(&node->shared) - reads_late_since_ms(&node->reads);
+    const uint64_t late_ms = shared_now_ms(&node->shared) - reads_late_since_ms(node);
     const uint64_t limit_ms = REFRESH_HEARTBEATS * (uint64_t)node->config.timing.heartbeat_ms;
     return (node->disk_full.has_ignored_entries || late_ms >= limit_ms) &&
            level_is_spoken_by(&node->shared, core->leader, LEVEL_FULL_DISKS);
@@ -559,7 +527,7 @@ static void end_some(struct read_batch *batch, int err)
     struct request request;
     struct slice command;
     while (request_next(&reader, &request, &command)) {
-        if (err == KV_ERR_NO_LEADER ? request.fails_without_leader : request.may_go_to_leader) {
+        if (err == KV_ERR_NO_LEADER ? request.fails_without_leader : request.fails_if_behind) {
             request_fail(&request, err, NULL);
         } else {
             request_append(&left, &request, command);

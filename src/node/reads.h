@@ -41,16 +41,9 @@ struct read_batch {
     uint64_t deadline_ms;
     uint64_t busy_ms;       /* state_machine.busy_ms at asked_ms */
     bool leaderless_failed; /* Requests with fails_without_leader have ended. */
-    bool late_failed;       /* Requests with may_go_to_leader have ended. */
+    bool late_failed;       /* Requests with fails_if_behind have ended. */
     struct buf bytes; /* records (request.h), or questions (follower_reads.c); empty: only asked_ms
                          matters */
-};
-
-/* A heartbeat round that was requested without a read, for example for a backup. */
-struct read_round {
-    struct list link; /* in reads->rounds while the round is under way */
-    uint64_t tag;
-    uint64_t index; /* the read index, 0: not known yet */
 };
 
 struct reads {
@@ -61,7 +54,6 @@ struct reads {
     struct apply *apply;
     const struct snapshot_load *load;
 
-    struct list rounds;           /* struct read_round, from reads_request_round */
     struct buf asked[READ_KINDS]; /* for each kind, the records of reads that are in no batch yet */
     struct list waiting;          /* batches in the order of their tags */
     struct list spare;
@@ -99,13 +91,7 @@ void reads_init(struct reads *reads);
 void reads_start(struct reads *reads, uint64_t chance);
 void reads_done(struct reads *reads);
 void reads_queue(struct reads *reads, const struct request *request, struct slice command);
-/* Asks whether this server has the present state. The caller's on_done gets status 0 when every
- * entry is applied that is committed now. */
-void reads_ask_present(struct caller *caller, uint64_t id, bool fails_without_leader);
 void reads_request_index(struct kvapp_node *node);
-/* Leader: requests a heartbeat round without a read. round->index is set when a quorum has
- * replied. */
-void reads_request_round(struct kvapp_node *node, struct read_round *round);
 /* Leader: the core has the read index for everything up to the tag. */
 void reads_set_index(struct reads *reads, uint64_t tag, uint64_t index);
 void reads_reply_ready(struct kvapp_node *node);
@@ -115,21 +101,11 @@ bool reads_reply_go_on(struct reads *reads);
 /* Answers the reads in these records, and takes the buffer. Call it only after reads_reply_go_on
  * has returned true. Returns false if one of them takes longer than this turn. */
 bool reads_reply(struct reads *reads, struct buf *records);
-/* The caller takes replies again: its reads are answered with the next ones. */
-void reads_reply_held(struct caller *caller);
-/* The caller is gone, and its reads need no answers. */
-void reads_drop_held(struct caller *caller);
 void reads_fail(struct reads *reads);
 /* The node stops: no read is answered any more, not even a confirmed one. */
-void reads_stop(struct reads *reads);
+void reads_stop(struct kvapp_node *node);
 void reads_expire(struct kvapp_node *node);
-/* Returns the arrival time of the oldest read that waits for an entry to be applied here, or the
- * present time if there is none. */
-uint64_t reads_late_since_ms(const struct reads *reads);
-/* Follower: whether the leader should answer the reads of Redis clients, because this server lags a
- * second behind, or its disk is full and it stores no new entries. */
-bool reads_need_leader(const struct kvapp_node *node);
-bool reads_none(const struct reads *reads);
+bool reads_none(const struct kvapp_node *node);
 /* Returns the time until which a request that fails without a leader waits for one, if it arrived
  * at `asked_ms`. */
 uint64_t leader_deadline_ms(const struct core *core, uint64_t asked_ms);

@@ -62,14 +62,8 @@ static inline bool replay_is_done(const struct replay *replay)
  * leader, instead of failing. */
 bool replay_is_awaited(const struct replay *replay);
 
-/* Whether the server is replaying its own log, and started less than a second ago. Even status
- * requests wait for that long. */
-bool replay_delays_status(const struct kvapp_node *node);
-
 /* Whether the entry was logged before this process first heard of a leader. It is older than every
  * subscription here, so it publishes nothing. */
 bool replay_is_old(const struct replay *replay, const struct entry *entry);
-
-extern const char replay_sentence[]; /* why a request is refused until replay_is_done */
 
 #endif

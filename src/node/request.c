@@ -5,6 +5,7 @@
 #include "node/memory/entry_budget.h"
 #include "node/node.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 void caller_init(struct caller *caller, struct kvapp_node *node, request_done *on_done)
@@ -133,4 +134,14 @@ bool request_next(struct reader *records, struct request *ret_request, struct sl
     *ret_command = reader_bytes(records, ret_request->size);
     CHECK(!records->failed);
     return true;
+}
+
+const char *out_of_memory_sentence(const struct result *result, char ret_text[OUT_OF_MEMORY_SIZE])
+{
+    if (!result->is_out_of_memory) {
+        return result->sentence;
+    }
+    (void)snprintf(ret_text, OUT_OF_MEMORY_SIZE,
+                   "command not allowed when used memory > 'maxmemory'. %s", result->sentence);
+    return ret_text;
 }

@@ -24,6 +24,13 @@ struct kvapp_node;
 
 enum { REQUEST_COST = 128 /* bytes that each request counts for, besides its command */ };
 
+/* Which server answers a read: submit_anywhere. */
+enum read_place {
+    READ_HERE,
+    READ_ANYWHERE,  /* this one, or the leader if this one is far behind */
+    READ_AT_LEADER, /* the leader, since this one was far behind at the last attempt */
+};
+
 /* The command's bytes are not part of the struct. They are passed as a separate argument, or stored
  * behind the struct (request_append). */
 struct request {
@@ -41,7 +48,9 @@ struct request {
     struct timeline *timeline; /* for request_note; NULL: the caller has none */
     uint32_t size;             /* size of the command in bytes */
     enum kvapp_reads reads;
+    enum read_place read_place;
     bool is_read;
+    bool is_forwarded; /* submit_anywhere has sent it to the leader. */
     bool is_script;
     bool is_traced; /* Its timeline also gets the steps of the leader, if it is forwarded. */
     bool waits_for_outcome; /* a write that waits for its outcome if this server loses leadership */
@@ -50,8 +59,8 @@ struct request {
     bool waits_until_applied;
     bool fails_without_leader; /* a read that fails if there is no leader for a few seconds: see
                                   leader_deadline_ms */
-    bool may_go_to_leader;     /* a read that fails with KV_ERR_NOT_LEADER if this server is so far
-                                  behind that the leader should answer it: reads_need_leader */
+    bool fails_if_behind;      /* a read that fails with KV_ERR_NOT_LEADER if this server is so far
+                                   behind that the leader should answer it: reads_need_leader */
     bool has_large_reply; /* The reply may be larger than a frame, because it is not sent in one. */
     bool takes_loans;     /* a read whose reply may have loans: commands/large/loans.h */
     bool is_parked;       /* see request_park */
@@ -121,6 +130,13 @@ struct request request_park(const struct request *request);
 void request_finish(const struct request *request, const struct result *result);
 /* Ends the request with an error. `sentence` explains it; NULL: kvapp_err_sentence(err). */
 void request_fail(const struct request *request, int err, const char *sentence);
+
+/*
+ * Returns the result's sentence for Redis clients, also on a server that only forwards it. If
+ * memory is short, the sentence begins with the same words as Redis's error.
+ */
+enum { OUT_OF_MEMORY_SIZE = 256 };
+const char *out_of_memory_sentence(const struct result *result, char ret_text[OUT_OF_MEMORY_SIZE]);
 
 /*
  * A timeline tells the caller what happened to its request. Most requests end without anybody who

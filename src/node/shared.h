@@ -7,15 +7,6 @@
 #include "node/callbacks.h"
 #include "node/config.h"
 
-enum node_state {
-    NODE_STARTING, /* The data directory is being recovered. */
-    NODE_SERVING,
-    NODE_DRAINING, /* The server was told to stop: it accepts no new requests, and open ones have a
-                      second to end. */
-    NODE_CLOSING,  /* Storage and connections are being closed. */
-    NODE_ENDED,
-};
-
 struct shared {
     struct io *io;
     const struct node_config *config;

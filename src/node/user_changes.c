@@ -2,7 +2,6 @@
 
 #include "base/mutation.h"
 #include "commands/admin/users.h"
-#include "etcd/auth.h"
 #include "node/node.h"
 
 static void tell_leader(struct kvapp_node *node, uint64_t index)
@@ -16,44 +15,15 @@ static void tell_leader(struct kvapp_node *node, uint64_t index)
     }
 }
 
-void user_changes_done(struct user_changes *changes)
-{
-    struct elements_garbage garbage = {0};
-    size_t nodes = SIZE_MAX;
-    elements_drop(changes->etcd_auth.elements.root, &garbage);
-    (void)elements_free_step(&garbage, &nodes);
-}
-
-/* Returns whether etcd's users have changed. */
-static bool copy_etcd_auth(struct kvapp_node *node)
-{
-    struct user_changes *changes = &node->user_changes;
-    const struct map *map =
-        node->machine.kv == NULL || node->load.has_dropped_state ? NULL : kv_map(node->machine.kv);
-    /* A loaded snapshot may have the same users in another tree. The old tree is then freed. */
-    if (map == NULL || auth_items(map)->elements.root == changes->etcd_auth.elements.root) {
-        return false;
-    }
-    const bool has_changed = auth_digest(map) != changes->etcd_digest;
-    user_changes_done(changes);
-    changes->etcd_auth = *auth_items(map);
-    changes->etcd_digest = auth_digest(map);
-    elements_share(changes->etcd_auth.elements.root);
-    return has_changed;
-}
-
-const struct items *user_changes_etcd_auth(struct kvapp_node *node)
-{
-    (void)copy_etcd_auth(node);
-    return &node->user_changes.etcd_auth;
-}
-
 bool user_changes_applied(struct kvapp_node *node, uint64_t index)
 {
-    const uint64_t digest = users_digest(kv_map(node->machine.kv));
-    if (!copy_etcd_auth(node) && digest == node->user_changes.digest) {
+    const struct map *map = kv_map(node->machine.kv);
+    const uint64_t digest = users_digest(map);
+    const uint64_t etcd_digest = kv_etcd_users_digest(map);
+    if (digest == node->user_changes.digest && etcd_digest == node->user_changes.etcd_digest) {
         return false;
     }
+    node->user_changes.etcd_digest = etcd_digest;
     node->user_changes.digest = digest;
     if (node->core.role == RAFT_LEADER) {
         reads_announce_commit(&node->reads, index);
@@ -90,7 +60,6 @@ static bool answers(const struct kvapp_node *node, uint64_t id)
 void user_changes_step(struct kvapp_node *node)
 {
     struct user_changes *changes = &node->user_changes;
-    (void)copy_etcd_auth(node); /* A snapshot may have brought others. */
     if (list_empty(&changes->held.all)) {
         return;
     }
@@ -104,6 +73,11 @@ void user_changes_step(struct kvapp_node *node)
         }
     }
     held_replies_release(&changes->held, oldest);
+}
+
+void user_changes_stop(struct kvapp_node *node)
+{
+    held_replies_release(&node->user_changes.held, UINT64_MAX);
 }
 
 bool user_changes_are_known(const struct kvapp_node *node, uint64_t digest)

@@ -16,12 +16,11 @@
 
 #include "base/limits.h"
 #include "node/waits/held_replies.h"
-#include "tree/items.h"
 
 struct user_changes {
-    uint64_t digest;        /* users_digest after the last applied entry */
-    struct items etcd_auth; /* a frozen copy of etcd's users */
-    uint64_t etcd_digest;   /* their auth_digest */
+    uint64_t digest;         /* users_digest after the last applied entry */
+    uint64_t etcd_digest;    /* the same for etcd's users */
+    const uint64_t *checked; /* submit_check_users */
     struct held_replies held;
     /* Leader: the newest change that each follower has applied. */
     struct {
@@ -29,12 +28,6 @@ struct user_changes {
         uint64_t index;
     } followers[MEMBERS_MAX];
 };
-
-void user_changes_done(struct user_changes *changes);
-
-/* Returns etcd's users (etcd/auth.h), also while an entry has paused or a snapshot is loaded. They
- * are valid until the next entry is applied. */
-const struct items *user_changes_etcd_auth(struct kvapp_node *node);
 
 /* Call it after each entry. Returns whether the entry has changed a user. */
 bool user_changes_applied(struct kvapp_node *node, uint64_t index);
@@ -44,8 +37,6 @@ int user_changes_received(struct kvapp_node *node, uint64_t from, struct slice p
 
 /* Sends the replies that need not be held any longer. */
 void user_changes_step(struct kvapp_node *node);
-
-/* Leader: whether users with this users_digest have every change that was answered. */
-bool user_changes_are_known(const struct kvapp_node *node, uint64_t digest);
+void user_changes_stop(struct kvapp_node *node);
 
 #endif

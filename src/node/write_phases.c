@@ -105,8 +105,9 @@ static void remove_finished(struct write_phases *phases)
     }
 }
 
-void write_phases_step(struct write_phases *phases)
+void write_phases_step(struct kvapp_node *node)
 {
+    struct write_phases *phases = &node->write_phases;
     if (phases->batches.size == 0) {
         return;
     }

@@ -18,6 +18,7 @@
 #include "base/histogram.h"
 
 struct core;
+struct kvapp_node;
 struct shared;
 struct state_machine;
 struct timeline;
@@ -63,7 +64,7 @@ void write_phases_proposed(struct write_phases *phases, uint64_t submitted_us,
                            uint64_t entry_count);
 
 /* Call it once a turn, when committed entries have been applied. */
-void write_phases_step(struct write_phases *phases);
+void write_phases_step(struct kvapp_node *node);
 
 /* Notes an answer. It is inline since each write has some. */
 static inline void write_phases_acknowledged(struct write_phases *phases,

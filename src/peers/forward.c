@@ -65,8 +65,9 @@ void forwards_done(struct forwards *forwards)
     *forwards = (struct forwards){0};
 }
 
-bool forwards_none(const struct forwards *forwards)
+bool forwards_none(const struct kvapp_node *node)
 {
+    const struct forwards *forwards = &node->peers->forwards;
     return forwards->free_count == forwards->capacity;
 }
 
@@ -166,13 +167,14 @@ bool forward_send_checked(const struct request *client, struct slice command, co
     return true;
 }
 
-bool forward_ask(const struct request *request, uint64_t to, struct slice question)
+bool ask_server(const struct request *request, uint64_t to, struct slice question)
 {
     struct send_buffer *out = peers_send_buffer(request->caller->node->peers, to);
     const struct forwarded *forwarded = out == NULL ? NULL : take_slot(request, to);
     if (forwarded == NULL) {
         return false;
     }
+    request_accept(request);
     const struct forward_request sent = {.tag = forwarded->tag, .command = question};
     forward_request_encode(&sent, send_buffer_begin(out));
     send_buffer_end(out);
@@ -387,8 +389,7 @@ static void end_to_send_again(struct kvapp_node *node, struct forwarded *forward
 /* Ends the requests whose deadline is at or before `until_ms`, and those that could not be sent. */
 static void end_expired(struct kvapp_node *node, uint64_t until_ms, const char *sentence)
 {
-    for (size_t i = 0; i < node->peers->forwards.capacity && !forwards_none(&node->peers->forwards);
-         i++) {
+    for (size_t i = 0; i < node->peers->forwards.capacity && !forwards_none(node); i++) {
         struct forwarded *forwarded = &node->peers->forwards.slots[i];
         if (forwarded->tag != 0 && forwarded->level != 0) {
             end_refused(node, forwarded);
@@ -431,7 +432,7 @@ static void end_unlogged(struct kvapp_node *node)
         return;
     }
     forwards->term = node->apply.term;
-    for (size_t i = 0; i < forwards->capacity && !forwards_none(forwards); i++) {
+    for (size_t i = 0; i < forwards->capacity && !forwards_none(node); i++) {
         struct forwarded *forwarded = &forwards->slots[i];
         if (is_missing(node, forwarded) && forwarded->term < forwards->term) {
             end_to_send_again(node, forwarded);
@@ -523,8 +524,7 @@ static void find_lost(struct kvapp_node *node, bool may_send)
 
 void forward_lost(struct kvapp_node *node, uint64_t id)
 {
-    for (size_t i = 0; i < node->peers->forwards.capacity && !forwards_none(&node->peers->forwards);
-         i++) {
+    for (size_t i = 0; i < node->peers->forwards.capacity && !forwards_none(node); i++) {
         struct forwards *forwards = &node->peers->forwards;
         struct forwarded *forwarded = &forwards->slots[i];
         if (forwarded->tag == 0 || forwarded->to != id) {
@@ -556,7 +556,7 @@ void forward_expire(struct kvapp_node *node)
 {
     uint64_t now_ms = shared_now_ms(&node->shared);
     end_unlogged(node);
-    if (forwards_none(&node->peers->forwards)) {
+    if (forwards_none(node)) {
         node->peers->forwards.markers[0].lost_tag = 0;
         node->peers->forwards.markers[1].lost_tag = 0;
         return;

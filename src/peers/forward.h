@@ -5,11 +5,10 @@
 #define PEERS_FORWARD_H
 
 #include "node/request.h"
+#include "peers/messages.h"
 #include "wire/frame.h"
 
 struct admin_request;
-
-enum { FORWARDED_MAX = 1 << 14 }; /* requests without a reply, at a time */
 
 /* A request that was sent to the leader and has no response yet. */
 struct forwarded {
@@ -64,7 +63,7 @@ struct forwards {
 
 void forwards_start(struct kvapp_node *node, uint64_t random);
 void forwards_done(struct forwards *forwards);
-bool forwards_none(const struct forwards *forwards);
+bool forwards_none(const struct kvapp_node *node);
 
 /* Whether the leader is connected in both directions, so that it can take requests and respond. */
 bool forward_has_way(struct kvapp_node *node);
@@ -83,10 +82,6 @@ static inline bool forward_send(const struct request *client, struct slice comma
 {
     return forward_send_checked(client, command, NULL);
 }
-
-/* Sends a question that changes nothing to any server. The request ends as a forwarded read does.
- * Returns false if it was not sent. */
-bool forward_ask(const struct request *request, uint64_t to, struct slice question);
 
 /* Takes a forwarded request, or a response. */
 int forward_frame(struct kvapp_node *node, uint64_t from, const struct frame *frame);
@@ -115,13 +110,6 @@ int forward_take_request(struct kvapp_node *node, uint64_t from, struct slice pa
 void forward_respond(struct caller *caller, const struct request *request,
                      const struct result *result);
 
-/*
- * Returns the result's sentence for Redis clients, also on a server that only forwards it. If
- * memory is short, the sentence begins with the same words as Redis's error.
- */
-enum { OUT_OF_MEMORY_SIZE = 256 };
-const char *out_of_memory_sentence(const struct result *result, char ret_text[OUT_OF_MEMORY_SIZE]);
-
 /* ---- forward_loans.c ---- */
 
 /* Returns true if the leader's reply has loans, and the client is to get this server's reply
@@ -149,10 +137,6 @@ bool forward_admin(const struct request *request, const struct admin_request *ad
 int forward_take_admin(struct kvapp_node *node, uint64_t from, uint64_t tag, struct slice command);
 
 /* ---- forward_replicas.c ---- */
-
-/* Asks the leader which entries its followers have stored, for WAIT. The result's data are their
- * last indexes, u64 each. Returns false if there is no connection to a leader that can tell. */
-bool forward_ask_replicas(struct kvapp_node *node, const struct request *request);
 
 /* Answers the question with this tag of another server. */
 void forward_tell_replicas(struct kvapp_node *node, uint64_t to, uint64_t tag);

@@ -6,12 +6,13 @@
 #include "peers/peers.h"
 #include "wire/forward.h"
 
-bool forward_ask_replicas(struct kvapp_node *node, const struct request *request)
+bool ask_for_replicas(const struct request *request)
 {
     static const uint8_t question = FORWARD_REPLICAS;
-    return node->core.leader != 0 &&
+    struct kvapp_node *node = request->caller->node;
+    return forward_has_way(node) &&
            level_is_spoken_by(&node->shared, node->core.leader, LEVEL_REPLICAS) &&
-           forward_send(request, slice_of(&question, sizeof question));
+           ask_server(request, node->core.leader, slice_of(&question, sizeof question));
 }
 
 void forward_tell_replicas(struct kvapp_node *node, uint64_t to, uint64_t tag)

@@ -9,16 +9,6 @@
 
 #include <stdio.h>
 
-const char *out_of_memory_sentence(const struct result *result, char ret_text[OUT_OF_MEMORY_SIZE])
-{
-    if (!result->is_out_of_memory) {
-        return result->sentence;
-    }
-    (void)snprintf(ret_text, OUT_OF_MEMORY_SIZE,
-                   "command not allowed when used memory > 'maxmemory'. %s", result->sentence);
-    return ret_text;
-}
-
 void forward_respond(struct caller *caller, const struct request *request,
                      const struct result *result)
 {
@@ -138,7 +128,7 @@ int forward_take_request(struct kvapp_node *node, uint64_t from, struct slice pa
                      "this server has not yet applied the newest change of a user: try again, or "
                      "use another server");
     } else {
-        request_submit(&taken, request.command);
+        submit_here(&taken, request.command);
     }
     return 0;
 }

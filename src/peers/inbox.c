@@ -81,7 +81,7 @@ static int take_message(struct kvapp_node *node, uint64_t from, const struct fra
     case FRAME_SUBSCRIPTIONS:
     case FRAME_PUBLICATION:
     case FRAME_PUBSUB_PROGRESS:
-        return node->peers->events->on_frame(node, from, frame);
+        return node->peers->events->on_frame(node->front, from, frame);
     case FRAME_WAIT:
     case FRAME_WAIT_END:
     case FRAME_WAIT_OFFER:

@@ -90,7 +90,7 @@ void outbound_close(struct outbound *outbound, const char *reason)
     if (outbound->purpose == PEER_MESSAGES) {
         forward_lost(outbound->node, outbound->id);
         waits_lost(&outbound->node->waits, outbound->id);
-        outbound->node->peers->events->on_disconnected(outbound->node, outbound->id);
+        outbound->node->peers->events->on_disconnected(outbound->node->front, outbound->id);
     }
     outbound_note_end(outbound);
     io_timer_cancel(outbound->node->io, &outbound->retry);
@@ -144,7 +144,7 @@ static void set_up(struct outbound *outbound, const struct peer_welcome *welcome
         &node->peers->snapshot_sends[outbound - node->peers->outbounds];
     memcpy(transfer->outbound.member_address, outbound->address, sizeof outbound->address);
     snapshot_send_renew(transfer);
-    node->peers->events->on_connected(node, outbound->id);
+    node->peers->events->on_connected(node->front, outbound->id);
 }
 
 static int take_frame(void *context, const struct frame *frame)

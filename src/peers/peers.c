@@ -411,6 +411,8 @@ bool peers_find(const struct peers *peers, uint64_t id, struct peer_view *ret_vi
     const struct inbound *inbound = inbound_of(peers, id, PEER_MESSAGES);
     ret_view->is_reached = outbound->state == OUTBOUND_UP;
     ret_view->stream = outbound->state == OUTBOUND_UP ? outbound->stream : NULL;
+    ret_view->failures = outbound->failures;
+    ret_view->round_trips = outbound->round_trips;
     ret_view->level = outbound->level;
     ret_view->protocol = outbound->protocol;
     ret_view->snapshot_index = snapshot_send_index(&peers->snapshot_sends[slot]);
@@ -422,4 +424,14 @@ bool peers_find(const struct peers *peers, uint64_t id, struct peer_view *ret_vi
         ret_view->heard_us = inbound->received_us;
     }
     return true;
+}
+
+uint64_t peers_next_us(const struct kvapp_node *node)
+{
+    uint64_t wake_us = UINT64_MAX;
+    for (size_t i = 0; i < node->peers->outbound_count; i++) {
+        const struct outbound *outbound = &node->peers->outbounds[i];
+        wake_us = outbound->id == 0 ? wake_us : least(wake_us, send_buffer_next_us(&outbound->out));
+    }
+    return wake_us;
 }

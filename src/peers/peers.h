@@ -11,6 +11,7 @@
 #include "io/send_buffer.h"
 #include "node/callbacks.h"
 #include "peers/forward.h"
+#include "peers/messages.h"
 #include "peers/reports.h"
 #include "storage/snapshot.h"
 #include "wire/admission.h"
@@ -25,7 +26,6 @@ struct peers;
 enum { REFUSAL_TEXT_SIZE = 400 };
 
 enum {
-    OUTBOUNDS_MAX = 2 * MEMBERS_MAX, /* including connections to former members */
     OUTBOUND_BACKOFF_MIN_US = 20 * 1000,
 };
 
@@ -230,7 +230,6 @@ int inbound_listen(struct kvapp_node *node, const struct io_addresses *addresses
 
 /* Returns a peer's open connection for one purpose, or NULL. */
 struct inbound *inbound_of(const struct peers *peers, uint64_t from, enum peer_purpose purpose);
-bool inbound_is_connected(const struct peers *peers, uint64_t from);
 
 /* Reads again from connections that were paused. */
 void inbound_resume(struct kvapp_node *node);
@@ -378,17 +377,6 @@ bool empty_log_ignores(struct kvapp_node *node, const struct raft_message *messa
 
 /* ---- peers.c: all connections ---- */
 
-/* What a part of the server above this folder learns, which has messages of its own. */
-struct peer_events {
-    /* This server has a connection to the peer, or has it no more. */
-    void (*on_connected)(struct kvapp_node *node, uint64_t id);
-    void (*on_disconnected)(struct kvapp_node *node, uint64_t id);
-    /* A connection from the peer is closed. */
-    void (*on_lost)(struct kvapp_node *node, uint64_t id);
-    /* Takes a received message. Returns an error if it is malformed. */
-    int (*on_frame)(struct kvapp_node *node, uint64_t from, const struct frame *frame);
-};
-
 struct peers {
     struct kvapp_node *node;
     const struct peer_events *events; /* of src/redis */
@@ -405,8 +393,6 @@ struct peers {
     size_t refusal_next;                  /* the slot for the next one */
     struct buf inbox;                     /* records: from u64, type u8, size u32, payload */
     struct snapshot_receive snapshot_receive;
-    uint64_t snapshots_sent; /* complete transfers since the process started */
-    uint64_t snapshots_received;
 
     struct outbound join;
     void (*on_joined)(struct kvapp_node *node);
@@ -440,11 +426,6 @@ void peers_change_delay(struct peers *peers);
 /* Drops the message if the peer cannot be reached or does not read fast enough. */
 void peers_send(struct kvapp_node *node, const struct raft_message *message);
 
-/* Returns the buffer for another message to a peer, or NULL in the same cases. */
-struct send_buffer *peers_send_buffer(struct peers *peers, uint64_t to);
-
-/* The same for a reply. It needs no limit, since the peer limits its requests. */
-struct send_buffer *peers_reply_buffer(struct peers *peers, uint64_t to);
 /* Returns the bytes by which responses to forwarded requests exceed the send buffers' limit. */
 uint64_t peers_response_backlog(const struct peers *peers);
 
@@ -452,6 +433,8 @@ uint64_t peers_response_backlog(const struct peers *peers);
 struct outbound *peers_outbound(struct peers *peers, uint64_t id);
 
 void peers_flush(struct peers *peers);
+/* Returns when the next delayed message may be sent. */
+uint64_t peers_next_us(const struct kvapp_node *node);
 void peers_stop(struct peers *peers);
 bool peers_closed(const struct peers *peers);
 

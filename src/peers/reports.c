@@ -118,7 +118,7 @@ static int take_request(struct kvapp_node *node, uint64_t from, struct slice pay
         return err;
     }
     struct buf text = {0};
-    node->peers->reports.write_own(node, &text);
+    node->peers->reports.write_own(node->front, &text);
     const struct report_response response = {.tag = tag, .report = buf_slice(&text)};
     report_response_encode(&response, send_buffer_begin(out));
     send_buffer_end(out);

@@ -16,6 +16,7 @@
 #include "io/io.h"
 
 struct frame;
+struct front;
 struct kvapp_node;
 
 enum reports_state { REPORTS_IDLE, REPORTS_ASKING, REPORTS_READY };
@@ -35,7 +36,7 @@ struct reports {
     struct member_report members[MEMBERS_MAX];
     size_t count;
     /* Appends what this server says of itself. Set by src/server. */
-    void (*write_own)(struct kvapp_node *node, struct buf *out);
+    void (*write_own)(struct front *front, struct buf *out);
 };
 
 void reports_init(struct reports *reports, struct kvapp_node *node);

@@ -147,7 +147,7 @@ void snapshot_receive_step(struct kvapp_node *node)
     if (transfer->state == SNAPSHOT_RECEIVE_DURABLE) {
         step_snapshot_received(node, &transfer->receive.meta, &transfer->membership,
                                transfer->offer.time_ms);
-        node->peers->snapshots_received++;
+        node->snapshot.received_count++;
         end(transfer, SNAPSHOT_INSTALLED, "");
     }
 }

@@ -48,7 +48,7 @@ static void end(struct snapshot_send *transfer, bool ok, const char *reason)
     }
     transfer->state = SNAPSHOT_SEND_ENDED;
     transfer->ok = ok;
-    node->peers->snapshots_sent += ok ? 1 : 0;
+    node->snapshot.sent_count += ok ? 1 : 0;
     transfer->report_us = io_now_us(node->io) + (ok ? 0 : RETRY_US);
     io_timer_cancel(node->io, &transfer->rate_timer);
     TRACE(&node->trace, TRACE_INFO, "snapshot %" PRIu64 " to node %" PRIu64 ": %s", transfer->index,

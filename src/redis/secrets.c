@@ -73,7 +73,7 @@ static struct slice first_literal(struct reader text)
 
 /* Whether a script calls a command that takes passwords. Scripts cannot use any of these commands,
  * so no working script is hidden. */
-static bool calls_with_password(struct slice script)
+bool script_has_password(struct slice script)
 {
     static const char *const names[] = {"acl",    "auth",      "config",   "hello",  "migrate",
                                         "module", "replicaof", "sentinel", "slaveof"};
@@ -110,13 +110,13 @@ static size_t find_script(const struct resp_request *request)
 /* ---- requests ---- */
 
 struct request_secrets request_secrets_of(const struct resp_request *request,
-                                          struct slice stored_script)
+                                          bool runs_secret_script)
 {
-    if (calls_with_password(stored_script)) {
+    if (runs_secret_script) {
         return (struct request_secrets){.arguments = request->arguments, .script_at = 2};
     }
     const size_t place = find_script(request);
-    const bool is_secret = place != 0 && calls_with_password(request->arguments[place]);
+    const bool is_secret = place != 0 && script_has_password(request->arguments[place]);
     return (struct request_secrets){.arguments = request->arguments,
                                     .script_at = is_secret ? place : SIZE_MAX};
 }

@@ -9,14 +9,17 @@
 
 struct request_secrets {
     const struct slice *arguments;
-    /* where a script that handles passwords begins, or else its arguments; SIZE_MAX: nowhere */
+    /* All arguments from this place on belong to a script that handles passwords. SIZE_MAX: none */
     size_t script_at;
 };
 
-/* `stored_script` is the text that an EVALSHA or FCALL runs, and empty for other requests. The
- * result borrows the request's arguments. */
+/* Whether the text of a script calls a command that takes a password. */
+bool script_has_password(struct slice text);
+
+/* `runs_secret_script`: the request is an EVALSHA or FCALL of such a script. The result borrows the
+ * request's arguments. */
 struct request_secrets request_secrets_of(const struct resp_request *request,
-                                          struct slice stored_script);
+                                          bool runs_secret_script);
 
 bool request_secrets_have(const struct request_secrets *secrets, size_t place);
 

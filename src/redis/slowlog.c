@@ -54,7 +54,7 @@ static size_t put_arguments(const struct slow_request *slow, struct buf *out)
     const size_t shown = request->count > ARGUMENTS_MAX ? ARGUMENTS_MAX - 1 : request->count;
     struct request_secrets secrets = {0};
     if (!slow->is_about_keys) {
-        secrets = request_secrets_of(request, slow->stored_script);
+        secrets = request_secrets_of(request, slow->runs_secret_script);
     }
     for (size_t i = 0; i < shown; i++) {
         const bool is_secret = !slow->is_about_keys && request_secrets_have(&secrets, i);

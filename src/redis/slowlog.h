@@ -17,9 +17,9 @@ struct slowlog {
 /* A request that took long. All strings are borrowed. */
 struct slow_request {
     struct resp_request request;
-    bool is_about_keys;         /* So it has no password. */
-    struct slice stored_script; /* see request_secrets_of */
-    uint64_t time_s;            /* Unix time */
+    bool is_about_keys;      /* So it has no password. */
+    bool runs_secret_script; /* see request_secrets_of */
+    uint64_t time_s;         /* Unix time */
     uint64_t duration_us;
     const char *address; /* of the client */
     struct slice name;   /* that the client has set */

@@ -16,8 +16,8 @@ static void change_delays(struct kvapp_node *node, const struct kvapp_timing *ti
         peers_change_delay(node->peers);
     }
     present->client_delay_ms = timing->client_delay_ms;
-    for (struct list *at = node->front->connections.next; at != &node->front->connections;
-         at = at->next) {
+    for (struct list *at = node->front->clients->connections.next;
+         at != &node->front->clients->connections; at = at->next) {
         struct client_connection *connection = CONTAINER_OF(at, struct client_connection, link);
         connection->out.delay_us = (uint64_t)timing->client_delay_ms * 1000;
     }
@@ -44,13 +44,13 @@ static int check_clients_max(const struct kvapp_node *node, uint32_t clients_max
                              size_t error_size)
 {
     if (clients_max == node->options.clients_max ||
-        (clients_max > 0 && clients_max <= node->front->count_limit)) {
+        (clients_max > 0 && clients_max <= node->front->clients->count_limit)) {
         return 0;
     }
     (void)snprintf(error, error_size,
                    "this process can serve 1 to %zu clients at a time; `ulimit -n` may allow more, "
                    "up to %d",
-                   node->front->count_limit, CLIENTS_MAX);
+                   node->front->clients->count_limit, CLIENTS_MAX);
     return KV_ERR_INVALID;
 }
 
@@ -80,7 +80,7 @@ int kvapp_node_change_options(struct kvapp_node *node, const struct kvapp_node_o
     node->options.priority = options->priority;
     if (node->options.clients_max != options->clients_max) {
         node->options.clients_max = options->clients_max;
-        node->front->count_max = options->clients_max;
+        node->front->clients->count_max = options->clients_max;
     }
     node->options.client_timeout_ms = options->client_timeout_ms;
     node->options.redis_writes = options->redis_writes;

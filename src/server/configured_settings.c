@@ -3,7 +3,7 @@
 #include "commands/call.h"
 #include "commands/reply_value.h"
 #include "front/front.h"
-#include "front/redis/connection.h"
+#include "front/users/login.h"
 #include "node/node.h"
 #include "server/server.h"
 
@@ -58,7 +58,7 @@ static bool find_value(const struct kvapp_node_options *options, size_t id,
 void configured_settings_change(struct kvapp_node *node, const struct kvapp_node_options *options)
 {
     struct configured_settings *all = &node->server->configured;
-    struct accounts *accounts = &node->front->redis->accounts;
+    struct accounts *accounts = &node->front->users->accounts;
     for (size_t id = 0; id < CLUSTER_SETTINGS; id++) {
         struct configured_setting *setting = &all->settings[id];
         char value[SETTING_SIZE_MAX] = "";
@@ -172,12 +172,7 @@ static void submit(struct kvapp_node *node, size_t id, struct slice command)
     };
     all->settings[id].is_open = true;
     request_accept(&request);
-    if (raft_role(node->core.raft) == RAFT_LEADER) {
-        request_submit(&request, command);
-    } else if (!node->shared.callbacks->forward(&request, command)) {
-        request_fail(&request, KV_ERR_NO_LEADER, NULL);
-    }
-    node->shared.more_work = true;
+    submit_anywhere(request, command);
 }
 
 /* ---- turns ---- */
@@ -220,9 +215,9 @@ void configured_settings_step(struct kvapp_node *node)
     all->is_done = !is_pending && kv_applied_index(node->machine.kv) >= all->index;
     all->has_warned = !all->is_done && (all->has_warned || warns);
     all->has_settled |= all->is_done || now_ms - all->since_ms >= CLIENTS_WAIT_MS;
-    node->front->redis->accounts.is_waiting = !all->has_settled;
+    node->front->users->accounts.is_waiting = !all->has_settled;
     if (all->is_done) {
         all->since_ms = 0;
-        accounts_set_interim_password(&node->front->redis->accounts, "");
+        accounts_set_interim_password(&node->front->users->accounts, "");
     }
 }

@@ -1,7 +1,7 @@
 server_lib = static_library(
     'server',
     'change_options.c', 'configured_settings.c', 'defragment.c',
-    'options.c', 'own_name.c', 'ports.c', 'recovery.c', 'server.c', 'turn.c',
+    'observers.c', 'options.c', 'own_name.c', 'parts.c', 'ports.c', 'recovery.c', 'server.c', 'turn.c',
     include_directories: inc,
     dependencies: [
         base, front_etcd, front_redis, front, peers, node, raft, storage, kv, wire, redis, scripts, io,

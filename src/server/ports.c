@@ -34,7 +34,7 @@ enum {
 };
 
 /* A port to open. */
-struct port {
+struct wanted_port {
     const char *name;
     const char *address;
     const char *port_option; /* chooses another port; NULL: the caller says so */
@@ -47,7 +47,7 @@ struct port {
  * Listens, and tries again for a moment if the port is taken: the kernel may release the socket of
  * a killed server only after its process is gone.
  */
-static int listen_with_retries(struct kvapp_node *node, const struct port *port,
+static int listen_with_retries(struct kvapp_node *node, const struct wanted_port *port,
                                const struct io_addresses *addresses)
 {
     int err = port->listen(node, addresses);
@@ -60,7 +60,8 @@ static int listen_with_retries(struct kvapp_node *node, const struct port *port,
     return err;
 }
 
-static void wait_for_address(struct kvapp_node *node, const struct port *port, const char *why)
+static void wait_for_address(struct kvapp_node *node, const struct wanted_port *port,
+                             const char *why)
 {
     char host[ADDRESS_SIZE_MAX];
     char number[PORT_TEXT_SIZE_MAX] = "";
@@ -74,7 +75,7 @@ static void wait_for_address(struct kvapp_node *node, const struct port *port, c
     io_timer_set(node->io, &node->server->listen_again, io_now_us(node->io) + LATE_PAUSE_US);
 }
 
-static void explain(const struct port *port, const struct io_addresses *addresses, int err,
+static void explain(const struct wanted_port *port, const struct io_addresses *addresses, int err,
                     char *error, size_t error_size)
 {
     char owner[128];
@@ -90,7 +91,7 @@ static void explain(const struct port *port, const struct io_addresses *addresse
 }
 
 /* Returns 0, PORT_IS_LATE, or an error with a sentence. */
-static int open_port(struct kvapp_node *node, const struct port *port, char *error,
+static int open_port(struct kvapp_node *node, const struct wanted_port *port, char *error,
                      size_t error_size)
 {
     struct io_addresses resolved;
@@ -240,7 +241,7 @@ static uint32_t open_browser_port(struct kvapp_node *node, uint32_t http_port)
 {
     char address[ADDRESS_SIZE_MAX + 16];
     char ignored[512];
-    const struct port port = {
+    const struct wanted_port port = {
         "HTTP", address, NULL, "--http-host", DEFAULT_HTTP_PORT_TRIES, http_listen_for_browsers};
     for (uint32_t i = 1; i <= BROWSER_PORT_COUNT; i++) {
         const uint32_t number = http_port + i * BROWSER_PORT_STEP;
@@ -283,7 +284,8 @@ static int open_http_port(struct kvapp_node *node, uint32_t number, const char *
 {
     char address[ADDRESS_SIZE_MAX + 16];
     join_address(node->config.monitoring_host, number, address, sizeof address);
-    const struct port port = {"HTTP", address, port_option, "--http-host", tries, http_listen};
+    const struct wanted_port port = {"HTTP",        address, port_option,
+                                     "--http-host", tries,   http_listen};
     int err = open_port(node, &port, error, error_size);
     if (err == 0) {
         welcome_browsers(node, number);
@@ -323,7 +325,7 @@ static void check_default_http_port(struct kvapp_node *node)
     const struct raft_membership *membership = &raft_membership(node->core.raft)->membership;
     for (size_t i = 0; i < membership->count; i++) {
         if (gives_way(node, membership->members[i].address)) {
-            front_close_http(node);
+            front_close_http(node->front);
             node->front->http_address[0] = '\0';
             return;
         }
@@ -332,8 +334,8 @@ static void check_default_http_port(struct kvapp_node *node)
 
 void server_check_http_port(struct kvapp_node *node)
 {
-    struct front *http = node->front->http;
-    if (http == NULL || http->listeners.count == 0) {
+    struct port *http = node->front->http;
+    if (!node->membership.has_changed || http == NULL || http->listeners.count == 0) {
         return;
     }
     const uint32_t chosen = node->options.http_port;
@@ -367,7 +369,7 @@ static int open_ports(struct kvapp_node *node, char *error, size_t error_size)
     char etcd_address[ADDRESS_SIZE_MAX + 16];
     CHECK(address_split(node->config.client_listen, host, digits));
     join_address(host, node->options.etcd_port, etcd_address, sizeof etcd_address);
-    const struct port ports[] = {
+    const struct wanted_port ports[] = {
         {"raft", node->config.listen, option, "--listen", PORT_TRIES, inbound_listen},
         {"client", node->config.client_listen, "--client-port-offset", "--listen", PORT_TRIES,
          front_listen},

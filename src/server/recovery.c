@@ -133,7 +133,7 @@ static void on_loaded(struct kvapp_node *node)
     step_start(node);
     peers_update(node);
     join_verify(node);
-    front_start(node);
+    front_start(node->front);
 }
 
 static void on_opened(void *context, int err, const char *sentence)

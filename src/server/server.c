@@ -7,7 +7,6 @@
 #include "front/http/http_cluster.h"
 #include "front/native/native.h"
 #include "front/redis/connection.h"
-#include "front/redis/login.h"
 #include "io/process.h"
 #include "node/node.h"
 #include "peers/peers.h"
@@ -89,7 +88,7 @@ int kvapp_node_propose(struct kvapp_node *node, const void *command, size_t comm
         .size = (uint32_t)command_size,
     };
     request_accept(&request);
-    request_submit(&request, bytes);
+    submit_here(&request, bytes);
     node->shared.more_work = true;
     return 0;
 }
@@ -121,15 +120,15 @@ static void limit_clients(struct kvapp_node *node)
     uint64_t kept = DESCRIPTORS_KEPT + io_threads_count(node->io) * IO_THREAD_DESCRIPTORS_MAX;
     uint64_t most = all < 2 * kept ? all / 2 : all - kept;
     if (most < CLIENTS_MAX) {
-        node->front->count_limit = most;
+        node->front->clients->count_limit = most;
         TRACE(&node->trace, TRACE_INFO,
               "at most %zu clients can connect: this process may open %" PRIu64
               " files (ulimit -n)",
-              node->front->count_limit, all);
+              node->front->clients->count_limit, all);
     }
-    node->front->count_max = node->options.clients_max < node->front->count_limit
-                                 ? node->options.clients_max
-                                 : node->front->count_limit;
+    node->front->clients->count_max = node->options.clients_max < node->front->clients->count_limit
+                                          ? node->options.clients_max
+                                          : node->front->clients->count_limit;
 }
 
 static int make_io(struct kvapp_node *node, char *error, size_t error_size)
@@ -183,15 +182,12 @@ static const struct node_callbacks callbacks = {
     .must_abstain = empty_log_abstains,
     .must_ignore = empty_log_ignores,
     .is_receiving_snapshot = peers_receive_snapshot,
-    .forward = login_forward,
+    .reaches_leader = forward_has_way,
+    .forward = forward_send_checked,
+    .forward_admin = forward_admin,
+    .release_scripts = forward_release_scripts,
     .on_forwarded_applied = forward_applied,
     .measure_clients = measure_clients,
-    .notify = pubsub_notify,
-    .publish = script_messages_applied,
-    .on_written = tracking_written,
-    .run_scripts = script_run_batch,
-    .kill_script = script_run_kill,
-    .cancel_scripts = script_run_cancel,
 };
 
 /* Tells the parts of a new node which other parts they use. */
@@ -243,6 +239,7 @@ static void connect_parts(struct kvapp_node *node)
                                        .core = core,
                                        .machine = machine,
                                        .level = &node->level,
+                                       .clock = &node->clock,
                                        .disk_full = &node->disk_full,
                                        .pending_writes = &node->pending_writes};
     node->reads = (struct reads){.shared = shared,
@@ -277,7 +274,6 @@ static void init_node(struct kvapp_node *node, const struct node_config *config,
     reads_init(&node->reads);
     waits_init(&node->waits, node);
     list_init(&node->user_changes.held.all);
-    etcd_duties_init(&node->etcd_duties, node);
     memory_limit_init(&node->memory);
     snapshot_init(&node->snapshot);
     state_machine_init(&node->machine, &node->shared);
@@ -297,10 +293,23 @@ static void init_rooms(struct kvapp_node *node)
     node->peers = peers_new(node);
     node->shared.io = node->io;
     node->shared.peers = node->peers;
-    node->front = front_new(node);
-    front_add_protocol(node->front, &native_protocol);
-    redis_server_init(node);
-    etcd_front_init(node);
+    node->front = front_new(&(struct front){.node = node,
+                                            .io = node->io,
+                                            .config = &node->config,
+                                            .options = &node->options,
+                                            .trace = &node->trace,
+                                            .tls = &node->tls,
+                                            .memory = &node->clients,
+                                            .limit = &node->memory,
+                                            .loans = &node->machine.loans,
+                                            .latency = &node->latency,
+                                            .peers = node->peers,
+                                            .reports = &node->peers->reports});
+    port_add_protocol(node->front->clients, &native_protocol);
+    redis_server_init(node->front);
+    etcd_front_init(node->front);
+    observers_add_all(node);
+    node->peers->events = &pubsub_peer_events;
     node->peers->reports.write_own = http_cluster_write_own;
     if (node->server->owns_io) {
         node->front->process = io_process;
@@ -316,9 +325,8 @@ static void free_parts(struct kvapp_node *node)
     quarantine_done(&node->quarantine);
     log_done(&node->log);
     if (node->peers != NULL) {
-        etcd_front_done(node);
-        redis_server_done(node);
-        front_free(node->front->http);
+        etcd_front_done(node->front);
+        redis_server_done(node->front);
         front_free(node->front);
         peers_free(node->peers);
     }
@@ -328,7 +336,6 @@ static void free_parts(struct kvapp_node *node)
     waits_done(&node->waits);
     eviction_done(&node->eviction);
     key_uses_done(&node->uses);
-    user_changes_done(&node->user_changes);
     latency_monitor_done(&node->latency);
     buf_done(&node->apply.piece);
     buf_done(&node->membership.received);

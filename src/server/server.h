@@ -38,12 +38,21 @@ struct server_state {
 int node_new_on(struct io *io, const struct kvapp_node_options *options, char *error,
                 size_t error_size, struct kvapp_node **ret_node);
 
+/* ---- observers.c ---- */
+void observers_add_all(struct kvapp_node *node);
+
+/* ---- parts.c: each calls that function of all parts ---- */
+void parts_step(struct kvapp_node *node);
+uint64_t parts_wake_us(const struct kvapp_node *node);
+bool parts_are_drained(const struct kvapp_node *node);
+void parts_stop(struct kvapp_node *node);
+
 /* ---- ports.c ---- */
 /* Listens on all ports. Returns 0; or an error, with a sentence for the user. If an address does
  * not exist yet, `listen_again` is set, and opens the storage later. */
 int server_listen(struct kvapp_node *node, char *error, size_t error_size);
 /* Closes the default HTTP port, or moves the one for browsers, if a new member on this machine
- * needs it. Call it when the membership has changed. */
+ * needs it. */
 void server_check_http_port(struct kvapp_node *node);
 
 /* ---- own_name.c ---- */

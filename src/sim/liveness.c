@@ -104,13 +104,14 @@ static bool is_needed(const struct cluster *cluster, const struct outbound *outb
 
 static bool is_idle(const struct cluster *cluster, const struct kvapp_node *node)
 {
-    if (!pending_writes_empty(&node->pending_writes) || !reads_none(&node->reads) ||
+    if (!pending_writes_empty(&node->pending_writes) || !reads_none(node) ||
         node->shared.waiting_bytes != 0 || node->snapshot.state != SNAPSHOT_IDLE ||
         node->snapshot.releasing != NULL ||
         node->peers->snapshot_receive.state != SNAPSHOT_RECEIVE_IDLE || node->load.kv != NULL ||
         node->load.has_dropped_state || node->peers->inbox.size != 0 ||
         request_queue_size(&node->proposer.writes) > 0 ||
-        request_queue_size(&node->proposer.scripts) > 0 || !list_empty(&node->front->stuck)) {
+        request_queue_size(&node->proposer.scripts) > 0 ||
+        !list_empty(&node->front->clients->stuck)) {
         return false;
     }
     for (size_t i = 0; i < node->peers->outbound_count; i++) {

@@ -21,6 +21,13 @@ FOLDER_NAMES_MAX = 40
 FILE_LINES_MAX = 600
 FUNCTION_LINES_MAX = 80
 
+# What fronts may know: the interface of the replicated group, and the parts of the process.
+FOR_FRONTS = ["node/interface/%s.h" % name
+              for name in ("submit", "view", "observe", "snapshot_reader", "script_host")] + [
+    "node/request.h", "node/config.h", "node/health.h", "node/latency_monitor.h", "node/tls.h",
+    "node/memory/client_memory.h", "node/memory/key_uses.h", "node/memory/memory_limit.h",
+    "peers/messages.h", "peers/reports.h"]
+
 # Who may include whom: folders, or single headers of a folder. Everybody may include base and
 # kvapp/err.h. The public headers count as headers of the folder that implements them.
 ARROWS = {
@@ -39,15 +46,15 @@ ARROWS = {
     "wire": ["commands/command.h", "kvapp/raft.h"],
     "redis": ["access", "tree", "commands", "wire/pubsub.h"],
     "scripts": ["redis", "commands", "kv", "rdb"],
-    "node": ["raft", "storage", "tree", "etcd", "commands", "kv", "wire", "io",
-             "values/changes.h", "values/usage.h", "values/victims.h"],
+    "node": ["raft", "storage", "tree", "commands", "kv", "wire", "io", "scripts/script.h",
+             "redis/resp_decode.h", "values/changes.h", "values/usage.h", "values/victims.h"],
     "pages": [],
     "peers": ["node", "scripts/script.h", "storage", "commands", "wire", "io"],
-    "front": ["peers", "pages", "node", "storage", "commands", "wire", "io"],
-    "front/redis": ["front", "peers", "node", "scripts", "redis", "raft", "values/events.h",
-                    "commands", "access", "wire", "io"],
-    "front/etcd": ["front", "peers", "node", "etcd", "kv", "raft", "storage", "tree", "commands",
-                   "access", "wire", "io"],
+    "front": FOR_FRONTS + ["pages", "redis", "access", "commands", "wire", "io"],
+    "front/redis": FOR_FRONTS + ["front", "scripts", "redis", "values/events.h", "commands",
+                                 "access", "wire", "io"],
+    "front/etcd": FOR_FRONTS + ["front", "etcd", "kv", "storage/snapshot_format.h", "tree",
+                                "commands", "access", "wire", "io"],
     "server": ["front/etcd", "front/redis", "front", "peers", "node", "io",
                "commands/call.h", "commands/reply_value.h", "commands/admin/settings.h",
                "etcd/request.h", "tree/tree_memory.h"],
@@ -208,6 +215,20 @@ def statements(code):
 
 
 # ---- the rules ----
+
+def fronts_do_not_see_the_node(tree):
+    """Not even through another header."""
+    wrong = []
+    for path in sources(tree, "src/front/*.[ch]"):
+        seen, left = set(), [path]
+        while left:
+            names = set(re.findall(r'#\s*include\s+"([^"]+)"', tree.get(left.pop(), ""))) - seen
+            seen |= names
+            left += ["src/" + name for name in names]
+        wrong += ["%s: includes %s" % (path, name) for name in sorted(seen)
+                  if name in ("node/node.h", "peers/peers.h") or name.startswith("raft/")]
+    return wrong
+
 
 def includes_follow_the_arrows(tree):
     wrong = []
@@ -633,6 +654,8 @@ HEADER = "/* It. */\n#ifndef A\n#define A\n%s#endif\n"
 RULES = [
     (quick_cases_exist, {"test/quick.txt": "e2e-basic/renamed\n"}),
     (includes_follow_the_arrows, {"src/raft/a.c": '#include "io/io.h"\n'}),
+    (fronts_do_not_see_the_node, {"src/front/a.c": '#include "node/tls.h"\n',
+                                  "src/node/tls.h": '#include "node/node.h"\n'}),
     (includes_have_no_cycles, {"src/kv/a.h": '#include "kv/b.h"\n',
                                "src/kv/b.h": '#include "kv/a.h"\n'}),
     (unsafe_functions_are_not_called, {"src/cli/a.c": "void f(void)\n{\n    strcpy(a, b);\n}\n"}),

@@ -259,3 +259,10 @@ void executor_run(struct store *store, const struct command *command, struct rep
         free_garbage(&store->map);
     }
 }
+
+bool write_needs_space(struct slice bytes)
+{
+    struct command command;
+    CHECK(command_decode(bytes, &command) == 0);
+    return command_needs_space(&command);
+}

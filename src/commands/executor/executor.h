@@ -64,5 +64,6 @@ size_t executor_large_room(const struct store *store, size_t request_size);
 /* Whether a command may make the state larger, so that it is refused when memory or disk are full.
  * A batch does if one of its commands does. */
 bool command_needs_space(const struct command *command);
+bool write_needs_space(struct slice bytes); /* the same for an encoded one */
 
 #endif

@@ -14,7 +14,6 @@
 #include "front/etcd/submit.h"
 #include "front/etcd/transport.h"
 #include "front/front.h"
-#include "node/node.h"
 
 #include <stdalign.h>
 #include <stdio.h>
@@ -52,9 +51,9 @@ static struct open_call *open_call_of(struct etcd_call *call)
     return CONTAINER_OF(call, struct open_call, call);
 }
 
-static struct calls *calls_of(const struct kvapp_node *node)
+static struct calls *calls_of(const struct front *front)
 {
-    return &node->front->etcd->calls;
+    return &front->etcd->calls;
 }
 
 static void fail(struct etcd_call *call, enum etcd_error error)
@@ -76,9 +75,9 @@ static void finish_stream(const struct transport *transport, void *stream,
     transport->finish(stream, code, text);
 }
 
-size_t call_message_size_max(const struct kvapp_node *node)
+size_t call_message_size_max(const struct front *front)
 {
-    return (size_t)node->options.etcd_max_request_bytes + MESSAGE_OVERHEAD;
+    return (size_t)front->options->etcd_max_request_bytes + MESSAGE_OVERHEAD;
 }
 
 /* ---- life ---- */
@@ -89,16 +88,16 @@ static void on_deadline(struct io_timer *timer)
                      "context deadline exceeded");
 }
 
-static enum etcd_error refusal(const struct kvapp_node *node, const struct call_head *head)
+static enum etcd_error refusal(const struct front *front, const struct call_head *head)
 {
-    if (node->shared.state != NODE_SERVING) {
+    if (!view_is_serving(front->node)) {
         return ETCD_ERR_STOPPED;
     }
-    if (head->needs_leader && node->core.leader == 0) {
+    if (head->needs_leader && view_leader(front->node) == 0) {
         return ETCD_ERR_NO_LEADER;
     }
-    const uint64_t most = memory_limit_share(&node->memory, CALLS_SIZE_MAX) / CALL_COST;
-    return calls_of(node)->count < most ? ETCD_OK : ETCD_ERR_TOO_MANY_REQUESTS;
+    const uint64_t most = memory_limit_share(front->limit, CALLS_SIZE_MAX) / CALL_COST;
+    return calls_of(front)->count < most ? ETCD_OK : ETCD_ERR_TOO_MANY_REQUESTS;
 }
 
 static struct slice without_scheme(struct slice token)
@@ -112,8 +111,8 @@ static struct slice without_scheme(struct slice token)
 struct etcd_call *call_open(struct client_connection *connection, const struct call_head *head,
                             const struct transport *transport, void *stream)
 {
-    struct kvapp_node *node = connection->node;
-    const enum etcd_error error = refusal(node, head);
+    struct front *front = connection->front;
+    const enum etcd_error error = refusal(front, head);
     if (error != ETCD_OK) {
         finish_stream(transport, stream, head->method, etcd_error_code(error),
                       etcd_error_text(error));
@@ -127,7 +126,7 @@ struct etcd_call *call_open(struct client_connection *connection, const struct c
     }
     open->call = (struct etcd_call){
         .method = head->method,
-        .node = node,
+        .front = front,
         .connection = connection,
         .state = open->bytes,
         .token = slice_of(open->bytes + state_size, token.size),
@@ -137,15 +136,15 @@ struct etcd_call *call_open(struct client_connection *connection, const struct c
     open->is_compressed = head->is_compressed;
     open->transport = transport;
     open->stream = stream;
-    open->stats = call_stats_begin(&node->front->etcd->stats, head->method);
-    open->started_us = io_now_us(node->io);
+    open->stats = call_stats_begin(&front->etcd->stats, head->method);
+    open->started_us = io_now_us(front->io);
     list_init(&open->link);
     list_init(&open->cramped);
-    list_push(&calls_of(node)->open, &open->link);
-    calls_of(node)->count++;
+    list_push(&calls_of(front)->open, &open->link);
+    calls_of(front)->count++;
     io_timer_init(&open->deadline, on_deadline);
     if (head->timeout_us != 0) {
-        io_timer_set(node->io, &open->deadline, open->started_us + head->timeout_us);
+        io_timer_set(front->io, &open->deadline, open->started_us + head->timeout_us);
     }
     return &open->call;
 }
@@ -153,13 +152,13 @@ struct etcd_call *call_open(struct client_connection *connection, const struct c
 static void end_if_unused(struct open_call *open)
 {
     if (open->call.is_over && open->call.references == 0) {
-        list_push(&calls_of(open->call.node)->ended, &open->link);
+        list_push(&calls_of(open->call.front)->ended, &open->link);
     }
 }
 
 static void set_over(struct open_call *open, unsigned code)
 {
-    struct io *io = open->call.node->io;
+    struct io *io = open->call.front->io;
     call_stats_end(open->stats, code, io_clock_us(io) - open->started_us);
     io_timer_cancel(io, &open->deadline);
     if (open->memory > 0) {
@@ -195,7 +194,7 @@ bool etcd_call_count_memory(struct etcd_call *call, size_t size)
     const bool grows = size > open->memory && size > SMALL_CLIENT_SIZE;
     call->connection->call_memory += size - open->memory;
     open->memory = size;
-    if (grows && client_memory_pressure(&call->node->clients) != PRESSURE_NONE) {
+    if (grows && client_memory_pressure(call->front->memory) != PRESSURE_NONE) {
         fail(call, ETCD_ERR_TOO_MANY_REQUESTS);
     }
     return !call->is_over;
@@ -231,7 +230,7 @@ void etcd_call_send_begin(struct etcd_call *call, size_t size)
                          "the response has more than the 2 GiB that gRPC carries: set a limit");
     }
     if (!call->is_over) {
-        call->node->front->etcd->stats.sent_bytes += size;
+        call->front->etcd->stats.sent_bytes += size;
         open_call_of(call)->transport->send_begin(open_call_of(call)->stream, size);
     }
 }
@@ -245,32 +244,34 @@ void etcd_call_send_more(struct etcd_call *call, struct slice piece)
 
 static bool is_too_early(const struct etcd_call *call)
 {
-    return !replay_is_done(&call->node->replay) && !call->method->works_before_replay;
+    return !view_freshness(call->front->node).is_replayed && !call->method->works_before_replay;
 }
 
 static bool waits_for_replay(const struct open_call *open)
 {
-    const struct kvapp_node *node = open->call.node;
-    return is_too_early(&open->call) && !(open->call.needs_leader && etcd_lacks_leader(node)) &&
+    const struct front *front = open->call.front;
+    return is_too_early(&open->call) && !(open->call.needs_leader && etcd_lacks_leader(front)) &&
            (open->call.method->is_lasting ||
-            io_now_us(node->io) < open->started_us + 1000 * REPLAY_WAIT_MS);
+            io_now_us(front->io) < open->started_us + 1000 * REPLAY_WAIT_MS);
 }
 
 /* Under memory pressure, services send nothing, since their messages may be large. The client's own
  * messages are still taken, so that leases stay alive. */
 static bool is_free(struct open_call *open, bool is_for_service)
 {
-    struct kvapp_node *node = open->call.node;
+    struct front *front = open->call.front;
     if (waits_for_replay(open) ||
-        (is_for_service && client_memory_pressure(&node->clients) != PRESSURE_NONE)) {
-        calls_of(node)->has_more_room = true; /* Each turn asks again. */
+        (is_for_service && client_memory_pressure(front->memory) != PRESSURE_NONE)) {
+        calls_of(front)->has_more_room = true; /* Each turn asks again. */
         return false;
     }
     if (!is_for_service && open->is_compressed) {
-        const bool is_turn_used = calls_of(node)->inflated_size > INFLATED_PER_TURN;
-        node->shared.more_work = node->shared.more_work || is_turn_used;
-        if (is_turn_used || node_is_busy(node)) {
-            calls_of(node)->has_more_room = true;
+        const bool is_turn_used = calls_of(front)->inflated_size > INFLATED_PER_TURN;
+        if (is_turn_used) {
+            node_wake(front->node);
+        }
+        if (is_turn_used || node_is_busy(front->node)) {
+            calls_of(front)->has_more_room = true;
             return false;
         }
     }
@@ -285,7 +286,7 @@ static bool has_room(struct open_call *open, bool *waits)
     }
     *waits = true;
     if (list_empty(&open->cramped)) {
-        list_push(&calls_of(open->call.node)->cramped, &open->cramped);
+        list_push(&calls_of(open->call.front)->cramped, &open->cramped);
     }
     return false;
 }
@@ -311,7 +312,7 @@ void call_take_message(struct etcd_call *call, struct slice message)
         return; /* The first one may have had its effect, so an error would mislead. */
     }
     open->has_message = true;
-    call->node->front->etcd->stats.received_bytes += message.size;
+    call->front->etcd->stats.received_bytes += message.size;
     if (is_too_early(call)) {
         fail(call, call->needs_leader ? ETCD_ERR_NO_LEADER : ETCD_ERR_TIMEOUT);
     } else if (protobuf_is_message(message)) {
@@ -339,11 +340,11 @@ void calls_init(struct calls *calls)
     list_init(&calls->ended);
 }
 
-void calls_note_room(struct kvapp_node *node)
+void calls_note_room(struct front *front)
 {
-    if (!list_empty(&calls_of(node)->cramped)) {
-        calls_of(node)->has_more_room = true;
-        node->shared.more_work = true;
+    if (!list_empty(&calls_of(front)->cramped)) {
+        calls_of(front)->has_more_room = true;
+        node_wake(front->node);
     }
 }
 

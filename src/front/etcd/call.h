@@ -16,7 +16,7 @@
 
 struct client_connection;
 struct etcd_call;
-struct kvapp_node;
+struct front;
 
 struct etcd_method {
     const char *path;    /* as gRPC has it: "/etcdserverpb.KV/Range" */
@@ -47,7 +47,7 @@ struct etcd_service {
 
 struct etcd_call {
     const struct etcd_method *method;
-    struct kvapp_node *node;
+    struct front *front;
     struct client_connection *connection; /* valid until the call is over */
     void *state;                          /* belongs to the method */
     struct slice token;                   /* of Authenticate; valid as long as the call */

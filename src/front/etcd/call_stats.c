@@ -1,11 +1,10 @@
 #include "front/etcd/call_stats.h"
 
 #include "base/memory.h"
+#include "base/metrics_text.h"
 #include "front/etcd/etcd_front.h"
 #include "front/front.h"
 #include "front/http/metrics.h"
-#include "front/http/metrics_text.h"
-#include "node/node.h"
 #include "wire/activity.h"
 
 #include <stdio.h>
@@ -152,9 +151,9 @@ void call_stats_write_counters(const struct call_stats *stats, struct buf *out)
 
 /* ---- as the requests of other protocols ---- */
 
-void call_stats_write(struct kvapp_node *node, struct buf *out)
+void call_stats_write(struct front *front, struct buf *out)
 {
-    const struct call_stats *stats = &node->front->etcd->stats;
+    const struct call_stats *stats = &front->etcd->stats;
     for (const struct method_stats *at = stats->first; at != NULL; at = at->next) {
         for (size_t i = 0; i < 2; i++) {
             if (at->durations[i] != NULL) {
@@ -164,9 +163,9 @@ void call_stats_write(struct kvapp_node *node, struct buf *out)
     }
 }
 
-uint32_t call_stats_put(const struct kvapp_node *node, struct buf *out)
+uint32_t call_stats_put(const struct front *front, struct buf *out)
 {
-    const struct call_stats *stats = &node->front->etcd->stats;
+    const struct call_stats *stats = &front->etcd->stats;
     uint32_t count = 0;
     for (const struct method_stats *at = stats->first; at != NULL; at = at->next) {
         char name[NAME_SIZE];
@@ -185,9 +184,9 @@ uint32_t call_stats_put(const struct kvapp_node *node, struct buf *out)
     return count;
 }
 
-void call_stats_count(const struct kvapp_node *node, struct command_counts *counts)
+void call_stats_count(const struct front *front, struct command_counts *counts)
 {
-    const struct call_stats *stats = &node->front->etcd->stats;
+    const struct call_stats *stats = &front->etcd->stats;
     for (const struct method_stats *at = stats->first; at != NULL; at = at->next) {
         if (strcmp(at->service, "etcdserverpb.KV") == 0) {
             const bool reads = strncmp(at->name, "Range", strlen("Range")) == 0;

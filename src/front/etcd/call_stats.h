@@ -6,7 +6,7 @@
 
 struct command_counts;
 struct etcd_method;
-struct kvapp_node;
+struct front;
 struct method_stats;
 
 /* Zeroed: no call was counted. */
@@ -28,8 +28,8 @@ void call_stats_write_counters(const struct call_stats *stats, struct buf *out);
 void call_stats_write_durations(const struct call_stats *stats, struct buf *out);
 
 /* See write_metrics, put_commands and count_commands in front/connections.h. */
-void call_stats_write(struct kvapp_node *node, struct buf *out);
-uint32_t call_stats_put(const struct kvapp_node *node, struct buf *out);
-void call_stats_count(const struct kvapp_node *node, struct command_counts *counts);
+void call_stats_write(struct front *front, struct buf *out);
+uint32_t call_stats_put(const struct front *front, struct buf *out);
+void call_stats_count(const struct front *front, struct command_counts *counts);
 
 #endif

@@ -4,18 +4,23 @@
 
 #include "front/etcd/call_stats.h"
 #include "front/etcd/cluster/client_urls.h"
+#include "front/etcd/leader/duties.h"
 #include "front/etcd/transport.h"
+#include "tree/items.h"
 
 struct etcd_services;
+struct front;
 struct kvapp_node;
 struct token_uses;
 
-/* node->front->etcd */
+/* node->etcd */
 struct etcd_front {
     struct etcd_services *services;
     struct calls calls;
     struct call_stats stats;
     struct etcd_ports ports;
+    struct etcd_duties duties;
+    struct items users;                 /* see auth/users.h */
     struct token_uses *token_uses;      /* NULL until a token is used */
     uint64_t timeless_tokens_expire_ms; /* see auth/token_expiry.h */
     size_t snapshots;                   /* calls of Snapshot that are not freed */
@@ -23,9 +28,9 @@ struct etcd_front {
     bool is_leaving;                    /* The clients were told that the server stops. */
 };
 
-void etcd_front_init(struct kvapp_node *node);
+void etcd_front_init(struct front *front);
 /* Call it when every connection is closed. */
-void etcd_front_done(struct kvapp_node *node);
+void etcd_front_done(struct front *front);
 
 /* Continues the calls that wait. Call it in each turn, after entries were applied. */
 void etcd_front_step(struct kvapp_node *node);

@@ -9,6 +9,7 @@
 #include "etcd/range.h"
 #include "front/etcd/notes.h"
 #include "front/etcd/rights.h"
+#include "front/front.h"
 
 enum {
     PIECE_SIZE = 256 * 1024,
@@ -44,10 +45,10 @@ static bool has_failed(struct etcd_call *call, struct etcd_progress progress)
 static struct etcd_progress read_piece(struct etcd_call *call, struct slice *ret_piece)
 {
     const struct range_call *state = call->state;
-    struct buf *piece = &etcd_services_of(call->node)->piece;
+    struct buf *piece = &etcd_services_of(call->front)->piece;
     buf_clear(piece);
     const struct etcd_progress progress =
-        etcd_range_step(state->range, etcd_map(call->node), PIECE_SIZE, piece);
+        etcd_range_step(state->range, view_map(call->front->node), PIECE_SIZE, piece);
     *ret_piece = buf_slice(piece);
     return progress;
 }
@@ -97,7 +98,8 @@ static void measure(struct etcd_call *call, const struct reply *reply)
 {
     (void)reply;
     const struct range_call *state = call->state;
-    const struct etcd_progress progress = etcd_range_measure(state->range, etcd_map(call->node));
+    const struct etcd_progress progress =
+        etcd_range_measure(state->range, view_map(call->front->node));
     if (has_failed(call, progress)) {
         return;
     }
@@ -121,7 +123,7 @@ static void send_first(struct etcd_call *call, const struct reply *reply)
     if (has_failed(call, progress)) {
         return;
     }
-    etcd_services_of(call->node)->range_work += progress.work < SMALL_WORK ? 0 : progress.work;
+    etcd_services_of(call->front)->range_work += progress.work < SMALL_WORK ? 0 : progress.work;
     if (progress.is_done) {
         etcd_respond(call, progress.revision, piece);
     } else {
@@ -147,7 +149,7 @@ static void stream_piece(struct etcd_call *call, const struct reply *reply)
         struct buf message = {0};
         const size_t begin = protobuf_begin(&message, STREAM_RANGE_RESPONSE);
         if (progress.is_done) {
-            etcd_put_header(call->node, progress.revision, &message);
+            etcd_put_header(call->front, progress.revision, &message);
         }
         buf_append_slice(&message, piece);
         protobuf_end(&message, begin);
@@ -162,8 +164,8 @@ static void begin_answer(struct etcd_call *call, const struct reply *reply)
 {
     if (call->method->returns_stream) {
         etcd_await_turn(call, 0, stream_piece);
-    } else if (etcd_map(call->node) == NULL ||
-               etcd_services_of(call->node)->range_work >= TURN_WORK) {
+    } else if (view_map(call->front->node) == NULL ||
+               etcd_services_of(call->front)->range_work >= TURN_WORK) {
         etcd_await_turn(call, 0, send_first);
     } else {
         send_first(call, reply);
@@ -184,7 +186,7 @@ static void on_range(struct etcd_call *call, struct slice request)
     if (call->method->returns_stream && !etcd_range_is_plain(state->range)) {
         etcd_call_finish(call, CALL_UNIMPLEMENTED,
                          "RangeStream neither sorts nor filters by revisions: use Range");
-    } else if (!summary.is_serializable || !etcd_rights_allow_stale(call->node)) {
+    } else if (!summary.is_serializable || !etcd_rights_allow_stale(call->front)) {
         etcd_await_present_users(call, begin_answer);
     } else {
         begin_answer(call, NULL);
@@ -217,7 +219,7 @@ static void on_txn(struct etcd_call *call, struct slice request)
 static void respond_when_swept(struct etcd_call *call, const struct reply *reply)
 {
     (void)reply;
-    const struct map *map = etcd_map(call->node);
+    const struct map *map = view_map(call->front->node);
     if (etcd_is_swept(map, *(const int64_t *)call->state)) {
         etcd_respond(call, etcd_revision(map), slice_of(NULL, 0));
     } else {

@@ -6,8 +6,9 @@
 
 #include "base/protobuf.h"
 #include "etcd/keyspace.h"
+#include "front/etcd/etcd_front.h"
 #include "front/etcd/rights.h"
-#include "node/node.h"
+#include "front/front.h"
 
 enum { LISTED_PER_STEP = 5000, RESTART_HEARTBEATS_MAX = 40 };
 
@@ -79,7 +80,7 @@ static void list_keys(struct etcd_call *call, const struct reply *reply)
 {
     (void)reply;
     struct listing *state = call->state;
-    const struct map *map = etcd_map(call->node);
+    const struct map *map = view_map(call->front->node);
     struct etcd_lease_walk walk;
     struct slice key;
     etcd_lease_keys_begin(&walk, map, state->id, buf_slice(&state->last_key));
@@ -102,15 +103,15 @@ static void tell_time_left(struct etcd_call *call, const struct reply *reply)
 {
     struct listing *state = call->state;
     struct etcd_lease lease = {0};
-    const bool exists = etcd_lease_find(etcd_map(call->node), state->id, &lease);
+    const bool exists = etcd_lease_find(view_map(call->front->node), state->id, &lease);
     /* Right after an outage, a lease looks expired until the leader has restarted it. */
-    if (exists && call->node->etcd_duties.outage.is_unhandled &&
+    if (exists && call->front->etcd->duties.outage.is_unhandled &&
         state->heartbeats++ < RESTART_HEARTBEATS_MAX) {
-        etcd_await_turn(call, call->node->config.timing.heartbeat_ms, tell_time_left);
+        etcd_await_turn(call, call->front->config->timing.heartbeat_ms, tell_time_left);
         return;
     }
     const int64_t left =
-        exists ? etcd_lease_seconds_left(&lease, cluster_clock_now_ms(&call->node->clock)) : -1;
+        exists ? etcd_lease_seconds_left(&lease, view_time_ms(call->front->node)) : -1;
     protobuf_put_number(&state->fields, LEFT_ID, (uint64_t)state->id);
     protobuf_put_number(&state->fields, LEFT_TTL, (uint64_t)left);
     protobuf_put_number(&state->fields, LEFT_GRANTED_TTL, (uint64_t)lease.ttl);
@@ -140,7 +141,7 @@ static bool check_keys(struct etcd_call *call, int64_t id, int *work)
         state->checked_id = id;
         buf_clear(&state->last_key);
     }
-    etcd_lease_keys_begin(&walk, etcd_map(call->node), id, buf_slice(&state->last_key));
+    etcd_lease_keys_begin(&walk, view_map(call->front->node), id, buf_slice(&state->last_key));
     while (etcd_lease_keys_next(&walk, &key)) {
         if (etcd_fail(call, etcd_rights_to_read(call, key, slice_of(NULL, 0)))) {
             return false;
@@ -159,7 +160,7 @@ static void list_leases(struct etcd_call *call, const struct reply *reply)
 {
     (void)reply;
     struct listing *state = call->state;
-    const struct map *map = etcd_map(call->node);
+    const struct map *map = view_map(call->front->node);
     struct etcd_lease_walk walk;
     struct etcd_lease lease;
     struct etcd_client client;

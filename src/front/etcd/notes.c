@@ -6,7 +6,6 @@
 #include "front/activity.h"
 #include "front/etcd/rights.h"
 #include "front/front.h"
-#include "node/node.h"
 
 #include <stdlib.h>
 
@@ -32,7 +31,7 @@ static bool note_use(void *connection, const struct etcd_use *use)
 
 void etcd_note_keys(const struct etcd_call *call, enum etcd_kind kind, struct slice request)
 {
-    if (call->node->front->activity != NULL && !call->is_over) {
+    if (call->front->activity != NULL && !call->is_over) {
         (void)etcd_request_visit(kind, request, note_use, call->connection);
     }
 }
@@ -51,7 +50,7 @@ static bool expect_use(void *context, const struct etcd_use *use)
  */
 static struct etcd_audited *begin(const struct etcd_call *call, const struct etcd_client *client)
 {
-    if (call->node->options.audit == NULL || call->is_over) {
+    if (call->front->options->audit == NULL || call->is_over) {
         return NULL;
     }
     struct etcd_audited *audited = memory_new(1, sizeof *audited);

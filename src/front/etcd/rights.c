@@ -4,30 +4,25 @@
 #include "base/protobuf.h"
 #include "front/etcd/auth/token.h"
 #include "front/etcd/auth/token_expiry.h"
-#include "front/etcd_logins.h"
+#include "front/etcd/auth/users.h"
 #include "front/front.h"
+#include "front/users/login_etcd.h"
 #include "io/tls.h"
-#include "node/node.h"
 
 #include <stdio.h>
 
 STATIC_CHECK((int)USER_NAME_SIZE_MAX <= (int)AUTH_NAME_SIZE_MAX, "ACL users fit a token");
 
-static struct acl_rights acl_rights_of(struct kvapp_node *node, struct slice name)
+bool etcd_rights_are_open(struct front *front)
 {
-    return node->front->etcd_logins->rights_of(node, name);
-}
-
-bool etcd_rights_are_open(struct kvapp_node *node)
-{
-    const struct acl_rights rights = acl_rights_of(node, slice_of_string(user_default_name));
+    const struct acl_rights rights = acl_rights_of(front, slice_of_string(user_default_name));
     return rights.is_open && rights.may_use_etcd && rights.may_administer &&
-           auth_facts(user_changes_etcd_auth(node)).enabled == 0;
+           auth_facts(etcd_users(front)).enabled == 0;
 }
 
-bool etcd_rights_allow_metrics(struct kvapp_node *node)
+bool etcd_rights_allow_metrics(struct front *front)
 {
-    const struct acl_rights rights = acl_rights_of(node, slice_of_string(user_default_name));
+    const struct acl_rights rights = acl_rights_of(front, slice_of_string(user_default_name));
     return rights.is_open && rights.may_monitor;
 }
 
@@ -54,7 +49,7 @@ static bool has_valid_token(struct etcd_call *call, struct token_claim *claim)
     if (!token_is_valid(call->token, claim)) {
         return false;
     }
-    if (token_use(call->node, call->token, claim->issued_ms)) {
+    if (token_use(call->front, call->token, claim->issued_ms)) {
         call->has_fresh_token = true;
     }
     return call->has_fresh_token;
@@ -81,12 +76,12 @@ static enum etcd_error find_etcd_user(struct etcd_call *call, const struct items
 static enum etcd_error find_acl_user(struct etcd_call *call, struct token_claim *claim,
                                      struct etcd_client *client)
 {
-    struct acl_rights rights = acl_rights_of(call->node, client->name);
+    struct acl_rights rights = acl_rights_of(call->front, client->name);
     claim->stamp = rights.stamp;
     if (client->name.size == 0 || !rights.is_on ||
         (call->token.size > 0 && !has_valid_token(call, claim))) {
         set_name(client, user_default_name);
-        rights = acl_rights_of(call->node, client->name);
+        rights = acl_rights_of(call->front, client->name);
         if (!rights.is_open || !rights.may_use_etcd) {
             return call->token.size > 0 ? ETCD_ERR_AUTH_TOKEN : ETCD_ERR_USER_EMPTY;
         }
@@ -98,7 +93,7 @@ static enum etcd_error find_acl_user(struct etcd_call *call, struct token_claim 
 
 enum etcd_error etcd_client_of(struct etcd_call *call, struct etcd_client *ret_client)
 {
-    const struct items *auth = user_changes_etcd_auth(call->node);
+    const struct items *auth = etcd_users(call->front);
     struct token_claim claim = {.facts = auth_facts(auth)};
     *ret_client = (struct etcd_client){.is_of_etcd = claim.facts.enabled != 0};
     if (call->token.size == 0) {
@@ -137,8 +132,7 @@ enum etcd_error etcd_rights_for_request(struct etcd_call *call, enum etcd_kind k
 {
     const enum etcd_error error = etcd_client_of(call, ret_client);
     return error != ETCD_OK || ret_client->is_root ||
-                   auth_permits_request(user_changes_etcd_auth(call->node), ret_client->user, kind,
-                                        request)
+                   auth_permits_request(etcd_users(call->front), ret_client->user, kind, request)
                ? error
                : etcd_client_refuse(call, ret_client);
 }
@@ -150,7 +144,7 @@ enum etcd_error etcd_rights_to_read(struct etcd_call *call, struct slice key,
     struct etcd_client client;
     const enum etcd_error error = etcd_client_of(call, &client);
     return error != ETCD_OK || client.is_root ||
-                   auth_permits(user_changes_etcd_auth(call->node), client.user, &use)
+                   auth_permits(etcd_users(call->front), client.user, &use)
                ? error
                : etcd_client_refuse(call, &client);
 }
@@ -163,13 +157,13 @@ enum etcd_error etcd_rights_of_user(struct etcd_call *call)
 
 enum etcd_error etcd_rights_to_list_members(struct etcd_call *call)
 {
-    const bool is_enabled = auth_facts(user_changes_etcd_auth(call->node)).enabled != 0;
+    const bool is_enabled = auth_facts(etcd_users(call->front)).enabled != 0;
     return is_enabled || call->connection->is_at_etcd_port ? ETCD_OK : etcd_rights_of_user(call);
 }
 
 enum etcd_error etcd_rights_of_root(struct etcd_call *call)
 {
-    if (!call->node->front->etcd_logins->is_certain(call->node)) {
+    if (!login_present_accounts(call->front)->is_certain) {
         return ETCD_ERR_NO_LEADER;
     }
     struct etcd_client client;
@@ -179,20 +173,19 @@ enum etcd_error etcd_rights_of_root(struct etcd_call *call)
 
 /* ---- changes of users ---- */
 
-uint64_t etcd_rights_version(struct kvapp_node *node)
+uint64_t etcd_rights_version(struct front *front)
 {
-    return node->front->etcd_logins->digest(node) +
-           auth_facts(user_changes_etcd_auth(node)).revision;
+    return login_present_accounts(front)->digest + auth_facts(etcd_users(front)).revision;
 }
 
-enum etcd_error etcd_rights_since(struct kvapp_node *node, uint64_t version)
+enum etcd_error etcd_rights_since(struct front *front, uint64_t version)
 {
-    return version == etcd_rights_version(node) || etcd_rights_are_open(node)
+    return version == etcd_rights_version(front) || etcd_rights_are_open(front)
                ? ETCD_OK
                : ETCD_ERR_AUTH_OLD_REVISION;
 }
 
-bool etcd_rights_allow_stale(struct kvapp_node *node)
+bool etcd_rights_allow_stale(struct front *front)
 {
-    return node->core.leader == 0 || node->front->etcd_logins->is_certain(node);
+    return view_leader(front->node) == 0 || login_present_accounts(front)->is_certain;
 }

@@ -49,19 +49,19 @@ enum etcd_error etcd_rights_to_list_members(struct etcd_call *call);
 enum etcd_error etcd_rights_of_root(struct etcd_call *call);
 
 /* Whether everybody may do everything. */
-bool etcd_rights_are_open(struct kvapp_node *node);
+bool etcd_rights_are_open(struct front *front);
 
 /* Whether everybody may see /metrics, as at the HTTP port. */
-bool etcd_rights_allow_metrics(struct kvapp_node *node);
+bool etcd_rights_allow_metrics(struct front *front);
 
 /* Returns a number that changes with the users of both kinds. */
-uint64_t etcd_rights_version(struct kvapp_node *node);
+uint64_t etcd_rights_version(struct front *front);
 
 /* Whether a check at this version still holds. Clients repeat their request after the error. */
-enum etcd_error etcd_rights_since(struct kvapp_node *node, uint64_t version);
+enum etcd_error etcd_rights_since(struct front *front, uint64_t version);
 
 /* Whether a serializable read may use this server's state. One that has just started must first
  * learn the users, if there is a leader to learn them from. */
-bool etcd_rights_allow_stale(struct kvapp_node *node);
+bool etcd_rights_allow_stale(struct front *front);
 
 #endif

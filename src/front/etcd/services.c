@@ -4,7 +4,6 @@
 #include "front/etcd/cluster/cluster.h"
 #include "front/etcd/etcd_front.h"
 #include "front/front.h"
-#include "node/node.h"
 
 #include <stdlib.h>
 
@@ -24,11 +23,11 @@ static const struct etcd_service *const all_services[] = {
     NULL,
 };
 
-struct etcd_services *etcd_services_new(struct kvapp_node *node)
+struct etcd_services *etcd_services_new(struct front *front)
 {
     struct etcd_services *services = memory_new(1, sizeof *services);
-    etcd_submitter_init(&services->submitter, node);
-    etcd_watches_init(&services->watches, node);
+    etcd_submitter_init(&services->submitter, front);
+    etcd_watches_init(&services->watches, front);
     list_init(&services->lasting);
     return services;
 }
@@ -41,9 +40,9 @@ void etcd_services_free(struct etcd_services *services)
     free(services);
 }
 
-struct etcd_services *etcd_services_of(const struct kvapp_node *node)
+struct etcd_services *etcd_services_of(const struct front *front)
 {
-    return node->front->etcd->services;
+    return front->etcd->services;
 }
 
 bool etcd_lasting_begin(struct etcd_lasting *lasting, struct etcd_call *call)
@@ -54,7 +53,7 @@ bool etcd_lasting_begin(struct etcd_lasting *lasting, struct etcd_call *call)
     }
     lasting->call = call;
     list_init(&lasting->link);
-    list_push(&etcd_services_of(call->node)->lasting, &lasting->link);
+    list_push(&etcd_services_of(call->front)->lasting, &lasting->link);
     return true;
 }
 
@@ -73,22 +72,22 @@ static void end_lasting(struct etcd_services *services, enum etcd_error error)
 }
 
 /* Whether the cluster has committed entries for which this follower's disk has no room. */
-static bool is_stuck(const struct kvapp_node *node)
+static bool is_stuck(const struct front *front)
 {
-    return node->disk_full.has_ignored_entries &&
-           shared_now_ms(&node->shared) >= reads_late_since_ms(&node->reads) + STUCK_MS;
+    return view_of(front->node).drops_entries &&
+           front_now_ms(front) >= reads_late_since_ms(front->node) + STUCK_MS;
 }
 
-void etcd_services_step(struct kvapp_node *node)
+void etcd_services_step(struct front *front)
 {
-    struct etcd_services *services = etcd_services_of(node);
-    if (node->shared.state != NODE_SERVING) {
-        etcd_services_stop(node);
+    struct etcd_services *services = etcd_services_of(front);
+    if (!view_is_serving(front->node)) {
+        etcd_services_stop(front);
         return;
     }
     etcd_submitter_step(&services->submitter);
     if (!list_empty(&services->lasting)) {
-        if (is_stuck(node)) {
+        if (is_stuck(front)) {
             end_lasting(services, ETCD_ERR_TIMEOUT);
         }
         etcd_watches_step(&services->watches);
@@ -98,18 +97,18 @@ void etcd_services_step(struct kvapp_node *node)
     buf_shrink(&services->piece, PIECE_KEPT);
 }
 
-uint64_t etcd_services_next_us(const struct kvapp_node *node)
+uint64_t etcd_services_next_us(const struct front *front)
 {
-    const struct etcd_services *services = etcd_services_of(node);
+    const struct etcd_services *services = etcd_services_of(front);
     const uint64_t progress_ms = services->watches.progress_ms;
     const uint64_t later_ms = services->submitter.later_ms;
     const uint64_t next_ms = progress_ms < later_ms ? progress_ms : later_ms;
     return next_ms == UINT64_MAX ? UINT64_MAX : next_ms * 1000;
 }
 
-void etcd_services_stop(struct kvapp_node *node)
+void etcd_services_stop(struct front *front)
 {
-    struct etcd_services *services = etcd_services_of(node);
+    struct etcd_services *services = etcd_services_of(front);
     end_lasting(services, ETCD_ERR_STOPPED);
     etcd_submitter_stop(&services->submitter);
     services->watches.progress_ms = UINT64_MAX;

@@ -14,14 +14,14 @@ struct etcd_services {
     uint64_t range_work; /* that Ranges have taken in this turn for their first steps */
 };
 
-struct etcd_services *etcd_services_new(struct kvapp_node *node);
+struct etcd_services *etcd_services_new(struct front *front);
 void etcd_services_free(struct etcd_services *services);
-struct etcd_services *etcd_services_of(const struct kvapp_node *node);
+struct etcd_services *etcd_services_of(const struct front *front);
 
 /* These do for the services what etcd_front.h says. */
-void etcd_services_step(struct kvapp_node *node);
-uint64_t etcd_services_next_us(const struct kvapp_node *node);
-void etcd_services_stop(struct kvapp_node *node);
+void etcd_services_step(struct front *front);
+uint64_t etcd_services_next_us(const struct front *front);
+void etcd_services_stop(struct front *front);
 
 /* Returns the method with this path of gRPC, or NULL. */
 const struct etcd_method *etcd_method_named(struct slice path);

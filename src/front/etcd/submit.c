@@ -8,7 +8,6 @@
 #include "front/etcd/rights.h"
 #include "front/etcd/services.h"
 #include "front/front.h"
-#include "node/node.h"
 
 #include <stdlib.h>
 
@@ -28,18 +27,18 @@ struct pending {
     uint64_t upload_id;   /* of the call that follows the parts; 0: it has no upload */
     struct etcd_audited *audited;
     uint64_t due_ms;
-    uint64_t deadline_ms; /* Until then, it is sent again if it was not executed. */
-    enum kvapp_reads reads;
+    struct retry retry;
     bool is_read;
+    bool is_stale;   /* a serializable read */
     bool has_rights; /* They were checked for the users with this version: */
     uint64_t rights_version;
     uint32_t size;
     uint8_t command[];
 };
 
-static struct etcd_submitter *submitter_of(const struct kvapp_node *node)
+static struct etcd_submitter *submitter_of(const struct front *front)
 {
-    return &etcd_services_of(node)->submitter;
+    return &etcd_services_of(front)->submitter;
 }
 
 static struct pending *pending_new(struct etcd_call *call, etcd_on_reply *on_reply,
@@ -64,10 +63,11 @@ static bool is_unwanted(const struct pending *pending)
 
 /* Each request gets the whole time, also late in an outage. Clients retry a limited number of times
  * without a long pause, so immediate errors would use up their retries. */
-static void set_deadline(const struct kvapp_node *node, struct pending *pending)
+static void set_deadline(const struct front *front, struct pending *pending)
 {
-    pending->deadline_ms = shared_now_ms(&node->shared) + REQUEST_WAIT_MS +
-                           2 * (uint64_t)node->config.timing.election_max_ms;
+    pending->retry.patience_ms =
+        REQUEST_WAIT_MS + 2 * (uint64_t)front->config->timing.election_max_ms;
+    retry_begin(&pending->retry, front->node);
 }
 
 /* ---- ending ---- */
@@ -101,7 +101,7 @@ static bool has_old_rights(const struct pending *pending)
 {
     return pending->has_rights &&
            etcd_fail(pending->call,
-                     etcd_rights_since(pending->call->node, pending->rights_version));
+                     etcd_rights_since(pending->call->front, pending->rights_version));
 }
 
 static void pending_free(struct pending *pending)
@@ -112,26 +112,26 @@ static void pending_free(struct pending *pending)
     free(pending);
 }
 
-static void send_now(struct kvapp_node *node, struct pending *pending);
+static void send_now(struct front *front, struct pending *pending);
 
-static struct pending *prepare(struct kvapp_node *node, struct etcd_call *call,
+static struct pending *prepare(struct front *front, struct etcd_call *call,
                                const struct command *command, etcd_on_reply *on_reply);
 
 /* Frees the memory of an upload that nothing will use. If this fails too, the upload expires. */
-static void drop_upload(struct kvapp_node *node, uint64_t id)
+static void drop_upload(struct front *front, uint64_t id)
 {
     const struct command drop = {.operation = OPERATION_DROP_PARTS, .last = (int64_t)id};
-    if (node->shared.state == NODE_SERVING) {
-        send_now(node, prepare(node, NULL, &drop, NULL));
+    if (view_is_serving(front->node)) {
+        send_now(front, prepare(front, NULL, &drop, NULL));
     }
 }
 
 /* Sends the next part of an upload, or its call. */
 static void continue_upload(struct pending *part)
 {
-    struct kvapp_node *node = part->call->node;
-    set_deadline(node, part->next);
-    send_now(node, part->next);
+    struct front *front = part->call->front;
+    set_deadline(front, part->next);
+    send_now(front, part->next);
     pending_free(part);
 }
 
@@ -155,7 +155,7 @@ static void end(struct pending *pending, const struct result *result)
     }
     etcd_audit_end(pending->audited, result);
     if (status != 0 && call != NULL && pending->size > 0 && !pending->is_read) {
-        call->node->front->etcd->stats.failed_writes++;
+        call->front->etcd->stats.failed_writes++;
     }
     if (call != NULL && !call->is_over && !(pending->is_read && has_old_rights(pending))) {
         if (status == 0) {
@@ -167,7 +167,7 @@ static void end(struct pending *pending, const struct result *result)
         }
     }
     if (status != 0 && call != NULL && pending->upload_id != 0) {
-        drop_upload(call->node, pending->upload_id);
+        drop_upload(call->front, pending->upload_id);
     }
     pending_free(pending);
 }
@@ -180,16 +180,16 @@ static void end_with(struct pending *pending, int status)
 
 /* ---- sending ---- */
 
-static void put_off(struct kvapp_node *node, struct pending *pending, uint64_t delay_ms)
+static void put_off(struct front *front, struct pending *pending, uint64_t delay_ms)
 {
-    struct etcd_submitter *submitter = submitter_of(node);
-    if (node->shared.state == NODE_CLOSING) {
+    struct etcd_submitter *submitter = submitter_of(front);
+    if (view_state(front->node) == NODE_CLOSING) {
         end_with(pending, KV_ERR_STOPPED);
     } else if (delay_ms == 0) {
         list_push(&submitter->due, &pending->link);
-        node->shared.more_work = true;
+        node_wake(front->node);
     } else {
-        pending->due_ms = shared_now_ms(&node->shared) + delay_ms;
+        pending->due_ms = front_now_ms(front) + delay_ms;
         list_push(&submitter->later, &pending->link);
         if (pending->due_ms < submitter->later_ms) {
             submitter->later_ms = pending->due_ms;
@@ -197,116 +197,91 @@ static void put_off(struct kvapp_node *node, struct pending *pending, uint64_t d
     }
 }
 
-/* Takes a request that was certainly not logged. After its deadline it ends with `status`. */
-static void send_later(struct kvapp_node *node, struct pending *pending, int status)
-{
-    if (status == KV_ERR_NO_LEADER && pending->call != NULL && pending->call->method->is_lasting) {
-        set_deadline(node, pending);
-    }
-    if (shared_now_ms(&node->shared) >= pending->deadline_ms || is_unwanted(pending)) {
-        end_with(pending, status);
-    } else {
-        put_off(node, pending, node->config.timing.heartbeat_ms);
-    }
-}
-
 static void on_result(struct caller *caller, const struct request *request,
                       const struct result *result)
 {
-    struct kvapp_node *node = caller->node;
+    struct front *front = front_of(caller->node);
     struct pending *pending = (struct pending *)(uintptr_t)request->id;
     const int status = result->reply.status;
-    if (status == KV_ERR_NOT_LEADER && pending->is_read && reads_need_leader(node)) {
-        /* This follower is behind. It may catch up soon, unless its disk is full. */
-        pending->deadline_ms = node->disk_full.has_ignored_entries ? 0 : pending->deadline_ms;
-        send_later(node, pending, KV_ERR_TIMEOUT);
-        return;
+    /* A follower that is behind may catch up soon, unless its disk is full. */
+    const bool is_behind =
+        status == KV_ERR_NOT_LEADER && pending->is_read && reads_need_leader(front->node);
+    if (status == KV_ERR_NO_LEADER && pending->call != NULL && pending->call->method->is_lasting) {
+        set_deadline(front, pending);
     }
-    if (status == KV_ERR_NOT_LEADER && request->term != 0) {
-        /* The leader was lost with the command, perhaps after a long stall. */
-        set_deadline(node, pending);
-    }
-    if (status == KV_ERR_NOT_LEADER || status == KV_ERR_NO_LEADER || status == KV_ERR_BUSY) {
-        send_later(node, pending, status);
+    if (status != 0 && !is_unwanted(pending) &&
+        !(is_behind && view_of(front->node).drops_entries) &&
+        retry_after(&pending->retry, request, status)) {
+        put_off(front, pending, front->config->timing.heartbeat_ms);
+    } else if (is_behind) {
+        end_with(pending, KV_ERR_TIMEOUT);
     } else {
         end(pending, result);
     }
 }
 
-static void send_now(struct kvapp_node *node, struct pending *pending)
+static void send_now(struct front *front, struct pending *pending)
 {
-    struct etcd_submitter *submitter = submitter_of(node);
+    struct etcd_submitter *submitter = submitter_of(front);
     const struct slice command = slice_of(pending->command, pending->size);
-    if (node->shared.state != NODE_SERVING) {
+    if (!view_is_serving(front->node)) {
         end_with(pending, KV_ERR_STOPPED);
         return;
     }
-    if (pending->call != NULL && pending->call->needs_leader && etcd_lacks_leader(node)) {
+    if (pending->call != NULL && pending->call->needs_leader && etcd_lacks_leader(front)) {
         end_with(pending, KV_ERR_NO_LEADER);
         return;
     }
-    const bool leads = raft_role(node->core.raft) == RAFT_LEADER;
-    const bool has_lease = leads && node->options.reads == KVAPP_READS_LEASE &&
-                           pending->reads == KVAPP_READS_LINEARIZABLE;
     const struct request request = {
         .caller = pending->is_read ? &submitter->reads : &submitter->writes,
         .id = (uintptr_t)pending,
-        .started_us = io_now_us(node->io),
+        .started_us = io_now_us(front->io),
         .size = pending->size,
-        .reads = has_lease ? KVAPP_READS_LEASE : pending->reads,
+        .reads = pending->is_stale ? KVAPP_READS_STALE : front_reads(front),
         .is_read = pending->is_read,
         .waits_for_outcome = true,
         .waits_until_applied = true, /* A serializable read at this server then sees the write. */
         .fails_without_leader = true,
-        .may_go_to_leader = pending->is_read, /* It then fails, and its client moves on. */
+        .fails_if_behind = pending->is_read, /* It then fails, and its client moves on. */
         .has_large_reply = true,
     };
-    const bool is_forwarded = !leads && !pending->is_read;
-    if (is_forwarded && !node->shared.callbacks->forward(&request, command)) {
-        send_later(node, pending, KV_ERR_NO_LEADER);
-        return;
-    }
     request_accept(&request);
-    if (!is_forwarded) {
-        request_submit(&request, command);
-    }
-    node->shared.more_work = true;
+    submit_anywhere(request, command);
 }
 
-static struct pending *prepare(struct kvapp_node *node, struct etcd_call *call,
+static struct pending *prepare(struct front *front, struct etcd_call *call,
                                const struct command *command, etcd_on_reply *on_reply)
 {
-    struct buf *bytes = &submitter_of(node)->scratch;
+    struct buf *bytes = &submitter_of(front)->scratch;
     command_encode(command, bytes);
     struct pending *pending = pending_new(call, on_reply, buf_slice(bytes));
     buf_clear(bytes);
     buf_shrink(bytes, SCRATCH_KEPT);
     pending->is_read = !operation_is_write(command->operation);
-    pending->reads = KVAPP_READS_LINEARIZABLE;
-    set_deadline(node, pending);
+    set_deadline(front, pending);
     return pending;
 }
 
 void etcd_submit(struct etcd_call *call, const struct command *command, etcd_on_reply *on_reply)
 {
-    send_now(call->node, prepare(call->node, call, command, on_reply));
+    send_now(call->front, prepare(call->front, call, command, on_reply));
 }
 
 static void note_rights(struct pending *pending)
 {
     pending->has_rights = true;
-    pending->rights_version = etcd_rights_version(pending->call->node);
+    pending->rights_version = etcd_rights_version(pending->call->front);
 }
 
 /* Prepares a call of the state machine. Without a client, nobody checks rights for it. `upload` is
  * the third argument of an extended call, or NULL. */
-static struct pending *prepare_call(struct kvapp_node *node, struct etcd_call *call,
+static struct pending *prepare_call(struct front *front, struct etcd_call *call,
                                     const struct etcd_client *client, enum etcd_call_number number,
                                     struct slice request, const struct slice *upload,
                                     etcd_on_reply *on_reply)
 {
     struct buf arguments = {0};
-    const uint64_t random = number == ETCD_CALL_LEASE_GRANT ? io_random(node->io) : 0;
+    const uint64_t random = number == ETCD_CALL_LEASE_GRANT ? io_random(front->io) : 0;
     struct command command = etcd_call_make(number, request, random, &arguments);
     if (client != NULL) {
         etcd_client_put(client, &arguments);
@@ -315,7 +290,7 @@ static struct pending *prepare_call(struct kvapp_node *node, struct etcd_call *c
         buf_put_sized(&arguments, *upload);
     }
     command.arguments = buf_slice(&arguments);
-    struct pending *pending = prepare(node, call, &command, on_reply);
+    struct pending *pending = prepare(front, call, &command, on_reply);
     buf_done(&arguments);
     if (client != NULL) {
         note_rights(pending);
@@ -329,43 +304,43 @@ static void submit_in_parts(struct etcd_call *call, const struct etcd_client *cl
                             enum etcd_kind kind, struct etcd_summary summary, struct slice request,
                             etcd_on_reply *on_reply)
 {
-    struct kvapp_node *node = call->node;
+    struct front *front = call->front;
     if (!etcd_call_count_memory(call, request.size)) {
         return;
     }
-    const struct upload upload = {.id = io_random(node->io),
+    const struct upload upload = {.id = io_random(front->io),
                                   .size = (uint32_t)request.size,
                                   .may_free = !summary.needs_space};
     struct buf reference = {0};
     upload_encode(&upload, &reference);
     const struct slice argument = buf_slice(&reference);
     summary.writes = true;
-    struct pending *first = prepare_call(node, call, client, etcd_call_for(kind, &summary),
+    struct pending *first = prepare_call(front, call, client, etcd_call_for(kind, &summary),
                                          slice_of(NULL, 0), &argument, on_reply);
     first->upload_id = upload.id;
     first->audited = etcd_audit_begin(call, client, kind, request);
     buf_done(&reference);
     const size_t part_size =
-        memory_limit_share(&node->memory, PARTS_PER_SHARE * VALUE_SIZE_MAX) / PARTS_PER_SHARE;
+        memory_limit_share(front->limit, PARTS_PER_SHARE * VALUE_SIZE_MAX) / PARTS_PER_SHARE;
     for (size_t end = request.size; end > 0;) {
         const size_t offset = (end - 1) / part_size * part_size;
         const struct command command =
             upload_part(&upload, offset, slice_of(request.data + offset, end - offset));
-        struct pending *part = prepare(node, call, &command, NULL);
+        struct pending *part = prepare(front, call, &command, NULL);
         part->next = first;
         first = part;
         end = offset;
     }
-    send_now(node, first);
+    send_now(front, first);
 }
 
 /* Below its feature level, only a request beyond the default limits is extended, so that ordinary
  * requests leave a rollback possible. */
-static bool is_extended(const struct kvapp_node *node, enum etcd_kind kind, struct slice request)
+static bool is_extended(const struct front *front, enum etcd_kind kind, struct slice request)
 {
     struct etcd_summary summary;
-    return node->level.used >= LEVEL_ETCD_EXTENDED ||
-           (node->options.etcd_max_txn_ops > ETCD_OPERATIONS_MAX &&
+    return view_level(front->node) >= LEVEL_ETCD_EXTENDED ||
+           (front->options->etcd_max_txn_ops > ETCD_OPERATIONS_MAX &&
             etcd_request_check(kind, request, &summary) != ETCD_OK);
 }
 
@@ -374,8 +349,8 @@ bool etcd_submit_request(struct etcd_call *call, enum etcd_kind kind, struct sli
 {
     struct etcd_summary summary;
     struct etcd_client client;
-    const struct etcd_limits limits = {.size = call->node->options.etcd_max_request_bytes,
-                                       .operations = call->node->options.etcd_max_txn_ops};
+    const struct etcd_limits limits = {.size = call->front->options->etcd_max_request_bytes,
+                                       .operations = call->front->options->etcd_max_txn_ops};
     if (etcd_fail(call, etcd_request_check_within(&limits, kind, request, &summary)) ||
         etcd_fail(call, etcd_rights_for_request(call, kind, request, &client))) {
         return false;
@@ -387,14 +362,14 @@ bool etcd_submit_request(struct etcd_call *call, enum etcd_kind kind, struct sli
     }
     const struct slice no_upload = {0};
     struct pending *pending =
-        prepare_call(call->node, call, &client, etcd_call_for(kind, &summary), request,
-                     is_extended(call->node, kind, request) ? &no_upload : NULL, on_reply);
-    if (summary.is_serializable && etcd_rights_allow_stale(call->node)) {
-        pending->reads = KVAPP_READS_STALE;
+        prepare_call(call->front, call, &client, etcd_call_for(kind, &summary), request,
+                     is_extended(call->front, kind, request) ? &no_upload : NULL, on_reply);
+    if (summary.is_serializable && etcd_rights_allow_stale(call->front)) {
+        pending->is_stale = true;
     } else if (summary.writes) {
         pending->audited = etcd_audit_begin(call, &client, kind, request);
     }
-    send_now(call->node, pending);
+    send_now(call->front, pending);
     return !call->is_over;
 }
 
@@ -402,28 +377,21 @@ void etcd_submit_auth(struct etcd_call *call, const struct etcd_client *client, 
                       etcd_on_reply *on_reply)
 {
     struct pending *pending =
-        prepare_call(call->node, call, client, ETCD_CALL_AUTH, change, NULL, on_reply);
+        prepare_call(call->front, call, client, ETCD_CALL_AUTH, change, NULL, on_reply);
     pending->audited = client == NULL ? NULL : etcd_audit_begin_auth(call, client, change);
-    send_now(call->node, pending);
+    send_now(call->front, pending);
 }
 
-void etcd_submit_cleanup(struct kvapp_node *node, struct slice txn)
+void etcd_submit_cleanup(struct front *front, struct slice txn)
 {
     struct etcd_summary summary;
-    if (node->shared.state == NODE_SERVING &&
-        etcd_request_check(ETCD_TXN, txn, &summary) == ETCD_OK) {
-        send_now(node, prepare_call(node, NULL, NULL, etcd_call_for(ETCD_TXN, &summary), txn, NULL,
-                                    NULL));
+    if (view_is_serving(front->node) && etcd_request_check(ETCD_TXN, txn, &summary) == ETCD_OK) {
+        send_now(front, prepare_call(front, NULL, NULL, etcd_call_for(ETCD_TXN, &summary), txn,
+                                     NULL, NULL));
     }
 }
 
 /* ---- waiting ---- */
-
-const struct map *etcd_map(const struct kvapp_node *node)
-{
-    return node->machine.kv == NULL || node->load.has_dropped_state ? NULL
-                                                                    : kv_map(node->machine.kv);
-}
 
 static const struct command any_read = {.operation = OPERATION_COUNT};
 
@@ -434,28 +402,28 @@ void etcd_await_present(struct etcd_call *call, etcd_on_reply *on_reply)
 
 void etcd_await_present_users(struct etcd_call *call, etcd_on_reply *on_reply)
 {
-    struct pending *pending = prepare(call->node, call, &any_read, on_reply);
+    struct pending *pending = prepare(call->front, call, &any_read, on_reply);
     note_rights(pending);
-    send_now(call->node, pending);
+    send_now(call->front, pending);
 }
 
 void etcd_await_turn(struct etcd_call *call, uint64_t delay_ms, etcd_on_reply *on_reply)
 {
-    put_off(call->node, pending_new(call, on_reply, slice_of(NULL, 0)), delay_ms);
+    put_off(call->front, pending_new(call, on_reply, slice_of(NULL, 0)), delay_ms);
 }
 
-bool etcd_lacks_leader(const struct kvapp_node *node)
+bool etcd_lacks_leader(const struct front *front)
 {
-    return node->core.leader == 0 &&
-           shared_now_ms(&node->shared) >=
-               node->core.leaderless_ms + 3 * (uint64_t)node->config.timing.election_max_ms;
+    return view_leader(front->node) == 0 &&
+           front_now_ms(front) >= view_of(front->node).leaderless_ms +
+                                      3 * (uint64_t)front->config->timing.election_max_ms;
 }
 
-void etcd_submitter_init(struct etcd_submitter *submitter, struct kvapp_node *node)
+void etcd_submitter_init(struct etcd_submitter *submitter, struct front *front)
 {
     *submitter = (struct etcd_submitter){.later_ms = UINT64_MAX};
-    caller_init(&submitter->writes, node, on_result);
-    caller_init(&submitter->reads, node, on_result);
+    caller_init(&submitter->writes, front->node, on_result);
+    caller_init(&submitter->reads, front->node, on_result);
     submitter->writes.has_many_clients = true;
     submitter->writes.keeps_writes = true;
     list_init(&submitter->due);
@@ -473,7 +441,7 @@ void etcd_submitter_done(struct etcd_submitter *submitter)
 /* Sends requests again whose time has come, and makes the other calls due. */
 static void take_later(struct etcd_submitter *submitter, uint64_t now_ms)
 {
-    struct kvapp_node *node = submitter->writes.node;
+    struct front *front = front_of(submitter->writes.node);
     struct list waiting;
     list_init(&waiting);
     list_move(&waiting, &submitter->later);
@@ -483,32 +451,32 @@ static void take_later(struct etcd_submitter *submitter, uint64_t now_ms)
         if (is_unwanted(pending)) {
             end_with(pending, KV_ERR_NO_LEADER);
         } else if (pending->due_ms > now_ms) {
-            put_off(node, pending, pending->due_ms - now_ms);
+            put_off(front, pending, pending->due_ms - now_ms);
         } else if (has_old_rights(pending)) {
             end_with(pending, KV_ERR_FORBIDDEN);
         } else if (pending->size > 0) {
-            send_now(node, pending);
+            send_now(front, pending);
         } else {
-            put_off(node, pending, 0);
+            put_off(front, pending, 0);
         }
     }
 }
 
 void etcd_submitter_step(struct etcd_submitter *submitter)
 {
-    struct kvapp_node *node = submitter->writes.node;
-    if (submitter->later_ms != UINT64_MAX && shared_now_ms(&node->shared) >= submitter->later_ms) {
-        take_later(submitter, shared_now_ms(&node->shared));
+    struct front *front = front_of(submitter->writes.node);
+    if (submitter->later_ms != UINT64_MAX && front_now_ms(front) >= submitter->later_ms) {
+        take_later(submitter, front_now_ms(front));
     }
-    if (list_empty(&submitter->due) || etcd_map(node) == NULL) {
+    if (list_empty(&submitter->due) || view_map(front->node) == NULL) {
         return;
     }
     for (int i = 0; i < STEPS_PER_TURN && !list_empty(&submitter->due); i++) {
-        struct list *first = list_pop(&submitter->due);
-        CHECK(submitter->due.next != first); /* The static analyzer cannot infer this. */
-        end_with(CONTAINER_OF(first, struct pending, link), 0);
+        end_with(CONTAINER_OF(list_pop(&submitter->due), struct pending, link), 0);
     }
-    node->shared.more_work = node->shared.more_work || !list_empty(&submitter->due);
+    if (!list_empty(&submitter->due)) {
+        node_wake(front->node);
+    }
 }
 
 void etcd_submitter_stop(struct etcd_submitter *submitter)
@@ -528,20 +496,20 @@ void etcd_submitter_stop(struct etcd_submitter *submitter)
 enum { FIELD_HEADER = 1 };
 enum { HEADER_CLUSTER_ID = 1, HEADER_MEMBER_ID, HEADER_REVISION, HEADER_RAFT_TERM };
 
-void etcd_put_header(const struct kvapp_node *node, int64_t revision, struct buf *out)
+void etcd_put_header(const struct front *front, int64_t revision, struct buf *out)
 {
     const size_t begin = protobuf_begin(out, FIELD_HEADER);
-    protobuf_put_number(out, HEADER_CLUSTER_ID, node->cluster_id);
-    protobuf_put_number(out, HEADER_MEMBER_ID, node->config.id);
+    protobuf_put_number(out, HEADER_CLUSTER_ID, view_of(front->node).cluster_id);
+    protobuf_put_number(out, HEADER_MEMBER_ID, front->config->id);
     protobuf_put_number(out, HEADER_REVISION, (uint64_t)revision);
-    protobuf_put_number(out, HEADER_RAFT_TERM, raft_term(node->core.raft));
+    protobuf_put_number(out, HEADER_RAFT_TERM, view_of(front->node).term);
     protobuf_end(out, begin);
 }
 
 void etcd_send_header(struct etcd_call *call, int64_t revision, size_t size)
 {
-    struct buf *header = &submitter_of(call->node)->scratch;
-    etcd_put_header(call->node, revision, header);
+    struct buf *header = &submitter_of(call->front)->scratch;
+    etcd_put_header(call->front, revision, header);
     etcd_call_send_begin(call, header->size + size);
     etcd_call_send_more(call, buf_slice(header));
     buf_clear(header);

@@ -12,7 +12,6 @@
 #include "node/request.h"
 
 struct etcd_client;
-struct map;
 
 struct etcd_submitter {
     /* Reads have a caller of their own, or they would wait for the writes of other clients. */
@@ -24,7 +23,7 @@ struct etcd_submitter {
     struct buf scratch;
 };
 
-void etcd_submitter_init(struct etcd_submitter *submitter, struct kvapp_node *node);
+void etcd_submitter_init(struct etcd_submitter *submitter, struct front *front);
 void etcd_submitter_done(struct etcd_submitter *submitter);
 void etcd_submitter_step(struct etcd_submitter *submitter);
 /* Ends the calls that wait here. */
@@ -45,17 +44,14 @@ bool etcd_submit_request(struct etcd_call *call, enum etcd_kind kind, struct sli
 void etcd_submit_auth(struct etcd_call *call, const struct etcd_client *client, struct slice change,
                       etcd_on_reply *on_reply);
 /* Submits a Txn that writes, on behalf of no call. Nobody learns whether it takes effect. */
-void etcd_submit_cleanup(struct kvapp_node *node, struct slice txn);
+void etcd_submit_cleanup(struct front *front, struct slice txn);
 /* Decodes the reply to such a request. Returns false if it has ended the call with an error. */
 bool etcd_take_reply(struct etcd_call *call, const struct reply *reply,
                      struct etcd_reply *ret_reply);
 /* An etcd_on_reply that ends the call with the response or the error. */
 void etcd_pass_reply(struct etcd_call *call, const struct reply *reply);
 
-/* Returns the state, or NULL while an entry has paused or a snapshot is loaded. */
-const struct map *etcd_map(const struct kvapp_node *node);
-
-/* These call on_reply with an empty reply, and etcd_map works in it. The first one waits until this
+/* These call on_reply with an empty reply, and view_map works in it. The first one waits until this
  * server has applied all that is committed now. The second one waits for a later turn. */
 void etcd_await_present(struct etcd_call *call, etcd_on_reply *on_reply);
 void etcd_await_turn(struct etcd_call *call, uint64_t delay_ms, etcd_on_reply *on_reply);
@@ -64,10 +60,10 @@ void etcd_await_turn(struct etcd_call *call, uint64_t delay_ms, etcd_on_reply *o
 void etcd_await_present_users(struct etcd_call *call, etcd_on_reply *on_reply);
 
 /* Whether this server has known no leader for three election timeouts. */
-bool etcd_lacks_leader(const struct kvapp_node *node);
+bool etcd_lacks_leader(const struct front *front);
 
 /* Appends the field `header` that each response begins with. */
-void etcd_put_header(const struct kvapp_node *node, int64_t revision, struct buf *out);
+void etcd_put_header(const struct front *front, int64_t revision, struct buf *out);
 
 /* Sends a response, which is the header and then `fields`. etcd_respond also ends the call. */
 void etcd_send(struct etcd_call *call, int64_t revision, struct slice fields);

@@ -43,7 +43,7 @@ struct calls {
 
 /* Returns the most bytes that a transport accepts for a client's message. As in etcd, that is a
  * little more than a request may have. */
-size_t call_message_size_max(const struct kvapp_node *node);
+size_t call_message_size_max(const struct front *front);
 
 /* Opens a call. Returns NULL if the server takes no more; then it has called transport->finish. */
 struct etcd_call *call_open(struct client_connection *connection, const struct call_head *head,
@@ -60,7 +60,7 @@ void call_cancel(struct etcd_call *call);
 
 void calls_init(struct calls *calls);
 /* A client has read something, so calls may have room again. */
-void calls_note_room(struct kvapp_node *node);
+void calls_note_room(struct front *front);
 /* Continues the calls that have room again, and frees those that have ended. */
 void calls_step(struct calls *calls);
 /* Ends the calls that return a stream with "server stopped". Their clients go to another member. */

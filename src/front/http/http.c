@@ -14,9 +14,9 @@
 #include "front/http/http_host.h"
 #include "front/http/http_pages.h"
 #include "front/http/http_request.h"
-#include "node/node.h"
+#include "front/users/login_native.h"
 #include "pages/pages.h"
-#include "peers/peers.h"
+#include "peers/reports.h"
 #include "wire/frame_reader.h"
 
 #include <stdlib.h>
@@ -84,8 +84,8 @@ static void reply(const struct http_connection *http, const struct http_page *pa
         return;
     }
     buf_print(out, "HTTP/1.1 %d %s\r\n", page->status, http_reason(page->status));
-    put_date(out, io_wall_ms(connection->node->io));
-    put_special_headers(out, &connection->node->config, request, page);
+    put_date(out, io_wall_ms(connection->front->io));
+    put_special_headers(out, connection->front->config, request, page);
     buf_print(out,
               "Content-Type: %s\r\nContent-Length: %zu\r\nConnection: %s\r\n"
               "Cache-Control: no-store\r\n%s\r\n",
@@ -110,8 +110,7 @@ static int check_login(struct client_connection *connection, const struct http_r
     struct slice user = {0};
     struct slice password = {0};
     (void)http_request_login(request, &login, &user, &password);
-    const int err = connection->node->front->logins->may_watch(connection, user, password,
-                                                               http_page_has_keys(request->path));
+    const int err = login_may_watch(connection, user, password, http_page_has_keys(request->path));
     buf_done(&login);
     return err;
 }
@@ -141,11 +140,11 @@ static bool write_allowed_page(struct client_connection *connection,
                       ret_page);
     } else {
         struct http_connection *http = connection->state;
-        http->needs_reports = !http_page_is_ready(connection->node, request->path);
+        http->needs_reports = !http_page_is_ready(connection->front, request->path);
         if (http->needs_reports) {
             return false;
         }
-        http_page_write(connection->node, request->path, ret_page);
+        http_page_write(connection->front, request->path, ret_page);
     }
     return true;
 }
@@ -153,7 +152,7 @@ static bool write_allowed_page(struct client_connection *connection,
 static bool write_page(struct client_connection *connection, const struct http_request *request,
                        struct http_page *ret_page)
 {
-    if (request->host.size > 0 && !http_host_is_known(connection->node, request->host)) {
+    if (request->host.size > 0 && !http_host_is_known(connection->front, request->host)) {
         write_refusal(
             421,
             "this server does not know itself by the name in the Host header: use its IP "
@@ -177,7 +176,7 @@ static bool write_page(struct client_connection *connection, const struct http_r
 /* Call it when the client has connected or sent a request. */
 static void restart_timer(struct http_connection *http)
 {
-    struct io *io = http->connection->node->io;
+    struct io *io = http->connection->front->io;
     http->last_us = io_now_us(io);
     io_timer_set(io, &http->timer, http->last_us + (http->is_ending ? ENDING_US : IDLE_US));
 }
@@ -187,9 +186,9 @@ static void on_timer(struct io_timer *timer)
     struct http_connection *http = CONTAINER_OF(timer, struct http_connection, timer);
     struct client_connection *connection = http->connection;
     if (http->is_ending && send_buffer_size(&connection->out) > 0 &&
-        io_now_us(connection->node->io) < http->last_us + IDLE_US) {
+        io_now_us(connection->front->io) < http->last_us + IDLE_US) {
         /* The client still reads the last reply. */
-        io_timer_set(connection->node->io, timer, io_now_us(connection->node->io) + ENDING_US);
+        io_timer_set(connection->front->io, timer, io_now_us(connection->front->io) + ENDING_US);
     } else {
         connection_abort(connection);
     }
@@ -241,7 +240,7 @@ static bool take_request(struct http_connection *http)
         return false;
     }
     if (err == 0) {
-        request.path = http_page_path(connection->node, request.path);
+        request.path = http_page_path(connection->front, request.path);
         if (!handle_request(http, &request)) {
             return false;
         }
@@ -252,7 +251,7 @@ static bool take_request(struct http_connection *http)
     restart_timer(http);
     /* The port replaces its first connection when it has too many. */
     list_remove(&connection->link);
-    list_push(&connection->front->connections, &connection->link);
+    list_push(&connection->port->connections, &connection->link);
     return true;
 }
 
@@ -270,9 +269,9 @@ static bool takes_more(const struct client_connection *connection)
 {
     const struct http_connection *http = connection->state;
     const bool is_waiting =
-        http->needs_reports && connection->node->peers->reports.state == REPORTS_ASKING;
+        http->needs_reports && connection->front->reports->state == REPORTS_ASKING;
     return send_buffer_size(&connection->out) == 0 && !is_waiting &&
-           shared_now_ms(&connection->node->shared) >= connection->login_due_ms;
+           front_now_ms(connection->front) >= connection->login_due_ms;
 }
 
 static int take(struct client_connection *connection, struct slice bytes)
@@ -301,15 +300,15 @@ static void open_state(struct client_connection *connection)
     http->connection = connection;
     io_timer_init(&http->timer, on_timer);
     connection->state = http;
-    connection->node->front->logins->open(connection);
+    login_reset(connection);
     restart_timer(http);
 }
 
 static void close_state(struct client_connection *connection)
 {
     struct http_connection *http = connection->state;
-    connection->node->front->logins->close(connection);
-    io_timer_cancel(connection->node->io, &http->timer);
+    login_close(connection);
+    io_timer_cancel(connection->front->io, &http->timer);
     buf_done(&http->unread);
     free(http);
 }
@@ -342,21 +341,23 @@ static const struct protocol http_protocol = {
 
 int http_listen(struct kvapp_node *node, const struct io_addresses *addresses)
 {
-    struct front *http = front_new(node);
+    struct front *front = front_of(node);
+    struct port *http = port_new(front);
     http->is_http = true;
     http->count_max = CONNECTIONS_MAX;
-    front_add_protocol(http, &http_protocol);
-    int err = io_listen_all(node->io, addresses, &http->accept, &http->listeners);
+    port_add_protocol(http, &http_protocol);
+    int err = io_listen_all(front->io, addresses, &http->accept, &http->listeners);
     if (err != 0) {
-        front_free(http);
+        free(http);
         return err;
     }
-    node->front->http = http;
+    front->http = http;
     return 0;
 }
 
 int http_listen_for_browsers(struct kvapp_node *node, const struct io_addresses *addresses)
 {
-    struct front *http = node->front->http;
-    return io_listen_all(node->io, addresses, &http->accept, &http->browser_listeners);
+    struct front *front = front_of(node);
+    struct port *http = front->http;
+    return io_listen_all(front->io, addresses, &http->accept, &http->browser_listeners);
 }

@@ -28,10 +28,10 @@ static void put_entry(const struct activity_entry *entry, struct buf *out)
     buf_print(out, "[%" PRIu64 ",%" PRIu64 "]}", entry->numbers[0], entry->numbers[1]);
 }
 
-void http_activity_write(struct kvapp_node *node, struct buf *out)
+void http_activity_write(struct front *front, struct buf *out)
 {
     struct buf entries = {0};
-    const struct activity_response activity = activity_look(node, &entries);
+    const struct activity_response activity = activity_look(front, &entries);
     struct reader reader = reader_of(buf_slice(&entries));
     struct activity_entry entry;
     buf_put_u8(out, '{');

@@ -5,8 +5,8 @@
 
 #include "base/bytes.h"
 
-struct kvapp_node;
+struct front;
 
-void http_activity_write(struct kvapp_node *node, struct buf *out);
+void http_activity_write(struct front *front, struct buf *out);
 
 #endif

@@ -5,50 +5,49 @@
 #include "front/http/http_status.h"
 #include "io/process.h"
 #include "node/health.h"
-#include "node/node.h"
-#include "peers/peers.h"
+#include "peers/reports.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 
 /* ---- this server ---- */
 
-static void put_http(const struct kvapp_node *node, struct buf *out)
+static void put_http(const struct front *front, struct buf *out)
 {
-    char url[sizeof node->front->http_address + 16];
-    if (node->front->http_address[0] == '\0') {
+    char url[sizeof front->http_address + 16];
+    if (front->http_address[0] == '\0') {
         json_put_null(out, "http");
         return;
     }
-    (void)snprintf(url, sizeof url, "http%s://%s/", node->tls.mode == KVAPP_TLS_REQUIRE ? "s" : "",
-                   node->front->http_address);
+    (void)snprintf(url, sizeof url, "http%s://%s/",
+                   front->tls->mode == KVAPP_TLS_REQUIRE ? "s" : "", front->http_address);
     json_put_text(out, "http", url);
 }
 
-static void put_role(const struct kvapp_node *node, struct buf *out)
+static void put_role(const struct front *front, struct buf *out)
 {
-    const struct raft_member *own = node_member(&node->core, node->config.id);
+    const struct raft_member *own = view_member(front->node, front->config->id);
     json_put_bool(out, "voter", own != NULL && own->voter);
-    json_put_number(out, "leader_changes", node->core.leader_change_count);
+    json_put_number(out, "leader_changes", view_of(front->node).leader_changes);
 }
 
-static void put_resources(const struct kvapp_node *node, struct buf *out)
+static void put_resources(const struct front *front, struct buf *out)
 {
     uint64_t disk_free;
     uint64_t disk_size;
     struct io_process process;
-    if (!node->load.has_dropped_state && node->machine.kv != NULL) {
-        json_put_number(out, "state_bytes", kv_memory(node->machine.kv));
+    if (view_of(front->node).has_keys) {
+        json_put_number(out, "state_bytes", kv_memory(view_keys(front->node)));
     }
-    if (node->memory.available != UINT64_MAX) {
-        json_put_number(out, "memory_available", node->memory.available);
+    if (front->limit->available != UINT64_MAX) {
+        json_put_number(out, "memory_available", front->limit->available);
     }
-    if (node->front->process == NULL) {
+    if (front->process == NULL) {
         return; /* In the simulator, the process and the disk are not those of the server. */
     }
-    node->front->process(&process);
+    front->process(&process);
     json_put_number(out, "memory_used", process.memory);
-    if (io_disk_space(node->config.data_dir, &disk_free, &disk_size)) {
+    if (io_disk_space(front->config->data_dir, &disk_free, &disk_size)) {
         json_put_number(out, "disk_free", disk_free);
         json_put_number(out, "disk_size", disk_size);
     }
@@ -73,67 +72,66 @@ static void put_writes(const struct histogram *writes, struct buf *out)
 }
 
 /* Writes how many clients there are, and how many of their commands have read and written keys. */
-static void put_clients(const struct kvapp_node *node, struct buf *out)
+static void put_clients(const struct front *front, struct buf *out)
 {
-    const struct front *front = node->front;
     struct command_counts counts = {0};
-    for (size_t i = 0; front->protocols[i] != NULL; i++) {
-        front->protocols[i]->count_commands(node, &counts);
+    for (size_t i = 0; front->clients->protocols[i] != NULL; i++) {
+        front->clients->protocols[i]->count_commands(front, &counts);
     }
-    json_put_number(out, "clients", front_client_count(front));
+    json_put_number(out, "clients", port_client_count(front->clients));
     json_put_number(out, "client_reads", counts.reads);
     json_put_number(out, "client_writes", counts.writes);
 }
 
-void http_cluster_write_own(struct kvapp_node *node, struct buf *out)
+void http_cluster_write_own(struct front *front, struct buf *out)
 {
     buf_put_u8(out, '{');
-    http_status_put(node, out);
-    put_http(node, out);
-    if (node->options.etcd_port != 0) {
-        json_put_number(out, "etcd_port", node->options.etcd_port); /* etcd/cluster/client_urls.c */
+    http_status_put(front, out);
+    put_http(front, out);
+    if (front->options->etcd_port != 0) {
+        json_put_number(out, "etcd_port",
+                        front->options->etcd_port); /* etcd/cluster/client_urls.c */
     }
-    if (node->core.raft != NULL) {
-        put_role(node, out);
+    if (view_of(front->node).is_recovered) {
+        put_role(front, out);
     }
-    put_resources(node, out);
-    put_clients(node, out);
-    put_writes(node->write_phases.writes, out);
+    put_resources(front, out);
+    put_clients(front, out);
+    put_writes(view_stats(front->node).write_phases->writes, out);
     buf_put_u8(out, '}');
 }
 
 /* ---- the others ---- */
 
 /* A member of an older version is reachable, and reports nothing. */
-static void put_silent(const struct kvapp_node *node, const struct raft_member *member,
-                       struct buf *out)
+static void put_silent(const struct front *front, const struct raft_member *member, struct buf *out)
 {
     buf_put_u8(out, '{');
     json_put_number(out, "id", member->id);
     json_put_text(out, "address", member->address);
     json_put_bool(out, "reachable",
-                  health_takes_part(&node->shared, member->id) &&
-                      !level_is_spoken_by(&node->shared, member->id, LEVEL_REPORTS));
+                  view_of_member(front->node, member->id).takes_part &&
+                      !view_speaks(front->node, member->id, LEVEL_REPORTS));
     json_put_bool(out, "voter", member->voter);
     buf_put_u8(out, '}');
 }
 
-static void put_member(struct kvapp_node *node, const struct raft_member *member, struct buf *out)
+static void put_member(struct front *front, const struct raft_member *member, struct buf *out)
 {
-    const struct slice report = reports_of(&node->peers->reports, member->id);
-    if (member->id == node->config.id) {
-        http_cluster_write_own(node, out);
+    const struct slice report = reports_of(front->reports, member->id);
+    if (member->id == front->config->id) {
+        http_cluster_write_own(front, out);
     } else if (report.size > 0) {
         buf_append_slice(out, report);
     } else {
-        put_silent(node, member, out);
+        put_silent(front, member, out);
     }
 }
 
-static void put_backup(struct kvapp_node *node, struct buf *out)
+static void put_backup(struct front *front, struct buf *out)
 {
     struct last_backup backup;
-    health_last_backup(node, &backup);
+    health_last_backup(front->node, &backup);
     if (backup.by[0] == '\0') {
         json_put_null(out, "backup");
         return;
@@ -161,24 +159,23 @@ static void put_voters(const struct raft_membership *membership, struct buf *out
     buf_put_u8(out, ']');
 }
 
-void http_cluster_write(struct kvapp_node *node, struct buf *out)
+void http_cluster_write(struct front *front, struct buf *out)
 {
-    const struct raft_membership *membership =
-        node->core.raft == NULL ? NULL : &raft_membership(node->core.raft)->membership;
+    const struct raft_membership *membership = view_members(front->node);
     buf_put_u8(out, '{');
-    json_put_number(out, "id", node->config.id);
-    put_backup(node, out);
+    json_put_number(out, "id", front->config->id);
+    put_backup(front, out);
     put_voters(membership, out);
     json_put_name(out, "members");
     buf_put_u8(out, '[');
-    if (membership == NULL || raft_find_member(membership, node->config.id) == NULL) {
-        http_cluster_write_own(node, out); /* It still starts, or is no member yet. */
+    if (membership == NULL || raft_find_member(membership, front->config->id) == NULL) {
+        http_cluster_write_own(front, out); /* It still starts, or is no member yet. */
     }
     for (size_t i = 0; membership != NULL && i < membership->count; i++) {
         if (out->data[out->size - 1] == '}') {
             buf_put_u8(out, ',');
         }
-        put_member(node, &membership->members[i], out);
+        put_member(front, &membership->members[i], out);
     }
     buf_print(out, "]}\n");
 }

@@ -3,13 +3,13 @@
 #define FRONT_HTTP_HTTP_CLUSTER_H
 
 struct buf;
-struct kvapp_node;
+struct front;
 
 /* Appends one JSON object: the id of this server, and `members`. A member that does not answer has
  * only its id, address, `voter` and `reachable`. Call it when reports_collect returns true. */
-void http_cluster_write(struct kvapp_node *node, struct buf *out);
+void http_cluster_write(struct front *front, struct buf *out);
 
 /* Appends this server's element of `members`: what /status says, and more. */
-void http_cluster_write_own(struct kvapp_node *node, struct buf *out);
+void http_cluster_write_own(struct front *front, struct buf *out);
 
 #endif

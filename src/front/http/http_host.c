@@ -1,7 +1,7 @@
 #include "front/http/http_host.h"
 
+#include "front/front.h"
 #include "io/address.h"
-#include "node/node.h"
 
 #include <stdio.h>
 #include <strings.h>
@@ -91,17 +91,17 @@ static bool is_host_of(const char *address, const char *name)
     return address_split(address, host, port) && is_same(host, name);
 }
 
-static bool is_member(const struct kvapp_node *node, const char *name)
+static bool is_member(const struct front *front, const char *name)
 {
-    for (size_t i = 0; i < node->config.members.count; i++) {
-        if (is_host_of(node->config.members.at[i].address, name)) {
+    for (size_t i = 0; i < front->config->members.count; i++) {
+        if (is_host_of(front->config->members.at[i].address, name)) {
             return true;
         }
     }
-    if (node->core.raft == NULL) {
+    if (!view_of(front->node).is_recovered) {
         return false;
     }
-    const struct raft_membership *membership = &raft_membership(node->core.raft)->membership;
+    const struct raft_membership *membership = view_members(front->node);
     for (size_t i = 0; i < membership->count; i++) {
         if (is_host_of(membership->members[i].address, name)) {
             return true;
@@ -110,7 +110,7 @@ static bool is_member(const struct kvapp_node *node, const char *name)
     return false;
 }
 
-bool http_host_is_known(const struct kvapp_node *node, struct slice host)
+bool http_host_is_known(const struct front *front, struct slice host)
 {
     char name[ADDRESS_SIZE_MAX];
     const size_t size = host_size(host);
@@ -120,11 +120,11 @@ bool http_host_is_known(const struct kvapp_node *node, struct slice host)
     memcpy(name, host.data, size);
     name[size] = 0;
     return is_ip_address(name) || strcasecmp(name, "localhost") == 0 ||
-           is_same(node->config.monitoring_host, name) || is_same(node->config.proxy_host, name) ||
-           is_host_of(node->config.address, name) || is_host_of(node->config.listen, name) ||
-           is_host_of(node->config.join, name) || is_member(node, name) ||
-           is_listed(node->config.http_names, name) ||
-           (node->tls.tls != NULL && io_tls_has_name(node->tls.tls, name));
+           is_same(front->config->monitoring_host, name) ||
+           is_same(front->config->proxy_host, name) || is_host_of(front->config->address, name) ||
+           is_host_of(front->config->listen, name) || is_host_of(front->config->join, name) ||
+           is_member(front, name) || is_listed(front->config->http_names, name) ||
+           (front->tls->tls != NULL && io_tls_has_name(front->tls->tls, name));
 }
 
 bool http_host_take_names(const char *list, struct node_config *config)

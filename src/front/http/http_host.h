@@ -12,11 +12,11 @@
 
 #include <stdbool.h>
 
-struct kvapp_node;
+struct front;
 struct node_config;
 
 /* `host` is the value of a Host header, with or without a port. */
-bool http_host_is_known(const struct kvapp_node *node, struct slice host);
+bool http_host_is_known(const struct front *front, struct slice host);
 
 /* Notes more names, which commas or spaces separate. Returns false if the list is too long, or a
  * name has a scheme, a port, or a wildcard other than in "*.domain" and "*". */

@@ -1,14 +1,14 @@
 #include "front/http/http_pages.h"
 
 #include "base/version.h"
+#include "front/front.h"
 #include "front/http/http_activity.h"
 #include "front/http/http_cluster.h"
 #include "front/http/http_status.h"
 #include "front/http/metrics.h"
 #include "node/health.h"
-#include "node/node.h"
 #include "pages/pages.h"
-#include "peers/peers.h"
+#include "peers/reports.h"
 
 #include <inttypes.h>
 
@@ -16,9 +16,9 @@
 
 /* A service manager restarts a server that does not answer here. So this only says that the event
  * loop runs. */
-static void write_live(struct kvapp_node *node, struct http_page *page)
+static void write_live(struct front *front, struct http_page *page)
 {
-    (void)node;
+    (void)front;
     buf_print(&page->body, "ok\n");
 }
 
@@ -30,10 +30,10 @@ static void write_findings(const struct health *health, struct http_page *page)
     }
 }
 
-static void write_ready(struct kvapp_node *node, struct http_page *page)
+static void write_ready(struct front *front, struct http_page *page)
 {
     struct health health;
-    health_check(node, &health);
+    health_check(front->node, &health);
     if (health.serves_reads && health.serves_writes) {
         buf_print(&page->body, "ok\n");
     } else {
@@ -41,15 +41,15 @@ static void write_ready(struct kvapp_node *node, struct http_page *page)
     }
 }
 
-static void write_leader(struct kvapp_node *node, struct http_page *page)
+static void write_leader(struct front *front, struct http_page *page)
 {
     struct health health;
-    health_check(node, &health);
-    const uint64_t leader = kvapp_node_leader(node);
-    const struct raft_member *member = leader == 0 ? NULL : node_member(&node->core, leader);
-    if (kvapp_node_role(node) == RAFT_LEADER && health.serves_writes) {
+    health_check(front->node, &health);
+    const uint64_t leader = kvapp_node_leader(front->node);
+    const struct raft_member *member = leader == 0 ? NULL : view_member(front->node, leader);
+    if (view_is_leader(front->node) && health.serves_writes) {
         buf_print(&page->body, "ok\n");
-    } else if (member != NULL && leader != node->config.id) {
+    } else if (member != NULL && leader != front->config->id) {
         page->status = 503;
         buf_print(&page->body, "the leader is node %" PRIu64 " at %s\n", leader, member->address);
     } else {
@@ -58,47 +58,47 @@ static void write_leader(struct kvapp_node *node, struct http_page *page)
 }
 
 /* Asked before another server is stopped, as in a rolling update of Kubernetes. */
-static void write_voter(struct kvapp_node *node, struct http_page *page)
+static void write_voter(struct front *front, struct http_page *page)
 {
     char reason[HEALTH_SENTENCE_SIZE];
-    const bool counts = health_counts(node, reason);
+    const bool counts = health_counts(front->node, reason);
     page->status = counts ? page->status : 503;
     buf_print(&page->body, "%s\n", counts ? "ok" : reason);
 }
 
 /* ---- the table ---- */
 
-static void write_metrics(struct kvapp_node *node, struct http_page *page)
+static void write_metrics(struct front *front, struct http_page *page)
 {
-    metrics_write(node, &page->body);
+    metrics_write(front, &page->body);
 }
 
-static void write_status(struct kvapp_node *node, struct http_page *page)
+static void write_status(struct front *front, struct http_page *page)
 {
-    http_status_write(node, &page->body);
+    http_status_write(front, &page->body);
 }
 
-static void write_cluster(struct kvapp_node *node, struct http_page *page)
+static void write_cluster(struct front *front, struct http_page *page)
 {
     page->is_web = true;
-    http_cluster_write(node, &page->body);
+    http_cluster_write(front, &page->body);
 }
 
 static const char plain[] = "text/plain; charset=utf-8";
 
-static void write_activity(struct kvapp_node *node, struct http_page *page)
+static void write_activity(struct front *front, struct http_page *page)
 {
     page->is_web = true;
-    if (node->machine.kv == NULL) {
+    if (view_keys(front->node) == NULL) {
         page->status = 503;
         page->type = plain;
         buf_print(&page->body, "this server is still loading its data\n");
         return;
     }
-    http_activity_write(node, &page->body);
+    http_activity_write(front, &page->body);
 }
 
-static void write_index(struct kvapp_node *node, struct http_page *page);
+static void write_index(struct front *front, struct http_page *page);
 
 static const char activity_path[] = "/activity";
 static const char cluster_path[] = "/cluster";
@@ -108,7 +108,7 @@ static const struct page {
     const char *path;
     const char *type;
     const char *content;
-    void (*write)(struct kvapp_node *node, struct http_page *page);
+    void (*write)(struct front *front, struct http_page *page);
     bool needs_login;
 } pages[] = {
     {"/", "text/html; charset=utf-8", "the cluster, for browsers", write_index, true},
@@ -138,10 +138,10 @@ static void put_escaped(struct buf *out, const char *text)
 }
 
 /* Writes what a reader without scripts gets: which server this is, and its pages. */
-static void write_links(const struct kvapp_node *node, struct buf *out)
+static void write_links(const struct front *front, struct buf *out)
 {
-    buf_print(out, "<p>This page comes from node %" PRIu64 " at ", node->config.id);
-    put_escaped(out, node->config.address);
+    buf_print(out, "<p>This page comes from node %" PRIu64 " at ", front->config->id);
+    put_escaped(out, front->config->address);
     buf_print(out, ", version %s. Its other pages:</p>\n<ul>\n", KVAPP_VERSION);
     for (size_t i = 1; i < PAGE_COUNT; i++) {
         buf_print(out, "<li><a href=\"%s\">%s</a>: %s</li>\n", pages[i].path + 1, pages[i].path,
@@ -151,7 +151,7 @@ static void write_links(const struct kvapp_node *node, struct buf *out)
 }
 
 /* The page is a file, and this server's own part of it stands in place of `mark`. */
-static void write_index(struct kvapp_node *node, struct http_page *page)
+static void write_index(struct front *front, struct http_page *page)
 {
     static const char mark[] = "<!-- links -->\n";
     const struct slice file = pages_find(slice_of_string("/cluster.html"))->bytes;
@@ -160,7 +160,7 @@ static void write_index(struct kvapp_node *node, struct http_page *page)
     const size_t before = (size_t)(at - file.data);
     page->is_web = true;
     buf_append(&page->body, file.data, before);
-    write_links(node, &page->body);
+    write_links(front, &page->body);
     at += strlen(mark);
     buf_append(&page->body, at, file.size - before - strlen(mark));
 }
@@ -170,10 +170,9 @@ bool http_page_has_keys(struct slice path)
     return slice_equal(path, slice_of_string(activity_path));
 }
 
-bool http_page_is_ready(struct kvapp_node *node, struct slice path)
+bool http_page_is_ready(struct front *front, struct slice path)
 {
-    return !slice_equal(path, slice_of_string(cluster_path)) ||
-           reports_collect(&node->peers->reports);
+    return !slice_equal(path, slice_of_string(cluster_path)) || reports_collect(front->reports);
 }
 
 /* Returns a file that the page at "/" loads, or NULL. */
@@ -203,11 +202,11 @@ static const struct page *find_page(struct slice path)
 
 /* Some proxies remove their part themselves. So the path of a page stays as it is, even if the
  * proxy's part is "/cluster". */
-struct slice http_page_path(const struct kvapp_node *node, struct slice path)
+struct slice http_page_path(const struct front *front, struct slice path)
 {
-    const size_t size = strlen(node->config.proxy_path);
+    const size_t size = strlen(front->config->proxy_path);
     const bool is_below = path.size >= size &&
-                          memcmp(path.data, node->config.proxy_path, size) == 0 &&
+                          memcmp(path.data, front->config->proxy_path, size) == 0 &&
                           (path.size == size || path.data[size] == '/');
     return is_below && find_page(path) == NULL ? slice_of(path.data + size, path.size - size)
                                                : path;
@@ -219,13 +218,13 @@ bool http_page_needs_login(struct slice path)
     return page != NULL && page->needs_login;
 }
 
-void http_page_write(struct kvapp_node *node, struct slice path, struct http_page *ret_page)
+void http_page_write(struct front *front, struct slice path, struct http_page *ret_page)
 {
     *ret_page = (struct http_page){.status = 200};
     const struct page *page = find_page(path);
     if (page != NULL) {
         ret_page->type = page->type;
-        page->write(node, ret_page);
+        page->write(front, ret_page);
         return;
     }
     const struct page_file *file = find_file(path);

@@ -6,7 +6,7 @@
 
 #include <stdbool.h>
 
-struct kvapp_node;
+struct front;
 
 struct http_page {
     int status;
@@ -23,13 +23,13 @@ bool http_page_has_keys(struct slice path);
 
 /* Returns the path without the part that a proxy has put before it (--http-url). It is empty if the
  * path is only that part. */
-struct slice http_page_path(const struct kvapp_node *node, struct slice path);
+struct slice http_page_path(const struct front *front, struct slice path);
 
 /* Returns false if the page has to wait for reports of other servers; then asks for them. They are
  * there when peers->reports.state is not REPORTS_ASKING any more. */
-bool http_page_is_ready(struct kvapp_node *node, struct slice path);
+bool http_page_is_ready(struct front *front, struct slice path);
 
 /* Writes the page. If there is none at this path, it is a list of the paths, with status 404. */
-void http_page_write(struct kvapp_node *node, struct slice path, struct http_page *ret_page);
+void http_page_write(struct front *front, struct slice path, struct http_page *ret_page);
 
 #endif

@@ -5,34 +5,27 @@
  */
 #include "front/http/metrics.h"
 
+#include "base/metrics_text.h"
 #include "base/version.h"
 #include "front/front.h"
-#include "front/http/metrics_text.h"
 #include "io/process.h"
 #include "node/health.h"
-#include "node/node.h"
-#include "peers/peers.h"
-
-#include <inttypes.h>
-#include <stdio.h>
-
-enum { FIRST_REPLY_MS = 2000 };
 
 /* ---- the process ---- */
 
-static void write_process(const struct kvapp_node *node, struct buf *out)
+static void write_process(const struct front *front, struct buf *out)
 {
     static const struct metric_label version[] = {{"version", KVAPP_VERSION}, {0}};
     metric_head(out, "kvapp_build_info", "gauge", "The version of this server.");
     metric_value(out, "kvapp_build_info", version, 1);
-    if (node->front->process == NULL) {
+    if (front->process == NULL) {
         return;
     }
     struct io_process process;
-    node->front->process(&process);
+    front->process(&process);
     metric_head(out, "process_start_time_seconds", "gauge",
                 "When the process started, in seconds since 1970.");
-    metric_seconds(out, "process_start_time_seconds", NULL, node->front->process_start_ms * 1000);
+    metric_seconds(out, "process_start_time_seconds", NULL, front->process_start_ms * 1000);
     metric_head(out, "process_cpu_seconds_total", "counter",
                 "Processor time of the process, in the program and in the kernel.");
     metric_seconds(out, "process_cpu_seconds_total", NULL, process.user_us + process.system_us);
@@ -42,20 +35,20 @@ static void write_process(const struct kvapp_node *node, struct buf *out)
     metric_gauge(out, "process_max_fds", "How many file descriptors the process may open.",
                  process.files_max);
     metric_gauge(out, "kvapp_network_threads", "Threads that serve the connections of clients.",
-                 io_threads_count(node->io));
+                 io_threads_count(front->io));
     metric_head(out, "kvapp_network_threads_cpu_seconds_total", "counter",
                 "Processor time of all network threads.");
     metric_seconds(out, "kvapp_network_threads_cpu_seconds_total", NULL,
-                   io_threads_busy_us(node->io));
+                   io_threads_busy_us(front->io));
 }
 
 /* ---- health ---- */
 
-static void write_health(struct kvapp_node *node, struct buf *out)
+static void write_health(struct front *front, struct buf *out)
 {
     struct health health;
     bool has[HEALTH_PROBLEM_COUNT] = {false};
-    health_check(node, &health);
+    health_check(front->node, &health);
     for (size_t i = 0; i < health.count; i++) {
         has[health.findings[i].problem] = true;
     }
@@ -74,24 +67,24 @@ static void write_health(struct kvapp_node *node, struct buf *out)
 
 /* ---- log and record ---- */
 
-static void write_missing_lines(const struct kvapp_node *node, struct buf *out)
+static void write_missing_lines(const struct front *front, struct buf *out)
 {
     static const struct metric_label audit[] = {{"of", "audit"}, {0}};
     static const struct metric_label log[] = {{"of", "log"}, {0}};
     struct kvapp_unwritten unwritten;
     metric_head(out, "kvapp_lines_missing_total", "counter",
                 "Lines that could not be written, of the record of who did what or of the log.");
-    (void)health_audit_waits(&node->options, &unwritten);
+    (void)health_audit_waits(front->options, &unwritten);
     metric_value(out, "kvapp_lines_missing_total", audit, unwritten.missing);
-    (void)health_log_waits(&node->options, &unwritten);
+    (void)health_log_waits(front->options, &unwritten);
     metric_value(out, "kvapp_lines_missing_total", log, unwritten.missing);
 }
 
 /* ---- TLS ---- */
 
-static void write_tls(const struct kvapp_node *node, struct buf *out)
+static void write_tls(const struct front *front, struct buf *out)
 {
-    const uint64_t left_s = node_tls_seconds_left(&node->tls);
+    const uint64_t left_s = node_tls_seconds_left(front->tls);
     if (left_s != UINT64_MAX) {
         metric_gauge(out, "kvapp_certificate_remaining_seconds",
                      "How long the certificate of this server, and the authorities above it, are "
@@ -104,8 +97,8 @@ static void write_tls(const struct kvapp_node *node, struct buf *out)
 
 static void write_clients(const struct front *front, struct buf *out)
 {
-    const struct front_counts *counts = &front->counts;
-    metric_gauge(out, "kvapp_connections", "Connected clients.", front_client_count(front));
+    const struct front_counts *counts = &front->clients->counts;
+    metric_gauge(out, "kvapp_connections", "Connected clients.", port_client_count(front->clients));
     metric_counter(out, "kvapp_connections_accepted_total", "Connections of clients.",
                    counts->accepted);
     metric_counter(out, "kvapp_connections_rejected_total",
@@ -115,6 +108,9 @@ static void write_clients(const struct front *front, struct buf *out)
                    counts->received_bytes);
     metric_counter(out, "kvapp_client_sent_bytes_total", "Bytes that were sent to clients.",
                    counts->sent_bytes);
+    metric_counter(out, "kvapp_evicted_clients_total",
+                   "Clients that were disconnected because memory was short.",
+                   front->buffers.evicted);
 }
 
 static const char requests_name[] = "kvapp_request_duration_seconds";
@@ -131,143 +127,19 @@ void metrics_write_requests(struct buf *out, const char *protocol, const char *c
     metric_durations(out, requests_name, labels, durations);
 }
 
-static void write_requests(struct kvapp_node *node, struct buf *out)
+static void write_requests(struct front *front, struct buf *out)
 {
     metric_head(out, requests_name, "histogram",
                 "Time from the arrival of a client's request to its reply.");
-    for (size_t i = 0; node->front->protocols[i] != NULL; i++) {
-        node->front->protocols[i]->write_metrics(node, out);
+    for (size_t i = 0; front->clients->protocols[i] != NULL; i++) {
+        front->clients->protocols[i]->write_metrics(front, out);
     }
 }
 
-/* ---- consensus ---- */
-
-static void write_raft(const struct kvapp_node *node, struct buf *out)
-{
-    metric_gauge(out, "kvapp_raft_is_leader", "Whether this server leads.",
-                 node->core.role == RAFT_LEADER);
-    metric_gauge(out, "kvapp_raft_has_leader", "Whether this server knows a leader.",
-                 node->core.leader != 0);
-    metric_gauge(out, "kvapp_raft_term", "The current term.", raft_term(node->core.raft));
-    metric_gauge(out, "kvapp_raft_commit_index", "The last entry that is known to be committed.",
-                 node->core.commit_index);
-    metric_gauge(out, "kvapp_raft_applied_index", "The last entry that was applied.",
-                 kv_applied_index(node->machine.kv));
-    metric_gauge(out, "kvapp_raft_last_index", "The last entry in the log.",
-                 raft_last_index(node->core.raft));
-    metric_counter(out, "kvapp_raft_elections_total", "Elections that this server has started.",
-                   raft_election_count(node->core.raft));
-    metric_counter(out, "kvapp_raft_leader_changes_total",
-                   "Terms with a leader that this server has seen begin.",
-                   node->core.leader_change_count);
-}
-
-/* A leader learns from a member's first reply how much it has stored. A connected member that has
- * not said so after a while has nothing yet. */
-static bool is_lag_known(const struct kvapp_node *node, uint64_t member)
-{
-    return raft_match_index(node->core.raft, member) > 0 ||
-           (health_takes_part(&node->shared, member) &&
-            shared_now_ms(&node->shared) >= node->membership.led_since_ms + FIRST_REPLY_MS);
-}
-
-static void write_members(const struct kvapp_node *node, struct buf *out)
-{
-    const struct raft_membership *membership = &raft_membership(node->core.raft)->membership;
-    char id[24];
-    const struct metric_label labels[] = {{"member", id}, {0}};
-    metric_head(out, "kvapp_member_connected", "gauge",
-                "Leader: whether the member is connected to it.");
-    for (size_t i = 0; i < membership->count; i++) {
-        const struct raft_member *member = &membership->members[i];
-        (void)snprintf(id, sizeof id, "%" PRIu64, member->id);
-        if (member->id != node->config.id) {
-            metric_value(out, "kvapp_member_connected", labels,
-                         health_takes_part(&node->shared, member->id));
-        }
-    }
-    metric_head(out, "kvapp_member_lag_entries", "gauge",
-                "Leader: committed entries that the member has not stored.");
-    for (size_t i = 0; i < membership->count; i++) {
-        const struct raft_member *member = &membership->members[i];
-        const uint64_t match = raft_match_index(node->core.raft, member->id);
-        (void)snprintf(id, sizeof id, "%" PRIu64, member->id);
-        if (member->id != node->config.id && is_lag_known(node, member->id)) {
-            metric_value(out, "kvapp_member_lag_entries", labels,
-                         node->core.commit_index > match ? node->core.commit_index - match : 0);
-        }
-    }
-}
-
-/* ---- writes ---- */
-
-static void write_phases(const struct write_phases *phases, struct buf *out)
-{
-    static const char name[] = "kvapp_write_phase_duration_seconds";
-    if (phases->entries == NULL) {
-        return; /* This server has not written anything as a leader. */
-    }
-    metric_head(out, name, "histogram",
-                "Leader: how long each phase of a write batch took. Disk and replication begin "
-                "together.");
-    for (int i = 0; i < WRITE_PHASES; i++) {
-        const struct metric_label labels[] = {{"phase", write_phase_name((enum write_phase)i)},
-                                              {0}};
-        if (phases->durations[i] != NULL) {
-            metric_durations(out, name, labels, phases->durations[i]);
-        }
-    }
-    metric_head(out, "kvapp_write_batch_entries", "histogram",
-                "Leader: log entries in a write batch.");
-    metric_sizes(out, "kvapp_write_batch_entries", NULL, phases->entries);
-}
-
-/* ---- the log and snapshots ---- */
-
-static void write_storage(const struct kvapp_node *node, struct buf *out)
-{
-    struct storage_stats stats;
-    storage_stats(node->core.storage, &stats);
-    metric_counter(out, "kvapp_log_syncs_total", "Durable writes to the log and to the vote.",
-                   stats.syncs);
-    metric_counter(out, "kvapp_log_entries_total", "Entries that were written to the log.",
-                   stats.entries);
-    metric_counter(out, "kvapp_log_written_bytes_total",
-                   "Bytes that were written to the log, with headers and padding.", stats.bytes);
-}
-
-static void write_snapshots(const struct kvapp_node *node, struct buf *out)
-{
-    static const struct metric_label taken[] = {{"event", "taken"}, {0}};
-    static const struct metric_label sent[] = {{"event", "sent"}, {0}};
-    static const struct metric_label received[] = {{"event", "received"}, {0}};
-    metric_head(out, "kvapp_snapshots_total", "counter",
-                "Snapshots that this server has taken, sent to members and received.");
-    metric_value(out, "kvapp_snapshots_total", taken, node->snapshot.taken_count);
-    metric_value(out, "kvapp_snapshots_total", sent, node->peers->snapshots_sent);
-    metric_value(out, "kvapp_snapshots_total", received, node->peers->snapshots_received);
-}
-
-static void write_quarantine(const struct quarantine *quarantine, struct buf *out)
-{
-    metric_gauge(
-        out, "kvapp_quarantine_held_index",
-        "The log entry that this server does not apply because it crashes servers; 0: none.",
-        quarantine->held.index);
-    metric_counter(out, "kvapp_quarantine_crashes_total",
-                   "Crashes of this server that a request caused, since the machine was booted.",
-                   quarantine->record->crash_count);
-    metric_counter(out, "kvapp_quarantine_voided_total", "Logged writes that were skipped as void.",
-                   quarantine->voided_count);
-    metric_counter(out, "kvapp_quarantine_refused_total",
-                   "Requests that were refused because they have crashed a server.",
-                   quarantine->refused_count);
-}
-
-static void write_backup(struct kvapp_node *node, struct buf *out)
+static void write_backup(struct front *front, struct buf *out)
 {
     struct last_backup backup;
-    health_last_backup(node, &backup);
+    health_last_backup(front->node, &backup);
     if (backup.by[0] != '\0') {
         metric_head(out, "kvapp_backup_age_seconds", "gauge",
                     "How long ago the newest good backup of the cluster began.");
@@ -280,74 +152,14 @@ static void write_backup(struct kvapp_node *node, struct buf *out)
     }
 }
 
-/* ---- keys ---- */
-
-static void write_state(const struct kvapp_node *node, struct buf *out)
+void metrics_write(struct front *front, struct buf *out)
 {
-    metric_gauge(out, "kvapp_state_memory_bytes", "Memory of keys and values.",
-                 kv_memory(node->machine.kv));
-    const struct memory_usage usage = client_memory_usage(node);
-    metric_gauge(out, "kvapp_etcd_history_memory_bytes",
-                 "The part of the state that is etcd's history.", usage.bytes[MEMORY_ETCD_HISTORY]);
-    metric_gauge(out, "kvapp_change_stream_memory_bytes",
-                 "The part of the state that is the change stream.",
-                 usage.bytes[MEMORY_CHANGE_STREAM]);
-    metric_gauge(out, "kvapp_client_memory_bytes",
-                 "Memory of client connections, with their requests and unread replies.",
-                 usage.bytes[MEMORY_CLIENTS]);
-    metric_counter(out, "kvapp_evicted_clients_total",
-                   "Clients that were disconnected because memory was short.",
-                   node->front->buffers.evicted);
-    metric_counter(out, "kvapp_reads_out_of_memory_total",
-                   "Reads that were refused because there was no memory for their reply.",
-                   node->reads.starved.refused);
-    metric_gauge(out, "kvapp_keys", "Stored keys.", kv_key_count(node->machine.kv));
-    metric_gauge(out, "kvapp_expiring_keys", "Stored keys that expire.",
-                 kv_expiring_count(node->machine.kv));
-}
-
-static void write_keys(const struct kvapp_node *node, struct buf *out)
-{
-    const struct key_counts *keys = &node->apply.keys;
-    if (node->memory.available != UINT64_MAX) {
-        metric_gauge(out, "kvapp_memory_available_bytes",
-                     "Memory that this server may still use, by the limit that is reached first.",
-                     node->memory.available);
-    }
-    metric_counter(out, "kvapp_key_hits_total", "Keys that clients have read and that exist.",
-                   keys->hits);
-    metric_counter(out, "kvapp_key_misses_total",
-                   "Keys that clients wanted to read and that do not exist.", keys->misses);
-    metric_counter(out, "kvapp_expired_keys_total", "Keys that were removed because they expired.",
-                   keys->expired);
-    metric_counter(out, "kvapp_evicted_keys_total",
-                   "Keys that a full cache has removed to make room.", keys->evicted);
-}
-
-void metrics_write(struct kvapp_node *node, struct buf *out)
-{
-    write_process(node, out);
-    write_health(node, out);
-    write_missing_lines(node, out);
-    write_tls(node, out);
-    write_clients(node->front, out);
-    write_requests(node, out);
-    write_phases(&node->write_phases, out);
-    write_snapshots(node, out);
-    write_backup(node, out);
-    write_quarantine(&node->quarantine, out);
-    write_keys(node, out);
-    if (node->core.storage != NULL) {
-        write_storage(node, out);
-    }
-    if (node->core.raft == NULL) {
-        return; /* The server still loads its data. */
-    }
-    write_raft(node, out);
-    if (node->core.role == RAFT_LEADER) {
-        write_members(node, out);
-    }
-    if (!node->load.has_dropped_state) {
-        write_state(node, out);
-    }
+    write_process(front, out);
+    write_health(front, out);
+    write_missing_lines(front, out);
+    write_tls(front, out);
+    write_clients(front, out);
+    write_requests(front, out);
+    write_backup(front, out);
+    view_write_metrics(front->node, out);
 }

@@ -6,10 +6,10 @@
 
 struct buf;
 struct histogram;
-struct kvapp_node;
+struct front;
 
 /* Appends the page. */
-void metrics_write(struct kvapp_node *node, struct buf *out);
+void metrics_write(struct front *front, struct buf *out);
 
 /* For the write_metrics of a protocol: appends the durations in microseconds of one command's
  * requests, those that succeeded or those that failed. */

@@ -1,7 +1,7 @@
 /*
  * Backups. A client fetches a snapshot file, one piece for each request.
  *
- *     begin ──► ASKED ──heartbeat round──► CONFIRMING ──read index applied──► TAKING a snapshot
+ *     begin ──► CONFIRMING ──a linearizable read has ended──► TAKING a snapshot
  *         ──► OPENING its file ──► READY: read, read, ... ──► end, or idle for too long
  *
  * A snapshot with at least the read index (Ongaro's thesis, 6.4) holds everything that was
@@ -10,7 +10,6 @@
  * knows that the server is working.
  */
 #include "front/front.h"
-#include "node/node.h"
 
 #include <inttypes.h>
 
@@ -19,11 +18,11 @@ enum {
     IDLE_US = 30 * 1000 * 1000,
 };
 
-static struct backup *backup_of(struct kvapp_node *node, const struct client_connection *connection)
+static struct backup *backup_of(struct front *front, const struct client_connection *connection)
 {
     for (size_t i = 0; i < BACKUPS_MAX; i++) {
-        if (node->front->backups[i].connection == connection) {
-            return &node->front->backups[i];
+        if (front->backups[i].connection == connection) {
+            return &front->backups[i];
         }
     }
     return NULL;
@@ -43,7 +42,7 @@ static struct backup_request take_oldest(struct backup *backup)
     backup->request_count--;
     memmove(backup->requests, backup->requests + 1,
             backup->request_count * sizeof backup->requests[0]);
-    backup->since_us = io_now_us(backup->node->io);
+    backup->since_us = io_now_us(backup->front->io);
     return oldest;
 }
 
@@ -66,7 +65,7 @@ static void answer_not_yet(struct backup *backup)
 
 static void answer_piece(struct backup *backup, uint64_t offset, struct slice bytes)
 {
-    const struct storage_snapshot_offer *offer = &backup->source.offer;
+    const struct storage_snapshot_offer *offer = &backup->source.file.offer;
     const struct backup_response response = {
         .request_id = take_oldest(backup).request_id,
         .index = offer->index,
@@ -81,11 +80,10 @@ static void answer_piece(struct backup *backup, uint64_t offset, struct slice by
 /* Frees the place of a backup that has ended. No request of it is open. */
 static void leave(struct backup *backup)
 {
-    struct kvapp_node *node = backup->node;
+    struct front *front = backup->front;
     CHECK(backup->request_count == 0);
-    list_remove(&backup->round.link);
-    io_timer_cancel(node->io, &backup->timer);
-    storage_snapshot_file_close(node->core.storage, &backup->source);
+    io_timer_cancel(front->io, &backup->timer);
+    snapshot_reader_close(&backup->source);
     backup->reading = false;
     backup->connection = NULL;
     backup->state = BACKUP_IDLE;
@@ -93,21 +91,13 @@ static void leave(struct backup *backup)
 
 static void end(struct backup *backup, int err, const char *sentence)
 {
-    TRACE(&backup->node->trace, TRACE_INFO, "a backup has ended: %s", sentence);
+    if (err != KV_ERR_NOT_LEADER) {
+        TRACE(backup->front->trace, TRACE_INFO, "a backup has ended: %s", sentence);
+    }
     while (backup->request_count > 0) {
         const struct request request =
             request_of(backup->connection, take_oldest(backup).request_id);
         request_fail(&request, err, sentence);
-    }
-    leave(backup);
-}
-
-static void redirect(struct backup *backup)
-{
-    while (backup->request_count > 0) {
-        const struct request request =
-            request_of(backup->connection, take_oldest(backup).request_id);
-        request_fail(&request, KV_ERR_NOT_LEADER, NULL);
     }
     leave(backup);
 }
@@ -117,7 +107,7 @@ static void redirect(struct backup *backup)
 /* Answers the requests that need no data, and begins to read the piece for the next one. */
 static void serve(struct backup *backup)
 {
-    uint64_t file_size = backup->source.offer.size;
+    uint64_t file_size = backup->source.file.offer.size;
     while (backup->state == BACKUP_READY && !backup->reading && backup->request_count > 0) {
         const struct backup_request *request = &backup->requests[0];
         if (request->action == BACKUP_BEGIN) {
@@ -125,30 +115,25 @@ static void serve(struct backup *backup)
         } else if (request->offset >= file_size) {
             answer_piece(backup, file_size, slice_of(NULL, 0));
         } else {
-            uint64_t left = file_size - request->offset;
             backup->reading = true;
-            storage_snapshot_file_read(backup->node->core.storage, &backup->source, request->offset,
-                                       left < request->size ? (size_t)left : request->size);
+            snapshot_reader_read(&backup->source, request->offset, request->size);
         }
     }
 }
 
-static void on_file_done(struct storage_snapshot_file *source, int err, struct slice bytes,
+static void on_file_done(struct snapshot_reader *source, int err, struct slice bytes,
                          const char *sentence)
 {
     struct backup *backup = CONTAINER_OF(source, struct backup, source);
     backup->reading = false;
-    if (err == KV_ERR_DAMAGED || err == KV_ERR_IO) {
-        snapshot_renew(&backup->node->snapshot);
-    }
     if (err != 0) {
         end(backup, err, sentence);
         return;
     }
     if (backup->state == BACKUP_OPENING) {
-        TRACE(&backup->node->trace, TRACE_INFO,
+        TRACE(backup->front->trace, TRACE_INFO,
               "a backup of the snapshot up to entry %" PRIu64 ", %" PRIu64 " bytes, begins",
-              source->offer.index, source->offer.size);
+              source->file.offer.index, source->file.offer.size);
         backup->state = BACKUP_READY;
     } else {
         answer_piece(backup, backup->requests[0].offset, bytes);
@@ -158,57 +143,24 @@ static void on_file_done(struct storage_snapshot_file *source, int err, struct s
 
 /* ---- stages of a turn ---- */
 
-void backups_ask(struct kvapp_node *node)
+static void on_confirmed(struct caller *caller, const struct request *request,
+                         const struct result *result)
 {
-    for (size_t i = 0; i < BACKUPS_MAX; i++) {
-        struct backup *backup = &node->front->backups[i];
-        if (backup->state != BACKUP_ASKED) {
-            continue;
-        }
-        if (raft_role(node->core.raft) != RAFT_LEADER) {
-            redirect(backup);
-            continue;
-        }
-        backup->state = BACKUP_CONFIRMING;
-        backup->term = raft_term(node->core.raft);
-        reads_request_round(node, &backup->round);
+    struct backup *backup = CONTAINER_OF(caller, struct backup, caller);
+    if (backup->state != BACKUP_CONFIRMING || request->id != backup->number) {
+        return;
     }
-}
-
-/* Waits for the read index, and until it is applied. */
-static void confirm(struct backup *backup)
-{
-    struct kvapp_node *node = backup->node;
-    if (backup->round.index == 0) {
-        if (raft_role(node->core.raft) != RAFT_LEADER ||
-            raft_term(node->core.raft) != backup->term) {
-            redirect(backup);
-        }
-    } else if (kv_applied_index(node->machine.kv) >= backup->round.index) {
-        backup->index = snapshot_ask(&node->snapshot);
-        backup->index_min = kv_index_before_notes(node->machine.kv);
+    if (result->reply.status != 0) {
+        end(backup, KV_ERR_NOT_LEADER, NULL);
+    } else {
         backup->state = BACKUP_TAKING;
-    }
-}
-
-/* The notes of backups are entries, too. They must not end the backups of a full disk. */
-static void wait_for_snapshot(struct backup *backup)
-{
-    struct kvapp_node *node = backup->node;
-    const uint64_t newest = storage_snapshot_newest(node->core.storage);
-    const bool has_failed = node->snapshot.retry_us > io_now_us(node->io);
-    if (newest >= backup->index || (has_failed && newest > 0 && newest >= backup->index_min)) {
-        backup->state = BACKUP_OPENING;
-        backup->source = (struct storage_snapshot_file){.on_done = on_file_done};
-        storage_snapshot_file_open(node->core.storage, &backup->source);
-    } else if (has_failed) {
-        end(backup, KV_ERR_FULL, "the server could not write a snapshot; its log says why");
+        snapshot_reader_begin(&backup->source, caller->node, on_file_done);
     }
 }
 
 static void watch_time(struct backup *backup)
 {
-    uint64_t now_us = io_now_us(backup->node->io);
+    uint64_t now_us = io_now_us(backup->front->io);
     if (backup->request_count > 0 && backup->state != BACKUP_READY &&
         now_us >= backup->since_us + NOT_YET_US) {
         answer_not_yet(backup);
@@ -216,7 +168,7 @@ static void watch_time(struct backup *backup)
     bool idle = backup->request_count == 0;
     uint64_t due_us = backup->since_us + (idle ? IDLE_US : NOT_YET_US);
     if (now_us < due_us) {
-        io_timer_set(backup->node->io, &backup->timer, due_us);
+        io_timer_set(backup->front->io, &backup->timer, due_us);
     } else if (idle) {
         end(backup, KV_ERR_TIMEOUT, "nothing was asked of it for too long");
     }
@@ -224,13 +176,12 @@ static void watch_time(struct backup *backup)
 
 void backups_step(struct kvapp_node *node)
 {
+    struct front *front = front_of(node);
     for (size_t i = 0; i < BACKUPS_MAX; i++) {
-        struct backup *backup = &node->front->backups[i];
-        if (backup->state == BACKUP_CONFIRMING) {
-            confirm(backup);
-        }
-        if (backup->state == BACKUP_TAKING) {
-            wait_for_snapshot(backup);
+        struct backup *backup = &front->backups[i];
+        if (backup->state == BACKUP_TAKING && snapshot_reader_open(&backup->source) &&
+            backup->state == BACKUP_TAKING) {
+            backup->state = BACKUP_OPENING;
         }
         if (backup->state != BACKUP_IDLE) {
             watch_time(backup);
@@ -256,7 +207,7 @@ static void push(struct backup *backup, const struct backup_request *request)
         return;
     }
     if (backup->request_count == 0) {
-        backup->since_us = io_now_us(backup->node->io);
+        backup->since_us = io_now_us(backup->front->io);
     }
     backup->requests[backup->request_count] = *request;
     backup->request_count++;
@@ -265,25 +216,30 @@ static void push(struct backup *backup, const struct backup_request *request)
 
 static void begin(struct client_connection *connection, const struct backup_request *request)
 {
-    struct kvapp_node *node = connection->node;
-    struct backup *backup = backup_of(node, connection);
+    struct front *front = connection->front;
+    struct backup *backup = backup_of(front, connection);
     if (backup != NULL) {
         end(backup, KV_ERR_INVALID, "another backup was begun on its connection");
     }
-    backup = backup_of(node, NULL);
+    if (!view_is_leader(front->node)) {
+        refuse(connection, request->request_id, KV_ERR_NOT_LEADER, NULL);
+        return;
+    }
+    backup = backup_of(front, NULL);
     if (backup == NULL) {
         refuse(connection, request->request_id, KV_ERR_BUSY,
                "this server is giving as many backups as it may at a time; try again");
         return;
     }
     backup->connection = connection;
-    backup->state = BACKUP_ASKED;
+    backup->state = BACKUP_CONFIRMING;
     push(backup, request);
+    submit_barrier(&backup->caller, ++backup->number, true);
 }
 
 int backup_take(struct client_connection *connection, struct slice payload)
 {
-    struct kvapp_node *node = connection->node;
+    struct front *front = connection->front;
     struct backup_request request;
     int err = backup_request_decode(payload, &request);
     if (err != 0) {
@@ -291,7 +247,7 @@ int backup_take(struct client_connection *connection, struct slice payload)
     }
     const struct request counted = request_of(connection, request.request_id);
     connection_accept(connection, &counted);
-    struct backup *backup = backup_of(node, connection);
+    struct backup *backup = backup_of(front, connection);
     if (request.action == BACKUP_BEGIN) {
         begin(connection, &request);
     } else if (request.action == BACKUP_END) {
@@ -313,7 +269,7 @@ int backup_take(struct client_connection *connection, struct slice payload)
 
 void backup_lost(struct client_connection *connection)
 {
-    struct backup *backup = backup_of(connection->node, connection);
+    struct backup *backup = backup_of(connection->front, connection);
     if (backup != NULL) {
         end(backup, KV_ERR_CONNECTION, "its client is gone");
     }
@@ -327,8 +283,15 @@ static void on_timer(struct io_timer *timer)
 void backups_init(struct front *front)
 {
     for (size_t i = 0; i < BACKUPS_MAX; i++) {
-        front->backups[i] = (struct backup){.node = front->node};
-        list_init(&front->backups[i].round.link);
+        front->backups[i] = (struct backup){.front = front};
+        caller_init(&front->backups[i].caller, front->node, on_confirmed);
         io_timer_init(&front->backups[i].timer, on_timer);
+    }
+}
+
+void backups_done(struct front *front)
+{
+    for (size_t i = 0; i < BACKUPS_MAX; i++) {
+        caller_done(&front->backups[i].caller);
     }
 }

@@ -3,8 +3,8 @@
 #define FRONT_NATIVE_BACKUP_H
 
 #include "io/io.h"
-#include "node/reads.h"
-#include "storage/snapshot.h"
+#include "node/interface/snapshot_reader.h"
+#include "node/request.h"
 #include "wire/backup.h"
 
 struct client_connection;
@@ -18,7 +18,6 @@ enum {
 
 enum backup_state {
     BACKUP_IDLE,
-    BACKUP_ASKED,
     BACKUP_CONFIRMING, /* waits for the read index */
     BACKUP_TAKING,     /* waits for a snapshot */
     BACKUP_OPENING,
@@ -26,14 +25,12 @@ enum backup_state {
 };
 
 struct backup {
-    struct kvapp_node *node;
+    struct front *front;
     struct client_connection *connection; /* NULL: the place is free */
     enum backup_state state;
-    uint64_t term; /* the term in which the heartbeat round was requested */
-    struct read_round round;
-    uint64_t index;     /* in BACKUP_TAKING: the snapshot should contain this entry */
-    uint64_t index_min; /* If no snapshot can be written, one with this entry will do. */
-    struct storage_snapshot_file source;
+    struct caller caller; /* of the read that confirms it */
+    uint64_t number;      /* of the backups in this place; the id of that read */
+    struct snapshot_reader source;
     bool reading; /* The storage is reading the bytes for the oldest request. */
     struct backup_request requests[BACKUP_WAITING_MAX]; /* the oldest first */
     size_t request_count;
@@ -44,10 +41,9 @@ struct backup {
 
 /* backup.c */
 void backups_init(struct front *front);
+void backups_done(struct front *front);
 /* Handles a received backup request. Returns 0, or an error if its bytes are malformed. */
 int backup_take(struct client_connection *connection, struct slice payload);
-/* Requests the read index for backups that began in this turn. */
-void backups_ask(struct kvapp_node *node);
 void backups_step(struct kvapp_node *node);
 /* Ends the backup of a connection that is being closed, if it has one. */
 void backup_lost(struct client_connection *connection);

@@ -2,7 +2,7 @@
 
 #include "base/memory.h"
 #include "front/audit.h"
-#include "node/node.h"
+#include "front/front.h"
 #include "wire/config.h"
 
 #include <stdio.h>
@@ -101,14 +101,14 @@ static void record_changes(const struct client_connection *connection,
 
 int config_take(struct client_connection *connection, struct slice payload)
 {
-    const struct kvapp_node *node = connection->node;
-    const struct kvapp_settings *settings = node->options.settings;
+    const struct front *front = connection->front;
+    const struct kvapp_settings *settings = front->options->settings;
     struct config_request request;
     int err = config_request_decode(payload, &request);
     if (err != 0) {
         return err;
     }
-    struct config_response response = {.request_id = request.request_id, .id = node->config.id};
+    struct config_response response = {.request_id = request.request_id, .id = front->config->id};
     struct buf texts = {0};
     char error[ERROR_SIZE] = "";
     if (settings == NULL) {

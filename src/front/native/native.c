@@ -10,7 +10,7 @@
 #include "front/activity.h"
 #include "front/front.h"
 #include "front/native/config.h"
-#include "node/node.h"
+#include "front/users/login_native.h"
 #include "wire/frame_reader.h"
 #include "wire/native.h"
 
@@ -30,14 +30,14 @@ struct native_connection {
 
 /* ---- results ---- */
 
-static void put_redirect(const struct kvapp_node *node, uint64_t request_id, struct buf *out)
+static void put_redirect(const struct front *front, uint64_t request_id, struct buf *out)
 {
-    const struct raft_member *leader = node_member(&node->core, node->core.leader);
+    const struct raft_member *leader = view_member(front->node, view_leader(front->node));
     struct leader_redirect redirect = {.request_id = request_id};
     char address[ADDRESS_SIZE_MAX];
     char text[ADDRESS_SIZE_MAX + 128];
-    if (leader != NULL && leader->id != node->config.id &&
-        address_add_port(leader->address, node->config.client_port_offset, address) == 0) {
+    if (leader != NULL && leader->id != front->config->id &&
+        address_add_port(leader->address, front->config->client_port_offset, address) == 0) {
         redirect.has_leader = true;
         redirect.leader_id = leader->id;
         redirect.address = slice_of_string(address);
@@ -50,13 +50,13 @@ static void put_redirect(const struct kvapp_node *node, uint64_t request_id, str
     leader_redirect_encode(&redirect, out);
 }
 
-static void put_stale(const struct kvapp_node *node, uint64_t request_id,
-                      const struct result *result, struct buf *out)
+static void put_stale(const struct front *front, uint64_t request_id, const struct result *result,
+                      struct buf *out)
 {
     const struct stale_response response = {
         .request_id = request_id,
         .age_ms = result->age_ms,
-        .applied_index = kv_applied_index(node->machine.kv),
+        .applied_index = kv_applied_index(view_keys(front->node)),
         .reply = result->reply,
     };
     stale_response_encode(&response, out);
@@ -81,49 +81,35 @@ static bool is_failure(int status)
 }
 
 /* Counts a request, unless this server only told the client where the leader is. */
-static void count_request(struct kvapp_node *node, const struct request *request, int status)
+static void count_request(struct front *front, const struct request *request, int status)
 {
-    if (status != KV_ERR_NOT_LEADER || node->core.leader == 0) {
-        native_stats_add(node, request->context, request->started_us, is_failure(status));
+    if (status != KV_ERR_NOT_LEADER || view_leader(front->node) == 0) {
+        native_stats_add(front, request->context, request->started_us, is_failure(status));
     }
 }
 
 /* ---- requests that are traced ---- */
 
-static struct timeline *begin_timeline(const struct kvapp_node *node)
+static struct timeline *begin_timeline(const struct front *front)
 {
-    struct timeline *timeline = timeline_new(io_now_us(node->io));
-    timeline_add(timeline, STEP_RECEIVED, node->config.id, timeline->started_us);
+    struct timeline *timeline = timeline_new(io_now_us(front->io));
+    timeline_add(timeline, STEP_RECEIVED, front->config->id, timeline->started_us);
     return timeline;
 }
 
 /* `out`: NULL if the client is gone */
 static void end_timeline(const struct request *request, struct buf *out)
 {
-    const struct kvapp_node *node = request->caller->node;
+    const struct front *front = front_of(request->caller->node);
     struct timeline *timeline = request->timeline;
-    const uint64_t now_us = io_clock_us(node->io);
+    const uint64_t now_us = io_clock_us(front->io);
     request_look_up(request, now_us, timeline);
-    timeline_add(timeline, STEP_ANSWERED, node->config.id, now_us);
+    timeline_add(timeline, STEP_ANSWERED, front->config->id, now_us);
     const struct timeline_message message = {request->id, buf_slice(&timeline->steps)};
     if (out != NULL) {
         timeline_message_encode(&message, out);
     }
     timeline_free(timeline);
-}
-
-/* Executes a traced request here, even if this server does not lead. */
-static void submit_traced(struct request *request, struct slice command)
-{
-    struct kvapp_node *node = request->caller->node;
-    const enum read_kind kind = reads_kind(&node->reads, request->reads);
-    const bool leads = raft_role(node->core.raft) == RAFT_LEADER;
-    if (!leads && request->is_read && kind != READ_STALE) {
-        request->reads = KVAPP_READS_LINEARIZABLE;
-    }
-    if (leads || request->is_read || !node->shared.callbacks->forward(request, command)) {
-        request_submit(request, command);
-    }
 }
 
 /* ---- replies ---- */
@@ -137,7 +123,7 @@ static void reply(struct client_connection *connection, const struct request *re
     };
     /* A read has waited for all changes that were answered before, also for those of its user. */
     if (request->is_read && !is_failure(result->reply.status) &&
-        connection->front->logins->has_old_rights(connection, request)) {
+        login_has_old_rights(connection, request)) {
         result = &outdated;
     }
     struct buf *out = connection_reply_begin(connection);
@@ -148,14 +134,14 @@ static void reply(struct client_connection *connection, const struct request *re
         return;
     }
     if (result->admin == NULL) {
-        count_request(connection->node, request, result->reply.status);
+        count_request(connection->front, request, result->reply.status);
     }
     if (result->admin != NULL) {
         admin_response_encode(result->admin, out);
     } else if (result->reply.status == KV_ERR_NOT_LEADER) {
-        put_redirect(connection->node, request->id, out);
+        put_redirect(connection->front, request->id, out);
     } else if (result->is_stale) {
-        put_stale(connection->node, request->id, result, out);
+        put_stale(connection->front, request->id, result, out);
     } else {
         put_reply(request->id, result, out);
     }
@@ -167,7 +153,7 @@ static void reject(struct client_connection *connection, int err)
 {
     char peer[ADDRESS_SIZE_MAX];
     io_stream_peer(connection->stream, peer);
-    TRACE(&connection->node->trace, TRACE_DEBUG, "client %s: %s", peer, kvapp_err_sentence(err));
+    TRACE(connection->front->trace, TRACE_DEBUG, "client %s: %s", peer, kvapp_err_sentence(err));
     const struct result result = {
         .reply.status = err,
         .sentence = kvapp_err_sentence(err),
@@ -187,28 +173,27 @@ static void refuse(struct client_connection *connection, const char *sentence)
 
 static void reply_status(struct client_connection *connection, uint64_t request_id)
 {
-    const struct kvapp_node *node = connection->node;
-    struct storage_stats stats;
-    storage_stats(node->core.storage, &stats);
+    const struct front *front = connection->front;
+    const struct storage_stats stats = view_stats(front->node).log;
     const struct status_response status = {
         .request_id = request_id,
-        .cluster_id = node->cluster_id,
-        .id = node->config.id,
-        .address = slice_of_string(node->config.address),
-        .role = (uint8_t)raft_role(node->core.raft),
-        .term = raft_term(node->core.raft),
-        .leader = raft_leader(node->core.raft),
-        .commit_index = node->core.commit_index,
-        .applied_index = kv_applied_index(node->machine.kv),
-        .last_index = raft_last_index(node->core.raft),
-        .digest = kv_digest(node->machine.kv),
-        .key_count = kv_key_count(node->machine.kv),
-        .uptime_ms = (io_now_us(node->io) - node->started_us) / 1000,
+        .cluster_id = view_of(front->node).cluster_id,
+        .id = front->config->id,
+        .address = slice_of_string(front->config->address),
+        .role = (uint8_t)kvapp_node_role(front->node),
+        .term = view_of(front->node).term,
+        .leader = view_leader(front->node),
+        .commit_index = view_of(front->node).commit_index,
+        .applied_index = kv_applied_index(view_keys(front->node)),
+        .last_index = view_of(front->node).last_index,
+        .digest = kv_digest(view_keys(front->node)),
+        .key_count = kv_key_count(view_keys(front->node)),
+        .uptime_ms = view_of(front->node).uptime_ms,
         .log_writes = stats.writes,
         .log_syncs = stats.syncs,
         .log_entries = stats.entries,
         .log_bytes = stats.bytes,
-        .io_backend = slice_of_string(io_backend_name(node->io)),
+        .io_backend = slice_of_string(io_backend_name(front->io)),
         .version = slice_of_string(KVAPP_VERSION),
     };
     status_response_encode(&status, send_buffer_begin(&connection->out));
@@ -223,12 +208,12 @@ static void take_command(struct client_connection *connection, const struct read
     struct request request = {
         .caller = &connection->caller,
         .id = taken->request_id,
-        .started_us = io_now_us(connection->node->io),
+        .started_us = io_now_us(connection->front->io),
         .size = (uint32_t)taken->command.size,
         .reads = taken->reads,
     };
     if (type == FRAME_TRACE_REQUEST) {
-        request.timeline = begin_timeline(connection->node);
+        request.timeline = begin_timeline(connection->front);
         request.is_traced = true;
     }
     struct command command;
@@ -244,7 +229,7 @@ static void take_command(struct client_connection *connection, const struct read
     char error[ERROR_SIZE] = "";
     if (err == 0 && command.operation == OPERATION_CALL &&
         (call_row(command.number)->flags & ROW_HAS_RULES) != 0 &&
-        !connection->front->logins->accepts_rules(connection, &command, error, sizeof error)) {
+        !login_accepts_rules(connection, &command, error, sizeof error)) {
         err = KV_ERR_INVALID;
     }
     connection_accept(connection, &request);
@@ -252,16 +237,16 @@ static void take_command(struct client_connection *connection, const struct read
         request_fail(&request, err, error[0] == '\0' ? NULL : error);
     } else {
         audit_expect_write(connection, &request, taken->command);
-        if (key_uses_are_noted(&connection->node->uses)) {
-            key_uses_note_command(connection->node, taken->command);
+        if (key_uses_are_noted(connection->front->node)) {
+            key_uses_note_command(connection->front->node, taken->command);
         }
         if (connection->front->activity != NULL) {
             activity_note(connection, slice_of(NULL, 0), taken->command);
         }
-        if (type == FRAME_TRACE_REQUEST) {
-            submit_traced(&request, taken->command);
+        if (type == FRAME_TRACE_REQUEST && submit_has_route(&request)) {
+            submit_anywhere(request, taken->command); /* Any server shows the way of a request. */
         } else {
-            request_submit(&request, taken->command);
+            submit_here(&request, taken->command);
         }
     }
 }
@@ -312,7 +297,7 @@ static int take_admin(struct client_connection *connection, struct slice payload
         };
         connection_accept(connection, &request);
         audit_expect_admin(connection, &request, &decoded);
-        admin_submit(&connection->node->admin, &request, &decoded);
+        submit_admin(&request, &decoded, false);
     }
     return err;
 }
@@ -325,7 +310,7 @@ static int take_login(struct client_connection *connection, struct slice payload
     if (err != 0) {
         return err;
     }
-    if (!connection->front->logins->log_in(connection, login.user, login.password, &user)) {
+    if (!login_native(connection, login.user, login.password, &user)) {
         return FRAME_READER_RETRY;
     }
     struct result result = {.reply.status = KV_ERR_LOGIN};
@@ -343,7 +328,7 @@ static int take_activity(struct client_connection *connection, struct slice payl
     int err = activity_request_decode(payload, &request_id);
     if (err == 0) {
         struct buf entries = {0};
-        struct activity_response response = activity_look(connection->node, &entries);
+        struct activity_response response = activity_look(connection->front, &entries);
         response.request_id = request_id;
         response.entries = buf_slice(&entries);
         activity_response_encode(&response, send_buffer_begin(&connection->out));
@@ -364,12 +349,12 @@ static void put_refusal(struct client_connection *connection, const struct login
 static int take_frame(void *context, const struct frame *frame)
 {
     struct client_connection *connection = context;
-    if (connection_is_full(connection) || connection->node->shared.state != NODE_SERVING) {
+    if (connection_is_full(connection) || !view_is_serving(connection->front->node)) {
         return FRAME_READER_RETRY;
     }
     if (connection->limits != NULL) {
         struct login_refusal refusal;
-        const int err = connection->front->logins->check(connection, frame, &refusal);
+        const int err = login_check_frame(connection, frame, &refusal);
         if (err == FRAME_READER_RETRY) {
             return err;
         }
@@ -411,13 +396,13 @@ static bool begins_with(uint8_t byte)
 static void open_state(struct client_connection *connection)
 {
     connection->state = memory_new(1, sizeof(struct native_connection));
-    connection->front->logins->open(connection);
+    login_reset(connection);
 }
 
 static void close_state(struct client_connection *connection)
 {
     struct native_connection *native = connection->state;
-    connection->front->logins->close(connection);
+    login_close(connection);
     frame_reader_done(&native->reader);
     free(native);
 }
@@ -435,7 +420,7 @@ static int refuse_large_frame(struct client_connection *connection)
     const uint64_t size = FRAME_HEADER_SIZE + (uint64_t)reader_u32(&reader);
     (void)reader_bytes(&reader, FRAME_HEADER_SIZE - 8);
     frame.payload = reader_bytes(&reader, reader.left);
-    const int err = connection->front->logins->check(connection, &frame, &refusal);
+    const int err = login_check_frame(connection, &frame, &refusal);
     if (err == FRAME_READER_RETRY) {
         return 0;
     }
@@ -468,7 +453,7 @@ static int take(struct client_connection *connection, struct slice bytes)
 /* After wrong passwords a login waits, and the requests behind it. */
 static bool takes_more(const struct client_connection *connection)
 {
-    return shared_now_ms(&connection->node->shared) >= connection->login_due_ms;
+    return front_now_ms(connection->front) >= connection->login_due_ms;
 }
 
 static size_t partial_size(const struct client_connection *connection)

@@ -1,4 +1,4 @@
-/* The native protocol, for front_add_protocol. */
+/* The native protocol, for port_add_protocol. */
 #ifndef FRONT_NATIVE_NATIVE_H
 #define FRONT_NATIVE_NATIVE_H
 

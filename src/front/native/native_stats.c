@@ -2,7 +2,6 @@
 
 #include "front/front.h"
 #include "front/http/metrics.h"
-#include "node/node.h"
 #include "wire/activity.h"
 
 #include <stdlib.h>
@@ -24,10 +23,9 @@ void native_stats_done(struct native_stats *stats)
     }
 }
 
-void native_stats_add(struct kvapp_node *node, uint64_t operation, uint64_t started_us,
-                      bool has_failed)
+void native_stats_add(struct front *front, uint64_t operation, uint64_t started_us, bool has_failed)
 {
-    struct native_stats *stats = &node->front->native_stats;
+    struct native_stats *stats = &front->native_stats;
     const uint64_t known = operation < NATIVE_OPERATIONS ? operation : NATIVE_OPERATIONS - 1;
     const uint64_t request = started_us << STARTED_SHIFT | known << 1 | (has_failed ? 1 : 0);
     const size_t count = stats->answered_count;
@@ -36,19 +34,19 @@ void native_stats_add(struct kvapp_node *node, uint64_t operation, uint64_t star
         return;
     }
     if (count == ANSWERED_MAX) {
-        native_stats_end_turn(node);
+        native_stats_end_turn(front);
     }
     stats->answered[stats->answered_count++] =
         (struct native_answered){.request = request, .count = 1};
 }
 
-void native_stats_end_turn(struct kvapp_node *node)
+void native_stats_end_turn(struct front *front)
 {
-    struct native_stats *stats = &node->front->native_stats;
+    struct native_stats *stats = &front->native_stats;
     if (stats->answered_count == 0) {
         return;
     }
-    const uint64_t now_us = io_clock_us(node->io);
+    const uint64_t now_us = io_clock_us(front->io);
     for (size_t i = 0; i < stats->answered_count; i++) {
         const uint64_t request = stats->answered[i].request;
         struct histogram **durations =
@@ -62,11 +60,11 @@ void native_stats_end_turn(struct kvapp_node *node)
     stats->answered_count = 0;
 }
 
-void native_stats_write(struct kvapp_node *node, struct buf *out)
+void native_stats_write(struct front *front, struct buf *out)
 {
     for (size_t i = 0; i < NATIVE_OPERATIONS; i++) {
         const char *name = operation_name((enum operation)i);
-        struct histogram *const *durations = node->front->native_stats.durations[i];
+        struct histogram *const *durations = front->native_stats.durations[i];
         if (durations[0] != NULL) {
             metrics_write_requests(out, "native", name, false, durations[0]);
         }
@@ -76,11 +74,11 @@ void native_stats_write(struct kvapp_node *node, struct buf *out)
     }
 }
 
-uint32_t native_stats_put(const struct kvapp_node *node, struct buf *out)
+uint32_t native_stats_put(const struct front *front, struct buf *out)
 {
     uint32_t count = 0;
     for (size_t i = 0; i < NATIVE_OPERATIONS; i++) {
-        struct histogram *const *durations = node->front->native_stats.durations[i];
+        struct histogram *const *durations = front->native_stats.durations[i];
         struct activity_entry entry = {
             .kind = ACTIVITY_NATIVE_COMMAND,
             .name = slice_of_string(operation_name((enum operation)i)),
@@ -97,10 +95,10 @@ uint32_t native_stats_put(const struct kvapp_node *node, struct buf *out)
     return count;
 }
 
-void native_stats_count(const struct kvapp_node *node, struct command_counts *counts)
+void native_stats_count(const struct front *front, struct command_counts *counts)
 {
     for (size_t i = 0; i < NATIVE_OPERATIONS; i++) {
-        const struct histogram *succeeded = node->front->native_stats.durations[i][0];
+        const struct histogram *succeeded = front->native_stats.durations[i][0];
         uint64_t *sum = operation_is_write((enum operation)i) ? &counts->writes : &counts->reads;
         *sum += succeeded == NULL ? 0 : succeeded->count;
     }

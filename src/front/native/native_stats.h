@@ -11,7 +11,7 @@
 #include "commands/command.h"
 
 struct command_counts;
-struct kvapp_node;
+struct front;
 
 enum {
     NATIVE_OPERATIONS = 64, /* more than there are; the last one stands for unknown ones */
@@ -35,17 +35,17 @@ struct native_stats {
 void native_stats_done(struct native_stats *stats);
 
 /* Counts a request whose reply is written. `operation` may be any number. */
-void native_stats_add(struct kvapp_node *node, uint64_t operation, uint64_t started_us,
+void native_stats_add(struct front *front, uint64_t operation, uint64_t started_us,
                       bool has_failed);
 
 /* Call it at the end of a turn, when all replies are written. */
-void native_stats_end_turn(struct kvapp_node *node);
+void native_stats_end_turn(struct front *front);
 
 /* Appends the durations to the page /metrics. */
-void native_stats_write(struct kvapp_node *node, struct buf *out);
+void native_stats_write(struct front *front, struct buf *out);
 
 /* See put_commands and count_commands in front/connections.h. */
-uint32_t native_stats_put(const struct kvapp_node *node, struct buf *out);
-void native_stats_count(const struct kvapp_node *node, struct command_counts *counts);
+uint32_t native_stats_put(const struct front *front, struct buf *out);
+void native_stats_count(const struct front *front, struct command_counts *counts);
 
 #endif

@@ -4,10 +4,10 @@
  * this server.
  */
 #include "front/front.h"
-#include "front/redis/login.h"
-#include "node/node.h"
+#include "front/users/login.h"
 
 #include "base/number.h"
+#include "front/redis/execute.h"
 
 #include <stdio.h>
 
@@ -16,13 +16,6 @@ enum {
     PASSWORD_BITS_MAX = 4096,
     LOG_COUNT_DEFAULT = 10,
 };
-
-/* Returns the present users. */
-static const struct accounts *accounts_of(const struct client_connection *connection)
-{
-    login_update(connection->node);
-    return login_accounts(connection);
-}
 
 static void put_text(const struct resp_writer *writer, struct buf *text)
 {
@@ -44,7 +37,7 @@ static void put_wrong_arguments(const struct resp_request *request,
 static void cmd_acl_list(struct client_connection *connection, const struct resp_request *request,
                          const struct resp_writer *writer)
 {
-    const struct accounts *accounts = accounts_of(connection);
+    const struct accounts *accounts = login_present_accounts(connection->front);
     struct buf text = {0};
     (void)request;
     resp_array(writer, accounts->count);
@@ -59,7 +52,7 @@ static void cmd_acl_list(struct client_connection *connection, const struct resp
 static void cmd_acl_users(struct client_connection *connection, const struct resp_request *request,
                           const struct resp_writer *writer)
 {
-    const struct accounts *accounts = accounts_of(connection);
+    const struct accounts *accounts = login_present_accounts(connection->front);
     (void)request;
     resp_array(writer, accounts->count);
     for (size_t i = 0; i < accounts->count; i++) {
@@ -110,7 +103,7 @@ static void put_flags(const struct user *user, const struct resp_writer *writer)
 static void cmd_acl_getuser(struct client_connection *connection,
                             const struct resp_request *request, const struct resp_writer *writer)
 {
-    const struct accounts *accounts = accounts_of(connection);
+    const struct accounts *accounts = login_present_accounts(connection->front);
     const struct account *account = accounts_find(accounts, request->arguments[2]);
     if (account == NULL) {
         resp_null(writer);
@@ -141,7 +134,7 @@ static const struct command_row *find_tried(const struct client_connection *conn
                                             const struct resp_request *tried,
                                             const struct resp_writer *writer)
 {
-    const struct command_row *row = redis_find(redis_index_of(connection->node), tried);
+    const struct command_row *row = redis_find(redis_index_of(connection->front), tried);
     if (row == NULL) {
         resp_error(writer, "ERR Command '%.*s' not found", (int)tried->arguments[0].size,
                    (const char *)tried->arguments[0].data);
@@ -157,7 +150,7 @@ static const struct command_row *find_tried(const struct client_connection *conn
 static void cmd_acl_dryrun(struct client_connection *connection, const struct resp_request *request,
                            const struct resp_writer *writer)
 {
-    const struct accounts *accounts = accounts_of(connection);
+    const struct accounts *accounts = login_present_accounts(connection->front);
     const struct slice name = request->arguments[2];
     const struct account *account = accounts_find(accounts, name);
     if (account == NULL) {
@@ -211,7 +204,7 @@ static bool is_listed(const struct access_commands *commands, size_t command, in
 static void cmd_acl_cat(struct client_connection *connection, const struct resp_request *request,
                         const struct resp_writer *writer)
 {
-    const struct access_commands *commands = &connection->node->front->redis->accounts.commands;
+    const struct access_commands *commands = &connection->front->users->accounts.commands;
     if (request->count == 2) {
         put_categories(writer);
         return;
@@ -255,7 +248,8 @@ static void cmd_acl_genpass(struct client_connection *connection,
     } else {
         struct buf digits = {0};
         for (int64_t left = (bits + 3) / 4; left > 0; left--) {
-            buf_put_u8(&digits, (uint8_t) "0123456789abcdef"[io_random(connection->node->io) % 16]);
+            buf_put_u8(&digits,
+                       (uint8_t) "0123456789abcdef"[io_random(connection->front->io) % 16]);
         }
         put_text(writer, &digits);
         buf_done(&digits);
@@ -265,7 +259,7 @@ static void cmd_acl_genpass(struct client_connection *connection,
 static void cmd_acl_log(struct client_connection *connection, const struct resp_request *request,
                         const struct resp_writer *writer)
 {
-    struct acl_log *log = &connection->node->front->redis->acl_log;
+    struct acl_log *log = &connection->front->users->acl_log;
     int64_t count = LOG_COUNT_DEFAULT;
     if (request->count > 3) {
         put_wrong_arguments(request, writer);
@@ -275,8 +269,7 @@ static void cmd_acl_log(struct client_connection *connection, const struct resp_
     } else if (request->count == 3 && !number_parse(request->arguments[2], &count)) {
         resp_error(writer, "ERR value is not an integer or out of range");
     } else {
-        acl_log_put(log, count < 0 ? 0 : (size_t)count, shared_now_ms(&connection->node->shared),
-                    writer);
+        acl_log_put(log, count < 0 ? 0 : (size_t)count, front_now_ms(connection->front), writer);
     }
 }
 
@@ -291,37 +284,6 @@ static void cmd_acl_file(struct client_connection *connection, const struct resp
 }
 
 /* ---- ACL SETUSER ---- */
-
-bool acl_check_rules(const struct client_connection *connection, struct slice name,
-                     struct slice rules, char ret_text[ACL_ERROR_SIZE])
-{
-    if (rules.size > USER_RULES_SIZE_MAX) { /* Each rule is compared with all before it. */
-        (void)snprintf(ret_text, ACL_ERROR_SIZE, "The user has too many rules");
-        return false;
-    }
-    const struct accounts *accounts = accounts_of(connection);
-    const struct account *account = accounts_find(accounts, name);
-    struct user *user = account == NULL ? user_new() : user_copy(account->user);
-    enum access_error first = ACCESS_OK;
-    struct slice wrong = {0};
-    bool is_certain = false;
-    struct reader reader = reader_of(rules);
-    while (reader.left > 0 && !is_certain) {
-        const struct slice rule = reader_sized(&reader);
-        const enum access_error error = user_apply(user, rule, &accounts->commands);
-        is_certain = error != ACCESS_OK && error < ACCESS_HAS_ALL_KEYS;
-        if (error != ACCESS_OK && first == ACCESS_OK) {
-            first = error;
-            wrong = rule;
-        }
-    }
-    user_free(user);
-    if (is_certain) {
-        (void)snprintf(ret_text, ACL_ERROR_SIZE, "Error in ACL SETUSER modifier '%.*s': %s",
-                       (int)wrong.size, (const char *)wrong.data, access_error_text(first));
-    }
-    return !is_certain;
-}
 
 /* Makes a request of "acl setuser NAME" and the rules. It is valid until the next one. */
 static void put_request(struct redis_server *server, struct slice rules,
@@ -344,7 +306,7 @@ static void put_request(struct redis_server *server, struct slice rules,
 bool acl_prepare(struct client_connection *connection, struct resp_request *request,
                  const struct resp_writer *writer)
 {
-    struct redis_server *server = connection->node->front->redis;
+    struct redis_server *server = connection->front->redis;
     const struct slice name = request->arguments[2];
     if (access_has_blanks(name)) {
         resp_error(writer, "ERR Usernames can't contain spaces or null characters");

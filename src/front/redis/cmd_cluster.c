@@ -5,7 +5,6 @@
 #include "front/front.h"
 #include "front/redis/execute.h"
 #include "front/redis/members.h"
-#include "node/node.h"
 
 #include <inttypes.h>
 
@@ -15,10 +14,10 @@ static void cmd_cluster_info(struct client_connection *connection,
                              const struct resp_request *request, const struct resp_writer *writer)
 {
     (void)request;
-    const struct kvapp_node *node = connection->node;
+    const struct front *front = connection->front;
     struct member_address leader;
     struct member_address members[RAFT_MEMBERS_MAX];
-    bool has_leader = members_find_leader(node, &leader);
+    bool has_leader = members_find_leader(front, &leader);
     struct buf text = {0};
     buf_print(&text, "cluster_enabled:1\r\ncluster_state:%s\r\ncluster_slots_assigned:%d\r\n",
               has_leader ? "ok" : "fail", SLOTS);
@@ -26,8 +25,8 @@ static void cmd_cluster_info(struct client_connection *connection,
               "cluster_slots_ok:%d\r\ncluster_slots_pfail:0\r\ncluster_slots_fail:%d\r\n"
               "cluster_known_nodes:%zu\r\ncluster_size:1\r\ncluster_current_epoch:%" PRIu64
               "\r\ncluster_my_epoch:%" PRIu64 "\r\n",
-              has_leader ? SLOTS : 0, has_leader ? 0 : SLOTS, members_list(node, 0, members),
-              raft_term(node->core.raft), raft_term(node->core.raft));
+              has_leader ? SLOTS : 0, has_leader ? 0 : SLOTS, members_list(front, 0, members),
+              view_of(front->node).term, view_of(front->node).term);
     resp_verbatim(writer, buf_slice(&text));
     buf_done(&text);
 }
@@ -45,7 +44,7 @@ static void cmd_cluster_myid(struct client_connection *connection,
 {
     (void)request;
     char id[MEMBER_ID_SIZE];
-    members_redis_id(connection->node, connection->node->config.id, id);
+    members_redis_id(connection->front, connection->front->config->id, id);
     resp_bulk_string(writer, id);
 }
 
@@ -55,7 +54,7 @@ static void cmd_cluster_myshardid(struct client_connection *connection,
 {
     (void)request;
     char id[MEMBER_ID_SIZE];
-    members_redis_id(connection->node, 0, id); /* No member has the id 0. */
+    members_redis_id(connection->front, 0, id); /* No member has the id 0. */
     resp_bulk_string(writer, id);
 }
 
@@ -63,24 +62,24 @@ static void cmd_cluster_nodes(struct client_connection *connection,
                               const struct resp_request *request, const struct resp_writer *writer)
 {
     (void)request;
-    struct kvapp_node *node = connection->node;
+    struct front *front = connection->front;
     struct member_address members[RAFT_MEMBERS_MAX];
-    size_t count = members_list(node, 0, members);
-    uint64_t leader = raft_leader(node->core.raft);
+    size_t count = members_list(front, 0, members);
+    uint64_t leader = view_leader(front->node);
     char leader_id[MEMBER_ID_SIZE];
-    members_redis_id(node, leader, leader_id);
+    members_redis_id(front, leader, leader_id);
     struct buf text = {0};
     for (size_t i = 0; i < count; i++) {
         const struct member_address *member = &members[i];
         char id[MEMBER_ID_SIZE];
-        members_redis_id(node, member->id, id);
+        members_redis_id(front, member->id, id);
         bool leads = member->id == leader;
-        bool is_reachable = peer_is_reachable(&node->core, member->id);
+        bool is_reachable = view_of_member(front->node, member->id).is_reachable;
         buf_print(&text, "%s %s:%u@%u %s%s%s %s 0 0 %" PRIu64 " %s%s\n", id, member->host,
-                  member->port, member->port - node->config.client_port_offset,
-                  member->id == node->config.id ? "myself," : "", leads ? "master" : "slave",
+                  member->port, member->port - front->config->client_port_offset,
+                  member->id == front->config->id ? "myself," : "", leads ? "master" : "slave",
                   leads || is_reachable ? "" : ",fail", leads || leader == 0 ? "-" : leader_id,
-                  raft_term(node->core.raft), is_reachable ? "connected" : "disconnected",
+                  view_of(front->node).term, is_reachable ? "connected" : "disconnected",
                   leads ? " 0-16383" : "");
     }
     resp_verbatim(writer, buf_slice(&text));
@@ -89,35 +88,35 @@ static void cmd_cluster_nodes(struct client_connection *connection,
 
 /* Lists the leader first, as clients expect it. Returns 0 after appending an error if there is no
  * leader: some clients would keep an empty list, and never find a server again. */
-static size_t list_leader_first(struct kvapp_node *node,
+static size_t list_leader_first(struct front *front,
                                 struct member_address members[RAFT_MEMBERS_MAX + 1],
                                 const struct resp_writer *writer)
 {
-    if (!members_find_leader(node, &members[0])) {
+    if (!members_find_leader(front, &members[0])) {
         redis_error_of(KV_ERR_NO_LEADER, NULL, writer);
         return 0;
     }
-    return 1 + members_list(node, members[0].id, members + 1);
+    return 1 + members_list(front, members[0].id, members + 1);
 }
 
 static void cmd_cluster_slots(struct client_connection *connection,
                               const struct resp_request *request, const struct resp_writer *writer)
 {
     (void)request;
-    struct kvapp_node *node = connection->node;
+    struct front *front = connection->front;
     struct member_address members[RAFT_MEMBERS_MAX + 1];
-    size_t count = list_leader_first(node, members, writer);
+    size_t count = list_leader_first(front, members, writer);
     if (count == 0) {
         return;
     }
     resp_array(writer, 1);
-    count = members_remove_unreachable(node, members, 1, count);
+    count = members_remove_unreachable(front, members, 1, count);
     resp_array(writer, 2 + count);
     resp_integer(writer, 0);
     resp_integer(writer, SLOTS - 1);
     for (size_t i = 0; i < count; i++) {
         char id[MEMBER_ID_SIZE];
-        members_redis_id(node, members[i].id, id);
+        members_redis_id(front, members[i].id, id);
         resp_array(writer, 4);
         resp_bulk_string(writer, members[i].host);
         resp_integer(writer, members[i].port);
@@ -130,9 +129,9 @@ static void cmd_cluster_shards(struct client_connection *connection,
                                const struct resp_request *request, const struct resp_writer *writer)
 {
     (void)request;
-    struct kvapp_node *node = connection->node;
+    struct front *front = connection->front;
     struct member_address members[RAFT_MEMBERS_MAX + 1];
-    size_t count = list_leader_first(node, members, writer);
+    size_t count = list_leader_first(front, members, writer);
     if (count == 0) {
         return;
     }
@@ -146,7 +145,7 @@ static void cmd_cluster_shards(struct client_connection *connection,
     resp_array(writer, count);
     for (size_t i = 0; i < count; i++) {
         char id[MEMBER_ID_SIZE];
-        members_redis_id(node, members[i].id, id);
+        members_redis_id(front, members[i].id, id);
         resp_map(writer, 7);
         resp_bulk_string(writer, "id");
         resp_bulk_string(writer, id);
@@ -159,9 +158,10 @@ static void cmd_cluster_shards(struct client_connection *connection,
         resp_bulk_string(writer, "role");
         resp_bulk_string(writer, i == 0 ? "master" : "replica");
         resp_bulk_string(writer, "replication-offset");
-        resp_integer(writer, (int64_t)node->core.commit_index);
+        resp_integer(writer, (int64_t)view_of(front->node).commit_index);
         resp_bulk_string(writer, "health");
-        resp_bulk_string(writer, peer_is_reachable(&node->core, members[i].id) ? "online" : "fail");
+        resp_bulk_string(writer, view_of_member(front->node, members[i].id).is_reachable ? "online"
+                                                                                         : "fail");
     }
 }
 

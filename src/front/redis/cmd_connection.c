@@ -3,11 +3,11 @@
  * commands read no keys, so they are executed at once, or in their place within EXEC.
  */
 #include "front/front.h"
-#include "front/redis/login.h"
 #include "front/redis/members.h"
-#include "node/node.h"
+#include "front/users/login.h"
 
 #include "base/number.h"
+#include "front/redis/execute.h"
 
 #include <inttypes.h>
 
@@ -16,7 +16,7 @@
 static void cmd_auth(struct client_connection *connection, const struct resp_request *request,
                      const struct resp_writer *writer)
 {
-    const struct account *account = accounts_default(&connection->node->front->redis->accounts);
+    const struct account *account = accounts_default(&connection->front->users->accounts);
     if (request->count > 3) {
         resp_error(writer, "ERR syntax error");
     } else if (request->count == 2 && (account->user->flags & USER_NO_PASSWORD) != 0) {
@@ -96,9 +96,9 @@ static void cmd_hello(struct client_connection *connection, const struct resp_re
     resp_bulk_string(&reply, "id");
     resp_integer(&reply, (int64_t)redis->id);
     resp_bulk_string(&reply, "mode");
-    resp_bulk_string(&reply, members_redis_mode(connection->node));
+    resp_bulk_string(&reply, members_redis_mode(connection->front));
     resp_bulk_string(&reply, "role");
-    resp_bulk_string(&reply, members_is_master(connection->node) ? "master" : "replica");
+    resp_bulk_string(&reply, members_is_master(connection->front) ? "master" : "replica");
     resp_bulk_string(&reply, "modules");
     resp_array(&reply, 0);
 }

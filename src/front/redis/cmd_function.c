@@ -7,15 +7,15 @@
 
 #include "front/front.h"
 #include "front/redis/execute.h"
-#include "node/node.h"
+#include "node/interface/script_host.h"
 #include "scripts/library.h"
 
 /* Limits the interpreter that loads libraries to the memory that is free. */
-static void limit_compiler(struct kvapp_node *node)
+static void limit_compiler(struct front *front)
 {
     enum { MEMORY_MIN = 8 * 1024 * 1024 }; /* for the largest library, with its garbage */
-    struct lua_interpreter *compiler = &node->front->redis->compiler;
-    const uint64_t room = client_memory_request_room(&node->clients);
+    struct lua_interpreter *compiler = &front->redis->compiler;
+    const uint64_t room = client_memory_request_room(front->memory);
     compiler->memory_max = room > MEMORY_MIN ? room : MEMORY_MIN;
 }
 
@@ -93,8 +93,8 @@ static bool prepare_restore(struct redis_server *server, struct resp_request *re
 bool function_prepare(struct client_connection *connection, struct resp_request *request,
                       const struct resp_writer *writer)
 {
-    limit_compiler(connection->node);
-    struct redis_server *server = connection->node->front->redis;
+    limit_compiler(connection->front);
+    struct redis_server *server = connection->front->redis;
     buf_clear(&server->prepared);
     return argument_is(request, 1, "load") ? prepare_load(server, request, writer)
                                            : prepare_restore(server, request, writer);
@@ -103,11 +103,11 @@ bool function_prepare(struct client_connection *connection, struct resp_request 
 static void cmd_function_stats(struct client_connection *connection,
                                const struct resp_request *request, const struct resp_writer *writer)
 {
-    const struct kv *kv = connection->node->machine.kv;
+    const struct kv *kv = view_keys(connection->front->node);
     (void)request;
     resp_map(writer, 2);
     resp_bulk_string(writer, "running_script");
-    script_run_describe(connection->node, writer);
+    script_runner_describe(connection->front->node, writer);
     resp_bulk_string(writer, "engines");
     resp_map(writer, 1);
     resp_bulk_string(writer, "LUA");

@@ -9,14 +9,14 @@
 struct section {
     const char *name;
     const char *title;
-    void (*append)(struct kvapp_node *node, struct buf *out);
+    void (*append)(struct front *front, struct buf *out);
     bool is_extra; /* not in `default` */
 };
 
 /* kvapp has no modules, but clients look for the section. */
-static void info_modules(struct kvapp_node *node, struct buf *out)
+static void info_modules(struct front *front, struct buf *out)
 {
-    (void)node;
+    (void)front;
     (void)out;
 }
 
@@ -53,17 +53,17 @@ static bool is_requested(const struct section *section, const struct resp_reques
 static void cmd_info(struct client_connection *connection, const struct resp_request *request,
                      const struct resp_writer *writer)
 {
-    info_write(connection->node, request, writer);
+    info_write(connection->front, request, writer);
 }
 
-void info_write(struct kvapp_node *node, const struct resp_request *request,
+void info_write(struct front *front, const struct resp_request *request,
                 const struct resp_writer *writer)
 {
     struct buf text = {0};
     for (size_t i = 0; i < sizeof sections / sizeof sections[0]; i++) {
         if (is_requested(&sections[i], request)) {
             buf_print(&text, "%s# %s\r\n", text.size == 0 ? "" : "\r\n", sections[i].title);
-            sections[i].append(node, &text);
+            sections[i].append(front, &text);
         }
     }
     resp_verbatim(writer, buf_slice(&text));

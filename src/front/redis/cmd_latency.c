@@ -4,7 +4,6 @@
  */
 #include "front/front.h"
 #include "front/redis/execute.h"
-#include "node/node.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -58,11 +57,11 @@ static size_t list_samples(const struct latency_series *series,
 }
 
 /* Returns the samples of the event with this name, or NULL if there are none. */
-static const struct latency_series *find_series(const struct kvapp_node *node, struct slice name)
+static const struct latency_series *find_series(const struct front *front, struct slice name)
 {
     for (size_t i = 0; i < LATENCY_EVENT_COUNT; i++) {
         if (redis_argument_is(name, kinds[i].name)) {
-            return node->latency.series[i];
+            return front->latency->series[i];
         }
     }
     return NULL;
@@ -72,7 +71,7 @@ static void cmd_latency_latest(struct client_connection *connection,
                                const struct resp_request *request, const struct resp_writer *writer)
 {
     (void)request;
-    struct latency_series *const *all = connection->node->latency.series;
+    struct latency_series *const *all = connection->front->latency->series;
     size_t count = 0;
     for (size_t i = 0; i < LATENCY_EVENT_COUNT; i++) {
         count += all[i] != NULL;
@@ -97,7 +96,7 @@ static void cmd_latency_history(struct client_connection *connection,
 {
     struct latency_sample samples[LATENCY_SAMPLES_MAX];
     const size_t count =
-        list_samples(find_series(connection->node, request->arguments[2]), samples);
+        list_samples(find_series(connection->front, request->arguments[2]), samples);
     resp_array(writer, count);
     for (size_t i = 0; i < count; i++) {
         resp_array(writer, 2);
@@ -109,7 +108,7 @@ static void cmd_latency_history(struct client_connection *connection,
 static void cmd_latency_reset(struct client_connection *connection,
                               const struct resp_request *request, const struct resp_writer *writer)
 {
-    struct latency_series **all = connection->node->latency.series;
+    struct latency_series **all = connection->front->latency->series;
     int64_t count = 0;
     for (size_t i = 0; i < LATENCY_EVENT_COUNT; i++) {
         bool is_named = request->count == 2;
@@ -183,7 +182,7 @@ static void cmd_latency_graph(struct client_connection *connection,
                               const struct resp_request *request, const struct resp_writer *writer)
 {
     const struct slice name = request->arguments[2];
-    const struct latency_series *series = find_series(connection->node, name);
+    const struct latency_series *series = find_series(connection->front, name);
     struct latency_sample samples[LATENCY_SAMPLES_MAX];
     const size_t count = list_samples(series, samples);
     if (count == 0) {
@@ -211,7 +210,7 @@ static void cmd_latency_graph(struct client_connection *connection,
             buf_put_u8(&text, '\n');
         }
         put_bars(samples + at, columns, min, max, &text);
-        put_labels(samples + at, columns, io_wall_ms(connection->node->io) / 1000, &text);
+        put_labels(samples + at, columns, io_wall_ms(connection->front->io) / 1000, &text);
     }
     resp_verbatim(writer, buf_slice(&text));
     buf_done(&text);
@@ -246,15 +245,15 @@ static void cmd_latency_doctor(struct client_connection *connection,
                                const struct resp_request *request, const struct resp_writer *writer)
 {
     (void)request;
-    const struct kvapp_node *node = connection->node;
+    const struct front *front = connection->front;
     struct buf events = {0};
     struct buf advice = {0};
     size_t number = 0;
     for (size_t i = 0; i < LATENCY_EVENT_COUNT; i++) {
-        if (node->latency.series[i] != NULL) {
+        if (front->latency->series[i] != NULL) {
             number++;
-            describe_event(node->latency.series[i], kinds[i].name, number,
-                           io_wall_ms(node->io) / 1000, &events);
+            describe_event(front->latency->series[i], kinds[i].name, number,
+                           io_wall_ms(front->io) / 1000, &events);
             buf_print(&advice, "- %s: %s\n", kinds[i].name, kinds[i].advice);
         }
     }
@@ -264,12 +263,12 @@ static void cmd_latency_doctor(struct client_connection *connection,
         buf_append_slice(&text, buf_slice(&events));
         buf_print(&text, "\nWhat may help:\n\n");
         buf_append_slice(&text, buf_slice(&advice));
-    } else if (node->options.latency_monitor_ms == 0) {
+    } else if (front->options->latency_monitor_ms == 0) {
         buf_print(&text, "Latency monitoring is disabled. Use \"CONFIG SET "
                          "latency-monitor-threshold <milliseconds>\" to enable it.\n");
     } else {
         buf_print(&text, "No event of this server took %" PRIu32 " ms or longer.\n",
-                  node->options.latency_monitor_ms);
+                  front->options->latency_monitor_ms);
     }
     resp_verbatim(writer, buf_slice(&text));
     buf_done(&text);
@@ -329,12 +328,12 @@ static void cmd_latency_histogram(struct client_connection *connection,
     const struct resp_writer commands_writer = {.out = &commands, .version = writer->version};
     size_t count = 0;
     const struct command_row *row;
-    for (size_t i = 0; (row = redis_row(redis_index_of(connection->node), i)) != NULL; i++) {
+    for (size_t i = 0; (row = redis_row(redis_index_of(connection->front), i)) != NULL; i++) {
         struct command_stats stats = {0};
         if (is_wanted(row, request)) {
-            stats = server_stats_command(connection->node, row);
+            stats = server_stats_command(connection->front, row);
         }
-        if (stats.executed != NULL && connection->node->front->redis->kept.tracks_latency) {
+        if (stats.executed != NULL && connection->front->redis->kept.tracks_latency) {
             put_histogram(row->name, stats.executed, &commands_writer);
             count++;
         }

@@ -1,8 +1,8 @@
 /* MEMORY, except MEMORY USAGE, which looks at a key: src/commands/keys.c. */
+#include "front/front.h"
 #include "front/redis/execute.h"
 #include "front/redis/info.h"
 #include "node/health.h"
-#include "node/node.h"
 
 #include "base/memory.h"
 
@@ -18,10 +18,10 @@ static void cmd_memory_stats(struct client_connection *connection,
                              const struct resp_request *request, const struct resp_writer *writer)
 {
     (void)request;
-    const struct kvapp_node *node = connection->node;
-    const uint64_t keys = kv_key_count(node->machine.kv);
+    const struct front *front = connection->front;
+    const uint64_t keys = kv_key_count(view_keys(front->node));
     struct memory_use use;
-    memory_use(node, &use);
+    memory_use(front, &use);
     resp_map(writer, 6);
     put_number(writer, "peak.allocated", use.peak);
     put_number(writer, "total.allocated", use.used);
@@ -37,7 +37,7 @@ static void cmd_memory_doctor(struct client_connection *connection,
     (void)request;
     struct health health;
     struct buf text = {0};
-    health_check(connection->node, &health);
+    health_check(connection->front->node, &health);
     for (size_t i = 0; i < health.count; i++) {
         const enum health_problem problem = health.findings[i].problem;
         if (problem == HEALTH_MEMORY_FULL || problem == HEALTH_MEMORY_LOW) {

@@ -4,12 +4,13 @@
  */
 #include "front/front.h"
 #include "front/redis/execute.h"
-#include "node/node.h"
 
 #include "base/limits.h"
 #include "base/memory.h"
 #include "commands/call.h"
 #include "commands/functions.h"
+#include "node/interface/script_host.h"
+#include "redis/secrets.h"
 #include "scripts/script.h"
 
 #include <stdlib.h>
@@ -20,14 +21,14 @@ static bool is_fcall(const struct command_row *row)
 }
 
 /* Adds a script to the cache. False: appended an error, since the text does not compile. */
-static bool cache_script(struct kvapp_node *node, struct slice text,
+static bool cache_script(struct front *front, struct slice text,
                          char ret_digest[SCRIPT_DIGEST_SIZE + 1], const struct resp_writer *writer)
 {
-    struct script_cache *cache = &node->front->redis->script_cache;
+    struct script_cache *cache = &front->redis->script_cache;
     struct slice cached;
     script_digest(text, ret_digest);
     if (!script_cache_find(cache, slice_of_string(ret_digest), &cached)) {
-        if (!script_check(&node->front->redis->compiler, text, writer)) {
+        if (!script_check(&front->redis->compiler, text, writer)) {
             return false;
         }
         script_cache_add(cache, text, ret_digest);
@@ -46,10 +47,9 @@ static bool find_text(struct client_connection *connection, const struct command
         return true;
     }
     if (redis_id(row) == REDIS_EVAL || redis_id(row) == REDIS_EVAL_RO) {
-        return cache_script(connection->node, *text, digest, writer);
+        return cache_script(connection->front, *text, digest, writer);
     }
-    const bool is_cached =
-        script_cache_find(&connection->node->front->redis->script_cache, *text, text);
+    const bool is_cached = script_cache_find(&connection->front->redis->script_cache, *text, text);
     if (!is_cached) {
         resp_error(writer, "NOSCRIPT No matching script. Please use EVAL.");
     }
@@ -77,9 +77,9 @@ static bool mentions_publish(struct slice bytes)
 }
 
 /* Whether a script names PUBLISH in its text or its arguments, or a function in its library. */
-static bool may_publish(const struct kvapp_node *node, struct slice request, struct slice text)
+static bool may_publish(const struct front *front, struct slice request, struct slice text)
 {
-    const struct map *map = kv_map(node->machine.kv);
+    const struct map *map = kv_map(view_keys(front->node));
     struct stored_function function;
     return mentions_publish(request) ||
            (script_is_function(request) && (map == NULL || !functions_find(map, text, &function) ||
@@ -95,9 +95,9 @@ static bool add_script(struct client_connection *connection, struct slice text,
     struct redis_request *record = &redis_of(connection)->request;
     const struct command_row *row = record->form.row;
     /* The leader may know of limits that this server has not heard of. */
-    const bool has_user =
-        (!connection->account->is_unlimited || connection->node->level.used >= LEVEL_USERS) &&
-        !debug_owns_script(text);
+    const bool has_user = (!connection->account->is_unlimited ||
+                           view_level(connection->front->node) >= LEVEL_USERS) &&
+                          !debug_owns_script(text);
     const struct script_caller caller = {
         .read_only = (row->flags & ROW_READS) != 0,
         .calls_function = is_fcall(row),
@@ -109,7 +109,7 @@ static bool add_script(struct client_connection *connection, struct slice text,
     if (is_valid) {
         add_request(record, buf_slice(&script), commands);
         if ((redis_of(connection)->batch.traits & TRAIT_MESSAGE) != 0 &&
-            may_publish(connection->node, buf_slice(&script), text)) {
+            may_publish(connection->front, buf_slice(&script), text)) {
             record->traits |= TRAIT_OVERTAKES;
         }
     }
@@ -126,26 +126,24 @@ bool eval_translate(struct client_connection *connection, const struct resp_requ
                       commands);
 }
 
-static struct slice library_of(const struct kvapp_node *node, struct slice name)
+bool stored_script_is_secret(const struct front *front, const struct resp_request *request)
 {
-    const struct map *map = node->load.has_dropped_state ? NULL : kv_map(node->machine.kv);
-    struct stored_function function;
-    return map != NULL && functions_find(map, name, &function) ? function.text : slice_of(NULL, 0);
-}
-
-struct slice stored_script_of(const struct kvapp_node *node, const struct resp_request *request)
-{
-    struct slice text = {0};
     if (request->count < 2) {
-        return text;
+        return false;
     }
-    const struct slice name = request->arguments[0];
-    if (redis_argument_is(name, "evalsha") || redis_argument_is(name, "evalsha_ro")) {
-        (void)script_cache_find(&node->front->redis->script_cache, request->arguments[1], &text);
-    } else if (redis_argument_is(name, "fcall") || redis_argument_is(name, "fcall_ro")) {
-        text = library_of(node, request->arguments[1]);
+    const struct slice name = request->arguments[1];
+    if (argument_is(request, 0, "evalsha") || argument_is(request, 0, "evalsha_ro")) {
+        struct slice text;
+        return !script_cache_find(&front->redis->script_cache, name, &text) ||
+               script_has_password(text);
     }
-    return text;
+    if (argument_is(request, 0, "fcall") || argument_is(request, 0, "fcall_ro")) {
+        const struct map *map = view_map(front->node);
+        struct stored_function function;
+        return map == NULL || !functions_find(map, name, &function) ||
+               script_has_password(function.text);
+    }
+    return false;
 }
 
 /* ---- commands that do not fit one log entry, while the cluster has no uploads ---- */
@@ -175,7 +173,7 @@ static void cmd_script_load(struct client_connection *connection,
                             const struct resp_request *request, const struct resp_writer *writer)
 {
     char digest[SCRIPT_DIGEST_SIZE + 1];
-    if (cache_script(connection->node, request->arguments[2], digest, writer)) {
+    if (cache_script(connection->front, request->arguments[2], digest, writer)) {
         resp_bulk_string(writer, digest);
     }
 }
@@ -183,7 +181,7 @@ static void cmd_script_load(struct client_connection *connection,
 static void cmd_script_exists(struct client_connection *connection,
                               const struct resp_request *request, const struct resp_writer *writer)
 {
-    struct script_cache *cache = &connection->node->front->redis->script_cache;
+    struct script_cache *cache = &connection->front->redis->script_cache;
     struct slice text;
     resp_array(writer, request->count - 2);
     for (size_t i = 2; i < request->count; i++) {
@@ -198,7 +196,7 @@ static void cmd_script_flush(struct client_connection *connection,
     if (request->count > 3 || (request->count == 3 && !has_mode)) {
         resp_error(writer, "ERR SCRIPT FLUSH only support SYNC|ASYNC option");
     } else {
-        script_cache_clear(&connection->node->front->redis->script_cache);
+        script_cache_clear(&connection->front->redis->script_cache);
         resp_status(writer, "OK");
     }
 }
@@ -232,16 +230,17 @@ static void cmd_script_kill(struct client_connection *connection,
     resp_error(writer, "NOTBUSY No scripts in execution right now.");
 }
 
-static void done(struct kvapp_node *node)
+static void done(struct front *front)
 {
-    struct redis_server *server = node->front->redis;
+    struct redis_server *server = front->redis;
     script_cache_clear(&server->script_cache);
-    script_run_done(node);
+    script_runner_stop(front->node);
     lua_interpreter_done(&server->interpreter);
     lua_interpreter_done(&server->compiler);
 }
 
-const struct redis_feature scripts_feature = {.done = done, .before = take_kill};
+const struct redis_feature scripts_feature = {
+    .init = script_host_init, .done = done, .before = take_kill};
 
 /* ---- rows ---- */
 

@@ -5,7 +5,6 @@
 #include "front/front.h"
 #include "front/redis/execute.h"
 #include "front/redis/members.h"
-#include "node/node.h"
 
 #include <stdio.h>
 
@@ -19,16 +18,16 @@ static void read_master_name(const struct resp_request *request, char ret_name[M
     }
 }
 
-static void put_instance(struct kvapp_node *node, const struct member_address *member,
-                         const char *name, const char *kind, const struct resp_writer *writer)
+static void put_instance(struct front *front, const struct member_address *member, const char *name,
+                         const char *kind, const struct resp_writer *writer)
 {
-    const bool is_reachable = peer_is_reachable(&node->core, member->id);
+    const bool is_reachable = view_of_member(front->node, member->id).is_reachable;
     char flags[32]; /* "s_down" keeps clients from using an instance. */
     (void)snprintf(flags, sizeof flags, "%s%s%s", is_reachable ? "" : "s_down,", kind,
                    is_reachable ? "" : ",disconnected");
     char id[MEMBER_ID_SIZE];
-    members_redis_id(node, member->id, id);
-    const uint64_t others = raft_membership(node->core.raft)->membership.count - 1;
+    members_redis_id(front, member->id, id);
+    const uint64_t others = view_members(front->node)->count - 1;
     resp_map(writer, 8);
     resp_bulk_string(writer, "name");
     resp_bulk_string(writer, name);
@@ -52,25 +51,25 @@ static void put_instance(struct kvapp_node *node, const struct member_address *m
 static void note_name(const struct client_connection *connection,
                       const struct resp_request *request)
 {
-    sentinel_note_name(&connection->node->front->redis->sentinel, request->arguments[2]);
+    sentinel_note_name(&connection->front->redis->sentinel, request->arguments[2]);
 }
 
-static void put_master(struct kvapp_node *node, const struct member_address *leader,
+static void put_master(struct front *front, const struct member_address *leader,
                        const struct resp_request *request, const struct resp_writer *writer)
 {
     char name[MASTER_NAME_SIZE];
     read_master_name(request, name);
-    put_instance(node, leader, name, "master", writer);
+    put_instance(front, leader, name, "master", writer);
 }
 
-static void put_members(struct kvapp_node *node, const struct member_address *members, size_t count,
+static void put_members(struct front *front, const struct member_address *members, size_t count,
                         const char *kind, const struct resp_writer *writer)
 {
     resp_array(writer, count);
     for (size_t i = 0; i < count; i++) {
         char name[ADDRESS_SIZE_MAX + 8];
         (void)snprintf(name, sizeof name, "%s:%u", members[i].host, members[i].port);
-        put_instance(node, &members[i], name, kind, writer);
+        put_instance(front, &members[i], name, kind, writer);
     }
 }
 
@@ -79,7 +78,7 @@ static bool lists_itself(struct client_connection *connection, enum told_role ro
                          struct member_address *ret_member)
 {
     struct member_address own;
-    if (!members_find(connection->node, connection->node->config.id, &own) ||
+    if (!members_find(connection->front, connection->front->config->id, &own) ||
         !sentinel_role_offer(connection, role)) {
         return false;
     }
@@ -94,7 +93,7 @@ static void cmd_sentinel_address(struct client_connection *connection,
 {
     struct member_address leader;
     note_name(connection, request);
-    if (!members_find_leader(connection->node, &leader)) {
+    if (!members_find_leader(connection->front, &leader)) {
         resp_null_array(writer);
         return;
     }
@@ -109,8 +108,8 @@ static void cmd_sentinel_master(struct client_connection *connection,
 {
     struct member_address leader;
     note_name(connection, request);
-    if (members_find_leader(connection->node, &leader)) {
-        put_master(connection->node, &leader, request, writer);
+    if (members_find_leader(connection->front, &leader)) {
+        put_master(connection->front, &leader, request, writer);
     } else {
         resp_error(writer, "ERR No such master with that name");
     }
@@ -121,13 +120,13 @@ static void cmd_sentinel_masters(struct client_connection *connection,
                                  const struct resp_writer *writer)
 {
     struct member_address master;
-    if (!members_find_leader(connection->node, &master)) {
+    if (!members_find_leader(connection->front, &master)) {
         resp_array(writer, 0);
         return;
     }
     (void)lists_itself(connection, TOLD_MASTER, &master);
     resp_array(writer, 1);
-    put_master(connection->node, &master, request, writer);
+    put_master(connection->front, &master, request, writer);
 }
 
 static void cmd_sentinel_replicas(struct client_connection *connection,
@@ -136,12 +135,13 @@ static void cmd_sentinel_replicas(struct client_connection *connection,
 {
     struct member_address leader;
     note_name(connection, request);
-    bool has_leader = members_find_leader(connection->node, &leader);
+    bool has_leader = members_find_leader(connection->front, &leader);
     struct member_address replicas[RAFT_MEMBERS_MAX];
-    const size_t count = has_leader && lists_itself(connection, TOLD_REPLICA, &replicas[0])
-                             ? 1
-                             : members_list(connection->node, has_leader ? leader.id : 0, replicas);
-    put_members(connection->node, replicas, count, "slave", writer);
+    const size_t count =
+        has_leader && lists_itself(connection, TOLD_REPLICA, &replicas[0])
+            ? 1
+            : members_list(connection->front, has_leader ? leader.id : 0, replicas);
+    put_members(connection->front, replicas, count, "slave", writer);
 }
 
 static void cmd_sentinel_sentinels(struct client_connection *connection,
@@ -150,8 +150,8 @@ static void cmd_sentinel_sentinels(struct client_connection *connection,
 {
     note_name(connection, request);
     struct member_address others[RAFT_MEMBERS_MAX];
-    const size_t count = members_list(connection->node, connection->node->config.id, others);
-    put_members(connection->node, others, count, "sentinel", writer);
+    const size_t count = members_list(connection->front, connection->front->config->id, others);
+    put_members(connection->front, others, count, "sentinel", writer);
 }
 
 /* ---- rows ---- */

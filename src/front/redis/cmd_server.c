@@ -7,7 +7,6 @@
 #include "front/redis/execute.h"
 #include "front/redis/members.h"
 #include "front/redis/sentinel.h"
-#include "node/node.h"
 
 /* ---- ROLE ---- */
 
@@ -15,7 +14,7 @@ static void cmd_role(struct client_connection *connection, const struct resp_req
                      const struct resp_writer *writer)
 {
     (void)request;
-    struct kvapp_node *node = connection->node;
+    struct front *front = connection->front;
     const enum told_role role = sentinel_role_tell(connection);
     if (role == TOLD_SENTINEL) {
         resp_array(writer, 2);
@@ -26,27 +25,27 @@ static void cmd_role(struct client_connection *connection, const struct resp_req
     }
     if (role == TOLD_MASTER) {
         struct member_address replicas[RAFT_MEMBERS_MAX];
-        size_t count = members_list_replicas(node, replicas);
+        size_t count = members_list_replicas(front, replicas);
         resp_array(writer, 3);
         resp_bulk_string(writer, "master");
-        resp_integer(writer, (int64_t)node->core.commit_index);
+        resp_integer(writer, (int64_t)view_of(front->node).commit_index);
         resp_array(writer, count);
         for (size_t i = 0; i < count; i++) {
             resp_array(writer, 3);
             resp_bulk_string(writer, replicas[i].host);
             put_number_string(writer, replicas[i].port);
-            put_number_string(writer, raft_match_index(node->core.raft, replicas[i].id));
+            put_number_string(writer, view_of_member(front->node, replicas[i].id).match_index);
         }
         return;
     }
     struct member_address leader = {0};
-    bool has_leader = members_find_leader(node, &leader);
+    bool has_leader = members_find_leader(front, &leader);
     resp_array(writer, 5);
     resp_bulk_string(writer, "slave");
     resp_bulk_string(writer, leader.host);
     resp_integer(writer, leader.port);
     resp_bulk_string(writer, has_leader ? "connected" : "connect");
-    resp_integer(writer, (int64_t)node->core.commit_index);
+    resp_integer(writer, (int64_t)view_of(front->node).commit_index);
 }
 
 /* ---- TIME ---- */
@@ -55,7 +54,7 @@ static void cmd_time(struct client_connection *connection, const struct resp_req
                      const struct resp_writer *writer)
 {
     (void)request;
-    redis_render_time(cluster_clock_now_ms(&connection->node->clock), writer);
+    redis_render_time(view_time_ms(connection->front->node), writer);
 }
 
 /* ---- MODULE ---- */

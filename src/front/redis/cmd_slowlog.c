@@ -6,17 +6,16 @@
  */
 #include "front/front.h"
 #include "front/redis/execute.h"
-#include "node/node.h"
 
 #include "base/number.h"
 
 enum { COUNT_DEFAULT = 10 };
 
 /* Returns the log with all of its entries. */
-static struct slowlog *complete_log(const struct kvapp_node *node)
+static struct slowlog *complete_log(const struct front *front)
 {
-    struct redis_server *server = node->front->redis;
-    slowlog_move(&server->slowlog, &server->served_slowlog, node->options.slowlog_entries);
+    struct redis_server *server = front->redis;
+    slowlog_move(&server->slowlog, &server->served_slowlog, front->options->slowlog_entries);
     return &server->slowlog;
 }
 
@@ -32,7 +31,7 @@ static void put_entries(const struct client_connection *connection,
         return;
     }
     /* -1 stands for all, and becomes the largest number. */
-    slowlog_put(complete_log(connection->node), (size_t)count, has_steps, writer);
+    slowlog_put(complete_log(connection->front), (size_t)count, has_steps, writer);
 }
 
 static void cmd_slowlog_get(struct client_connection *connection,
@@ -62,7 +61,7 @@ static void cmd_slowlog_len(struct client_connection *connection,
                             const struct resp_request *request, const struct resp_writer *writer)
 {
     (void)request;
-    resp_integer(writer, (int64_t)complete_log(connection->node)->count);
+    resp_integer(writer, (int64_t)complete_log(connection->front)->count);
 }
 
 static void cmd_slowlog_reset(struct client_connection *connection,
@@ -70,9 +69,8 @@ static void cmd_slowlog_reset(struct client_connection *connection,
 {
     (void)request;
     /* The commands that a transaction has served come after its SLOWLOG RESET. */
-    slowlog_clear(redis_of(connection)->is_executing_local
-                      ? &connection->node->front->redis->slowlog
-                      : complete_log(connection->node));
+    slowlog_clear(redis_of(connection)->is_executing_local ? &connection->front->redis->slowlog
+                                                           : complete_log(connection->front));
     resp_status(writer, "OK");
 }
 
@@ -89,14 +87,14 @@ static void put_step(struct buf *steps, const struct step *step)
 /* Writes down what happened to the batch: all of its requests have the same steps. */
 static void put_steps(const struct redis_answered *answered, struct buf *out)
 {
-    const struct kvapp_node *node = answered->connection->node;
+    const struct front *front = answered->connection->front;
     struct timeline *timeline = &redis_of(answered->connection)->timeline;
     if (answered->request != NULL) {
         request_look_up(answered->request, answered->now_us, timeline);
     }
-    timeline_add(timeline, STEP_ANSWERED, node->config.id, answered->now_us);
+    timeline_add(timeline, STEP_ANSWERED, front->config->id, answered->now_us);
     struct reader steps = reader_of(buf_slice(&timeline->steps));
-    struct step step = {.kind = STEP_RECEIVED, .server = node->config.id};
+    struct step step = {.kind = STEP_RECEIVED, .server = front->config->id};
     put_step(out, &step);
     while (step_next(&steps, &step)) {
         put_step(out, &step);
@@ -106,9 +104,9 @@ static void put_steps(const struct redis_answered *answered, struct buf *out)
 /* Notes the requests of a batch that took long, for SLOWLOG and LATENCY. */
 static void after_replies(const struct redis_answered *answered)
 {
-    struct kvapp_node *node = answered->connection->node;
+    struct front *front = answered->connection->front;
     const struct redis_connection *redis = redis_of(answered->connection);
-    const struct kvapp_node_options *options = &node->options;
+    const struct kvapp_node_options *options = front->options;
     const uint64_t duration_us = answered->duration_us;
     const bool is_slow = options->slowlog_us >= 0 && duration_us >= (uint64_t)options->slowlog_us;
     if (!is_slow &&
@@ -120,15 +118,14 @@ static void after_replies(const struct redis_answered *answered)
     struct resp_decoder decoder = {0};
     io_stream_peer(answered->connection->stream, address);
     put_steps(answered, &steps);
-    struct redis_server *server = node->front->redis;
-    const bool is_served =
-        redis->timeline.waited_us > 0 && !list_empty(&node->waits.queue.held.all);
+    struct redis_server *server = front->redis;
+    const bool is_served = redis->timeline.waited_us > 0 && view_of(front->node).holds_replies;
     for (size_t i = 0; i < answered->count; i++) {
         const struct redis_request *request = &answered->requests[i];
         if (request->is_uncounted || request->is_rejected) {
             continue;
         }
-        latency_note(&node->latency, LATENCY_COMMAND, duration_us);
+        latency_note(front->latency, LATENCY_COMMAND, duration_us);
         if (is_slow && (request->form.row->flags & ROW_SKIP_SLOWLOG) == 0) {
             const struct resp_request arguments =
                 pipeline_batch_arguments(&redis->batch, request, &decoder);
@@ -138,8 +135,8 @@ static void after_replies(const struct redis_answered *answered)
                     request->kind == REPLY_STORE &&
                     (request->form.row->flags &
                      (ROW_CHANGES_USERS | ROW_CHANGES_SETTINGS | ROW_HAS_LIBRARY)) == 0,
-                .stored_script = stored_script_of(node, &arguments),
-                .time_s = io_wall_ms(node->io) / 1000,
+                .runs_secret_script = stored_script_is_secret(front, &arguments),
+                .time_s = io_wall_ms(front->io) / 1000,
                 .duration_us = duration_us,
                 .address = address,
                 .name = buf_slice(&redis->name),
@@ -150,15 +147,15 @@ static void after_replies(const struct redis_answered *answered)
         }
     }
     if (!is_served) {
-        (void)complete_log(node);
+        (void)complete_log(front);
     }
     resp_decoder_done(&decoder);
     buf_done(&steps);
 }
 
-static void done(struct kvapp_node *node)
+static void done(struct front *front)
 {
-    slowlog_clear(complete_log(node));
+    slowlog_clear(complete_log(front));
 }
 
 const struct redis_feature slowlog_feature = {.done = done, .after_replies = after_replies};

@@ -16,7 +16,6 @@
 #include "front/front.h"
 #include "front/redis/execute.h"
 #include "front/redis/large/large.h"
-#include "node/node.h"
 
 enum {
     WATCHED_KEYS_MAX = 1024,
@@ -208,9 +207,9 @@ static void note_queued_select(struct redis_connection *redis, const struct comm
 
 /* Whether EXEC would be refused. Only the leader knows that now; other servers learn it from its
  * answer. */
-static bool lacks_space(const struct kvapp_node *node)
+static bool lacks_space(const struct front *front)
 {
-    return raft_role(node->core.raft) == RAFT_LEADER && disk_full_is_reached(&node->disk_full);
+    return view_is_leader(front->node) && view_is_full(front->node);
 }
 
 /* Whether the queue must not grow. EXEC copies it, and the store copies its commands once more. */
@@ -219,7 +218,7 @@ static bool lacks_memory(const struct redis_connection *redis)
     const struct pipeline_batch *queued = &redis->transaction.queued;
     const size_t size = queued->requests.size + queued->bytes.size + 2 * queued->commands.size;
     return size > CLIENT_MEMORY_MIN &&
-           size > client_memory_request_room(&redis->connection->node->clients);
+           size > client_memory_request_room(redis->connection->front->memory);
 }
 
 static enum redis_taken queue_request(struct client_connection *connection,
@@ -239,7 +238,7 @@ static enum redis_taken queue_request(struct client_connection *connection,
         resp_error(writer, "ERR Command not allowed inside a transaction");
         return REDIS_REJECTED;
     }
-    if ((row->flags & ROW_DENYOOM) != 0 && needs_store && lacks_space(connection->node)) {
+    if ((row->flags & ROW_DENYOOM) != 0 && needs_store && lacks_space(connection->front)) {
         resp_error(writer, "OOM command not allowed when used memory > 'maxmemory'.");
         return REDIS_REJECTED;
     }
@@ -260,7 +259,8 @@ static enum redis_taken queue_request(struct client_connection *connection,
     } else if (redis_translate_into(connection, queued, request, writer)) {
         /* If the arguments are wrong, the error becomes part of EXEC's reply, as in Redis. */
         is_too_large = is_too_large ||
-                       pipeline_batch_commands_size(queued) > large_size_max(connection->node) ||
+                       pipeline_batch_commands_size(queued) >
+                           client_memory_request_max(connection->front->node) ||
                        queued->command_count + redis->request.form.count > LARGE_BATCH_COUNT_MAX;
     }
     if (is_too_large) {

@@ -13,24 +13,23 @@
  */
 #include "front/front.h"
 #include "front/redis/execute.h"
-#include "node/node.h"
-#include "peers/forward.h"
 
 #include "base/number.h"
+#include "peers/messages.h"
 
 enum { ASKS_PER_HEARTBEAT = 10 };
 
 /* ---- what is known of the replicas ---- */
 
-static struct replicas *replicas_of(const struct kvapp_node *node)
+static struct replicas *replicas_of(const struct front *front)
 {
-    return &node->front->redis->replicas;
+    return &front->redis->replicas;
 }
 
 static void on_answer(struct caller *caller, const struct request *request,
                       const struct result *result)
 {
-    struct replicas *replicas = replicas_of(caller->node);
+    struct replicas *replicas = replicas_of(front_of(caller->node));
     replicas->is_asking = false;
     if (result->reply.status != 0) {
         return; /* is_over asks again. */
@@ -43,56 +42,54 @@ static void on_answer(struct caller *caller, const struct request *request,
     }
 }
 
-static void init(struct kvapp_node *node)
+static void init(struct front *front)
 {
-    caller_init(&replicas_of(node)->caller, node, on_answer);
+    caller_init(&replicas_of(front)->caller, front->node, on_answer);
 }
 
-static void done(struct kvapp_node *node)
+static void done(struct front *front)
 {
-    caller_done(&replicas_of(node)->caller);
+    caller_done(&replicas_of(front)->caller);
 }
 
 /* Asks the leader, unless an answer is on its way. */
-static void ask(struct kvapp_node *node)
+static void ask(struct front *front)
 {
-    struct replicas *replicas = replicas_of(node);
-    const uint64_t now_ms = shared_now_ms(&node->shared);
+    struct replicas *replicas = replicas_of(front);
+    const uint64_t now_ms = front_now_ms(front);
     const struct request request = {
         .caller = &replicas->caller,
         .id = replicas->question_count + 1,
-        .started_us = io_now_us(node->io),
-        .is_script = true, /* It is no command of the store. */
+        .started_us = io_now_us(front->io),
+        .is_read = true,
     };
     if (replicas->is_asking || now_ms < replicas->ask_ms) {
         return;
     }
-    replicas->ask_ms = now_ms + node->config.timing.heartbeat_ms / ASKS_PER_HEARTBEAT;
-    if (forward_ask_replicas(node, &request)) {
-        request_accept(&request);
+    replicas->ask_ms = now_ms + front->config->timing.heartbeat_ms / ASKS_PER_HEARTBEAT;
+    if (ask_for_replicas(&request)) {
         replicas->question_count++;
         replicas->is_asking = true;
     }
 }
 
 /* Returns how many replicas have stored the log up to this entry, as far as this server knows. */
-static uint64_t count_replicas(const struct kvapp_node *node, uint64_t index)
+static uint64_t count_replicas(const struct front *front, uint64_t index)
 {
-    const struct raft_membership *members = &raft_membership(node->core.raft)->membership;
-    const struct replicas *replicas = replicas_of(node);
-    const bool leads = raft_role(node->core.raft) == RAFT_LEADER;
+    const struct raft_membership *members = view_members(front->node);
+    const struct replicas *replicas = replicas_of(front);
+    const bool leads = view_is_leader(front->node);
     uint64_t count = 0;
     for (size_t i = 0; leads && i < members->count; i++) {
         const uint64_t id = members->members[i].id;
-        count += id != node->config.id && raft_match_index(node->core.raft, id) >= index;
+        count += id != front->config->id && view_of_member(front->node, id).match_index >= index;
     }
     for (size_t i = 0; !leads && i < replicas->count; i++) {
         count += replicas->indexes[i] >= index;
     }
     /* A write that was answered is on a quorum of the voters. Without the leader, which is one of
      * them, that is half of the voters. */
-    const struct raft_membership *committed =
-        raft_membership_at(node->core.raft, node->core.commit_index);
+    const struct raft_membership *committed = view_committed_members(front->node);
     uint64_t voters = 0;
     for (size_t i = 0; i < committed->count; i++) {
         voters += committed->members[i].voter ? 1 : 0;
@@ -103,18 +100,18 @@ static uint64_t count_replicas(const struct kvapp_node *node, uint64_t index)
 /* ---- WAIT ---- */
 
 /* Whether the leader is an older server, which does not tell what its followers have. */
-static bool is_mute(const struct kvapp_node *node)
+static bool is_mute(const struct front *front)
 {
-    return raft_role(node->core.raft) != RAFT_LEADER && node->core.leader != 0 &&
-           !level_is_spoken_by(&node->shared, node->core.leader, LEVEL_REPLICAS);
+    return !view_is_leader(front->node) && view_leader(front->node) != 0 &&
+           !view_speaks(front->node, view_leader(front->node), LEVEL_REPLICAS);
 }
 
 /* Whether the count contains every write that this connection has made before its WAIT. */
 static bool is_certain(const struct client_connection *connection)
 {
-    const struct kvapp_node *node = connection->node;
-    return raft_role(node->core.raft) == RAFT_LEADER ||
-           replicas_of(node)->answered >= redis_of(connection)->replicas.wanted_answer;
+    const struct front *front = connection->front;
+    return view_is_leader(front->node) ||
+           replicas_of(front)->answered >= redis_of(connection)->replicas.wanted_answer;
 }
 
 static void put_counted(const struct redis_connection *redis, uint64_t replicas,
@@ -130,10 +127,10 @@ static void put_counted(const struct redis_connection *redis, uint64_t replicas,
 static void put_count(const struct client_connection *connection, const struct resp_writer *writer)
 {
     const struct redis_connection *redis = redis_of(connection);
-    const uint64_t count = count_replicas(connection->node, redis->write_index);
+    const uint64_t count = count_replicas(connection->front, redis->write_index);
     if (count >= redis->replicas.wanted || is_certain(connection)) {
         put_counted(redis, count, writer);
-    } else if (is_mute(connection->node)) {
+    } else if (is_mute(connection->front)) {
         resp_error(writer,
                    "ERR %s cannot be used with replica instances while the leader runs an older "
                    "version of kvapp",
@@ -146,20 +143,20 @@ static void put_count(const struct client_connection *connection, const struct r
 /* Whether a waiting client gets its answer now. Otherwise a follower asks the leader again. */
 static bool is_over(struct client_connection *connection)
 {
-    struct kvapp_node *node = connection->node;
+    struct front *front = connection->front;
     const struct redis_connection *redis = redis_of(connection);
-    const uint64_t now_ms = shared_now_ms(&node->shared);
+    const uint64_t now_ms = front_now_ms(front);
     /* After a short timeout, the leader gets the time to answer. */
     const bool has_answer =
         is_certain(connection)
             ? now_ms >= redis->deadline_ms ||
-                  count_replicas(node, redis->write_index) >= redis->replicas.wanted
+                  count_replicas(front, redis->write_index) >= redis->replicas.wanted
             : now_ms >= redis->deadline_ms && now_ms >= redis->replicas.answer_ms;
-    if (has_answer || connection->ended || redis->replicas.is_unblocked || is_mute(node)) {
+    if (has_answer || connection->ended || redis->replicas.is_unblocked || is_mute(front)) {
         return true;
     }
-    if (raft_role(node->core.raft) != RAFT_LEADER) {
-        ask(node);
+    if (!view_is_leader(front->node)) {
+        ask(front);
     }
     return false;
 }
@@ -167,7 +164,7 @@ static bool is_over(struct client_connection *connection)
 static void answer(struct client_connection *connection)
 {
     struct redis_connection *redis = redis_of(connection);
-    const struct resp_writer writer = {.out = &connection->node->front->redis->text,
+    const struct resp_writer writer = {.out = &connection->front->redis->text,
                                        .version = redis->version};
     if (redis->replicas.is_unblocked) {
         resp_error(&writer, "%s", client_unblocked_text);
@@ -185,7 +182,7 @@ static const struct redis_wait for_replicas = {
 static void wait_for(struct client_connection *connection, int64_t wanted, struct slice timeout,
                      const struct resp_writer *writer)
 {
-    struct kvapp_node *node = connection->node;
+    struct front *front = connection->front;
     struct redis_connection *redis = redis_of(connection);
     int64_t timeout_ms = 0;
     if (!number_parse(timeout, &timeout_ms)) {
@@ -197,20 +194,20 @@ static void wait_for(struct client_connection *connection, int64_t wanted, struc
         return;
     }
     redis->replicas.wanted = wanted < 0 ? 0 : (uint64_t)wanted;
-    redis->replicas.wanted_answer = replicas_of(node)->question_count + 1;
+    redis->replicas.wanted_answer = replicas_of(front)->question_count + 1;
     const bool is_done = is_certain(connection) &&
-                         count_replicas(node, redis->write_index) >= redis->replicas.wanted;
-    if (is_done || is_mute(node)) {
+                         count_replicas(front, redis->write_index) >= redis->replicas.wanted;
+    if (is_done || is_mute(front)) {
         put_count(connection, writer);
     } else if (redis->is_executing_local) { /* EXEC must not wait. */
-        put_counted(redis, count_replicas(node, redis->write_index), writer);
+        put_counted(redis, count_replicas(front, redis->write_index), writer);
     } else {
-        const uint64_t now_ms = shared_now_ms(&node->shared);
-        redis->timeline.waits_since_us = io_now_us(node->io);
-        redis->replicas.answer_ms = leader_deadline_ms(&node->core, now_ms);
+        const uint64_t now_ms = front_now_ms(front);
+        redis->timeline.waits_since_us = io_now_us(front->io);
+        redis->replicas.answer_ms = view_leader_deadline_ms(front->node, now_ms);
         redis_wait(connection, &for_replicas,
                    timeout_ms == 0 ? UINT64_MAX : now_ms + (uint64_t)timeout_ms);
-        ask(node);
+        ask(front);
     }
 }
 
@@ -252,7 +249,7 @@ bool wait_unblock(struct client_connection *connection, bool is_error)
     }
     redis->replicas.is_unblocked = is_error;
     redis->deadline_ms = 0;
-    connection->node->shared.more_work = true; /* The next turn answers. */
+    node_wake(connection->front->node); /* The next turn answers. */
     return true;
 }
 

@@ -4,7 +4,6 @@
 
 #include "front/front.h"
 #include "front/http/metrics.h"
-#include "node/node.h"
 #include "wire/activity.h"
 
 #include <stdlib.h>
@@ -16,9 +15,9 @@ static void merge(struct histogram *histogram, const struct histogram *other)
     }
 }
 
-void redis_write_metrics(struct kvapp_node *node, struct buf *out)
+void redis_write_metrics(struct front *front, struct buf *out)
 {
-    const struct command_stats_table *table = &node->front->redis->command_stats;
+    const struct command_stats_table *table = &front->redis->command_stats;
     struct histogram *durations = histogram_new(HISTOGRAM_COARSE);
     for (size_t i = 0; i <= table->row_count; i++) {
         const struct command_stats *stats = &table->stats[i];
@@ -42,9 +41,9 @@ void redis_write_metrics(struct kvapp_node *node, struct buf *out)
     free(durations);
 }
 
-uint32_t redis_put_commands(const struct kvapp_node *node, struct buf *out)
+uint32_t redis_put_commands(const struct front *front, struct buf *out)
 {
-    const struct command_stats_table *table = &node->front->redis->command_stats;
+    const struct command_stats_table *table = &front->redis->command_stats;
     uint32_t count = 0;
     const struct command_row *row;
     for (size_t i = 0; (row = redis_row(table->index, i)) != NULL; i++) {
@@ -77,8 +76,8 @@ static void count_commands(const struct command_stats_table *table, struct comma
     }
 }
 
-void redis_count_commands(const struct kvapp_node *node, struct command_counts *counts)
+void redis_count_commands(const struct front *front, struct command_counts *counts)
 {
-    count_commands(&node->front->redis->command_stats, counts);
-    count_commands(&node->front->redis->stats.scripts, counts);
+    count_commands(&front->redis->command_stats, counts);
+    count_commands(&front->redis->stats.scripts, counts);
 }

@@ -19,8 +19,8 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "front/front.h"
+#include "front/redis/execute.h"
 #include "front/redis/large/large.h"
-#include "node/node.h"
 #include "wire/frame_reader.h"
 
 #include <stdlib.h>
@@ -37,19 +37,19 @@ enum {
 
 static void open_state(struct client_connection *connection)
 {
-    struct kvapp_node *node = connection->node;
+    struct front *front = connection->front;
     struct redis_connection *redis = memory_new(1, sizeof *redis);
     redis->connection = connection;
     list_init(&redis->waiting);
     list_init(&redis->ready);
     redis->version = 2;
-    redis->id = ++node->front->redis->connection_count;
-    redis->opened_ms = shared_now_ms(&node->shared);
-    redis->active_us = io_now_us(node->io);
-    hash_table_insert(&node->front->redis->ids, &redis->by_id, redis->id);
+    redis->id = ++front->redis->connection_count;
+    redis->opened_ms = front_now_ms(front);
+    redis->active_us = io_now_us(front->io);
+    hash_table_insert(&front->redis->ids, &redis->by_id, redis->id);
     char address[ADDRESS_SIZE_MAX];
     io_stream_peer(connection->stream, address);
-    hash_table_insert(&node->front->redis->addresses, &redis->by_address,
+    hash_table_insert(&front->redis->addresses, &redis->by_address,
                       hash_bytes(address, strlen(address)));
     connection->state = redis;
     connection->caller.keeps_writes = true; /* in the batch */
@@ -61,8 +61,8 @@ static void close_state(struct client_connection *connection)
     struct redis_connection *redis = redis_of(connection);
     list_remove(&redis->waiting);
     list_remove(&redis->ready);
-    hash_table_remove(&connection->node->front->redis->ids, &redis->by_id);
-    hash_table_remove(&connection->node->front->redis->addresses, &redis->by_address);
+    hash_table_remove(&connection->front->redis->ids, &redis->by_id);
+    hash_table_remove(&connection->front->redis->addresses, &redis->by_address);
     FEATURES_CALL(closed, connection)
     redis->wait = NULL;
     redis_update_size(redis);
@@ -85,8 +85,8 @@ void redis_wait(struct client_connection *connection, const struct redis_wait *w
     redis->wait = wait;
     redis->deadline_ms = deadline_ms;
     if (wait->is_over != NULL) {
-        redis->waiting_since_ms = shared_now_ms(&connection->node->shared);
-        list_push(&connection->node->front->redis->waiting, &redis->waiting);
+        redis->waiting_since_ms = front_now_ms(connection->front);
+        list_push(&connection->front->redis->waiting, &redis->waiting);
     }
 }
 
@@ -102,7 +102,7 @@ enum redis_taken redis_delay(struct client_connection *connection, const struct 
 bool redis_wait_is_due(struct client_connection *connection)
 {
     return connection->ended ||
-           shared_now_ms(&connection->node->shared) >= redis_of(connection)->deadline_ms;
+           front_now_ms(connection->front) >= redis_of(connection)->deadline_ms;
 }
 
 void redis_end_delay(struct client_connection *connection)
@@ -117,7 +117,7 @@ void redis_end_delay(struct client_connection *connection)
 void redis_answer_late(struct client_connection *connection)
 {
     struct pipeline_batch *batch = &redis_of(connection)->batch;
-    struct buf *text = &connection->node->front->redis->text;
+    struct buf *text = &connection->front->redis->text;
     if (pipeline_batch_is_empty(batch)) {
         return; /* The request is still being taken, so the reply is in time. */
     }
@@ -178,7 +178,8 @@ static void on_result(struct client_connection *connection, const struct request
 
 bool redis_is_drained(const struct kvapp_node *node)
 {
-    const struct list *waiting = &node->front->redis->waiting;
+    const struct front *front = front_of(node);
+    const struct list *waiting = &front->redis->waiting;
     for (const struct list *at = waiting->next; at != waiting; at = at->next) {
         if (CONTAINER_OF(at, struct redis_connection, waiting)->wait->delays_stop) {
             return false;
@@ -189,7 +190,8 @@ bool redis_is_drained(const struct kvapp_node *node)
 
 void redis_stop(struct kvapp_node *node)
 {
-    struct list *waiting = &node->front->redis->waiting;
+    struct front *front = front_of(node);
+    struct list *waiting = &front->redis->waiting;
     for (struct list *at = list_pop(waiting); at != NULL; at = list_pop(waiting)) {
         struct redis_connection *redis = CONTAINER_OF(at, struct redis_connection, waiting);
         redis->wait = NULL;
@@ -205,8 +207,8 @@ void redis_stop(struct kvapp_node *node)
  * is critical. */
 static bool must_pause(const struct client_connection *connection)
 {
-    return connection_is_clogged(connection) || node_is_busy(connection->node) ||
-           client_memory_pressure(&connection->node->clients) == PRESSURE_CRITICAL;
+    return connection_is_clogged(connection) || node_is_busy(connection->front->node) ||
+           client_memory_pressure(connection->front->memory) == PRESSURE_CRITICAL;
 }
 
 /* Makes batches from the beginning of `bytes` until the store has one. Returns how many bytes it
@@ -251,7 +253,7 @@ static void take_bytes(struct client_connection *connection, struct slice bytes)
     if (connection->closing || (redis->is_ending && !has_rest)) {
         return;
     }
-    if (connection->node->shared.state != NODE_SERVING) {
+    if (!view_is_serving(connection->front->node)) {
         if (has_rest) {
             redis_reply_without_store(connection, KV_ERR_STOPPED);
         }
@@ -278,16 +280,17 @@ static void take_bytes(struct client_connection *connection, struct slice bytes)
 void redis_mark_ready(struct client_connection *connection)
 {
     list_remove(&redis_of(connection)->ready);
-    list_push(&connection->node->front->redis->ready, &redis_of(connection)->ready);
+    list_push(&connection->front->redis->ready, &redis_of(connection)->ready);
 }
 
 void redis_resume(struct kvapp_node *node)
 {
-    FEATURES_CALL(step, node)
-    end_waits(node->front->redis, shared_now_ms(&node->shared));
+    struct front *front = front_of(node);
+    FEATURES_CALL(step, front)
+    end_waits(front->redis, front_now_ms(front));
     struct list resumed;
     list_init(&resumed);
-    list_move(&resumed, &node->front->redis->ready);
+    list_move(&resumed, &front->redis->ready);
     for (struct list *at = list_pop(&resumed); at != NULL; at = list_pop(&resumed)) {
         struct client_connection *connection =
             CONTAINER_OF(at, struct redis_connection, ready)->connection;
@@ -387,6 +390,7 @@ const struct protocol redis_protocol = {
     .take = take,
     .refuse = refuse,
     .reply = on_result,
+    .user_changed = login_redis_renew,
     .takes_more = takes_more,
     .is_done = is_done,
     .partial_size = partial_size,
@@ -397,21 +401,23 @@ const struct protocol redis_protocol = {
     .count_commands = redis_count_commands,
 };
 
-void redis_server_init(struct kvapp_node *node)
+void redis_server_init(struct front *front)
 {
     struct redis_server *server = memory_new(1, sizeof *server);
     list_init(&server->waiting);
     list_init(&server->ready);
     redis_index_init(&server->index, redis_front_rows);
-    node->front->redis = server;
-    FEATURES_CALL(init, node)
-    front_add_protocol(node->front, &redis_protocol);
+    front->redis = server;
+    login_init(front, &server->index);
+    FEATURES_CALL(init, front)
+    port_add_protocol(front->clients, &redis_protocol);
 }
 
-void redis_server_done(struct kvapp_node *node)
+void redis_server_done(struct front *front)
 {
-    struct redis_server *server = node->front->redis;
-    FEATURES_CALL(done, node)
+    struct redis_server *server = front->redis;
+    FEATURES_CALL(done, front)
+    login_done(front);
     buf_done(&server->prepared);
     buf_done(&server->prepared_words);
     buf_done(&server->text);

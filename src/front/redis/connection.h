@@ -4,12 +4,12 @@
 #ifndef FRONT_REDIS_CONNECTION_H
 #define FRONT_REDIS_CONNECTION_H
 
-#include "access/guesses.h"
 #include "base/hash_table.h"
 #include "base/limits.h"
 #include "base/list.h"
 #include "base/prng.h"
 #include "front/connections.h"
+#include "front/front.h"
 #include "front/redis/clients/pause.h"
 #include "front/redis/clients/tracking.h"
 #include "front/redis/feature.h"
@@ -17,16 +17,14 @@
 #include "front/redis/sentinel.h"
 #include "front/redis/server/kept_parameters.h"
 #include "front/redis/server_stats.h"
-#include "peers/forward.h"
-#include "redis/accounts.h"
-#include "redis/acl_log.h"
+#include "front/users/login.h"
 #include "redis/command_stats.h"
 #include "redis/slowlog.h"
 #include "scripts/lua_interpreter.h"
 #include "scripts/script_cache.h"
 #include "wire/timeline.h"
 
-struct kvapp_node;
+struct front;
 
 /* What a connection waits for. Meanwhile it takes no request. */
 struct redis_wait {
@@ -50,22 +48,12 @@ enum redis_mode {
     REDIS_MODE_SUBSCRIBED, /* With RESP2, a client that has subscribed may send only a few. */
 };
 
-/* Which server may answer the reads of a batch. */
-enum read_place {
-    READ_ANYWHERE,  /* this one, or the leader if this one is far behind */
-    READ_AT_LEADER, /* the leader, since this one was far behind at the last attempt */
-    READ_HERE,      /* this one, since the reply is too large for the leader to send it */
-};
-
 /* The attempts to have the store execute a batch: submit.c. */
 struct sent_batch {
     struct batch_command command;
-    enum read_place may_read; /* which server may answer it, if it only reads */
-    bool reads_at_leader;     /* It only reads, and was sent to the leader. */
-    size_t alone_count;       /* The batch was refused as a whole: send so many requests alone. */
-    uint64_t retry_ms;        /* when to look for a leader again, */
-    uint64_t deadline_ms;     /* and when to give up */
-    const char *obstacle;     /* why it cannot be sent although there is a leader; or NULL */
+    struct retry retry;
+    size_t alone_count;   /* The batch was refused as a whole: send so many requests alone. */
+    const char *obstacle; /* why it cannot be sent although there is a leader; or NULL */
 };
 
 /* MULTI and WATCH: cmd_transactions.c. */
@@ -144,19 +132,6 @@ struct redis_connection {
     bool is_delay_over; /* The next answer to AUTH has waited long enough: login_redis.c. */
 };
 
-/* Whether this server knows the present users: login.c. */
-struct user_discovery {
-    bool is_done;
-    bool is_asking;
-    struct caller caller;
-    uint64_t since_ms;           /* when it first asked; 0: not yet */
-    struct caller leader_caller; /* asks the leader for its users while this server is behind */
-    uint64_t leader_ms;          /* when to ask the leader again */
-    bool has_same_users;         /* The leader's users equalled those in the state here, */
-    uint64_t same_digest;        /* which then had this users_digest. */
-    uint64_t confirmed_ms;       /* The accounts have every change from before this time. */
-};
-
 /* What the leader has told this server of the entries that its followers have. */
 struct replicas {
     struct caller caller;
@@ -195,15 +170,10 @@ struct redis_server {
     uint64_t average_ttl_ms[DATABASES];
     struct slowlog slowlog;
     struct slowlog served_slowlog; /* blocking commands that are not in `slowlog` yet */
-    struct accounts accounts;
-    struct user_discovery discovery;
-    struct acl_log acl_log;
-    struct guesses guesses;
-    struct buf prepared;       /* of a request that was changed (acl_prepare): its rules, */
-    struct buf prepared_words; /* and its arguments, struct slice */
-    struct prng chance;        /* for commands that choose elements: SPOP, RANDOMKEY and others */
+    struct buf prepared;           /* of a request that was changed (acl_prepare): its rules, */
+    struct buf prepared_words;     /* and its arguments, struct slice */
+    struct prng chance; /* for commands that choose elements: SPOP, RANDOMKEY and others */
     struct script_cache script_cache; /* scripts that clients have sent */
-    struct script_runner *scripts;    /* script_run.c; NULL: no script has run yet */
     struct lua_interpreter interpreter;
     struct lua_interpreter compiler; /* checks new scripts, also while one has paused */
     struct client_pause pause;
@@ -226,7 +196,7 @@ extern const struct protocol redis_protocol;
 /* The rows of all commands that connections execute, a table for each file. NULL ends the list. */
 extern const struct command_rows *const redis_front_rows[];
 
-const struct redis_index *redis_index_of(const struct kvapp_node *node);
+const struct redis_index *redis_index_of(const struct front *front);
 
 /* The database of the request that is being translated. */
 static inline uint8_t redis_database(const struct redis_connection *redis)
@@ -242,14 +212,14 @@ static inline struct redis_connection *redis_of(const struct client_connection *
 /* ---- for src/server ---- */
 
 /* Adds Redis's protocol to the node's front. */
-void redis_server_init(struct kvapp_node *node);
-void redis_server_done(struct kvapp_node *node);
+void redis_server_init(struct front *front);
+void redis_server_done(struct front *front);
 
 /* Appends to the page /metrics (command_metrics.c). See write_metrics in front/connections.h. */
-void redis_write_metrics(struct kvapp_node *node, struct buf *out);
+void redis_write_metrics(struct front *front, struct buf *out);
 /* See put_commands and count_commands there. */
-uint32_t redis_put_commands(const struct kvapp_node *node, struct buf *out);
-void redis_count_commands(const struct kvapp_node *node, struct command_counts *counts);
+uint32_t redis_put_commands(const struct front *front, struct buf *out);
+void redis_count_commands(const struct front *front, struct command_counts *counts);
 
 /* Does what is due, once a turn: ends waits, and continues with received bytes. */
 void redis_resume(struct kvapp_node *node);
@@ -260,27 +230,17 @@ void redis_stop(struct kvapp_node *node);
 /* Whether no client waits for a leader. Otherwise a node that stops gives them a moment. */
 bool redis_is_drained(const struct kvapp_node *node);
 
-/* Runs queued scripts on the leader (script_run.c). See run_scripts in node/callbacks.h. */
-uint64_t script_run_batch(struct kvapp_node *node, uint64_t first, uint64_t time_ms, uint64_t room);
-/* Takes a SCRIPT KILL or FUNCTION KILL. See kill_script there. */
-bool script_run_kill(const struct request *request, struct slice command);
-/* Appends what FUNCTION STATS tells about the running function, or null. */
-void script_run_describe(const struct kvapp_node *node, const struct resp_writer *writer);
-/* Stops a script that has paused. It stays in the queue. */
-void script_run_cancel(struct kvapp_node *node);
-void script_run_done(struct kvapp_node *node);
-
 /* ---- connection.c, for the other files of Redis connections ---- */
 
 /* Returns the connection of a client that has not left, or NULL. */
-struct redis_connection *redis_find_client(const struct kvapp_node *node, uint64_t id);
+struct redis_connection *redis_find_client(const struct front *front, uint64_t id);
 
 /* Whether the client waits in a command such as BLPOP, XREAD or WAIT, or for the end of CLIENT
  * PAUSE. */
 bool redis_is_blocked(const struct client_connection *connection);
 /* Returns for how many clients that holds. It does not visit idle clients, since many libraries
  * send INFO when they connect. */
-size_t redis_blocked_count(const struct kvapp_node *node);
+size_t redis_blocked_count(const struct front *front);
 
 /* Begins to wait. A command that does so gives its reply later, by redis_answer_late. */
 void redis_wait(struct client_connection *connection, const struct redis_wait *wait,
@@ -362,6 +322,6 @@ bool large_replies_expected(const struct redis_connection *redis);
 size_t large_replies_memory(const struct client_connection *connection);
 
 /* Removes the gaps behind the first `kept_size` bytes, since no client gets their strings. */
-void large_replies_drop(struct kvapp_node *node, struct buf *gaps, size_t kept_size);
+void large_replies_drop(struct front *front, struct buf *gaps, size_t kept_size);
 
 #endif

@@ -7,7 +7,6 @@
 
 #include "commands/call.h"
 #include "front/front.h"
-#include "node/node.h"
 
 #include "front/redis/execute.h"
 #include "front/redis/large/large.h"
@@ -40,7 +39,7 @@ static uint8_t traits_of(const struct command_row *row, struct slice commands)
 static bool translate(struct client_connection *connection, const struct resp_request *request,
                       const struct resp_writer *writer, struct buf *commands)
 {
-    struct kvapp_node *node = connection->node;
+    struct front *front = connection->front;
     struct redis_request *record = &redis_of(connection)->request;
     const struct command_row *row = record->form.row;
     if (redis_runs_script(row)) {
@@ -48,22 +47,21 @@ static bool translate(struct client_connection *connection, const struct resp_re
     }
     struct resp_request prepared = *request;
     if ((connection->limits != NULL &&
-         !accounts_check_sort(&node->front->redis->accounts, connection->account, row, request,
+         !accounts_check_sort(&front->users->accounts, connection->account, row, request,
                               writer)) ||
         ((row->flags & ROW_HAS_RULES) != 0 && !acl_prepare(connection, &prepared, writer)) ||
         ((row->flags & ROW_HAS_LIBRARY) != 0 && !function_prepare(connection, &prepared, writer))) {
         return false;
     }
-    const uint64_t time_ms =
-        (row->flags & ROW_USES_TIME) != 0 ? cluster_clock_now_ms(&node->clock) : 0;
+    const uint64_t time_ms = (row->flags & ROW_USES_TIME) != 0 ? view_time_ms(front->node) : 0;
     const struct translation_context context = {
-        .random =
-            (row->flags & ROW_USES_RANDOM) != 0 ? prng_next(&node->front->redis->chance) : time_ms,
-        .now_ms = kv_time_ms(node->machine.kv),
-        .level = node->level.used,
+        .random = (row->flags & ROW_USES_RANDOM) != 0 ? prng_next(&front->redis->chance) : time_ms,
+        .now_ms = kv_time_ms(view_keys(front->node)),
+        .level = view_level(front->node),
         .database = record->database,
-        .map = kv_map(node->machine.kv),
-        .size_max = (row->flags & ROW_MAY_BE_LARGE) != 0 ? large_size_max(node) : 0,
+        .map = kv_map(view_keys(front->node)),
+        .size_max =
+            (row->flags & ROW_MAY_BE_LARGE) != 0 ? client_memory_request_max(front->node) : 0,
         .references = large_value_refer(redis_of(connection)->uploads, &prepared),
     };
     const size_t before = commands->size;
@@ -72,7 +70,7 @@ static bool translate(struct client_connection *connection, const struct resp_re
     }
     record->form.row = row;
     if ((row->flags & ROW_MAY_BE_LARGE) != 0 && record->form.count > 1 &&
-        node->level.used < LEVEL_UPLOADS &&
+        view_level(front->node) < LEVEL_UPLOADS &&
         redis_of(connection)->request_text.size < COMMAND_SIZE_MAX - 2 * KEY_SIZE_MAX) {
         commands->size = before;
         buf_clear(writer->out);
@@ -118,16 +116,14 @@ bool redis_translate_into(struct client_connection *connection, struct pipeline_
 }
 
 /* Whether the leader, which may be another server, runs requests with these traits together. */
-static bool leader_runs(const struct kvapp_node *node, unsigned traits, unsigned other)
+static bool leader_runs(const struct front *front, unsigned traits, unsigned other)
 {
-    const uint32_t level = raft_role(node->core.raft) == RAFT_LEADER
-                               ? node->level.understood
-                               : level_of_peer(&node->level, node->core.leader);
-    if (node->level.used >= LEVEL_MIXED || level >= LEVEL_MIXED) {
+    const uint32_t level = view_level_of(front->node, view_leader(front->node));
+    if (view_level(front->node) >= LEVEL_MIXED || level >= LEVEL_MIXED) {
         return ((traits | other) & TRAIT_NO_FORK) == 0;
     }
     return (traits & ~(unsigned)TRAIT_MESSAGE) == TRAIT_SCRIPT && other == TRAIT_SCRIPT &&
-           node->level.used >= LEVEL_SERIES;
+           view_level(front->node) >= LEVEL_SERIES;
 }
 
 bool redis_batch_has_room(const struct redis_connection *redis, size_t commands_size)
@@ -139,7 +135,7 @@ bool redis_batch_has_room(const struct redis_connection *redis, size_t commands_
             commands_size <= PIPELINE_BATCH_BYTES_MAX && (record->traits & TRAIT_OVERTAKES) == 0 &&
             ((batch->traits | record->traits) & TRAIT_UPLOADS) == 0 &&
             (((batch->traits | record->traits) & TRAITS_OF_FORK) == 0 ||
-             (leader_runs(redis->connection->node, batch->traits, record->traits) &&
+             (leader_runs(redis->connection->front, batch->traits, record->traits) &&
               !large_replies_expected(redis))));
 }
 
@@ -184,7 +180,7 @@ static bool is_http(struct slice argument)
  * that takes long is changing them. */
 static bool must_wait(struct client_connection *connection, const struct command_row *row)
 {
-    if ((row->flags & ROW_HAS_CURSOR) != 0 && kv_is_suspended(connection->node->machine.kv)) {
+    if ((row->flags & ROW_HAS_CURSOR) != 0 && kv_is_suspended(view_keys(connection->front->node))) {
         redis_mark_ready(connection); /* for the next turn */
         return true;
     }
@@ -202,15 +198,14 @@ static bool may_be_large(const struct command_row *row)
  * reply was rendered, for which only its text is left. */
 static bool is_quarantined(struct client_connection *connection, const struct resp_request *request)
 {
-    struct quarantine *quarantine = &connection->node->quarantine;
-    if (!quarantine_has_suspects(quarantine)) {
+    if (!view_has_suspects(connection->front->node)) {
         return false;
     }
     const struct redis_connection *redis = redis_of(connection);
     const struct raw_request arguments = redis_words(redis->request.form.row, request);
     const struct raw_request text = {.at = &redis->request_text, .count = 1};
-    return quarantine_refuses_words(quarantine, &arguments) ||
-           quarantine_refuses_words(quarantine, &text);
+    return view_is_suspect(connection->front->node, &arguments) ||
+           view_is_suspect(connection->front->node, &text);
 }
 
 /* Checks a request, and executes or translates it. */
@@ -219,7 +214,7 @@ static enum redis_taken handle(struct client_connection *connection,
                                struct resp_request request, const struct resp_writer *writer)
 {
     const struct reply_form *form = &redis_of(connection)->request.form;
-    if (!redis_check(redis_index_of(connection->node), form->row, &request, writer)) {
+    if (!redis_check(redis_index_of(connection->front), form->row, &request, writer)) {
         return REDIS_REJECTED;
     }
     CHECK(form->row != NULL); /* redis_check rejects unknown commands. */
@@ -282,7 +277,7 @@ static void end_request(struct client_connection *connection,
     if (writer->out->size > 0) {
         redis_clear_buffer(writer->out);
     }
-    connection->node->front->redis->request_count++;
+    connection->front->redis->request_count++;
     redis->reply_skip -= redis->reply_skip > 0;
 }
 
@@ -319,7 +314,7 @@ static bool take_request(struct client_connection *connection, const struct resp
                          struct slice text, struct watchers *watchers)
 {
     struct redis_connection *redis = redis_of(connection);
-    struct redis_server *server = connection->node->front->redis;
+    struct redis_server *server = connection->front->redis;
     const struct resp_writer writer = {.out = &server->text, .version = redis->version};
     const struct command_row *row = redis_find(&server->index, request);
     if (row == NULL && is_http(request->arguments[0])) {
@@ -343,10 +338,10 @@ static void refuse_request(struct client_connection *connection, const struct re
                            int err)
 {
     struct redis_connection *redis = redis_of(connection);
-    const struct resp_writer writer = {.out = &connection->node->front->redis->text, .version = 2};
+    const struct resp_writer writer = {.out = &connection->front->redis->text, .version = 2};
     const bool is_too_large = err == KV_ERR_VALUE_TOO_LARGE;
     begin_request(redis,
-                  is_too_large ? redis_find(redis_index_of(connection->node), request) : NULL,
+                  is_too_large ? redis_find(redis_index_of(connection->front), request) : NULL,
                   slice_of(NULL, 0));
     if (is_too_large && request->count == 0) {
         resp_error(&writer,
@@ -381,11 +376,11 @@ size_t redis_fill_batch(struct client_connection *connection, struct slice bytes
     struct watchers watchers;
     size_t used = 0;
     watchers.are_known = false;
-    redis->active_us = io_now_us(connection->node->io);
+    redis->active_us = io_now_us(connection->front->io);
     timeline_begin(&redis->timeline, redis->active_us);
-    redis->decoder.size_max = large_size_max(connection->node);
-    redis->decoder.bulk_max = connection->node->front->redis->kept.bulk_max;
-    redis->decoder.count_max = connection->node->clients.available / ARGUMENT_COST + ARGUMENTS_MIN;
+    redis->decoder.size_max = client_memory_request_max(connection->front->node);
+    redis->decoder.bulk_max = connection->front->redis->kept.bulk_max;
+    redis->decoder.count_max = connection->front->memory->available / ARGUMENT_COST + ARGUMENTS_MIN;
     redis->decoder.usual_max = redis->part_size != 0 ? redis->part_size : VALUE_SIZE_MAX;
     while (used < bytes.size && !is_batch_complete(redis)) {
         const struct slice rest = slice_of(bytes.data + used, bytes.size - used);

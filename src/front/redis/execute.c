@@ -3,7 +3,6 @@
 
 #include "front/front.h"
 #include "front/redis/members.h"
-#include "node/node.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -41,15 +40,15 @@ const struct command_rows *const redis_front_rows[] = {
     NULL,
 };
 
-const struct redis_index *redis_index_of(const struct kvapp_node *node)
+const struct redis_index *redis_index_of(const struct front *front)
 {
-    return &node->front->redis->index;
+    return &front->redis->index;
 }
 
 void redis_execute(struct client_connection *connection, const struct command_row *row,
                    const struct resp_request *request, const struct resp_writer *writer)
 {
-    if (connection->node->options.redis_mode == KVAPP_REDIS_STANDALONE &&
+    if (connection->front->options->redis_mode == KVAPP_REDIS_STANDALONE &&
         strcmp(row->group, "cluster") == 0) {
         resp_error(writer, "ERR This instance has cluster support disabled");
         return;
@@ -61,7 +60,7 @@ void redis_execute(struct client_connection *connection, const struct command_ro
     } else if (row->redis->refusal != NULL) {
         resp_error(writer, "ERR %s", row->redis->refusal);
     } else {
-        row->redis->describe(redis_index_of(connection->node), request, writer);
+        row->redis->describe(redis_index_of(connection->front), request, writer);
     }
     subject_set_words(NULL);
 }
@@ -74,15 +73,15 @@ bool redis_needs_store(const struct command_row *row)
 bool redis_redirect_write(const struct client_connection *connection, const struct command_row *row,
                           const struct resp_request *request, const struct resp_writer *writer)
 {
-    const struct kvapp_node *node = connection->node;
-    if (!redis_may_write(row) || node->options.redis_writes == KVAPP_REDIS_FORWARD ||
-        raft_role(node->core.raft) == RAFT_LEADER) {
+    const struct front *front = connection->front;
+    if (!redis_may_write(row) || front->options->redis_writes == KVAPP_REDIS_FORWARD ||
+        view_is_leader(front->node)) {
         return false;
     }
     struct member_address leader;
-    if (node->core.leader == 0 || !members_find_leader(node, &leader)) {
+    if (view_leader(front->node) == 0 || !members_find_leader(front, &leader)) {
         redis_error_of(KV_ERR_NO_LEADER, NULL, writer);
-    } else if (node->options.redis_writes == KVAPP_REDIS_MOVED) {
+    } else if (front->options->redis_writes == KVAPP_REDIS_MOVED) {
         size_t place = 0;
         size_t key_count = redis_keys(row, request, &place, 1);
         unsigned slot = key_count == 0 ? 0 : redis_slot(request->arguments[place]);

@@ -41,18 +41,19 @@ void put_number_string(const struct resp_writer *writer, uint64_t number);
 
 /* ---- cmd_acl.c ---- */
 
-enum { ACL_ERROR_SIZE = 1024 };
-
-/* Applies rules, each sized, to a copy of the user. Returns false with redis-server's error if one
- * is wrong whatever the user may do. The store decides about the others, since this server may not
- * know the newest rules of the user. */
-bool acl_check_rules(const struct client_connection *connection, struct slice name,
-                     struct slice rules, char ret_text[ACL_ERROR_SIZE]);
-
 /* Prepares an ACL SETUSER for the log: without passwords, and without rules that are wrong in every
  * state. Returns false after it has appended an error. The request is valid until the next one. */
 bool acl_prepare(struct client_connection *connection, struct resp_request *request,
                  const struct resp_writer *writer);
+
+/* ---- login_redis.c ---- */
+
+/* AUTH and HELLO. Appends an error and returns false if the password is wrong. */
+bool login_with(struct client_connection *connection, const struct resp_request *request,
+                struct slice name, struct slice password, const struct resp_writer *writer);
+
+/* See user_changed in front/connections.h. */
+void login_redis_renew(struct client_connection *connection, bool has_new_rules, bool is_gone);
 
 /* ---- clients/cmd_client.c, clients/pause.c ---- */
 
@@ -74,7 +75,7 @@ extern redis_function cmd_save;
 
 /* Returns when this server took its newest snapshot, as Unix time. Without one, that is when it
  * started, as in Redis. */
-uint64_t last_save_s(const struct kvapp_node *node);
+uint64_t last_save_s(const struct front *front);
 
 /* ---- server/cmd_debug.c ---- */
 
@@ -109,9 +110,13 @@ bool eval_translate(struct client_connection *connection, const struct resp_requ
 bool large_translate(struct client_connection *connection, const struct resp_request *request,
                      const struct resp_writer *writer, struct buf *commands);
 
-/* Returns the script of an EVALSHA, or the library of an FCALL. The text is empty for other
- * requests, and if this server does not have it. It is borrowed until the next request or entry. */
-struct slice stored_script_of(const struct kvapp_node *node, const struct resp_request *request);
+/* Whether the request is an EVALSHA or FCALL whose script handles passwords, or is not known here.
+ */
+bool stored_script_is_secret(const struct front *front, const struct resp_request *request);
+
+/* ---- script_host.c ---- */
+
+void script_host_init(struct front *front);
 
 /* ---- cmd_function.c ---- */
 

@@ -13,7 +13,7 @@
 
 struct account;
 struct client_connection;
-struct kvapp_node;
+struct front;
 struct redis_connection;
 struct request;
 
@@ -38,9 +38,9 @@ struct redis_answered {
 
 struct redis_feature {
     /* ---- the server ---- */
-    void (*init)(struct kvapp_node *node);
-    void (*step)(struct kvapp_node *node); /* once a turn */
-    void (*done)(struct kvapp_node *node);
+    void (*init)(struct front *front);
+    void (*step)(struct front *front); /* once a turn */
+    void (*done)(struct front *front);
 
     /* ---- a connection ---- */
     void (*opened)(struct client_connection *connection);
@@ -72,9 +72,9 @@ struct redis_feature {
 
     /* ---- the leader ---- */
     /* A script has made a request. It counts only if `script_ended` says that the run counts. */
-    void (*script_called)(struct kvapp_node *node, uint8_t database,
+    void (*script_called)(struct front *front, uint8_t database,
                           const struct resp_request *request);
-    void (*script_ended)(struct kvapp_node *node, bool counts);
+    void (*script_ended)(struct front *front, bool counts);
 };
 
 enum { FEATURES_MAX = 24 };

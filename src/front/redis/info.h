@@ -5,34 +5,34 @@
 #include "redis/resp_decode.h"
 #include "redis/resp_write.h"
 
-struct kvapp_node;
+struct front;
 
 /* Appends the reply to an INFO. */
-void info_write(struct kvapp_node *node, const struct resp_request *request,
+void info_write(struct front *front, const struct resp_request *request,
                 const struct resp_writer *writer);
 
 /* ---- info_server.c: this process and its data ---- */
 
-void info_server(struct kvapp_node *node, struct buf *out);
-void info_clients(struct kvapp_node *node, struct buf *out);
-void info_memory(struct kvapp_node *node, struct buf *out);
-void info_persistence(struct kvapp_node *node, struct buf *out);
-void info_cpu(struct kvapp_node *node, struct buf *out);
-void info_keyspace(struct kvapp_node *node, struct buf *out);
+void info_server(struct front *front, struct buf *out);
+void info_clients(struct front *front, struct buf *out);
+void info_memory(struct front *front, struct buf *out);
+void info_persistence(struct front *front, struct buf *out);
+void info_cpu(struct front *front, struct buf *out);
+void info_keyspace(struct front *front, struct buf *out);
 
 /* ---- info_stats.c: what was counted ---- */
 
-void info_stats(struct kvapp_node *node, struct buf *out);
-void info_commandstats(struct kvapp_node *node, struct buf *out);
-void info_latencystats(struct kvapp_node *node, struct buf *out);
-void info_errorstats(struct kvapp_node *node, struct buf *out);
+void info_stats(struct front *front, struct buf *out);
+void info_commandstats(struct front *front, struct buf *out);
+void info_latencystats(struct front *front, struct buf *out);
+void info_errorstats(struct front *front, struct buf *out);
 
 /* ---- info_cluster.c: the members, and what is wrong ---- */
 
-void info_replication(struct kvapp_node *node, struct buf *out);
-void info_raft(struct kvapp_node *node, struct buf *out);
-void info_kvapp(struct kvapp_node *node, struct buf *out);
-void info_cluster(struct kvapp_node *node, struct buf *out);
+void info_replication(struct front *front, struct buf *out);
+void info_raft(struct front *front, struct buf *out);
+void info_kvapp(struct front *front, struct buf *out);
+void info_cluster(struct front *front, struct buf *out);
 
 /* What the process uses memory for. */
 struct memory_use {
@@ -43,6 +43,6 @@ struct memory_use {
     uint64_t machine;  /* bytes of the machine's memory, 0: unknown */
 };
 
-void memory_use(const struct kvapp_node *node, struct memory_use *ret_use);
+void memory_use(const struct front *front, struct memory_use *ret_use);
 
 #endif

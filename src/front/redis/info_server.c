@@ -6,18 +6,17 @@
 #include "front/redis/execute.h"
 #include "front/redis/members.h"
 #include "io/process.h"
-#include "node/node.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 #include <unistd.h>
 
 /* Reads zeros in the simulator, where the process is not this server. */
-static void read_process(const struct kvapp_node *node, struct io_process *ret_process)
+static void read_process(const struct front *front, struct io_process *ret_process)
 {
     *ret_process = (struct io_process){0};
-    if (node->front->process != NULL) {
-        node->front->process(ret_process);
+    if (front->process != NULL) {
+        front->process(ret_process);
     }
 }
 
@@ -31,22 +30,22 @@ static void put_config_file(void *to, const struct kvapp_setting *setting)
     }
 }
 
-void info_server(struct kvapp_node *node, struct buf *out)
+void info_server(struct front *front, struct buf *out)
 {
     struct io_process process;
     char id[MEMBER_ID_SIZE];
-    read_process(node, &process);
-    members_redis_id(node, node->config.id, id);
-    const char *colon = strrchr(node->config.client_address, ':');
-    const uint64_t uptime_s = (io_now_us(node->io) - node->started_us) / 1000000;
-    const size_t threads = io_threads_count(node->io);
-    const uint32_t turns_per_second = 1000 / node->config.timing.event_loop_ms;
+    read_process(front, &process);
+    members_redis_id(front, front->config->id, id);
+    const char *colon = strrchr(front->config->client_address, ':');
+    const uint64_t uptime_s = view_of(front->node).uptime_ms / 1000;
+    const size_t threads = io_threads_count(front->io);
+    const uint32_t turns_per_second = 1000 / front->config->timing.event_loop_ms;
     buf_print(
         out, "redis_version:%s\r\nredis_mode:%s\r\nkvapp_version:%s\r\n", REDIS_VERSION_SPOKEN,
-        node->options.redis_mode == KVAPP_REDIS_BOTH ? "standalone" : members_redis_mode(node),
+        front->options->redis_mode == KVAPP_REDIS_BOTH ? "standalone" : members_redis_mode(front),
         KVAPP_VERSION);
     buf_print(out, "os:%s\r\narch_bits:%zu\r\nmultiplexing_api:%s\r\n", process.system,
-              8 * sizeof(void *), io_backend_name(node->io));
+              8 * sizeof(void *), io_backend_name(front->io));
 #ifndef __clang__
     buf_print(out, "gcc_version:%d.%d.%d\r\n", __GNUC__, __GNUC_MINOR__, __GNUC_PATCHLEVEL__);
 #endif
@@ -55,12 +54,12 @@ void info_server(struct kvapp_node *node, struct buf *out)
     buf_print(out,
               "server_time_usec:%" PRIu64 "\r\nuptime_in_seconds:%" PRIu64
               "\r\nuptime_in_days:%" PRIu64 "\r\n",
-              1000 * io_wall_ms(node->io), uptime_s, uptime_s / 86400);
+              1000 * io_wall_ms(front->io), uptime_s, uptime_s / 86400);
     buf_print(out, "hz:%" PRIu32 "\r\nconfigured_hz:%" PRIu32 "\r\n", turns_per_second,
               turns_per_second);
     buf_print(out, "executable:%s\r\nconfig_file:", process.program);
-    if (node->options.settings != NULL) {
-        node->options.settings->list(node->options.settings->context, put_config_file, out);
+    if (front->options->settings != NULL) {
+        front->options->settings->list(front->options->settings->context, put_config_file, out);
     }
     buf_print(out, "\r\nio_threads_active:%d\r\nkvapp_network_threads:%zu\r\n", threads > 0,
               threads);
@@ -68,27 +67,27 @@ void info_server(struct kvapp_node *node, struct buf *out)
 
 /* ---- clients ---- */
 
-void info_clients(struct kvapp_node *node, struct buf *out)
+void info_clients(struct front *front, struct buf *out)
 {
-    const size_t blocked = redis_blocked_count(node);
+    const size_t blocked = redis_blocked_count(front);
     buf_print(out,
               "connected_clients:%zu\r\nmaxclients:%zu\r\nblocked_clients:%zu\r\n"
               "tracking_clients:%zu\r\n",
-              front_client_count(node->front), node->front->count_max, blocked,
-              node->front->redis->tracking.count);
+              port_client_count(front->clients), front->clients->count_max, blocked,
+              front->redis->tracking.count);
 }
 
 /* ---- memory ---- */
 
-void memory_use(const struct kvapp_node *node, struct memory_use *ret_use)
+void memory_use(const struct front *front, struct memory_use *ret_use)
 {
     struct io_process process;
     struct io_memory memory;
-    read_process(node, &process);
-    io_memory(node->io, &memory);
-    const uint64_t dataset = kv_memory(node->machine.kv);
+    read_process(front, &process);
+    io_memory(front->io, &memory);
+    const uint64_t dataset = kv_memory(view_keys(front->node));
     const uint64_t reusable =
-        memory_limit_reusable(&node->memory, process.memory, dataset + node->memory.beside_state);
+        memory_limit_reusable(front->limit, process.memory, dataset + front->limit->beside_state);
     *ret_use = (struct memory_use){
         .used = process.memory > reusable + dataset ? process.memory - reusable : dataset,
         .dataset = dataset,
@@ -116,16 +115,16 @@ static void put_size(struct buf *out, const char *name, uint64_t bytes)
               size, units[unit]);
 }
 
-void info_memory(struct kvapp_node *node, struct buf *out)
+void info_memory(struct front *front, struct buf *out)
 {
     struct memory_use use;
-    memory_use(node, &use);
+    memory_use(front, &use);
     put_size(out, "used_memory", use.used);
     put_size(out, "used_memory_rss", use.resident);
     put_size(out, "used_memory_peak", use.peak);
     buf_print(out, "used_memory_overhead:%" PRIu64 "\r\nused_memory_dataset:%" PRIu64 "\r\n",
               use.used - use.dataset, use.dataset);
-    const struct memory_usage usage = client_memory_usage(node);
+    const struct memory_usage usage = client_memory_usage(front->node);
     buf_print(out,
               "used_memory_keys:%" PRIu64 "\r\nused_memory_etcd_history:%" PRIu64
               "\r\nused_memory_change_stream:%" PRIu64 "\r\nmem_clients_normal:%" PRIu64 "\r\n",
@@ -134,9 +133,9 @@ void info_memory(struct kvapp_node *node, struct buf *out)
     if (use.machine != 0) {
         put_size(out, "total_system_memory", use.machine);
     }
-    put_size(out, "maxmemory", memory_limit_max(&node->memory));
+    put_size(out, "maxmemory", memory_limit_max(front->limit));
     buf_print(out, "maxmemory_policy:%s\r\n",
-              kv_setting(node->machine.kv, SETTING_MAXMEMORY_POLICY)->text);
+              kv_setting(view_keys(front->node), SETTING_MAXMEMORY_POLICY)->text);
     if (use.resident >= use.used && use.used > 0) {
         buf_print(out, "mem_fragmentation_ratio:%.2f\r\nmem_fragmentation_bytes:%" PRIu64 "\r\n",
                   (double)use.resident / (double)use.used, use.resident - use.used);
@@ -144,38 +143,36 @@ void info_memory(struct kvapp_node *node, struct buf *out)
     buf_print(out,
               "number_of_cached_scripts:%zu\r\nnumber_of_functions:%" PRIu64
               "\r\nnumber_of_libraries:%" PRIu64 "\r\nmem_allocator:libc\r\n",
-              node->front->redis->script_cache.count,
-              kv_database_counts(node->machine.kv, FUNCTIONS_DATABASE).stored,
-              kv_database_counts(node->machine.kv, LIBRARIES_DATABASE).stored);
+              front->redis->script_cache.count,
+              kv_database_counts(view_keys(front->node), FUNCTIONS_DATABASE).stored,
+              kv_database_counts(view_keys(front->node), LIBRARIES_DATABASE).stored);
 }
 
 /* ---- persistence ---- */
 
-void info_persistence(struct kvapp_node *node, struct buf *out)
+void info_persistence(struct front *front, struct buf *out)
 {
-    struct storage_stats stats;
-    storage_stats(node->core.storage, &stats);
-    const struct snapshot *snapshot = &node->snapshot;
+    const struct view_stats stats = view_stats(front->node);
     buf_print(out, "loading:0\r\nasync_loading:0\r\n");
     buf_print(out,
               "rdb_changes_since_last_save:%" PRIu64
               "\r\nrdb_bgsave_in_progress:%d\r\nrdb_last_save_time:%" PRIu64
               "\r\nrdb_last_bgsave_status:%s\r\n",
-              kv_applied_index(node->machine.kv) - storage_snapshot_newest(node->core.storage),
-              snapshot->state != SNAPSHOT_IDLE, last_save_s(node),
-              snapshot->has_failed ? "err" : "ok");
+              kv_applied_index(view_keys(front->node)) - stats.snapshot_index,
+              stats.is_taking_snapshot, last_save_s(front),
+              stats.has_snapshot_failed ? "err" : "ok");
     buf_print(out, "aof_enabled:1\r\naof_rewrite_in_progress:0\r\naof_last_write_status:%s\r\n",
-              node->disk_full.is_full ? "err" : "ok");
+              stats.is_disk_full ? "err" : "ok");
     buf_print(out, "log_entries:%" PRIu64 "\r\nlog_bytes:%" PRIu64 "\r\nlog_syncs:%" PRIu64 "\r\n",
-              stats.entries, stats.bytes, stats.syncs);
+              stats.log.entries, stats.log.bytes, stats.log.syncs);
 }
 
 /* ---- cpu, keyspace ---- */
 
-void info_cpu(struct kvapp_node *node, struct buf *out)
+void info_cpu(struct front *front, struct buf *out)
 {
     struct io_process process;
-    read_process(node, &process);
+    read_process(front, &process);
     buf_print(out,
               "used_cpu_sys:%.6f\r\nused_cpu_user:%.6f\r\nused_cpu_sys_children:0.000000\r\n"
               "used_cpu_user_children:0.000000\r\n",
@@ -214,18 +211,17 @@ static uint64_t average_ttl_ms(const struct items *items, uint64_t now_ms)
     return average_ms < (double)INT64_MAX ? (uint64_t)average_ms : INT64_MAX;
 }
 
-void info_keyspace(struct kvapp_node *node, struct buf *out)
+void info_keyspace(struct front *front, struct buf *out)
 {
-    const struct map *map = kv_map(node->machine.kv);
-    uint64_t *averages_ms = node->front->redis->average_ttl_ms;
+    const struct map *map = kv_map(view_keys(front->node));
+    uint64_t *averages_ms = front->redis->average_ttl_ms;
     for (unsigned i = 0; i < DATABASES; i++) {
-        const struct kv_key_counts counts = kv_database_counts(node->machine.kv, i);
+        const struct kv_key_counts counts = kv_database_counts(view_keys(front->node), i);
         if (counts.stored == 0) {
             continue;
         }
         if (map != NULL) {
-            averages_ms[i] =
-                average_ttl_ms(&map->databases[i].items, cluster_clock_now_ms(&node->clock));
+            averages_ms[i] = average_ttl_ms(&map->databases[i].items, view_time_ms(front->node));
         }
         buf_print(out,
                   "db%u:keys=%" PRIu64 ",expires=%" PRIu64 ",avg_ttl=%" PRIu64 ",subexpiry=%" PRIu64

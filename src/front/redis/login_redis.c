@@ -1,10 +1,10 @@
 /*
  * The users of Redis's clients: AUTH and HELLO, and which requests are allowed.
  */
-#include "front/redis/login.h"
+#include "front/users/login.h"
 
 #include "front/front.h"
-#include "node/node.h"
+#include "front/redis/execute.h"
 
 /* ---- what is not allowed ---- */
 
@@ -22,8 +22,7 @@ static void note_refusal(struct client_connection *connection, const char *reaso
         .username = username,
         .client = buf_slice(&client),
     };
-    acl_log_add(&connection->node->front->redis->acl_log, &event,
-                shared_now_ms(&connection->node->shared));
+    acl_log_add(&connection->front->users->acl_log, &event, front_now_ms(connection->front));
     buf_done(&client);
 }
 
@@ -73,7 +72,7 @@ static bool must_know_users(const struct client_connection *connection,
     const bool is_risky =
         ((row->flags & ROW_ADMIN) != 0 && !redis_needs_store(row)) || is_about_messages(row);
     return is_risky && !login_is_certain(connection) &&
-           (connection->node->core.leader != 0 || !login_knows_users(connection));
+           (view_leader(connection->front->node) != 0 || !login_knows_users(connection));
 }
 
 /* Whether the request waits for newer users. Logins and subscriptions also wait for the first
@@ -81,13 +80,13 @@ static bool must_know_users(const struct client_connection *connection,
 static bool waits_for_users(const struct client_connection *connection,
                             const struct command_row *row, const struct resp_request *request)
 {
-    const struct kvapp_node *node = connection->node;
+    const struct front *front = connection->front;
     if (login_accounts(connection)->is_certain) {
         return false;
     }
     const bool needs_them = must_know_users(connection, row, request) || is_login(row, request) ||
                             is_about_messages(row);
-    return replay_delays_status(node) || (needs_them && login_awaits_users(node));
+    return replay_delays_status(front->node) || (needs_them && login_awaits_users(front));
 }
 
 /* Whether a connection with limits may make the request. If not, appends the error. */
@@ -143,7 +142,7 @@ static enum redis_taken check(struct client_connection *connection, struct resp_
         return REDIS_NOT_HANDLED;
     }
     if (waits_for_users(connection, row, request)) {
-        return redis_delay(connection, &one_turn, shared_now_ms(&connection->node->shared) + 1);
+        return redis_delay(connection, &one_turn, front_now_ms(connection->front) + 1);
     }
     return is_allowed(connection, row, request, writer) ? REDIS_NOT_HANDLED : REDIS_REJECTED;
 }
@@ -164,7 +163,7 @@ static void check_again(struct client_connection *connection, const struct redis
         if (connection->limits != NULL) {
             const struct resp_request arguments =
                 pipeline_batch_arguments(&redis_of(connection)->batch, &request[i], &decoder);
-            (void)is_allowed(connection, redis_find(redis_index_of(connection->node), &arguments),
+            (void)is_allowed(connection, redis_find(redis_index_of(connection->front), &arguments),
                              &arguments, &writer);
         }
     }
@@ -203,14 +202,15 @@ static size_t reject_forbidden(struct client_connection *connection)
  * checked again before its reply. node/user_changes.h has the rest. */
 static bool may_use_batch(struct client_connection *connection)
 {
-    struct kvapp_node *node = connection->node;
+    struct front *front = connection->front;
     struct redis_connection *redis = redis_of(connection);
-    login_update(node);
+    login_update(front);
     const bool is_certain = connection->limits == NULL || login_is_certain(connection);
-    redis->sent.obstacle = is_certain || node->core.leader == 0 ? NULL : login_unlearned_sentence;
-    if (!is_certain || (node->core.role == RAFT_LEADER &&
+    redis->sent.obstacle =
+        is_certain || view_leader(front->node) == 0 ? NULL : login_unlearned_sentence;
+    if (!is_certain || (view_is_leader(front->node) &&
                         (redis->batch.traits & (TRAIT_WRITES | TRAIT_SCRIPT)) != 0 &&
-                        !user_changes_are_known(node, login_accounts(connection)->digest))) {
+                        !user_changes_are_known(front->node, login_accounts(connection)->digest))) {
         redis_wait_for_leader(connection);
         return false;
     }
@@ -219,7 +219,8 @@ static bool may_use_batch(struct client_connection *connection)
     return !has_old_rights || reject_forbidden(connection) == 0;
 }
 
-void login_check_waiting(struct client_connection *connection)
+/* Ends the wait of a client that may not make its request any more, such as BLPOP. */
+static void check_waiting(struct client_connection *connection)
 {
     struct buf error = {0};
     if (connection->caller.wait != 0) {
@@ -228,10 +229,22 @@ void login_check_waiting(struct client_connection *connection)
     }
     if (error.size > 0) {
         /* Without "-" and the end of the line. */
-        waits_forbid(&connection->node->waits, &connection->caller,
-                     slice_of(error.data + 1, error.size - 3));
+        waits_forbid(&connection->caller, slice_of(error.data + 1, error.size - 3));
     }
     buf_done(&error);
+}
+
+void login_redis_renew(struct client_connection *connection, bool has_new_rules, bool is_gone)
+{
+    struct redis_connection *redis = redis_of(connection);
+    redis->batch.has_old_rights = !pipeline_batch_is_empty(&redis->batch);
+    if (is_gone || (has_new_rules && !features_may_listen(redis, connection->account))) {
+        redis->is_ending = true;
+        connection_end(connection);
+    } else if (has_new_rules) {
+        redis->transaction.has_new_rules = redis->mode == REDIS_MODE_MULTI;
+        check_waiting(connection);
+    }
 }
 
 static bool has_limits(const struct redis_connection *redis)
@@ -240,9 +253,7 @@ static bool has_limits(const struct redis_connection *redis)
 }
 
 const struct redis_feature rights_feature = {
-    .init = login_init,
     .step = login_update,
-    .done = login_done,
     .opened = login_reset,
     .reset = login_reset,
     .closed = login_close,
@@ -322,13 +333,12 @@ static enum redis_taken take(struct client_connection *connection, struct resp_r
     }
     const uint64_t delay_ms = redis->is_delay_over ? 0 : login_delay_ms(connection);
     if (delay_ms > 0) {
-        return redis_delay(connection, &after_guesses,
-                           shared_now_ms(&connection->node->shared) + delay_ms);
+        return redis_delay(connection, &after_guesses, front_now_ms(connection->front) + delay_ms);
     }
     redis->is_delay_over = false;
     /* Perhaps this server has not heard of the user yet, or of a new password. */
-    const struct core *core = &connection->node->core;
-    const bool follows = core->role != RAFT_LEADER && core->leader != 0;
+    const bool follows =
+        !view_is_leader(connection->front->node) && view_leader(connection->front->node) != 0;
     return follows || !accounts_accept(login_accounts(connection), name, password)
                ? take_after_read(redis)
                : REDIS_NOT_HANDLED;

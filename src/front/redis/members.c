@@ -4,18 +4,17 @@
 #include "front/redis/members.h"
 
 #include "front/front.h"
-#include "node/node.h"
 #include "redis/command_table.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 
-bool members_find(const struct kvapp_node *node, uint64_t id, struct member_address *ret_member)
+bool members_find(const struct front *front, uint64_t id, struct member_address *ret_member)
 {
-    const struct raft_member *member = id == 0 ? NULL : node_member(&node->core, id);
+    const struct raft_member *member = id == 0 ? NULL : view_member(front->node, id);
     char address[ADDRESS_SIZE_MAX];
     if (member == NULL ||
-        address_add_port(member->address, node->config.client_port_offset, address) != 0) {
+        address_add_port(member->address, front->config->client_port_offset, address) != 0) {
         return false;
     }
     const char *colon = strrchr(address, ':');
@@ -32,65 +31,64 @@ bool members_find(const struct kvapp_node *node, uint64_t id, struct member_addr
     return true;
 }
 
-bool members_find_leader(const struct kvapp_node *node, struct member_address *ret_leader)
+bool members_find_leader(const struct front *front, struct member_address *ret_leader)
 {
-    return members_find(node, raft_leader(node->core.raft), ret_leader);
+    return members_find(front, view_leader(front->node), ret_leader);
 }
 
-bool members_leader_address(const struct kvapp_node *node, char ret_address[ADDRESS_SIZE_MAX])
+bool members_leader_address(const struct front *front, char ret_address[ADDRESS_SIZE_MAX])
 {
     const struct raft_member *leader =
-        node->core.leader == 0 ? NULL : node_member(&node->core, raft_leader(node->core.raft));
+        view_leader(front->node) == 0 ? NULL : view_member(front->node, view_leader(front->node));
     return leader != NULL &&
-           address_add_port(leader->address, node->config.client_port_offset, ret_address) == 0;
+           address_add_port(leader->address, front->config->client_port_offset, ret_address) == 0;
 }
 
-bool members_is_master(const struct kvapp_node *node)
+bool members_is_master(const struct front *front)
 {
-    return raft_role(node->core.raft) == RAFT_LEADER ||
-           node->options.redis_role == KVAPP_REDIS_MASTER;
+    return view_is_leader(front->node) || front->options->redis_role == KVAPP_REDIS_MASTER;
 }
 
-const char *members_redis_mode(const struct kvapp_node *node)
+const char *members_redis_mode(const struct front *front)
 {
-    return node->options.redis_mode == KVAPP_REDIS_STANDALONE ? "standalone" : "cluster";
+    return front->options->redis_mode == KVAPP_REDIS_STANDALONE ? "standalone" : "cluster";
 }
 
-size_t members_list(const struct kvapp_node *node, uint64_t excluded,
+size_t members_list(const struct front *front, uint64_t excluded,
                     struct member_address ret_members[RAFT_MEMBERS_MAX])
 {
-    const struct raft_membership *membership = &raft_membership(node->core.raft)->membership;
+    const struct raft_membership *membership = view_members(front->node);
     size_t count = 0;
     for (size_t i = 0; i < membership->count; i++) {
         uint64_t id = membership->members[i].id;
-        if (id != excluded && members_find(node, id, &ret_members[count])) {
+        if (id != excluded && members_find(front, id, &ret_members[count])) {
             count++;
         }
     }
     return count;
 }
 
-size_t members_list_replicas(struct kvapp_node *node,
+size_t members_list_replicas(struct front *front,
                              struct member_address ret_members[RAFT_MEMBERS_MAX])
 {
-    size_t count = members_list(node, node->config.id, ret_members);
-    return members_remove_unreachable(node, ret_members, 0, count);
+    size_t count = members_list(front, front->config->id, ret_members);
+    return members_remove_unreachable(front, ret_members, 0, count);
 }
 
-size_t members_remove_unreachable(struct kvapp_node *node, struct member_address *members,
-                                  size_t first, size_t count)
+size_t members_remove_unreachable(struct front *front, struct member_address *members, size_t first,
+                                  size_t count)
 {
     size_t kept = first;
     for (size_t i = first; i < count; i++) {
-        if (peer_is_reachable(&node->core, members[i].id)) {
+        if (view_of_member(front->node, members[i].id).is_reachable) {
             members[kept++] = members[i];
         }
     }
     return kept;
 }
 
-void members_redis_id(const struct kvapp_node *node, uint64_t id, char ret_id[MEMBER_ID_SIZE])
+void members_redis_id(const struct front *front, uint64_t id, char ret_id[MEMBER_ID_SIZE])
 {
-    (void)snprintf(ret_id, MEMBER_ID_SIZE, "%016" PRIx64 "%08x%016" PRIx64, node->cluster_id, 0u,
-                   id);
+    (void)snprintf(ret_id, MEMBER_ID_SIZE, "%016" PRIx64 "%08x%016" PRIx64,
+                   view_of(front->node).cluster_id, 0u, id);
 }

@@ -5,10 +5,9 @@
 #ifndef FRONT_REDIS_MEMBERS_H
 #define FRONT_REDIS_MEMBERS_H
 
-#include "base/limits.h"
-#include "kvapp/raft.h"
+#include "front/front.h"
 
-struct kvapp_node;
+struct front;
 
 enum {
     MEMBER_ID_SIZE = 41 /* 40 hexadecimal digits, as the ids of Redis servers have, and a zero */
@@ -21,35 +20,35 @@ struct member_address {
 };
 
 /* Finds a member's address. Returns false if there is no such member. */
-bool members_find(const struct kvapp_node *node, uint64_t id, struct member_address *ret_member);
+bool members_find(const struct front *front, uint64_t id, struct member_address *ret_member);
 
 /* Finds the leader's address. Returns false if this server does not know a leader or its
  * address. */
-bool members_find_leader(const struct kvapp_node *node, struct member_address *ret_leader);
+bool members_find_leader(const struct front *front, struct member_address *ret_leader);
 
 /* As members_find_leader, but returns the address as text, "host:port". */
-bool members_leader_address(const struct kvapp_node *node, char ret_address[ADDRESS_SIZE_MAX]);
+bool members_leader_address(const struct front *front, char ret_address[ADDRESS_SIZE_MAX]);
 
 /* Whether this server calls itself a master: it leads, or each server does so (--redis-role). */
-bool members_is_master(const struct kvapp_node *node);
+bool members_is_master(const struct front *front);
 
 /* Returns "cluster" or "standalone" (--redis-mode), as HELLO says it. */
-const char *members_redis_mode(const struct kvapp_node *node);
+const char *members_redis_mode(const struct front *front);
 
 /* Lists all members except the one with the id `excluded`; 0 excludes none. Returns the count. */
-size_t members_list(const struct kvapp_node *node, uint64_t excluded,
+size_t members_list(const struct front *front, uint64_t excluded,
                     struct member_address ret_members[RAFT_MEMBERS_MAX]);
 
 /* Lists the followers that the leader, which is this server, can reach. */
-size_t members_list_replicas(struct kvapp_node *node,
+size_t members_list_replicas(struct front *front,
                              struct member_address ret_members[RAFT_MEMBERS_MAX]);
 
 /* Removes the members from `first` on that this server cannot reach, since clients try every member
  * that they are told. Returns the new count. */
-size_t members_remove_unreachable(struct kvapp_node *node, struct member_address *members,
-                                  size_t first, size_t count);
+size_t members_remove_unreachable(struct front *front, struct member_address *members, size_t first,
+                                  size_t count);
 
 /* Makes a member's Redis id from the cluster's id and the member's. */
-void members_redis_id(const struct kvapp_node *node, uint64_t id, char ret_id[MEMBER_ID_SIZE]);
+void members_redis_id(const struct front *front, uint64_t id, char ret_id[MEMBER_ID_SIZE]);
 
 #endif

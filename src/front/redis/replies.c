@@ -6,7 +6,6 @@
 #include "front/front.h"
 #include "front/redis/connection.h"
 #include "front/redis/execute.h"
-#include "node/node.h"
 
 /* Requests of a batch that followed each other and ended alike. */
 struct counted {
@@ -35,7 +34,7 @@ static void add_counted(struct writing *writing)
     const struct counted *newest = &writing->newest;
     if (newest->count > 0) {
         const struct command_stats_table *table =
-            &writing->answered.connection->node->front->redis->command_stats;
+            &writing->answered.connection->front->redis->command_stats;
         command_stats_add(command_stats_of(table, newest->row), newest->outcome,
                           writing->answered.duration_us, newest->count);
         writing->newest.count = 0;
@@ -53,7 +52,7 @@ static void count_request(struct writing *writing, const struct redis_request *r
                                 status != KV_ERR_OUTCOME_UNKNOWN && status != KV_ERR_TIMEOUT &&
                                 status != KV_ERR_STOPPED;
         outcome = request->is_rejected || is_refused ? COMMAND_REJECTED : COMMAND_FAILED;
-        server_stats_add_error(&writing->answered.connection->node->front->redis->stats,
+        server_stats_add_error(&writing->answered.connection->front->redis->stats,
                                slice_of(out->data + begin, out->size - begin));
     }
     if (request->is_uncounted) {
@@ -105,7 +104,7 @@ static void put_reply(struct writing *writing, const struct redis_request *reque
     } else if (request->kind == REPLY_STORE) {
         const struct rendering_context context = {
             .now_ms = writing->now_ms,
-            .map = kv_map(connection->node->machine.kv),
+            .map = kv_map(view_keys(connection->front->node)),
             .notes = pipeline_batch_reply(writing->batch, request),
             .gaps = &writing->gaps,
         };
@@ -149,7 +148,7 @@ static void put_exec_error(const struct writing *writing, const struct resp_writ
 static void limit_local_reply(const struct writing *writing, size_t begin,
                               const struct resp_writer *writer)
 {
-    struct client_memory *memory = &writing->answered.connection->node->clients;
+    struct client_memory *memory = writing->answered.connection->front->memory;
     if (writer->out->size - begin > LARGE_REPLY_SIZE && writer->out->size > REPLY_ROOM_MIN &&
         writer->out->size > client_memory_reply_room(memory)) {
         writer->out->size = begin;
@@ -198,18 +197,18 @@ static void put_exec(struct writing *writing, struct redis_request *exec,
 /* Writes the replies to the requests before `end`. */
 static void put_batch(struct client_connection *connection, struct writing *writing, size_t end)
 {
-    struct kvapp_node *node = connection->node;
+    struct front *front = connection->front;
     struct redis_connection *redis = redis_of(connection);
     struct redis_answered *answered = &writing->answered;
     answered->connection = connection;
     answered->requests = pipeline_batch_requests(&redis->batch) + redis->batch.answered;
     answered->count = end - redis->batch.answered;
-    answered->now_us = io_clock_us(node->io);
+    answered->now_us = io_clock_us(front->io);
     answered->duration_us = answered->now_us - redis->active_us -
                             timeline_waited_us(&redis->timeline, answered->now_us);
     writing->batch = &redis->batch;
-    writing->now_ms = cluster_clock_now_ms(&node->clock);
-    redis->active_us = io_now_us(node->io);
+    writing->now_ms = view_time_ms(front->node);
+    redis->active_us = io_now_us(front->io);
     FEATURES_CALL(before_replies, answered)
     struct buf *out = send_buffer_begin(&connection->out);
     for (size_t i = 0; i < answered->count; i += 1 + answered->requests[i].queued_count) {
@@ -225,7 +224,7 @@ static void put_batch(struct client_connection *connection, struct writing *writ
         count_request(writing, request, out, begin);
         if (request->is_silent) {
             out->size = begin;
-            large_replies_drop(node, &writing->gaps, gaps_size);
+            large_replies_drop(front, &writing->gaps, gaps_size);
         }
     }
     add_counted(writing);

@@ -11,7 +11,6 @@
 
 #include "front/front.h"
 #include "front/redis/connection.h"
-#include "node/node.h"
 
 void sentinel_note_name(struct sentinel *sentinel, struct slice name)
 {
@@ -32,40 +31,40 @@ void sentinel_note_name(struct sentinel *sentinel, struct slice name)
     place[name.size] = '\0';
 }
 
-static void publish(struct kvapp_node *node, const char *channel, const struct buf *text)
+static void publish(struct front *front, const char *channel, const struct buf *text)
 {
     const struct publication publication = {
         .kind = CHANNEL_PLAIN, .channel = slice_of_string(channel), .message = buf_slice(text)};
-    pubsub_queue(node, FROM_HERE, 0, &publication);
+    pubsub_queue(front, FROM_HERE, 0, &publication);
 }
 
-static void tell(struct kvapp_node *node, const char *name, const struct member_address *before,
+static void tell(struct front *front, const char *name, const struct member_address *before,
                  const struct member_address *leader)
 {
     struct member_address members[RAFT_MEMBERS_MAX];
-    const size_t count = members_list(node, leader->id, members);
+    const size_t count = members_list(front, leader->id, members);
     struct buf text = {0};
     buf_print(&text, "%s %s %u %s %u", name, before->host, before->port, leader->host,
               leader->port);
-    publish(node, "+switch-master", &text);
+    publish(front, "+switch-master", &text);
     for (size_t i = 0; i < count; i++) {
         const struct member_address *member = &members[i];
         buf_clear(&text);
         buf_print(&text, "slave %s:%u %s %u @ %s %s %u", member->host, member->port, member->host,
                   member->port, name, leader->host, leader->port);
-        publish(node, "+slave", &text);
+        publish(front, "+slave", &text);
     }
     buf_done(&text);
 }
 
 /* Tells the clients of this server if there is another leader. */
-static void step(struct kvapp_node *node)
+static void step(struct front *front)
 {
-    struct sentinel *sentinel = &node->front->redis->sentinel;
-    const uint64_t membership = raft_membership(node->core.raft)->index;
+    struct sentinel *sentinel = &front->redis->sentinel;
+    const uint64_t membership = view_of(front->node).members_index;
     const struct member_address before = sentinel->leader;
-    if ((raft_leader(node->core.raft) == before.id && membership == sentinel->membership) ||
-        !members_find_leader(node, &sentinel->leader)) {
+    if ((view_leader(front->node) == before.id && membership == sentinel->membership) ||
+        !members_find_leader(front, &sentinel->leader)) {
         return;
     }
     const struct member_address *leader = &sentinel->leader;
@@ -73,11 +72,11 @@ static void step(struct kvapp_node *node)
     if (before.id == 0 || (strcmp(before.host, leader->host) == 0 && before.port == leader->port)) {
         return;
     }
-    tell(node, MASTER_NAME_USUAL, &before, leader);
+    tell(front, MASTER_NAME_USUAL, &before, leader);
     for (size_t i = 0; i < MASTER_NAMES_MAX && sentinel->names[i][0] != '\0'; i++) {
-        tell(node, sentinel->names[i], &before, leader);
+        tell(front, sentinel->names[i], &before, leader);
     }
-    node->shared.more_work = true; /* pubsub_step hands out the messages. */
+    node_wake(front->node); /* pubsub_step hands out the messages. */
 }
 
 const struct redis_feature sentinel_feature = {.step = step};

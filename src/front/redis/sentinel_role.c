@@ -5,7 +5,6 @@
 #include "base/number.h"
 #include "front/front.h"
 #include "front/redis/connection.h"
-#include "node/node.h"
 
 /* A client connects at once. One that never does must not take the answer of others for long. */
 enum { CHECK_WAIT_MS = 2000 };
@@ -51,9 +50,9 @@ static uint64_t host_of(const struct client_connection *connection)
  * connections, so they are left for these. */
 static struct role_check *find_check(const struct client_connection *connection)
 {
-    struct role_checks *checks = &connection->node->front->redis->sentinel.checks;
+    struct role_checks *checks = &connection->front->redis->sentinel.checks;
     const uint64_t host = host_of(connection);
-    const uint64_t now_ms = shared_now_ms(&connection->node->shared);
+    const uint64_t now_ms = front_now_ms(connection->front);
     for (uint64_t age = 1; age <= checks->count && age <= ROLE_CHECKS_MAX; age++) {
         struct role_check *check = &checks->at[(checks->count - age) % ROLE_CHECKS_MAX];
         if (check->host == host && check->after_id < redis_of(connection)->id &&
@@ -78,22 +77,22 @@ enum told_role sentinel_role_tell(struct client_connection *connection)
     if (redis->sees_sentinel) {
         return TOLD_SENTINEL;
     }
-    return members_is_master(connection->node) ? TOLD_MASTER : TOLD_REPLICA;
+    return members_is_master(connection->front) ? TOLD_MASTER : TOLD_REPLICA;
 }
 
 bool sentinel_role_offer(struct client_connection *connection, enum told_role role)
 {
-    struct kvapp_node *node = connection->node;
+    struct front *front = connection->front;
     const bool takes_writes =
-        node->options.redis_writes == KVAPP_REDIS_FORWARD || members_is_master(node);
+        front->options->redis_writes == KVAPP_REDIS_FORWARD || members_is_master(front);
     if (!redis_of(connection)->sees_sentinel || (role == TOLD_MASTER && !takes_writes)) {
         return false;
     }
-    struct role_checks *checks = &node->front->redis->sentinel.checks;
+    struct role_checks *checks = &front->redis->sentinel.checks;
     checks->at[checks->count++ % ROLE_CHECKS_MAX] = (struct role_check){
         .host = host_of(connection),
-        .after_id = node->front->redis->connection_count,
-        .until_ms = shared_now_ms(&node->shared) + CHECK_WAIT_MS,
+        .after_id = front->redis->connection_count,
+        .until_ms = front_now_ms(front) + CHECK_WAIT_MS,
         .role = role,
     };
     return true;

@@ -2,35 +2,34 @@
 
 #include "front/front.h"
 #include "front/redis/connection.h"
-#include "node/node.h"
 
 #include <stdlib.h>
 
 enum { SAMPLE_US = 100 * 1000 };
 
-static uint64_t counter_now(const struct kvapp_node *node, enum server_counter counter)
+static uint64_t counter_now(const struct front *front, enum server_counter counter)
 {
     switch (counter) {
     case COUNTER_CONNECTIONS:
-        return node->front->counts.accepted;
+        return front->clients->counts.accepted;
     case COUNTER_REJECTED:
-        return node->front->counts.rejected;
+        return front->clients->counts.rejected;
     case COUNTER_REQUESTS:
-        return node->front->redis->request_count;
+        return front->redis->request_count;
     case COUNTER_RECEIVED:
-        return node->front->counts.received_bytes;
+        return front->clients->counts.received_bytes;
     case COUNTER_SENT:
-        return node->front->counts.sent_bytes;
+        return front->clients->counts.sent_bytes;
     case COUNTER_HITS:
-        return node->apply.keys.hits;
+        return view_stats(front->node).keys.hits;
     case COUNTER_MISSES:
-        return node->apply.keys.misses;
+        return view_stats(front->node).keys.misses;
     case COUNTER_EXPIRED:
-        return node->apply.keys.expired;
+        return view_stats(front->node).keys.expired;
     case COUNTER_EXPIRED_FIELDS:
-        return node->apply.keys.expired_fields;
+        return view_stats(front->node).keys.expired_fields;
     case COUNTER_EVICTED:
-        return node->apply.keys.evicted;
+        return view_stats(front->node).keys.evicted;
     default:
         UNREACHABLE();
     }
@@ -50,10 +49,10 @@ void server_stats_done(struct server_stats *stats)
 
 /* ---- rates ---- */
 
-void server_stats_step(struct kvapp_node *node)
+void server_stats_step(struct front *front)
 {
-    struct server_stats *stats = &node->front->redis->stats;
-    const uint64_t now_us = io_now_us(node->io);
+    struct server_stats *stats = &front->redis->stats;
+    const uint64_t now_us = io_now_us(front->io);
     const uint64_t passed_us = now_us - stats->sampled_us;
     /* An idle server has few turns, so one may stand for several samples. */
     const uint64_t samples = passed_us / SAMPLE_US;
@@ -61,7 +60,7 @@ void server_stats_step(struct kvapp_node *node)
         return;
     }
     for (size_t i = 0; i < COUNTER_COUNT; i++) {
-        const uint64_t value = counter_now(node, (enum server_counter)i);
+        const uint64_t value = counter_now(front, (enum server_counter)i);
         const uint64_t rate = (value - stats->sampled[i]) * 1000000 / passed_us;
         for (size_t n = 0; n < samples && n < RATE_SAMPLES; n++) {
             stats->rates[i][(stats->next_rate + n) % RATE_SAMPLES] = rate;
@@ -72,9 +71,9 @@ void server_stats_step(struct kvapp_node *node)
     stats->next_rate = (stats->next_rate + samples) % RATE_SAMPLES;
 }
 
-uint64_t server_stats_rate(const struct kvapp_node *node, enum server_counter counter)
+uint64_t server_stats_rate(const struct front *front, enum server_counter counter)
 {
-    const struct server_stats *stats = &node->front->redis->stats;
+    const struct server_stats *stats = &front->redis->stats;
     uint64_t sum = 0;
     for (size_t i = 0; i < RATE_SAMPLES; i++) {
         sum += stats->rates[counter][i];
@@ -126,9 +125,9 @@ void server_stats_add_calls(struct server_stats *stats, const struct script_call
 
 /* ---- since the last reset ---- */
 
-uint64_t server_stats_value(const struct kvapp_node *node, enum server_counter counter)
+uint64_t server_stats_value(const struct front *front, enum server_counter counter)
 {
-    return counter_now(node, counter) - node->front->redis->stats.at_reset[counter];
+    return counter_now(front, counter) - front->redis->stats.at_reset[counter];
 }
 
 static struct histogram *copy_of(const struct histogram *histogram)
@@ -163,10 +162,9 @@ static struct histogram *sum(struct histogram *histogram, const struct histogram
     return histogram;
 }
 
-struct command_stats server_stats_command(const struct kvapp_node *node,
-                                          const struct command_row *row)
+struct command_stats server_stats_command(const struct front *front, const struct command_row *row)
 {
-    const struct redis_server *server = node->front->redis;
+    const struct redis_server *server = front->redis;
     const struct command_stats *now = command_stats_of(&server->command_stats, row);
     const struct command_stats *earlier = command_stats_of(&server->stats.commands_at_reset, row);
     const struct command_stats *scripts = command_stats_of(&server->stats.scripts, row);
@@ -177,12 +175,12 @@ struct command_stats server_stats_command(const struct kvapp_node *node,
     };
 }
 
-void server_stats_reset(struct kvapp_node *node)
+void server_stats_reset(struct front *front)
 {
-    struct redis_server *server = node->front->redis;
+    struct redis_server *server = front->redis;
     struct server_stats *stats = &server->stats;
     for (size_t i = 0; i < COUNTER_COUNT; i++) {
-        stats->at_reset[i] = counter_now(node, (enum server_counter)i);
+        stats->at_reset[i] = counter_now(front, (enum server_counter)i);
     }
     stats->error_kinds = 0;
     memset(stats->errors, 0, sizeof stats->errors);
@@ -199,16 +197,16 @@ void server_stats_reset(struct kvapp_node *node)
     }
 }
 
-static void init(struct kvapp_node *node)
+static void init(struct front *front)
 {
-    command_stats_init(&node->front->redis->command_stats, redis_index_of(node));
-    server_stats_init(&node->front->redis->stats, redis_index_of(node));
+    command_stats_init(&front->redis->command_stats, redis_index_of(front));
+    server_stats_init(&front->redis->stats, redis_index_of(front));
 }
 
-static void done(struct kvapp_node *node)
+static void done(struct front *front)
 {
-    command_stats_done(&node->front->redis->command_stats);
-    server_stats_done(&node->front->redis->stats);
+    command_stats_done(&front->redis->command_stats);
+    server_stats_done(&front->redis->stats);
 }
 
 const struct redis_feature stats_feature = {.init = init, .step = server_stats_step, .done = done};

@@ -9,7 +9,7 @@
 #include "redis/command_stats.h"
 #include "scripts/script_calls.h"
 
-struct kvapp_node;
+struct front;
 
 enum server_counter {
     COUNTER_CONNECTIONS,
@@ -54,7 +54,7 @@ void server_stats_init(struct server_stats *stats, const struct redis_index *ind
 void server_stats_done(struct server_stats *stats);
 
 /* Measures the rates. Call it once a turn, and before server_stats_rate. */
-void server_stats_step(struct kvapp_node *node);
+void server_stats_step(struct front *front);
 
 /* Counts an error reply, "-WRONGTYPE ...". */
 void server_stats_add_error(struct server_stats *stats, struct slice reply);
@@ -63,16 +63,15 @@ void server_stats_add_error(struct server_stats *stats, struct slice reply);
 void server_stats_add_calls(struct server_stats *stats, const struct script_calls *calls);
 
 /* Returns a counter's value since the last reset. */
-uint64_t server_stats_value(const struct kvapp_node *node, enum server_counter counter);
+uint64_t server_stats_value(const struct front *front, enum server_counter counter);
 /* Returns a counter's increase per second, over the last 1.6 seconds. */
-uint64_t server_stats_rate(const struct kvapp_node *node, enum server_counter counter);
+uint64_t server_stats_rate(const struct front *front, enum server_counter counter);
 
 /* Returns the stats of a row since the last reset. The caller frees them with command_stats_free.
  */
-struct command_stats server_stats_command(const struct kvapp_node *node,
-                                          const struct command_row *row);
+struct command_stats server_stats_command(const struct front *front, const struct command_row *row);
 
 /* CONFIG RESETSTAT */
-void server_stats_reset(struct kvapp_node *node);
+void server_stats_reset(struct front *front);
 
 #endif

@@ -17,7 +17,7 @@
 #include "front/activity.h"
 #include "front/front.h"
 #include "front/redis/large/large.h"
-#include "node/node.h"
+#include "peers/messages.h"
 #include "scripts/script.h"
 
 STATIC_CHECK((int)FORWARDED_MAX >= (int)CLIENTS_MAX, "each client forwards one batch at a time");
@@ -33,14 +33,14 @@ bool redis_sent_write(const struct redis_connection *redis)
 
 static bool may_try_again(struct client_connection *connection)
 {
-    const struct sent_batch *sent = &redis_of(connection)->sent;
-    const uint64_t now_ms = shared_now_ms(&connection->node->shared);
-    return now_ms >= sent->retry_ms || now_ms >= sent->deadline_ms;
+    const struct retry *retry = &redis_of(connection)->sent.retry;
+    const uint64_t now_ms = front_now_ms(connection->front);
+    return now_ms >= retry->due_ms || now_ms >= retry->deadline_ms;
 }
 
 static void try_again(struct client_connection *connection)
 {
-    if (shared_now_ms(&connection->node->shared) < redis_of(connection)->sent.deadline_ms) {
+    if (front_now_ms(connection->front) < redis_of(connection)->sent.retry.deadline_ms) {
         send_batch(connection);
     } else {
         redis_reply_without_store(connection, KV_ERR_NO_LEADER);
@@ -59,43 +59,6 @@ void redis_wait_for_leader(struct client_connection *connection)
 
 /* ---- the result ---- */
 
-/* Whether a read that ended with this status has to be sent again, to the leader or to this server.
- */
-static bool reads_elsewhere(struct redis_connection *redis, int status)
-{
-    struct sent_batch *sent = &redis->sent;
-    if (!sent->reads_at_leader && status == KV_ERR_NOT_LEADER &&
-        reads_need_leader(redis->connection->node)) {
-        sent->may_read = READ_AT_LEADER;
-        return true;
-    }
-    if (sent->reads_at_leader && status == KV_ERR_REPLY_TOO_LARGE) {
-        sent->may_read = READ_HERE;
-        return true;
-    }
-    return false;
-}
-
-/* Whether the command is sent again, since it was certainly not logged. */
-static bool is_sent_again(struct client_connection *connection, const struct request *request,
-                          int status)
-{
-    const struct kvapp_node *node = connection->node;
-    struct sent_batch *sent = &redis_of(connection)->sent;
-    const uint64_t now_ms = shared_now_ms(&node->shared);
-    const bool moves = request->may_go_to_leader && reads_elsewhere(redis_of(connection), status);
-    if (moves || (status == KV_ERR_NOT_LEADER && request->term != 0)) {
-        /* This server was too far behind, or the leader was lost with the command, perhaps after a
-         * long stall. */
-        sent->deadline_ms = leader_deadline_ms(&node->core, now_ms);
-    }
-    /* A server that has refused the command needs a moment. */
-    sent->retry_ms = moves ? 0 : now_ms + node->config.timing.heartbeat_ms;
-    return moves ||
-           (now_ms < sent->deadline_ms &&
-            (status == KV_ERR_NOT_LEADER || status == KV_ERR_NO_LEADER || status == KV_ERR_BUSY));
-}
-
 static void on_result(struct client_connection *connection, const struct request *request,
                       const struct result *result)
 {
@@ -106,7 +69,7 @@ static void on_result(struct client_connection *connection, const struct request
     }
     if (connection->stream == NULL || connection->closing) {
         pipeline_batch_clear(&redis->batch);
-    } else if (status != 0 && is_sent_again(connection, request, status)) {
+    } else if (status != 0 && retry_after(&redis->sent.retry, request, status)) {
         redis_wait_for_leader(connection);
     } else if ((status == KV_ERR_FULL || status == KV_ERR_REFUSED) &&
                redis->sent.command.is_shared) {
@@ -157,7 +120,7 @@ static void accept_request(struct client_connection *connection, const struct re
     static const struct redis_wait executing = {.on_result = on_result};
     redis_wait(connection, &executing, 0);
     connection_accept(connection, request);
-    if (connection->node->options.audit != NULL || connection->front->activity != NULL) {
+    if (connection->front->options->audit != NULL || connection->front->activity != NULL) {
         struct script_parts parts = script_parts_of(redis_of(connection)->sent.command.bytes);
         for (struct slice part; script_parts_next(&parts, &part);) {
             note_command(connection, request, part);
@@ -165,31 +128,17 @@ static void accept_request(struct client_connection *connection, const struct re
     }
 }
 
-/* Follower: whether the leader has to answer a read, since the state here is old. */
-static bool must_ask_leader(const struct redis_connection *redis, const struct request *request)
-{
-    const struct kvapp_node *node = redis->connection->node;
-    const bool is_late =
-        redis->sent.may_read == READ_AT_LEADER
-            ? level_is_spoken_by(&node->shared, node->core.leader, LEVEL_FULL_DISKS)
-            : reads_need_leader(node);
-    return request->may_go_to_leader && is_late &&
-           reads_kind(&node->reads, request->reads) != READ_STALE;
-}
-
 /* Submits the batch's command, or what stands for it, or forwards that to the leader. */
 static void send_command(struct client_connection *connection, struct slice command)
 {
-    struct kvapp_node *node = connection->node;
+    struct front *front = connection->front;
     struct redis_connection *redis = redis_of(connection);
-    const bool leads = raft_role(node->core.raft) == RAFT_LEADER;
     struct request request = {
         .caller = &connection->caller,
         .timeline = &redis->timeline,
-        .started_us = io_now_us(node->io),
+        .started_us = io_now_us(front->io),
         .size = (uint32_t)command.size,
-        .reads = leads && node->options.reads == KVAPP_READS_LEASE ? KVAPP_READS_LEASE
-                                                                   : KVAPP_READS_LINEARIZABLE,
+        .reads = front_reads(front),
         .is_read = !redis_sent_write(redis),
         .is_script = script_is_request(command),
         .waits_for_outcome = true,
@@ -201,28 +150,24 @@ static void send_command(struct client_connection *connection, struct slice comm
     const struct redis_request *first = pipeline_batch_requests(&redis->batch);
     if (first->kind == REPLY_STORE && (first->form.row->flags & ROW_BLOCKING) != 0 &&
         first->form.number != WAITS_NOT) {
-        redis->sent.deadline_ms = 0; /* The wait itself looks for a leader. */
+        redis->sent.retry.deadline_ms = 0; /* The wait itself looks for a leader. */
         accept_request(connection, &request);
         request = request_park(&request);
-        waits_add(&node->waits, &request, command, (uint64_t)first->form.number);
+        waits_add(&request, command, (uint64_t)first->form.number);
         if (connection->ended) { /* The client had left before the command began. */
-            waits_give_up(&node->waits, &connection->caller);
+            waits_give_up(&connection->caller);
         }
         return;
     }
-    request.may_go_to_leader = request.is_read && redis->sent.may_read != READ_HERE &&
-                               !command_needs_parts(command, redis->sent.command.count);
-    const bool is_forwarded = !leads && (!request.is_read || must_ask_leader(redis, &request));
-    redis->sent.reads_at_leader = is_forwarded && request.is_read;
-    if (is_forwarded && !node->shared.callbacks->forward(&request, command)) {
+    if (request.is_read && !command_needs_parts(command, redis->sent.command.count)) {
+        request.read_place = redis->sent.retry.read_place;
+    }
+    if (submit_has_route(&request)) {
+        accept_request(connection, &request);
+        submit_anywhere(request, command);
+    } else {
         redis_wait_for_leader(connection);
-        return;
     }
-    accept_request(connection, &request);
-    if (!is_forwarded) {
-        request_submit(&request, command);
-    }
-    node->shared.more_work = true;
 }
 
 /* Makes one attempt. If the batch is not sent and the connection does not wait, the batch has
@@ -233,7 +178,7 @@ static void send_batch(struct client_connection *connection)
     if (!features_may_use_batch(connection)) {
         return;
     }
-    const bool may_lend = connection->node->level.used >= LEVEL_LARGE_STRINGS;
+    const bool may_lend = view_level(connection->front->node) >= LEVEL_LARGE_STRINGS;
     redis->sent.command =
         pipeline_batch_command(&redis->batch, redis->sent.alone_count > 0, may_lend);
     const struct slice command = large_command_needs_upload(connection)
@@ -247,13 +192,10 @@ static void send_batch(struct client_connection *connection)
 void redis_submit(struct client_connection *connection)
 {
     struct redis_connection *redis = redis_of(connection);
-    const struct kvapp_node *node = connection->node;
     if (redis->batch.command_count == 0) {
         redis_reply_without_store(connection, 0);
         return;
     }
-    redis->sent.deadline_ms = leader_deadline_ms(&node->core, shared_now_ms(&node->shared));
-    redis->sent.retry_ms = 0;
-    redis->sent.may_read = READ_ANYWHERE;
+    retry_begin(&redis->sent.retry, connection->front->node);
     send_batch(connection);
 }

@@ -4,6 +4,7 @@
 #include "base/memory.h"
 #include "commands/store.h"
 #include "node/node.h"
+#include "redis/resp_decode.h"
 
 enum {
     MIB = 1024 * 1024,
@@ -105,8 +106,9 @@ void client_memory_read(struct client_memory *memory)
     node->shared.more_work = node->shared.more_work || is_pressed != was_pressed;
 }
 
-void client_memory_step(struct client_memory *memory)
+void client_memory_step(struct kvapp_node *node)
 {
+    struct client_memory *memory = &node->clients;
     if (memory->allocated >= memory->step || io_now_us(memory->node->io) >= memory->read_us) {
         client_memory_read(memory);
     }
@@ -183,4 +185,20 @@ bool client_memory_holds_writes(struct client_memory *memory)
     const bool is_pressed = client_memory_pressure(memory) != PRESSURE_NONE;
     return (is_pressed && since_us < HOLD_US) ||
            (memory->totals.forwarded > 0 && memory->available < 4 * memory->kept);
+}
+
+size_t client_memory_request_max(const struct kvapp_node *node)
+{
+    const uint64_t held_copies = 8; /* A request that is held whole is in several buffers. */
+    /* Even a server whose memory is full has its reserve. */
+    const uint64_t reserve = 2 * memory_limit_share(&node->memory, STRING_SIZE_MAX / 2);
+    const uint64_t of_free = node->memory.available / held_copies;
+    const uint64_t size = of_free > reserve ? of_free : reserve;
+    const uint64_t at_least_usual = size > RESP_REQUEST_SIZE_MAX ? size : RESP_REQUEST_SIZE_MAX;
+    return at_least_usual < STRING_SIZE_MAX ? at_least_usual : STRING_SIZE_MAX;
+}
+
+bool client_memory_is_needed(const struct kvapp_node *node)
+{
+    return node->clients.pressure != PRESSURE_NONE || !starved_reads_none(&node->reads.starved);
 }

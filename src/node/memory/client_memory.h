@@ -78,7 +78,7 @@ void client_memory_judge(struct client_memory *memory, const struct io_memory *s
 void client_memory_read(struct client_memory *memory);
 
 /* Call it once a turn. */
-void client_memory_step(struct client_memory *memory);
+void client_memory_step(struct kvapp_node *node);
 
 static inline enum memory_pressure client_memory_pressure(struct client_memory *memory)
 {
@@ -94,11 +94,17 @@ struct memory_usage client_memory_usage(const struct kvapp_node *node);
 /* Returns how many bytes the reply to a read may have now. */
 size_t client_memory_reply_room(struct client_memory *memory);
 
+/* Whether memory is short, or a read waits for it. */
+bool client_memory_is_needed(const struct kvapp_node *node);
+
 /* Frees the state machine's buffers if the last reply has left them large. */
 void client_memory_release_reply(struct kvapp_node *node);
 
 /* Returns how many bytes one request may allocate before memory is critical. */
 uint64_t client_memory_request_room(struct client_memory *memory);
+
+/* Returns the bytes that a request or transaction may have which this server holds as a whole. */
+size_t client_memory_request_max(const struct kvapp_node *node);
 
 /* Whether so little memory is spare that connections should not read ahead (io_receive). */
 bool client_memory_is_tight(const struct client_memory *memory);

@@ -1,5 +1,6 @@
 #include "node/memory/entry_budget.h"
 
+#include "commands/executor/executor.h"
 #include "commands/internal_call.h"
 #include "node/node.h"
 
@@ -30,7 +31,7 @@ struct slice entry_budget_add(const struct kvapp_node *node, struct slice comman
     struct memory_budget budget = entry_budget_choose(node);
     /* Deleting etcd's keys takes memory before it frees any, so it may use more of the reserve. */
     const uint64_t for_deletes = DELETE_SHARES * memory_limit_share(&node->memory, UINT32_MAX);
-    if (memory_limit_left(&node->memory) < for_deletes && !disk_full_concerns(command)) {
+    if (memory_limit_left(&node->memory) < for_deletes && !write_needs_space(command)) {
         budget.weight_max += for_deletes;
         /* XREADGROUP is not refused when memory is full, so each one would raise the ceiling. */
         if (memory_limit_is_exhausted(&node->memory) &&

@@ -4,6 +4,7 @@
 #include "base/number.h"
 #include "commands/call.h"
 #include "commands/string/growth.h"
+#include "commands/executor/executor.h"
 #include "node/node.h"
 #include "values/changes.h"
 #include "values/victims.h"
@@ -295,7 +296,7 @@ bool eviction_admits_write(struct kvapp_node *node, struct slice command)
         bitop_growth(map, command) + (map == NULL ? 0 : kv_kept_size(map, command));
     const uint64_t before = eviction->growth;
     eviction->growth = growth < size_to_keep(node) ? growth : 0; /* Else no eviction helps. */
-    if (has_room(node) || !disk_full_concerns(command) ||
+    if (has_room(node) || !write_needs_space(command) ||
         takes_credit(node, command.size + eviction->growth)) {
         eviction->growth = 0;
         return true;

@@ -46,6 +46,11 @@ bool key_uses_concern(const struct command_row *row)
            strncmp(row->name, "sort", 4) == 0;
 }
 
+bool key_uses_are_noted(const struct kvapp_node *node)
+{
+    return node->uses.table != 0;
+}
+
 void key_uses_note(struct kvapp_node *node, unsigned database, struct slice key, bool is_write)
 {
     struct usage *usage = &node->uses.usage;
@@ -99,7 +104,7 @@ int key_uses_received(struct kvapp_node *node, uint64_t from, struct slice paylo
     struct key_uses *uses = &node->uses;
     struct peer_key_uses message;
     const int err = peer_key_uses_decode(payload, &message);
-    if (err != 0 || !key_uses_are_noted(uses)) {
+    if (err != 0 || !key_uses_are_noted(node)) {
         return err;
     }
     (void)key_uses_now(node);
@@ -171,13 +176,13 @@ void key_uses_step(struct kvapp_node *node)
 {
     struct key_uses *uses = &node->uses;
     if (kv_policy(node->machine.kv) == POLICY_NOEVICTION) {
-        if (key_uses_are_noted(uses)) {
+        if (key_uses_are_noted(node)) {
             kv_use_table(node->machine.kv, NULL);
             key_uses_done(uses);
         }
         return;
     }
-    if (!key_uses_are_noted(uses)) {
+    if (!key_uses_are_noted(node)) {
         uses->table = io_random(node->io) | 1;
         prng_init(&uses->usage.chance, uses->table);
     }

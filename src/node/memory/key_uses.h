@@ -30,10 +30,7 @@ struct key_uses {
     } peers[MEMBERS_MAX];
 };
 
-static inline bool key_uses_are_noted(const struct key_uses *uses)
-{
-    return uses->table != 0;
-}
+bool key_uses_are_noted(const struct kvapp_node *node);
 
 /* Call it once a turn, after entries were applied. */
 void key_uses_step(struct kvapp_node *node);

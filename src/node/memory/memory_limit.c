@@ -359,8 +359,9 @@ static void read_memory(struct memory_limit *limit, uint64_t now_us, uint64_t st
     compare(limit);
 }
 
-void memory_limit_step(struct memory_limit *limit)
+void memory_limit_step(struct kvapp_node *node)
 {
+    struct memory_limit *limit = &node->memory;
     const uint64_t now_us = io_now_us(limit->shared->io);
     const bool was_cache = limit->is_cache;
     limit->is_cache = kv_policy(limit->machine->kv) != POLICY_NOEVICTION;

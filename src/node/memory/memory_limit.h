@@ -40,6 +40,7 @@ struct core;
 struct map;
 struct request;
 struct send_buffer;
+struct kvapp_node;
 struct shared;
 struct small_disk;
 struct snapshot;
@@ -140,7 +141,7 @@ static inline uint64_t memory_limit_share(const struct memory_limit *limit, uint
 uint64_t memory_limit_max(const struct memory_limit *limit);
 
 /* Call it once a turn. */
-void memory_limit_step(struct memory_limit *limit);
+void memory_limit_step(struct kvapp_node *node);
 
 /* Call it before a message to a member is encoded: a report precedes some replies to the leader.
  * `disk` is the state of this server's disk, which the report contains. *told_us is the time of the

@@ -103,8 +103,6 @@ void quarantine_on_death(struct quarantine *quarantine, enum crash_cause cause,
 
 /* ---- refusals.c ---- */
 
-extern const char quarantine_refusal_sentence[];
-
 /* Whether the functions below may refuse anything. */
 static inline bool quarantine_has_suspects(const struct quarantine *quarantine)
 {

@@ -47,9 +47,11 @@ struct snapshot {
     uint64_t began_us;
     uint64_t retry_us;
     uint64_t taken_count; /* since the process started */
-    uint64_t taken_ms;    /* wall clock when the newest snapshot since the start had everything, 0:
-                             there was none */
-    bool has_failed;      /* The newest attempt failed. */
+    uint64_t sent_count;  /* complete transfers since the process started */
+    uint64_t received_count;
+    uint64_t taken_ms; /* wall clock when the newest snapshot since the start had everything, 0:
+                          there was none */
+    bool has_failed;   /* The newest attempt failed. */
 };
 
 /* ---- snapshot_load.c ---- */

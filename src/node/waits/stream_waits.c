@@ -47,7 +47,6 @@ struct stream_wait {
     struct request request;
     struct buf command;
     bool found_nothing;  /* A read has found nothing, so the client is blocked. */
-    bool is_forwarded;   /* The last read went to the leader. */
     bool must_read_here; /* The request or its reply is too large to be forwarded. */
     bool is_ended;       /* The client is gone, or gets `error`. */
     struct buf error;    /* a text */
@@ -201,15 +200,9 @@ static void send_read(struct stream_waits *waits, struct stream_wait *wait, stru
     request.id = wait->id;
     request.size = (uint32_t)command.size;
     request.timeline = NULL; /* The read may outlive the client. */
-    request.may_go_to_leader = !wait->must_read_here;
-    wait->is_forwarded = needs_leader(waits, wait);
-    waits->shared->more_work = true;
+    request.read_place = wait->must_read_here ? READ_HERE : READ_ANYWHERE;
     request_accept(&request);
-    if (!wait->is_forwarded) {
-        request_submit(&request, command);
-    } else if (!waits->shared->callbacks->forward(&request, command)) {
-        request_fail(&request, KV_ERR_NO_LEADER, NULL);
-    }
+    submit_anywhere(request, command);
 }
 
 /* Reads the present state of all streams. */
@@ -242,11 +235,12 @@ static bool is_over(const struct stream_waits *waits, const struct stream_wait *
     return wait->until_ms != 0 && wait->until_ms <= shared_now_ms(waits->shared);
 }
 
-static void read_failed(struct stream_waits *waits, struct stream_wait *wait, int status)
+static void read_failed(struct stream_waits *waits, struct stream_wait *wait,
+                        const struct request *request, int status)
 {
-    const bool is_too_large = wait->is_forwarded && status == KV_ERR_REPLY_TOO_LARGE;
+    const bool is_too_large = request->is_forwarded && status == KV_ERR_REPLY_TOO_LARGE;
     const bool is_behind =
-        !wait->is_forwarded && status == KV_ERR_NOT_LEADER && needs_leader(waits, wait);
+        !request->is_forwarded && status == KV_ERR_NOT_LEADER && needs_leader(waits, wait);
     const bool lacks_leader = status == KV_ERR_NOT_LEADER || status == KV_ERR_NO_LEADER ||
                               status == KV_ERR_BUSY || status == KV_ERR_TIMEOUT;
     wait->must_read_here = wait->must_read_here || is_too_large;
@@ -273,7 +267,7 @@ static void on_read(struct caller *caller, const struct request *request,
     const bool is_nothing =
         waits_is_nothing(&result->reply) || (wait->found_nothing && waits_is_error(&result->reply));
     if (result->reply.status != 0) {
-        read_failed(waits, wait, result->reply.status);
+        read_failed(waits, wait, request, result->reply.status);
     } else if (wait->state == STREAM_ENDS) {
         stream_ends_fix(&wait->command, result->reply.data);
         read_all(waits, wait, STREAM_FIRST_READ);
@@ -285,7 +279,7 @@ static void on_read(struct caller *caller, const struct request *request,
     } else {
         waits->blocked_count += !wait->found_nothing;
         wait->found_nothing = true;
-        (wait->is_forwarded ? pause_wait : begin)(waits, wait);
+        (request->is_forwarded ? pause_wait : begin)(waits, wait);
     }
 }
 

@@ -47,17 +47,14 @@ static bool send_command(struct waits *waits, struct own_wait *wait)
         .waits_for_outcome = true,
         .has_large_reply = true,
     };
-    const bool leads = raft_role(waits->core->raft) == RAFT_LEADER;
-    const bool is_sent = leads || waits->shared->callbacks->forward(&request, buf_slice(&command));
-    if (is_sent && !leads) {
-        request_note(&wait->request, STEP_FORWARDED, waits->core->leader);
-    }
+    const bool is_sent = submit_has_route(&request);
     if (is_sent) {
+        if (!view_is_leader(waits->caller.node)) {
+            request_note(&wait->request, STEP_FORWARDED, waits->core->leader);
+        }
         wait->state = WAIT_SENT;
         request_accept(&request);
-    }
-    if (leads) {
-        request_submit(&request, buf_slice(&command));
+        submit_anywhere(request, buf_slice(&command));
     }
     buf_done(&command);
     return is_sent;
@@ -106,7 +103,7 @@ static void check(struct waits *waits, struct own_wait *wait)
     own_wait_forget(waits, wait);
     list_remove(&wait->link);
     wait->state = WAIT_CHECKED;
-    reads_ask_present(&waits->caller, wait->id, true);
+    submit_barrier(&waits->caller, wait->id, true);
 }
 
 void own_wait_time_out(struct waits *waits, struct own_wait *wait)
@@ -268,8 +265,7 @@ static void take_error(struct waits *waits, struct own_wait *wait, const struct 
 static void take_answer(struct waits *waits, struct own_wait *wait, const struct result *result)
 {
     const struct reply *reply = &result->reply;
-    const bool is_unlogged = reply->status == KV_ERR_NOT_LEADER ||
-                             reply->status == KV_ERR_NO_LEADER || reply->status == KV_ERR_BUSY;
+    const bool is_unlogged = retry_is_safe(reply->status);
     /* A client that has waited goes on until there is room. */
     const bool is_full = reply->status == KV_ERR_FULL && wait->found_nothing && !wait->is_final;
     if (wait->refusal.size > 0 &&

@@ -53,7 +53,7 @@ static void serve(struct wait_queue *queue, struct queued_wait *wait, struct wai
     queued_wait_begin(queue, wait, key);
     wait->is_new = false;
     request_accept(&request);
-    request_submit(&request, buf_slice(&wait->command));
+    submit_here(&request, buf_slice(&wait->command));
 }
 
 /* Whether the server has sent nothing for some time, so it may not answer an offer either. */
@@ -112,7 +112,7 @@ static void submit_parked(struct queued_wait *wait)
 {
     queued_wait_unpark(wait);
     wait->late_ms = 0;
-    request_submit(&wait->request, buf_slice(&wait->parked));
+    submit_here(&wait->request, buf_slice(&wait->parked));
 }
 
 /* Serves as many waits for the key as it has elements. A new wait of an earlier version's server is

@@ -135,9 +135,9 @@ static bool reject(struct waits *waits, const struct request *request, struct sl
     return is_wrong;
 }
 
-void waits_add(struct waits *waits, const struct request *request, struct slice command,
-               uint64_t timeout_ms)
+void waits_add(const struct request *request, struct slice command, uint64_t timeout_ms)
 {
+    struct waits *waits = &request->caller->node->waits;
     if (quarantine_rejects(&request->caller->node->quarantine, request, command)) {
         return;
     }
@@ -174,8 +174,9 @@ void own_wait_end(struct waits *waits, struct own_wait *wait, struct slice text)
     waits->shared->more_work = true;
 }
 
-void waits_give_up(struct waits *waits, const struct caller *caller)
+void waits_give_up(const struct caller *caller)
 {
+    struct waits *waits = &caller->node->waits;
     if (caller->wait == 0 || stream_waits_give_up(&waits->streams, caller)) {
         return;
     }
@@ -185,8 +186,9 @@ void waits_give_up(struct waits *waits, const struct caller *caller)
     }
 }
 
-bool waits_refuse(struct waits *waits, const struct caller *caller, struct slice error)
+bool waits_refuse(const struct caller *caller, struct slice error)
 {
+    struct waits *waits = &caller->node->waits;
     if (caller->wait == 0 || stream_waits_refuse(&waits->streams, caller, error)) {
         return caller->wait != 0;
     }
@@ -198,17 +200,18 @@ bool waits_refuse(struct waits *waits, const struct caller *caller, struct slice
     return may_end;
 }
 
-void waits_forbid(struct waits *waits, const struct caller *caller, struct slice error)
+void waits_forbid(const struct caller *caller, struct slice error)
 {
-    struct own_wait *wait =
-        waits_refuse(waits, caller, error) ? NULL : own_wait_find(waits, caller->wait);
+    struct waits *waits = &caller->node->waits;
+    struct own_wait *wait = waits_refuse(caller, error) ? NULL : own_wait_find(waits, caller->wait);
     if (wait != NULL && wait->refusal.size == 0) {
         buf_append_slice(&wait->refusal, error);
     }
 }
 
-void waits_time_out(struct waits *waits, const struct caller *caller)
+void waits_time_out(const struct caller *caller)
 {
+    struct waits *waits = &caller->node->waits;
     if (caller->wait == 0 || stream_waits_time_out(&waits->streams, caller)) {
         return;
     }
@@ -220,8 +223,9 @@ void waits_time_out(struct waits *waits, const struct caller *caller)
     }
 }
 
-bool waits_is_blocked(const struct waits *waits, const struct caller *caller)
+bool waits_is_blocked(const struct caller *caller)
 {
+    const struct waits *waits = &caller->node->waits;
     if (caller->wait == 0) {
         return false;
     }
@@ -229,9 +233,9 @@ bool waits_is_blocked(const struct waits *waits, const struct caller *caller)
     return wait == NULL ? stream_waits_is_blocked(&waits->streams, caller) : wait->found_nothing;
 }
 
-size_t waits_blocked_count(const struct waits *waits)
+size_t waits_blocked_count(const struct kvapp_node *node)
 {
-    return waits->blocked_count + waits->streams.blocked_count;
+    return node->waits.blocked_count + node->waits.streams.blocked_count;
 }
 
 /* ---- entries ---- */
@@ -308,8 +312,9 @@ static void end_idle(struct waits *waits)
     }
 }
 
-void waits_step(struct waits *waits)
+void waits_step(struct kvapp_node *node)
 {
+    struct waits *waits = &node->waits;
     /* The queue must be open before it hears of this server's own waits. */
     wait_queue_update(&waits->queue);
     wait_queue_flush(&waits->queue);
@@ -332,8 +337,9 @@ void waits_step(struct waits *waits)
     }
 }
 
-uint64_t waits_next_us(const struct waits *waits)
+uint64_t waits_next_us(const struct kvapp_node *node)
 {
+    const struct waits *waits = &node->waits;
     const struct heap_node *first = heap_top(&waits->deadlines);
     const uint64_t times_ms[] = {
         first == NULL ? UINT64_MAX : first->key,
@@ -348,13 +354,15 @@ uint64_t waits_next_us(const struct waits *waits)
     return next_ms == UINT64_MAX ? UINT64_MAX : next_ms * 1000;
 }
 
-bool waits_is_drained(const struct waits *waits)
+bool waits_is_drained(const struct kvapp_node *node)
 {
+    const struct waits *waits = &node->waits;
     return waits->own.count == 0;
 }
 
-void waits_stop(struct waits *waits)
+void waits_stop(struct kvapp_node *node)
 {
+    struct waits *waits = &node->waits;
     wait_queue_stop(&waits->queue);
     stream_waits_stop(&waits->streams);
     while (!list_empty(&waits->all)) {

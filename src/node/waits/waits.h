@@ -60,29 +60,6 @@ void waits_init(struct waits *waits, struct kvapp_node *node);
 void waits_start(struct waits *waits, uint64_t random);
 void waits_done(struct waits *waits);
 
-/* Takes an accepted request whose command has ROW_BLOCKING. It ends when it has an element or after
- * `timeout_ms`, then with a null; 0: it waits for ever. */
-void waits_add(struct waits *waits, const struct request *request, struct slice command,
-               uint64_t timeout_ms);
-
-/* The caller is gone: ends its wait in the next turn. */
-void waits_give_up(struct waits *waits, const struct caller *caller);
-
-/* The caller may not have the element any more: ends its wait in the next turn with this error,
- * unless its command is on the way. Returns whether it does. */
-bool waits_refuse(struct waits *waits, const struct caller *caller, struct slice error);
-
-/* The same, but a command that is on the way only delays the error, unless it brings an element. */
-void waits_forbid(struct waits *waits, const struct caller *caller, struct slice error);
-
-/* Ends the caller's wait as if its time were up. */
-void waits_time_out(struct waits *waits, const struct caller *caller);
-
-/* Whether the caller's request has found nothing and waits. */
-bool waits_is_blocked(const struct waits *waits, const struct caller *caller);
-/* Returns for how many callers that holds. */
-size_t waits_blocked_count(const struct waits *waits);
-
 /* An entry was applied. Returns what wait_queue_written returns. */
 uint64_t waits_applied(struct waits *waits, uint64_t index, const struct reply *reply);
 
@@ -93,12 +70,12 @@ int waits_received(struct waits *waits, uint64_t from, const struct frame *frame
 void waits_offered(struct waits *waits, const struct wait_offer *offer);
 
 /* Sends commands, tells the leader of new waits, and ends those whose time is up. */
-void waits_step(struct waits *waits);
+void waits_step(struct kvapp_node *node);
 /* Returns when the next wait needs a turn; UINT64_MAX: never. */
-uint64_t waits_next_us(const struct waits *waits);
+uint64_t waits_next_us(const struct kvapp_node *node);
 /* Whether no client's command is on its way. Otherwise a server that stops gives it a moment. */
-bool waits_is_drained(const struct waits *waits);
-void waits_stop(struct waits *waits);
+bool waits_is_drained(const struct kvapp_node *node);
+void waits_stop(struct kvapp_node *node);
 
 /* Returns the null that a client gets when its time is up. waits_is_nothing says whether a
  * command's reply is this null. */

@@ -165,7 +165,7 @@ static void take_id(struct upload_client *client, const struct redis_reply *repl
     struct redis_connection *redis = reply->kind == ':' && server != NULL &&
                                              server->starts == client->link.server_start &&
                                              server->node != NULL
-                                         ? redis_find_client(server->node, (uint64_t)reply->number)
+                                         ? redis_find_client(server->node->front, (uint64_t)reply->number)
                                          : NULL;
     if (redis != NULL) {
         redis->part_size = PART_SIZE;

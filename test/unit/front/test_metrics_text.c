@@ -1,6 +1,6 @@
-/* Prometheus's text format: front/http/metrics_text.c. */
+/* Prometheus's text format: base/metrics_text.c. */
 #include "base/bytes.h"
-#include "front/http/metrics_text.h"
+#include "base/metrics_text.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -64,7 +64,7 @@ static int write_times(struct scene *scene, int count, enum etcd_kind kind, cons
         .caller = &scene->callers[server], .id = (uintptr_t)scene, .size = (uint32_t)bytes.size};
     for (scene->open = 0; scene->open < count; scene->open++) {
         request_accept(&submitted);
-        request_submit(&submitted, buf_slice(&bytes));
+        submit_here(&submitted, buf_slice(&bytes));
     }
     sim_host_wake(scene->cluster.hosts[server]);
     run_until(&scene->cluster, is_answered);

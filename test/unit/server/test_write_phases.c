@@ -125,7 +125,7 @@ static void write_and_ask(struct asker *asker, size_t server)
     };
     asker->cluster->status = UNANSWERED;
     request_accept(&request);
-    request_submit(&request, buf_slice(&bytes));
+    submit_here(&request, buf_slice(&bytes));
     sim_host_wake(asker->cluster->hosts[server]);
     run_until(asker->cluster, is_answered);
     caller_done(&asker->caller);

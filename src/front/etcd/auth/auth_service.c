@@ -9,9 +9,8 @@
 #include "front/etcd/auth/token_expiry.h"
 #include "front/etcd/rights.h"
 #include "front/etcd/services.h"
-#include "front/etcd_logins.h"
 #include "front/front.h"
-#include "node/node.h"
+#include "front/users/login_etcd.h"
 
 /* the fields of requests and responses */
 enum { ASKED_NAME = 1, ASKED_ARGUMENT };
@@ -34,7 +33,7 @@ static void submit(struct etcd_call *call, const struct etcd_client *client,
     protobuf_put_number(&bytes, AUTH_CHANGE_ADMINISTERS, client != NULL && client->administers);
     protobuf_put_head(&bytes, AUTH_CHANGE_SECRET, AUTH_SECRET_SIZE);
     for (size_t i = 0; i < AUTH_SECRET_SIZE / sizeof(uint64_t); i++) {
-        buf_put_u64(&bytes, io_random(call->node->io));
+        buf_put_u64(&bytes, io_random(call->front->io));
     }
     if (!etcd_fail(call,
                    bytes.size > ETCD_REQUEST_SIZE_MAX ? ETCD_ERR_REQUEST_TOO_LARGE : ETCD_OK)) {
@@ -119,7 +118,7 @@ static struct slice asked(const struct etcd_call *call, uint32_t field)
 static void respond(struct etcd_call *call, const struct reply *reply)
 {
     const struct question *question = call->state;
-    const struct map *map = etcd_map(call->node);
+    const struct map *map = view_map(call->front->node);
     struct buf fields = {0};
     (void)reply;
     if (!etcd_fail(call,
@@ -259,10 +258,9 @@ static void on_role_list(struct etcd_call *call, struct slice request)
 static enum etcd_error log_in(struct etcd_call *call, const struct items *auth, struct slice name,
                               struct buf *fields)
 {
-    const struct etcd_logins *logins = call->node->front->etcd_logins;
     const struct slice password = asked(call, ASKED_ARGUMENT);
     struct token_claim claim = {
-        .facts = auth_facts(auth), .name = name, .issued_ms = token_issue_time_ms(call->node)};
+        .facts = auth_facts(auth), .name = name, .issued_ms = token_issue_time_ms(call->front)};
     bool is_right;
     if (claim.facts.enabled != 0) {
         char hash[PASSWORD_HASH_SIZE + 1];
@@ -272,10 +270,14 @@ static enum etcd_error log_in(struct etcd_call *call, const struct items *auth, 
         is_right = token_is_same(slice_of_string(hash), protobuf_bytes(user, AUTH_USER_HASH));
         claim.stamp = protobuf_number(user, AUTH_USER_STAMP);
     } else {
-        is_right = logins->accepts(call->node, name, password);
-        claim.stamp = logins->rights_of(call->node, name).stamp;
+        is_right = accounts_accept(login_present_accounts(call->front), name, password);
+        claim.stamp = acl_rights_of(call->front, name).stamp;
     }
-    logins->note_login(call->connection, name, is_right);
+    if (is_right) {
+        login_record(call->connection, name, true);
+    } else {
+        login_note_wrong(call->connection, name);
+    }
     if (!is_right) {
         return ETCD_ERR_AUTH_FAILED;
     }
@@ -300,15 +302,15 @@ static void on_secret_set(struct etcd_call *call, const struct reply *reply)
 static void begin_login(struct etcd_call *call, const struct reply *reply)
 {
     struct client_connection *connection = call->connection;
-    if (etcd_fail(call, etcd_rights_are_open(call->node) ? ETCD_ERR_AUTH_NOT_ENABLED : ETCD_OK)) {
+    if (etcd_fail(call, etcd_rights_are_open(call->front) ? ETCD_ERR_AUTH_NOT_ENABLED : ETCD_OK)) {
         return;
     }
-    if (auth_facts(auth_items(etcd_map(call->node))).secret.size == 0) {
+    if (auth_facts(auth_items(view_map(call->front->node))).secret.size == 0) {
         submit(call, NULL, AUTH_SET_SECRET, slice_of(NULL, 0), slice_of(NULL, 0), on_secret_set);
         return;
     }
-    const uint64_t now_ms = shared_now_ms(&call->node->shared);
-    const uint64_t delay_ms = call->node->front->etcd_logins->delay_ms(connection);
+    const uint64_t now_ms = front_now_ms(call->front);
+    const uint64_t delay_ms = login_delay_ms(connection);
     if (delay_ms == 0) {
         respond(call, reply);
         return;

@@ -9,16 +9,16 @@
 
 #include "base/bytes.h"
 
-struct kvapp_node;
+struct front;
 struct token_uses; /* is released with free() */
 
 /* Call it in each turn. */
-void token_expiry_step(struct kvapp_node *node);
+void token_expiry_step(struct front *front);
 
 /* Returns the `issued_ms` for a new token. */
-uint64_t token_issue_time_ms(struct kvapp_node *node);
+uint64_t token_issue_time_ms(struct front *front);
 
 /* Takes a token with a valid signature. Returns false if it has expired; otherwise renews it. */
-bool token_use(struct kvapp_node *node, struct slice token, uint64_t issued_ms);
+bool token_use(struct front *front, struct slice token, uint64_t issued_ms);
 
 #endif

@@ -2,15 +2,12 @@
 
 #include "front/etcd/submit.h"
 #include "front/front.h"
-#include "node/node.h"
-#include "peers/forward.h"
 
 #include <stdio.h>
 
 void etcd_ask_leader(struct etcd_call *call, const struct admin_request *admin,
                      etcd_on_answer *on_answer)
 {
-    struct kvapp_node *node = call->node;
     const struct request request = {
         .caller = &call->connection->caller,
         .id = (uintptr_t)call,
@@ -20,12 +17,7 @@ void etcd_ask_leader(struct etcd_call *call, const struct admin_request *admin,
     etcd_call_ref(call);
     connection_accept(call->connection, &request);
     audit_expect_admin(call->connection, &request, admin);
-    if (raft_role(node->core.raft) == RAFT_LEADER) {
-        admin_submit(&node->admin, &request, admin);
-    } else if (!forward_admin(&request, admin)) {
-        request_fail(&request, KV_ERR_NO_LEADER, NULL);
-    }
-    node->shared.more_work = true;
+    submit_admin(&request, admin, true);
 }
 
 void etcd_take_answer(struct client_connection *connection, const struct request *request,

@@ -4,20 +4,19 @@
 #include "base/protobuf.h"
 #include "front/etcd/etcd_front.h"
 #include "front/front.h"
-#include "node/node.h"
-#include "peers/peers.h"
+#include "peers/reports.h"
 
 #include <inttypes.h>
 
-static uint32_t known_port(const struct kvapp_node *node, uint64_t id)
+static uint32_t known_port(const struct front *front, uint64_t id)
 {
-    const struct etcd_ports *ports = &node->front->etcd->ports;
-    for (size_t i = 0; i < MEMBERS_MAX && id != node->config.id; i++) {
+    const struct etcd_ports *ports = &front->etcd->ports;
+    for (size_t i = 0; i < MEMBERS_MAX && id != front->config->id; i++) {
         if (ports->of[i].id == id) {
             return ports->of[i].port;
         }
     }
-    return id == node->config.id ? node->options.etcd_port : 0;
+    return id == front->config->id ? front->options->etcd_port : 0;
 }
 
 /* A report is JSON (http_cluster_write_own). The name cannot be within a string there, where its
@@ -37,20 +36,20 @@ static uint32_t reported_port(struct slice report)
 
 bool client_urls_learn(const struct etcd_call *call)
 {
-    struct kvapp_node *node = call->node;
+    struct front *front = call->front;
     if (!call->connection->is_at_etcd_port) {
         return true;
     }
-    const bool has_all = reports_collect(&node->peers->reports);
-    const struct raft_membership *membership = &raft_membership(node->core.raft)->membership;
+    const bool has_all = reports_collect(front->reports);
+    const struct raft_membership *membership = view_members(front->node);
     struct etcd_ports ports = {0};
     for (size_t i = 0; i < membership->count; i++) {
         const uint64_t id = membership->members[i].id;
-        const struct slice report = reports_of(&node->peers->reports, id);
+        const struct slice report = reports_of(front->reports, id);
         ports.of[i].id = id;
-        ports.of[i].port = report.size > 0 ? reported_port(report) : known_port(node, id);
+        ports.of[i].port = report.size > 0 ? reported_port(report) : known_port(front, id);
     }
-    node->front->etcd->ports = ports;
+    front->etcd->ports = ports;
     return has_all;
 }
 
@@ -58,11 +57,11 @@ void client_urls_put(const struct etcd_call *call, const struct raft_member *mem
                      struct buf *out)
 {
     const struct client_connection *connection = call->connection;
-    const uint32_t port = connection->is_at_etcd_port ? known_port(call->node, member->id) : 0;
+    const uint32_t port = connection->is_at_etcd_port ? known_port(call->front, member->id) : 0;
     char address[ADDRESS_SIZE_MAX];
     /* gRPC can do without an etcd port, but the gateway cannot. */
-    if ((port == 0 && connection->protocol == connection->front->gateway) ||
-        address_add_port(member->address, call->node->config.client_port_offset, address) != 0) {
+    if ((port == 0 && connection->protocol == connection->port->gateway) ||
+        address_add_port(member->address, call->front->config->client_port_offset, address) != 0) {
         return;
     }
     const size_t begin = protobuf_begin(out, field);

@@ -17,11 +17,11 @@ static inline bool etcd_is_nospace(const struct health_finding *finding)
 
 /* What Status and the metrics call the database is the whole state, with the keys of Redis's
  * clients, since all of it shares the memory. The quota is 0 if it is not known. */
-uint64_t etcd_database_size(const struct kvapp_node *node);
-uint64_t etcd_database_quota(const struct kvapp_node *node);
+uint64_t etcd_database_size(const struct front *front);
+uint64_t etcd_database_quota(const struct front *front);
 
 /* The write_metrics of gRPC. It is the last protocol, so other metrics may follow its requests. */
-void etcd_write_metrics(struct kvapp_node *node, struct buf *out);
+void etcd_write_metrics(struct front *front, struct buf *out);
 
 extern const struct etcd_service etcd_cluster_service;
 extern const struct etcd_service etcd_maintenance_service;

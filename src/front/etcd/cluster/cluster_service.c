@@ -12,7 +12,7 @@
 #include "front/etcd/cluster/cluster.h"
 #include "front/etcd/rights.h"
 #include "front/etcd/submit.h"
-#include "node/node.h"
+#include "front/front.h"
 #include "wire/membership.h"
 
 #include <inttypes.h>
@@ -50,9 +50,9 @@ static bool is_addition(const struct member_call *state)
 static void put_member(const struct etcd_call *call, const struct raft_member *member,
                        uint32_t field, struct buf *out)
 {
-    const struct kvapp_node *node = call->node;
-    const bool has_started = member->incarnation != 0 || member->id == node->config.id ||
-                             peer_is_reachable(&node->core, member->id);
+    const struct front *front = call->front;
+    const bool has_started = member->incarnation != 0 || member->id == front->config->id ||
+                             view_of_member(front->node, member->id).is_reachable;
     const size_t begin = protobuf_begin(out, field);
     protobuf_put_number(out, MEMBER_ID, member->id);
     if (has_started) {
@@ -61,7 +61,8 @@ static void put_member(const struct etcd_call *call, const struct raft_member *m
         protobuf_end(out, name);
     }
     const size_t url = protobuf_begin(out, MEMBER_PEER_URLS);
-    buf_print(out, "http%s://%s", node->tls.mode == KVAPP_TLS_REQUIRE ? "s" : "", member->address);
+    buf_print(out, "http%s://%s", front->tls->mode == KVAPP_TLS_REQUIRE ? "s" : "",
+              member->address);
     protobuf_end(out, url);
     if (has_started) {
         client_urls_put(call, member, MEMBER_CLIENT_URLS, out);
@@ -104,20 +105,20 @@ static void on_changed(struct etcd_call *call, const struct admin_response *resp
 
 /* The log forgets removed members, so a new id is random, as in etcd. It has ten digits, which
  * keeps it apart from the ids that operators and --replace-lost choose. */
-static uint64_t new_member_id(const struct kvapp_node *node)
+static uint64_t new_member_id(const struct front *front)
 {
     enum { ID_MIN = 1000 * 1000 * 1000 };
     uint64_t id;
     do {
-        id = ID_MIN + io_random(node->io) % (9ULL * ID_MIN);
-    } while (node_member(&node->core, id) != NULL);
+        id = ID_MIN + io_random(front->io) % (9ULL * ID_MIN);
+    } while (view_member(front->node, id) != NULL);
     return id;
 }
 
 /* Also chooses the id of a new member. */
-static enum etcd_error check_change(const struct kvapp_node *node, struct member_call *state)
+static enum etcd_error check_change(const struct front *front, struct member_call *state)
 {
-    const struct raft_membership *membership = &raft_membership(node->core.raft)->membership;
+    const struct raft_membership *membership = view_members(front->node);
     struct membership_edit *edit = &state->edit;
     for (size_t i = 0; i < membership->count; i++) {
         const struct raft_member *member = &membership->members[i];
@@ -126,10 +127,10 @@ static enum etcd_error check_change(const struct kvapp_node *node, struct member
         }
     }
     if (is_addition(state)) {
-        edit->id = new_member_id(node);
+        edit->id = new_member_id(front);
         return ETCD_OK;
     }
-    const struct raft_member *member = edit->id == 0 ? NULL : node_member(&node->core, edit->id);
+    const struct raft_member *member = edit->id == 0 ? NULL : view_member(front->node, edit->id);
     if (member == NULL) {
         return ETCD_ERR_MEMBER_NOT_FOUND;
     }
@@ -144,7 +145,7 @@ static bool changes_nothing(const struct etcd_call *call)
 {
     const struct member_call *state = call->state;
     const struct raft_member *member =
-        state->edit.id == 0 ? NULL : node_member(&call->node->core, state->edit.id);
+        state->edit.id == 0 ? NULL : view_member(call->front->node, state->edit.id);
     return !state->is_change ||
            (member != NULL && strcmp(member->address, state->edit.address) == 0);
 }
@@ -156,8 +157,8 @@ static void proceed(struct etcd_call *call, const struct reply *reply)
     if (!client_urls_learn(call) && state->url_tries++ < URLS_TRIES) {
         etcd_await_turn(call, URLS_PAUSE_MS, proceed);
     } else if (changes_nothing(call)) {
-        respond(call, &raft_membership(call->node->core.raft)->membership);
-    } else if (!etcd_fail(call, check_change(call->node, state))) {
+        respond(call, view_members(call->front->node));
+    } else if (!etcd_fail(call, check_change(call->front, state))) {
         const struct admin_request request = {
             .verb = ADMIN_CHANGE, .edit_count = 1, .edits = {state->edit}};
         etcd_ask_leader(call, &request, on_changed);

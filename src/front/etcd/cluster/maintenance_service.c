@@ -6,7 +6,7 @@
 #include "front/etcd/cluster/cluster.h"
 #include "front/etcd/rights.h"
 #include "front/etcd/submit.h"
-#include "node/node.h"
+#include "front/front.h"
 
 enum {
     STATUS_VERSION = 2,
@@ -28,41 +28,41 @@ enum { TYPE_NOSPACE = 1 };
 enum { HASH_REVISION = 1, HASH_VALUE = 2 };
 enum { MOVE_TARGET = 1 };
 
-static int64_t revision_if_known(const struct kvapp_node *node)
+static int64_t revision_if_known(const struct front *front)
 {
-    const struct map *map = etcd_map(node);
+    const struct map *map = view_map(front->node);
     return map == NULL ? 0 : etcd_revision(map);
 }
 
 /* ---- Status ---- */
 
-uint64_t etcd_database_size(const struct kvapp_node *node)
+uint64_t etcd_database_size(const struct front *front)
 {
-    const uint64_t size = kv_memory(node->machine.kv);
+    const uint64_t size = kv_memory(view_keys(front->node));
     return size > 0 ? size : 1; /* etcdctl divides by it. */
 }
 
-uint64_t etcd_database_quota(const struct kvapp_node *node)
+uint64_t etcd_database_quota(const struct front *front)
 {
-    const uint64_t most = node->memory.nearest.memory.state_max;
-    return node->memory.nearest.id == 0 || most > INT64_MAX ? 0 : most;
+    const uint64_t most = front->limit->nearest.memory.state_max;
+    return front->limit->nearest.id == 0 || most > INT64_MAX ? 0 : most;
 }
 
 static void send_status(struct etcd_call *call, const struct reply *reply)
 {
-    struct kvapp_node *node = call->node;
-    const struct raft_member *own = node_member(&node->core, node->config.id);
+    struct front *front = call->front;
+    const struct raft_member *own = view_member(front->node, front->config->id);
     struct buf fields = {0};
     struct health health;
     (void)reply;
-    health_check(node, &health);
+    health_check(front->node, &health);
     protobuf_put_bytes(&fields, STATUS_VERSION, slice_of_string(ETCD_VERSION));
-    protobuf_put_number(&fields, STATUS_DB_SIZE, etcd_database_size(node));
-    protobuf_put_number(&fields, STATUS_LEADER, node->core.leader);
-    protobuf_put_number(&fields, STATUS_RAFT_INDEX, node->core.commit_index);
-    protobuf_put_number(&fields, STATUS_RAFT_TERM, raft_term(node->core.raft));
-    protobuf_put_number(&fields, STATUS_APPLIED_INDEX, kv_applied_index(node->machine.kv));
-    if (node->core.leader == 0) {
+    protobuf_put_number(&fields, STATUS_DB_SIZE, etcd_database_size(front));
+    protobuf_put_number(&fields, STATUS_LEADER, view_leader(front->node));
+    protobuf_put_number(&fields, STATUS_RAFT_INDEX, view_of(front->node).commit_index);
+    protobuf_put_number(&fields, STATUS_RAFT_TERM, view_of(front->node).term);
+    protobuf_put_number(&fields, STATUS_APPLIED_INDEX, kv_applied_index(view_keys(front->node)));
+    if (view_leader(front->node) == 0) {
         protobuf_put_bytes(&fields, STATUS_ERRORS,
                            slice_of_string(etcd_error_text(ETCD_ERR_NO_LEADER)));
     }
@@ -73,12 +73,12 @@ static void send_status(struct etcd_call *call, const struct reply *reply)
             protobuf_end(&fields, begin);
         }
     }
-    protobuf_put_number(&fields, STATUS_DB_SIZE_IN_USE, etcd_database_size(node));
+    protobuf_put_number(&fields, STATUS_DB_SIZE_IN_USE, etcd_database_size(front));
     protobuf_put_number(&fields, STATUS_IS_LEARNER, own != NULL && own->keep_learner);
     protobuf_put_bytes(&fields, STATUS_STORAGE_VERSION, slice_of_string(ETCD_CLUSTER_VERSION));
-    protobuf_put_number(&fields, STATUS_DB_SIZE_QUOTA, etcd_database_quota(node));
+    protobuf_put_number(&fields, STATUS_DB_SIZE_QUOTA, etcd_database_quota(front));
     protobuf_put_head(&fields, STATUS_DOWNGRADE_INFO, 0);
-    etcd_respond(call, revision_if_known(node), buf_slice(&fields));
+    etcd_respond(call, revision_if_known(front), buf_slice(&fields));
     buf_done(&fields);
 }
 
@@ -113,7 +113,7 @@ static void send_alarms(struct etcd_call *call, const struct admin_response *res
             protobuf_end(&fields, begin);
         }
     }
-    etcd_respond(call, revision_if_known(call->node), buf_slice(&fields));
+    etcd_respond(call, revision_if_known(call->front), buf_slice(&fields));
     buf_done(&fields);
 }
 
@@ -135,7 +135,7 @@ static void on_alarm(struct etcd_call *call, struct slice request)
     if (action == ACTION_GET) {
         etcd_await_present(call, ask_for_alarms);
     } else if (action == ACTION_DEACTIVATE) {
-        etcd_respond(call, revision_if_known(call->node), slice_of(NULL, 0));
+        etcd_respond(call, revision_if_known(call->front), slice_of(NULL, 0));
     } else {
         etcd_call_finish(call, CALL_UNIMPLEMENTED,
                          "a client cannot raise an alarm: NOSPACE comes and goes by itself");
@@ -155,7 +155,7 @@ static void continue_hash(struct etcd_call *call, const struct reply *reply)
     struct buf fields = {0};
     (void)reply;
     const struct etcd_progress progress =
-        etcd_hash_step(state->hash, etcd_map(call->node), &fields);
+        etcd_hash_step(state->hash, view_map(call->front->node), &fields);
     if (state->is_brief) {
         const uint64_t value = protobuf_number(buf_slice(&fields), HASH_VALUE);
         buf_clear(&fields);
@@ -226,7 +226,7 @@ static void on_defragment(struct etcd_call *call, struct slice request)
 {
     (void)request;
     if (!etcd_fail(call, etcd_rights_of_root(call))) {
-        etcd_respond(call, revision_if_known(call->node), slice_of(NULL, 0));
+        etcd_respond(call, revision_if_known(call->front), slice_of(NULL, 0));
     }
 }
 

@@ -1,37 +1,35 @@
 /* Figures under the names that dashboards and alerts for etcd look for. */
+#include "base/metrics_text.h"
 #include "etcd/keyspace.h"
 #include "front/etcd/cluster/cluster.h"
 #include "front/etcd/etcd_front.h"
 #include "front/etcd/submit.h"
 #include "front/front.h"
-#include "front/http/metrics_text.h"
-#include "node/node.h"
-#include "peers/peers.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 
-static void write_raft(const struct kvapp_node *node, struct buf *out)
+static void write_raft(const struct front *front, struct buf *out)
 {
-    const uint64_t last = raft_last_index(node->core.raft);
-    const uint64_t committed = node->core.commit_index;
+    const uint64_t last = view_of(front->node).last_index;
+    const uint64_t committed = view_of(front->node).commit_index;
     metric_gauge(out, "etcd_server_has_leader", "Whether this server knows a leader.",
-                 node->core.leader != 0);
+                 view_leader(front->node) != 0);
     metric_gauge(out, "etcd_server_is_leader", "Whether this server leads.",
-                 node->core.role == RAFT_LEADER);
+                 view_is_leader(front->node));
     metric_counter(out, "etcd_server_leader_changes_seen_total",
                    "Terms with a leader that this server has seen begin.",
-                   node->core.leader_change_count);
+                   view_of(front->node).leader_changes);
     metric_counter(out, "etcd_server_proposals_committed_total",
                    "The last entry that is known to be committed.", committed);
     metric_counter(out, "etcd_server_proposals_applied_total", "The last entry that was applied.",
-                   kv_applied_index(node->machine.kv));
+                   kv_applied_index(view_keys(front->node)));
     metric_gauge(out, "etcd_server_proposals_pending", "Entries that are not committed yet.",
                  last > committed ? last - committed : 0);
     metric_counter(out, "etcd_server_proposals_failed_total",
                    "Writes of etcd's clients that failed, or whose outcome is unknown.",
-                   node->front->etcd->stats.failed_writes);
+                   front->etcd->stats.failed_writes);
 }
 
 /* Alerts need the series before it has a value. `durations` may be NULL. */
@@ -43,63 +41,65 @@ static void write_durations(struct buf *out, const char *name, const struct metr
     free(empty);
 }
 
-static void write_disk(const struct kvapp_node *node, struct buf *out)
+static void write_disk(const struct front *front, struct buf *out)
 {
     static const char syncs[] = "etcd_disk_wal_fsync_duration_seconds";
     static const char commits[] = "etcd_disk_backend_commit_duration_seconds";
-    struct storage_stats stats;
-    storage_stats(node->core.storage, &stats);
+    const struct storage_stats stats = view_stats(front->node).log;
     metric_head(out, syncs, "histogram", "How long durable writes to the log took.");
     write_durations(out, syncs, NULL, stats.write_durations);
     metric_head(out, commits, "histogram", "Leader: how long it took to apply a write batch.");
-    write_durations(out, commits, NULL, node->write_phases.durations[WRITE_PHASE_APPLY]);
+    write_durations(out, commits, NULL,
+                    view_stats(front->node).write_phases->durations[WRITE_PHASE_APPLY]);
 }
 
 /* Writes one metric for each other member. As in etcd, ids are hexadecimal. */
-static void write_per_peer(const struct kvapp_node *node, struct buf *out, const char *name,
+static void write_per_peer(const struct front *front, struct buf *out, const char *name,
                            bool is_histogram)
 {
-    for (size_t i = 0; i < node->peers->outbound_count; i++) {
-        const struct outbound *outbound = &node->peers->outbounds[i];
+    const struct raft_membership *members = view_members(front->node);
+    for (size_t i = 0; i < members->count; i++) {
+        const struct peer_view peer = view_of_member(front->node, members->members[i].id).peer;
         char id[24];
         const struct metric_label labels[] = {{"To", id}, {0}};
-        if (outbound->id == 0 || node_member(&node->core, outbound->id) == NULL) {
+        if (members->members[i].id == front->config->id) {
             continue;
         }
-        (void)snprintf(id, sizeof id, "%" PRIx64, outbound->id);
+        (void)snprintf(id, sizeof id, "%" PRIx64, members->members[i].id);
         if (is_histogram) {
-            write_durations(out, name, labels, outbound->round_trips);
+            write_durations(out, name, labels, peer.round_trips);
         } else {
-            metric_value(out, name, labels, outbound->failures);
+            metric_value(out, name, labels, peer.failures);
         }
     }
 }
 
-static void write_network(const struct kvapp_node *node, struct buf *out)
+static void write_network(const struct front *front, struct buf *out)
 {
     static const char failures[] = "etcd_network_peer_sent_failures_total";
     static const char round_trips[] = "etcd_network_peer_round_trip_time_seconds";
-    const struct call_stats *stats = &node->front->etcd->stats;
+    const struct call_stats *stats = &front->etcd->stats;
     metric_head(out, failures, "counter", "Failed connections and dropped messages to a member.");
-    write_per_peer(node, out, failures, false);
+    write_per_peer(front, out, failures, false);
     metric_head(out, round_trips, "histogram",
                 "Leader: how long a member took to acknowledge new entries.");
-    write_per_peer(node, out, round_trips, true);
+    write_per_peer(front, out, round_trips, true);
     metric_counter(out, "etcd_network_client_grpc_received_bytes_total",
                    "Bytes of the messages from etcd's clients.", stats->received_bytes);
     metric_counter(out, "etcd_network_client_grpc_sent_bytes_total",
                    "Bytes of the messages to etcd's clients.", stats->sent_bytes);
 }
 
-static void write_state(const struct kvapp_node *node, const struct map *map, struct buf *out)
+static void write_state(const struct front *front, const struct map *map, struct buf *out)
 {
     metric_gauge(out, "etcd_mvcc_db_total_size_in_bytes", "Memory of the whole state.",
-                 etcd_database_size(node));
+                 etcd_database_size(front));
     metric_gauge(out, "etcd_mvcc_db_total_size_in_use_in_bytes", "The same, since it has no holes.",
-                 etcd_database_size(node));
-    if (etcd_database_quota(node) != 0) {
+                 etcd_database_size(front));
+    if (etcd_database_quota(front) != 0) {
         metric_gauge(out, "etcd_server_quota_backend_bytes",
-                     "The size of the state at which puts are refused.", etcd_database_quota(node));
+                     "The size of the state at which puts are refused.",
+                     etcd_database_quota(front));
     }
     /* It is a gauge, but promtool takes none with such a name. */
     metric_head(out, "etcd_debugging_mvcc_keys_total", "untyped", "Keys of etcd's keyspace.");
@@ -110,21 +110,21 @@ static void write_state(const struct kvapp_node *node, const struct map *map, st
                  etcd_compacted(map) < 0 ? 0 : (uint64_t)etcd_compacted(map));
 }
 
-void etcd_write_metrics(struct kvapp_node *node, struct buf *out)
+void etcd_write_metrics(struct front *front, struct buf *out)
 {
-    const struct call_stats *stats = &node->front->etcd->stats;
-    if (stats->first == NULL && node->options.etcd_port == 0) {
+    const struct call_stats *stats = &front->etcd->stats;
+    if (stats->first == NULL && front->options->etcd_port == 0) {
         return; /* Nobody uses this server as etcd. */
     }
-    call_stats_write(node, out);
+    call_stats_write(front, out);
     call_stats_write_counters(stats, out);
     call_stats_write_durations(stats, out);
-    if (node->core.raft != NULL) {
-        write_raft(node, out);
-        write_disk(node, out);
-        write_network(node, out);
+    if (view_of(front->node).is_recovered) {
+        write_raft(front, out);
+        write_disk(front, out);
+        write_network(front, out);
     }
-    if (node->core.raft != NULL && etcd_map(node) != NULL) {
-        write_state(node, etcd_map(node), out);
+    if (view_of(front->node).is_recovered && view_map(front->node) != NULL) {
+        write_state(front, view_map(front->node), out);
     }
 }

@@ -14,7 +14,7 @@
 #include "front/etcd/rights.h"
 #include "front/etcd/submit.h"
 #include "front/front.h"
-#include "node/node.h"
+#include "node/interface/snapshot_reader.h"
 #include "storage/snapshot_format.h"
 
 #include <openssl/evp.h>
@@ -24,14 +24,13 @@ enum { RESPONSE_REMAINING = 2, RESPONSE_BLOB, RESPONSE_VERSION };
 enum {
     SNAPSHOTS_MAX = 4, /* at a time; each keeps a file open */
     PAUSE_MS = 10,     /* between two looks at whether the snapshot is written */
+    CHUNK_SIZE = 256 * 1024,
     IDLE_US = 60 * 1000 * 1000,
 };
 
 struct snapshot_call {
     struct etcd_call *call; /* NULL: it was refused */
-    uint64_t index;         /* The snapshot should contain this entry. */
-    uint64_t index_min;     /* If no snapshot can be written, one with this entry will do. */
-    struct storage_snapshot_file file;
+    struct snapshot_reader source;
     uint64_t sent; /* bytes of the file and of its padding */
     EVP_MD_CTX *hash;
     struct io_timer idle; /* set while the call has no room */
@@ -41,7 +40,7 @@ static void send_blob(const struct snapshot_call *state, struct slice blob)
 {
     struct buf head = {0};
     protobuf_put_number(&head, RESPONSE_REMAINING,
-                        snapshot_padded_size(state->file.offer.size) - state->sent);
+                        snapshot_padded_size(state->source.file.offer.size) - state->sent);
     protobuf_put_bytes(&head, RESPONSE_VERSION, slice_of_string(ETCD_CLUSTER_VERSION));
     protobuf_put_head(&head, RESPONSE_BLOB, blob.size);
     etcd_call_send_begin(state->call, head.size + blob.size);
@@ -72,16 +71,15 @@ static void send_trailer(struct snapshot_call *state)
 static void read_on(struct etcd_call *call)
 {
     struct snapshot_call *state = call->state;
-    struct kvapp_node *node = call->node;
-    const uint64_t left = state->file.offer.size - state->sent;
-    io_timer_cancel(node->io, &state->idle);
+    struct front *front = call->front;
+    const uint64_t left = state->source.file.offer.size - state->sent;
+    io_timer_cancel(front->io, &state->idle);
     if (left == 0) {
         send_trailer(state);
     } else if (etcd_call_has_room(call)) {
-        storage_snapshot_file_read(node->core.storage, &state->file, state->sent,
-                                   left < SNAPSHOT_PIECE_SIZE ? (size_t)left : SNAPSHOT_PIECE_SIZE);
+        snapshot_reader_read(&state->source, state->sent, CHUNK_SIZE);
     } else {
-        io_timer_set(node->io, &state->idle, io_now_us(node->io) + IDLE_US);
+        io_timer_set(front->io, &state->idle, io_now_us(front->io) + IDLE_US);
     }
 }
 
@@ -91,15 +89,13 @@ static void on_idle(struct io_timer *timer)
                      "the client has read nothing of the snapshot for a minute");
 }
 
-static void on_file_done(struct storage_snapshot_file *file, int err, struct slice bytes,
+static void on_file_done(struct snapshot_reader *source, int err, struct slice bytes,
                          const char *sentence)
 {
-    struct snapshot_call *state = CONTAINER_OF(file, struct snapshot_call, file);
-    if (err == KV_ERR_DAMAGED || err == KV_ERR_IO) {
-        snapshot_renew(&state->call->node->snapshot);
-    }
+    struct snapshot_call *state = CONTAINER_OF(source, struct snapshot_call, source);
     if (err != 0) {
-        etcd_call_finish(state->call, CALL_UNAVAILABLE, sentence);
+        etcd_call_finish(state->call,
+                         err == KV_ERR_FULL ? CALL_RESOURCE_EXHAUSTED : CALL_UNAVAILABLE, sentence);
     } else if (!state->call->is_over) {
         send_hashed(state, bytes);
         read_on(state->call);
@@ -109,16 +105,8 @@ static void on_file_done(struct storage_snapshot_file *file, int err, struct sli
 static void wait_for_file(struct etcd_call *call, const struct reply *reply)
 {
     struct snapshot_call *state = call->state;
-    struct kvapp_node *node = call->node;
-    const uint64_t newest = storage_snapshot_newest(node->core.storage);
-    const bool has_failed = node->snapshot.retry_us > io_now_us(node->io);
     (void)reply;
-    if (newest >= state->index || (has_failed && newest > 0 && newest >= state->index_min)) {
-        storage_snapshot_file_open(node->core.storage, &state->file);
-    } else if (has_failed) {
-        etcd_call_finish(call, CALL_RESOURCE_EXHAUSTED,
-                         "the server could not write a snapshot; its log says why");
-    } else {
+    if (!snapshot_reader_open(&state->source)) {
         etcd_await_turn(call, PAUSE_MS, wait_for_file);
     }
 }
@@ -127,23 +115,21 @@ static void take_snapshot(struct etcd_call *call, const struct reply *reply)
 {
     struct snapshot_call *state = call->state;
     (void)reply;
-    state->index = snapshot_ask(&call->node->snapshot);
-    state->index_min = kv_index_before_notes(call->node->machine.kv);
+    snapshot_reader_begin(&state->source, call->front->node, on_file_done);
     etcd_await_turn(call, PAUSE_MS, wait_for_file);
 }
 
 static void on_request(struct etcd_call *call, struct slice request)
 {
     struct snapshot_call *state = call->state;
-    struct etcd_front *etcd = call->node->front->etcd;
+    struct etcd_front *etcd = call->front->etcd;
     (void)request;
     if (etcd_fail(call, etcd_rights_of_root(call)) ||
         etcd_fail(call, etcd->snapshots < SNAPSHOTS_MAX ? ETCD_OK : ETCD_ERR_TOO_MANY_REQUESTS)) {
         return;
     }
     etcd->snapshots++;
-    *state = (struct snapshot_call){
-        .call = call, .file.on_done = on_file_done, .hash = EVP_MD_CTX_new()};
+    *state = (struct snapshot_call){.call = call, .hash = EVP_MD_CTX_new()};
     if (state->hash == NULL || EVP_DigestInit_ex(state->hash, EVP_sha256(), NULL) != 1) {
         memory_exhausted("the state of SHA-256");
     }
@@ -154,16 +140,14 @@ static void on_request(struct etcd_call *call, struct slice request)
 static void on_free(struct etcd_call *call)
 {
     struct snapshot_call *state = call->state;
-    struct kvapp_node *node = call->node;
+    struct front *front = call->front;
     if (state->call == NULL) {
         return;
     }
-    if (node->core.storage != NULL) { /* Closing the storage has closed the file. */
-        storage_snapshot_file_close(node->core.storage, &state->file);
-    }
-    io_timer_cancel(node->io, &state->idle);
+    snapshot_reader_close(&state->source);
+    io_timer_cancel(front->io, &state->idle);
     EVP_MD_CTX_free(state->hash);
-    node->front->etcd->snapshots--;
+    front->etcd->snapshots--;
 }
 
 static const struct etcd_method method = {

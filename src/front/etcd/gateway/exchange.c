@@ -96,7 +96,7 @@ static bool is_own_origin(const struct http_request *request)
 bool exchange_admits(struct exchange *exchange, const struct http_request *request)
 {
     struct response *response = &exchange->response;
-    if (request->host.size > 0 && !http_host_is_known(exchange->connection->node, request->host)) {
+    if (request->host.size > 0 && !http_host_is_known(exchange->connection->front, request->host)) {
         response_error(response, 421, CALL_PERMISSION_DENIED,
                        "this server does not know itself by the name in the Host header: use its "
                        "IP address or a name in its certificate, --bind, --listen or --cluster, or "
@@ -150,7 +150,7 @@ void exchange_begin(struct exchange *exchange, const struct http_request *reques
         open_call(exchange, request);
     } else if (exchange->route != NULL) {
         response_error(response, 405, CALL_UNIMPLEMENTED, "this path takes POST");
-    } else if (gateway_page_write(exchange->connection->node, request, &page)) {
+    } else if (gateway_page_write(exchange->connection->front, request, &page)) {
         response->carrier->send_whole(response->context, page.status, page.type,
                                       buf_slice(&page.body));
         buf_done(&page.body);
@@ -170,7 +170,7 @@ static void take_object(struct exchange *exchange, struct slice text)
     exchange->has_message = true;
     if (!json_to_message(text, exchange->route->request, &message, error)) {
         etcd_call_finish(exchange->call, CALL_INVALID_ARGUMENT, error);
-    } else if (message.size > call_message_size_max(exchange->connection->node)) {
+    } else if (message.size > call_message_size_max(exchange->connection->front)) {
         (void)etcd_fail(exchange->call, ETCD_ERR_REQUEST_TOO_LARGE);
     } else {
         call_take_message(exchange->call, buf_slice(&message));
@@ -189,7 +189,7 @@ size_t exchange_take(struct exchange *exchange, struct slice text)
         }
         if (!json_scan_object(&exchange->scan, rest)) {
             if (rest.size >
-                JSON_BYTES_PER_BYTE * call_message_size_max(exchange->connection->node)) {
+                JSON_BYTES_PER_BYTE * call_message_size_max(exchange->connection->front)) {
                 (void)etcd_fail(exchange->call, ETCD_ERR_REQUEST_TOO_LARGE);
             }
             break;

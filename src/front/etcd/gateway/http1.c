@@ -7,8 +7,8 @@
 #include "front/etcd/gateway/gateway.h"
 #include "front/etcd/gateway/websocket.h"
 #include "front/etcd/transport.h"
+#include "front/front.h"
 #include "front/http/http_body.h"
-#include "node/node.h"
 #include "wire/frame_reader.h"
 
 #include <stdlib.h>
@@ -134,7 +134,7 @@ static void on_lingered(struct io_timer *timer)
 
 static void linger(struct gateway *gateway)
 {
-    struct io *io = gateway->connection->node->io;
+    struct io *io = gateway->connection->front->io;
     io_timer_set(io, &gateway->linger, io_now_us(io) + LINGER_US);
 }
 
@@ -302,7 +302,7 @@ static void open_state(struct client_connection *connection)
 static void lost(struct client_connection *connection)
 {
     struct gateway *gateway = gateway_of(connection);
-    io_timer_cancel(connection->node->io, &gateway->linger);
+    io_timer_cancel(connection->front->io, &gateway->linger);
     exchange_done(&gateway->exchange);
 }
 
@@ -346,11 +346,12 @@ static void shrink(struct client_connection *connection)
 static int take(struct client_connection *connection, struct slice bytes)
 {
     buf_append_slice(&gateway_of(connection)->unread, bytes);
-    if (connection->node->clients.pressure == PRESSURE_CRITICAL) {
+    if (connection->front->memory->pressure == PRESSURE_CRITICAL) {
         return FRAME_READER_PAUSE;
     }
     proceed(gateway_of(connection));
-    return takes_more(connection) && !node_is_busy(connection->node) ? 0 : FRAME_READER_PAUSE;
+    return takes_more(connection) && !node_is_busy(connection->front->node) ? 0
+                                                                            : FRAME_READER_PAUSE;
 }
 
 /* A call has ended or has room again, or bytes were sent. */
@@ -360,10 +361,10 @@ static void flush(struct client_connection *connection)
     const size_t kept = partial_size(connection);
     proceed(gateway);
     if (partial_size(connection) != kept) {
-        connection->node->shared.more_work = true; /* for the requests that were submitted */
+        node_wake(connection->front->node); /* for the requests that were submitted */
     }
     if (gateway->exchange.call != NULL && has_room(gateway)) {
-        calls_note_room(connection->node);
+        calls_note_room(connection->front);
     }
 }
 

@@ -3,8 +3,8 @@
 #include "front/etcd/cluster/cluster.h"
 #include "front/etcd/gateway/gateway.h"
 #include "front/etcd/rights.h"
+#include "front/front.h"
 #include "node/health.h"
-#include "node/node.h"
 
 #include <stdio.h>
 
@@ -32,27 +32,30 @@ static bool has_parameter(struct slice query, const char *name, const char *valu
 
 /* Returns why a linearizable read fails at this server, or NULL. Unlike the reads of Redis clients,
  * it is not forwarded to the leader when this server lags. */
-static const char *read_failure(const struct kvapp_node *node, const struct health *health)
+static const char *read_failure(const struct front *front, const struct health *health)
 {
     if (!health->serves_reads) {
-        return node->core.leader == 0 ? "etcdserver: no leader" : "this server serves no reads";
+        return view_leader(front->node) == 0 ? "etcdserver: no leader"
+                                             : "this server serves no reads";
     }
-    if (node->disk_full.has_ignored_entries) {
+    if (view_of(front->node).drops_entries) {
         return "the disk is full, so this server gets no new entries";
     }
-    if (reads_need_leader(node) || !health_is_caught_up(node)) {
+    if (reads_need_leader(front->node) || !health_is_caught_up(front->node)) {
         return "this server has not caught up with the leader";
     }
     return NULL;
 }
 
-static void write_health(struct kvapp_node *node, struct slice query, struct http_page *page)
+static void write_health(struct front *front, struct slice query, struct http_page *page)
 {
     struct health health;
-    health_check(node, &health);
+    health_check(front->node, &health);
     const char *failure =
-        has_parameter(query, "serializable", "true") ? NULL : read_failure(node, &health);
-    const char *reason = failure == NULL ? "" : node->core.leader == 0 ? "RAFT NO LEADER" : failure;
+        has_parameter(query, "serializable", "true") ? NULL : read_failure(front, &health);
+    const char *reason = failure == NULL                 ? ""
+                         : view_leader(front->node) == 0 ? "RAFT NO LEADER"
+                                                         : failure;
     for (size_t i = 0; i < health.count; i++) {
         if (etcd_is_nospace(&health.findings[i]) && !has_parameter(query, "exclude", "NOSPACE")) {
             reason = "ALARM NOSPACE";
@@ -65,21 +68,22 @@ static void write_health(struct kvapp_node *node, struct slice query, struct htt
 
 /* Writes the checks of /livez or /readyz, or only the one that the path names. Returns false if
  * the path names none. */
-static bool write_checks(struct kvapp_node *node, const struct http_request *request,
-                         const char *base, struct http_page *page)
+static bool write_checks(struct front *front, const struct http_request *request, const char *base,
+                         struct http_page *page)
 {
     struct health health;
-    health_check(node, &health);
-    const struct raft_member *own = node_member(&node->core, node->config.id);
+    health_check(front->node, &health);
+    const struct raft_member *own = view_member(front->node, front->config->id);
     const bool is_live = strcmp(base, "/livez") == 0;
     const struct {
         const char *name;
         const char *failure; /* NULL: it passes */
     } checks[] = {
         /* A restart would not help a server that waits for its replay, so it counts as live. */
-        {"serializable_read", is_live || replay_is_done(&node->replay) ? NULL : replay_sentence},
+        {"serializable_read",
+         is_live || view_freshness(front->node).is_replayed ? NULL : replay_sentence},
         {"data_corruption", NULL}, /* A server with a wrong state stops. */
-        {"linearizable_read", read_failure(node, &health)},
+        {"linearizable_read", read_failure(front, &health)},
         {"non_learner", own != NULL && own->voter ? NULL : "not supported for learner"},
     };
     const size_t count = is_live ? 1 : sizeof checks / sizeof checks[0];
@@ -112,11 +116,11 @@ static bool write_checks(struct kvapp_node *node, const struct http_request *req
 
 /* `etcdctl check datascale` reads this page. Logins at this port are tokens, which Prometheus
  * cannot get. */
-static void write_metrics(struct kvapp_node *node, const struct http_request *request,
+static void write_metrics(struct front *front, const struct http_request *request,
                           struct http_page *page)
 {
-    if (etcd_rights_allow_metrics(node)) {
-        http_page_write(node, request->path, page);
+    if (etcd_rights_allow_metrics(front)) {
+        http_page_write(front, request->path, page);
     } else {
         page->status = 403;
         page->type = "text/plain; charset=utf-8";
@@ -125,7 +129,7 @@ static void write_metrics(struct kvapp_node *node, const struct http_request *re
     }
 }
 
-bool gateway_page_write(struct kvapp_node *node, const struct http_request *request,
+bool gateway_page_write(struct front *front, const struct http_request *request,
                         struct http_page *ret_page)
 {
     *ret_page = (struct http_page){.status = 200, .type = "application/json"};
@@ -136,16 +140,16 @@ bool gateway_page_write(struct kvapp_node *node, const struct http_request *requ
         return true;
     }
     if (is(request->path, "/health")) {
-        write_health(node, request->query, ret_page);
+        write_health(front, request->query, ret_page);
         return true;
     }
     if (is(request->path, "/metrics")) {
-        write_metrics(node, request, ret_page);
+        write_metrics(front, request, ret_page);
         return true;
     }
     const char *base =
         slice_has_prefix(request->path, slice_of_string("/livez")) ? "/livez" : "/readyz";
-    return write_checks(node, request, base, ret_page);
+    return write_checks(front, request, base, ret_page);
 }
 
 bool gateway_is_probe(struct slice path)

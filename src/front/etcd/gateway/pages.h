@@ -7,7 +7,7 @@
 #include "front/http/http_request.h"
 
 /* Returns false, and writes nothing, if there is no page at the request's path. */
-bool gateway_page_write(struct kvapp_node *node, const struct http_request *request,
+bool gateway_page_write(struct front *front, const struct http_request *request,
                         struct http_page *ret_page);
 
 #endif

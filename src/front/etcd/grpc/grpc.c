@@ -16,7 +16,6 @@
 #include "front/etcd/http2/stream.h"
 #include "front/etcd/services.h"
 #include "front/front.h"
-#include "node/node.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -52,7 +51,7 @@ static void fail_as_too_large(struct etcd_call *call, size_t size)
 {
     char text[TEXT_SIZE];
     (void)snprintf(text, sizeof text, "grpc: received message larger than max (%zu vs. %zu)", size,
-                   call_message_size_max(call->node));
+                   call_message_size_max(call->front));
     etcd_call_finish(call, CALL_RESOURCE_EXHAUSTED, text);
 }
 
@@ -66,8 +65,8 @@ static void take_compressed(const struct grpc_stream *stream, struct slice bytes
     }
     struct buf message = {0};
     const enum gzip_result result =
-        gzip_decompress(bytes, call_message_size_max(call->node), &message);
-    call->node->front->etcd->calls.inflated_size += message.size;
+        gzip_decompress(bytes, call_message_size_max(call->front), &message);
+    call->front->etcd->calls.inflated_size += message.size;
     if (result == GZIP_OK) {
         call_take_message(call, buf_slice(&message));
     } else if (result == GZIP_TOO_LARGE) {
@@ -81,7 +80,7 @@ static void take_compressed(const struct grpc_stream *stream, struct slice bytes
 static size_t take(struct http2_stream *http2, struct slice bytes)
 {
     const struct grpc_stream *stream = grpc_of(http2);
-    const size_t size_max = call_message_size_max(stream->call->node);
+    const size_t size_max = call_message_size_max(stream->call->front);
     size_t at = 0;
     while (stream->call != NULL && !http2->waits_for_room && at < bytes.size) {
         struct slice message = {0};

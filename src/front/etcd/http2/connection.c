@@ -15,7 +15,6 @@
 #include "front/etcd/http2/http2.h"
 #include "front/etcd/http2/stream.h"
 #include "front/front.h"
-#include "node/node.h"
 #include "wire/frame_reader.h"
 
 #include <stdlib.h>
@@ -262,7 +261,8 @@ static int take(struct client_connection *connection, struct slice bytes)
         return FRAME_READER_PAUSE;
     }
     connection_mark_dirty(connection);
-    return takes_more(connection) && !node_is_busy(connection->node) ? 0 : FRAME_READER_PAUSE;
+    return takes_more(connection) && !node_is_busy(connection->front->node) ? 0
+                                                                            : FRAME_READER_PAUSE;
 }
 
 static void flush(struct client_connection *connection)
@@ -316,9 +316,9 @@ const struct protocol http2_protocol = {
     .count_commands = call_stats_count,
 };
 
-void http2_send_away(struct kvapp_node *node)
+void http2_send_away(struct front *front)
 {
-    const struct list *all = &node->front->connections;
+    const struct list *all = &front->clients->connections;
     for (struct list *at = all->next; at != all; at = at->next) {
         struct client_connection *connection = CONTAINER_OF(at, struct client_connection, link);
         if (connection->protocol == &http2_protocol && !connection->ended) {

@@ -7,6 +7,6 @@
 extern const struct protocol http2_protocol;
 
 /* Tells every client to begin its next calls at another server (GOAWAY). */
-void http2_send_away(struct kvapp_node *node);
+void http2_send_away(struct front *front);
 
 #endif

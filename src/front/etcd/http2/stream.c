@@ -10,7 +10,6 @@
 #include "base/number.h"
 #include "front/etcd/etcd_front.h"
 #include "front/front.h"
-#include "node/node.h"
 
 enum {
     KIB = 1024,
@@ -50,10 +49,10 @@ static size_t hand_over(struct http2_stream *stream, struct slice bytes)
     return takes ? stream->owner->take(stream, bytes) : 0;
 }
 
-static uint64_t kept_max(const struct kvapp_node *node)
+static uint64_t kept_max(const struct front *front)
 {
-    const uint64_t most = (KEPT_MAX / KEPT) * memory_limit_share(&node->memory, KEPT);
-    const uint64_t least = KEPT + 2 * call_message_size_max(node); /* Any one message fits. */
+    const uint64_t most = (KEPT_MAX / KEPT) * memory_limit_share(front->limit, KEPT);
+    const uint64_t least = KEPT + 2 * call_message_size_max(front); /* Any one message fits. */
     return most > least ? most : least;
 }
 
@@ -63,7 +62,7 @@ static void keep(struct http2_stream *stream, struct slice bytes)
     if (stream->is_finished || bytes.size == 0) {
         return;
     }
-    if (streams->kept > kept_max(streams->connection->node)) {
+    if (streams->kept > kept_max(streams->connection->front)) {
         stream->owner->overflow(stream);
         return;
     }
@@ -102,7 +101,7 @@ static void acknowledge_parts(struct http2_streams *streams)
         struct http2_stream *stream = CONTAINER_OF(at, struct http2_stream, receiving);
         if (!stream->waits_for_room) {
             acknowledge(stream);
-            if (streams->kept > memory_limit_share(&streams->connection->node->memory, KEPT)) {
+            if (streams->kept > memory_limit_share(streams->connection->front->limit, KEPT)) {
                 return;
             }
         }
@@ -174,15 +173,15 @@ static void remove_unsent(const struct http2_stream *stream, size_t size)
     stream->streams->unsent -= size;
     connection->front->etcd->unsent -= size;
     if (size > 0) {
-        calls_note_room(connection->node);
+        calls_note_room(connection->front);
     }
 }
 
 bool http2_stream_has_room(const struct http2_stream *stream)
 {
     const struct http2_streams *streams = stream->streams;
-    const struct kvapp_node *node = streams->connection->node;
-    if (node->front->etcd->unsent >= memory_limit_share(&node->memory, ALL_UNSENT)) {
+    const struct front *front = streams->connection->front;
+    if (front->etcd->unsent >= memory_limit_share(front->limit, ALL_UNSENT)) {
         return unsent(stream) == 0 && streams->unsent < CONNECTION_UNSENT;
     }
     if (streams->unsent >= CONNECTION_UNSENT) {

@@ -3,6 +3,7 @@
 #include "base/mutation.h"
 #include "base/protobuf.h"
 #include "etcd/messages.h"
+#include "front/front.h"
 
 #include <inttypes.h>
 
@@ -145,7 +146,7 @@ static void put_key(struct etcd_call *call);
 static void on_predecessor(struct etcd_call *call, const struct reply *reply)
 {
     struct contender *contender = call->state;
-    struct etcd_watches *watches = &etcd_services_of(call->node)->watches;
+    struct etcd_watches *watches = &etcd_services_of(call->front)->watches;
     struct etcd_reply txn;
     if (!etcd_take_reply(call, reply, &txn)) {
         return;
@@ -164,7 +165,7 @@ static void on_predecessor(struct etcd_call *call, const struct reply *reply)
         buf_clear(&contender->predecessor);
         buf_append_slice(&contender->predecessor, key);
         contender->awaited.key = buf_slice(&contender->predecessor);
-        etcd_watches_add(watches, etcd_map(call->node), &contender->awaited);
+        etcd_watches_add(watches, view_map(call->front->node), &contender->awaited);
     }
 }
 
@@ -280,7 +281,7 @@ void contest_enter(struct etcd_call *call, struct slice request,
 
 /* Deletes the key unless it is the oldest one. In that case a repeated call, perhaps at another
  * server, may have told the client that it has won. */
-static void withdraw(const struct contender *contender, struct kvapp_node *node)
+static void withdraw(const struct contender *contender, struct front *front)
 {
     struct buf txn = {0};
     struct buf nested = {0};
@@ -291,7 +292,7 @@ static void withdraw(const struct contender *contender, struct kvapp_node *node)
     contest_if_created(buf_slice(&contender->key), contender->created, &nested);
     contest_then_delete(buf_slice(&contender->key), &nested);
     put_operation(TXN_FAILURE, OPERATION_OF_TXN, &nested, &txn);
-    etcd_submit_cleanup(node, buf_slice(&txn));
+    etcd_submit_cleanup(front, buf_slice(&txn));
     buf_done(&txn);
     buf_done(&room);
 }
@@ -300,9 +301,9 @@ void contest_leave(struct etcd_call *call)
 {
     struct contender *contender = call->state;
     if (contender->withdraws) {
-        withdraw(contender, call->node);
+        withdraw(contender, call->front);
     }
-    range_index_remove(&etcd_services_of(call->node)->watches.index, &contender->awaited);
+    range_index_remove(&etcd_services_of(call->front)->watches.index, &contender->awaited);
     etcd_lasting_end(&contender->lasting);
     buf_done(&contender->name);
     buf_done(&contender->key);

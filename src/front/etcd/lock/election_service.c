@@ -2,6 +2,7 @@
 #include "front/etcd/lock/contest.h"
 
 #include "base/protobuf.h"
+#include "front/front.h"
 
 enum { UNSEEN_MAX = 1024 }; /* Beyond so many changes, a slow observer skips some. */
 
@@ -108,7 +109,7 @@ static void on_leader(struct etcd_call *call, struct slice request)
     contest_submit(call, &txn, on_leader_read);
 }
 
-struct observer {
+struct observation {
     struct etcd_lasting lasting;
     struct buf range_bytes;
     struct indexed_range range;
@@ -122,7 +123,7 @@ static void on_observed(struct etcd_call *call, const struct reply *reply);
 
 static void observe_next(struct etcd_call *call)
 {
-    struct observer *observer = call->state;
+    struct observation *observer = call->state;
     if (observer->is_asking || observer->unseen.size == 0 || call->is_over ||
         !etcd_call_has_room(call)) {
         return;
@@ -137,7 +138,7 @@ static void observe_next(struct etcd_call *call)
 
 static void on_observed(struct etcd_call *call, const struct reply *reply)
 {
-    struct observer *observer = call->state;
+    struct observation *observer = call->state;
     const struct etcd_reply txn = etcd_reply_decode(reply->data);
     observer->is_asking = false;
     if (txn.error == ETCD_ERR_COMPACTED) {
@@ -148,7 +149,7 @@ static void on_observed(struct etcd_call *call, const struct reply *reply)
     }
     if (observer->range.group == NULL) {
         observer->known = txn.revision;
-        etcd_watches_add(&etcd_services_of(call->node)->watches, etcd_map(call->node),
+        etcd_watches_add(&etcd_services_of(call->front)->watches, view_map(call->front->node),
                          &observer->range);
     }
     /* Leaders follow each other by their age, so a pair that is not newer was sent or skipped. */
@@ -166,7 +167,7 @@ static void on_observed(struct etcd_call *call, const struct reply *reply)
 static void on_change(struct indexed_range *range, int64_t first, int64_t last)
 {
     (void)first;
-    struct observer *observer = CONTAINER_OF(range, struct observer, range);
+    struct observation *observer = CONTAINER_OF(range, struct observation, range);
     if (last <= observer->known) {
         return;
     }
@@ -180,7 +181,7 @@ static void on_change(struct indexed_range *range, int64_t first, int64_t last)
 
 static void on_observe(struct etcd_call *call, struct slice request)
 {
-    struct observer *observer = call->state;
+    struct observation *observer = call->state;
     const struct slice name = protobuf_bytes(request, REQUEST_NAME);
     (void)etcd_lasting_begin(&observer->lasting, call);
     contest_set_range(name, &observer->range_bytes, &observer->range);
@@ -191,8 +192,8 @@ static void on_observe(struct etcd_call *call, struct slice request)
 
 static void free_observer(struct etcd_call *call)
 {
-    struct observer *observer = call->state;
-    range_index_remove(&etcd_services_of(call->node)->watches.index, &observer->range);
+    struct observation *observer = call->state;
+    range_index_remove(&etcd_services_of(call->front)->watches.index, &observer->range);
     etcd_lasting_end(&observer->lasting);
     buf_done(&observer->range_bytes);
     buf_done(&observer->unseen);
@@ -209,7 +210,7 @@ static const struct etcd_method methods[] = {
     {.path = "/v3electionpb.Election/Leader", .on_message = on_leader},
     {.path = "/v3electionpb.Election/Observe",
      .returns_stream = true,
-     .state_size = sizeof(struct observer),
+     .state_size = sizeof(struct observation),
      .is_lasting = true,
      .on_message = on_observe,
      .on_room = observe_next,

@@ -106,7 +106,7 @@ bool watch_send_events(struct watch_stream *stream, const struct map *map)
     struct watch *watch = CONTAINER_OF(stream->behind.next, struct watch, behind_link);
     const int64_t told = stream->watches->told;
     const int64_t compacted = etcd_compacted(map);
-    struct buf *fields = &etcd_services_of(stream->watches->node)->piece;
+    struct buf *fields = &etcd_services_of(stream->watches->front)->piece;
     buf_clear(fields);
     (void)buf_reserve(fields, 1);
     protobuf_put_number(fields, WATCH_ID, (uint64_t)watch->id);

@@ -4,7 +4,7 @@
 #include "base/memory.h"
 #include "base/protobuf.h"
 #include "front/etcd/rights.h"
-#include "node/node.h"
+#include "front/front.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -40,7 +40,7 @@ static void mark_ready(struct watch_stream *stream)
 /* Returns an empty buffer with the first field of a response. */
 static struct buf *begin_response(const struct watch_stream *stream, int64_t id)
 {
-    struct buf *fields = &etcd_services_of(stream->watches->node)->piece;
+    struct buf *fields = &etcd_services_of(stream->watches->front)->piece;
     buf_clear(fields);
     protobuf_put_number(fields, WATCH_ID, (uint64_t)id);
     return fields;
@@ -169,7 +169,7 @@ static const char *refusal(const struct watch_stream *stream, struct slice reque
         return room;
     }
     const int64_t id = (int64_t)protobuf_number(request, CREATE_WATCH_ID);
-    const struct kvapp_node *node = stream->watches->node;
+    const struct front *front = stream->watches->front;
     if (!etcd_range_has(key, end, key)) {
         return "mvcc: watcher range is empty";
     }
@@ -177,7 +177,7 @@ static const char *refusal(const struct watch_stream *stream, struct slice reque
         return "mvcc: duplicate watch ID provided on the WatchStream";
     }
     if (stream->watches->bytes + watch_size(key, end) >
-        memory_limit_share(&node->memory, WATCHES_BYTES_MAX)) {
+        memory_limit_share(front->limit, WATCHES_BYTES_MAX)) {
         return "this server has no memory for more watches";
     }
     return NULL;
@@ -203,8 +203,8 @@ static void create(struct watch_stream *stream, const struct map *map, struct sl
         etcd_watches_add(watches, map, &watch->range);
         on_change(&watch->range, watch->start, revision);
         if (watch->wants_progress && watches->progress_ms == UINT64_MAX) {
-            watches->progress_ms = shared_now_ms(&watches->node->shared) +
-                                   watches->node->options.etcd_progress_interval_ms;
+            watches->progress_ms =
+                front_now_ms(watches->front) + watches->front->options->etcd_progress_interval_ms;
         }
     }
     etcd_send(stream->lasting.call, revision, buf_slice(fields));
@@ -336,7 +336,7 @@ static void on_request(struct etcd_call *call, struct slice request)
 {
     struct watch_stream *stream = call->state;
     if (etcd_lasting_begin(&stream->lasting, call)) {
-        stream->watches = &etcd_services_of(call->node)->watches;
+        stream->watches = &etcd_services_of(call->front)->watches;
         list_init(&stream->link);
         list_init(&stream->ready_link);
         list_init(&stream->all);
@@ -350,7 +350,7 @@ static void on_request(struct etcd_call *call, struct slice request)
     } else {
         buf_put_sized(&stream->requests, request);
         mark_ready(stream);
-        call->node->shared.more_work = true;
+        node_wake(call->front->node);
     }
 }
 
@@ -359,7 +359,7 @@ static void on_room(struct etcd_call *call)
     struct watch_stream *stream = call->state;
     if (stream->watches != NULL) {
         mark_ready(stream);
-        call->node->shared.more_work = true;
+        node_wake(call->front->node);
     }
 }
 

@@ -4,7 +4,7 @@
 #include "base/mutation.h"
 #include "front/etcd/rights.h"
 #include "front/etcd/watch/stream.h"
-#include "node/node.h"
+#include "front/front.h"
 
 #include <stdlib.h>
 
@@ -22,9 +22,9 @@ struct encoded_event {
     struct buf bytes;
 };
 
-void etcd_watches_init(struct etcd_watches *watches, struct kvapp_node *node)
+void etcd_watches_init(struct etcd_watches *watches, struct front *front)
 {
-    *watches = (struct etcd_watches){.node = node, .progress_ms = UINT64_MAX};
+    *watches = (struct etcd_watches){.front = front, .progress_ms = UINT64_MAX};
     range_index_init(&watches->index);
     list_init(&watches->streams);
     list_init(&watches->ready);
@@ -105,11 +105,11 @@ static bool tell_changes(struct etcd_watches *watches, const struct map *map)
 
 static void notify_progress(struct etcd_watches *watches)
 {
-    const uint64_t now_ms = shared_now_ms(&watches->node->shared);
+    const uint64_t now_ms = front_now_ms(watches->front);
     if (now_ms < watches->progress_ms) {
         return;
     }
-    watches->progress_ms = now_ms + watches->node->options.etcd_progress_interval_ms;
+    watches->progress_ms = now_ms + watches->front->options->etcd_progress_interval_ms;
     for (struct list *at = watches->streams.next; at != &watches->streams; at = at->next) {
         watch_stream_notify_progress(CONTAINER_OF(at, struct watch_stream, link));
     }
@@ -119,7 +119,7 @@ static void notify_progress(struct etcd_watches *watches)
  * log in again and create their watches anew, so they keep those that are allowed. */
 static void check_rights(struct etcd_watches *watches)
 {
-    const uint64_t version = etcd_rights_version(watches->node);
+    const uint64_t version = etcd_rights_version(watches->front);
     if (version == watches->rights_version || MUTATION(watch_keeps_permission)) {
         return;
     }
@@ -140,8 +140,8 @@ static void check_rights(struct etcd_watches *watches)
 
 void etcd_watches_step(struct etcd_watches *watches)
 {
-    struct kvapp_node *node = watches->node;
-    const struct map *map = etcd_map(node);
+    struct front *front = watches->front;
+    const struct map *map = view_map(front->node);
     notify_progress(watches);
     if (map == NULL) {
         return;
@@ -156,5 +156,7 @@ void etcd_watches_step(struct etcd_watches *watches)
     }
     list_move(&ready, &watches->ready); /* Streams that had no turn come first. */
     list_move(&watches->ready, &ready);
-    node->shared.more_work = node->shared.more_work || !is_told || !list_empty(&watches->ready);
+    if (!is_told || !list_empty(&watches->ready)) {
+        node_wake(front->node);
+    }
 }

@@ -14,10 +14,10 @@
 #include "front/etcd/watch/range_index.h"
 
 struct encoded_event;
-struct kvapp_node;
+struct front;
 
 struct etcd_watches {
-    struct kvapp_node *node;
+    struct front *front;
     struct range_index index;     /* of watches, and of calls that wait for a lock or a leader */
     int64_t told;                 /* The index has been told all changes up to this revision, */
     uint64_t told_more;           /* and so many of the next one. */
@@ -30,7 +30,7 @@ struct etcd_watches {
     struct encoded_event *events; /* the events that were sent last; NULL: none so far */
 };
 
-void etcd_watches_init(struct etcd_watches *watches, struct kvapp_node *node);
+void etcd_watches_init(struct etcd_watches *watches, struct front *front);
 void etcd_watches_done(struct etcd_watches *watches);
 void etcd_watches_step(struct etcd_watches *watches);
 

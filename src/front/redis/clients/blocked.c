@@ -1,7 +1,6 @@
 /* Clients that wait for an element, for replicas or for the end of a pause, and CLIENT UNBLOCK. */
 #include "front/front.h"
 #include "front/redis/execute.h"
-#include "node/node.h"
 
 #include "base/number.h"
 
@@ -9,13 +8,13 @@ bool redis_is_blocked(const struct client_connection *connection)
 {
     return connection->protocol == &redis_protocol && connection->stream != NULL &&
            ((redis_of(connection)->wait != NULL && redis_of(connection)->wait->is_blocked) ||
-            waits_is_blocked(&connection->node->waits, &connection->caller));
+            waits_is_blocked(&connection->caller));
 }
 
-size_t redis_blocked_count(const struct kvapp_node *node)
+size_t redis_blocked_count(const struct front *front)
 {
-    size_t count = waits_blocked_count(&node->waits);
-    const struct list *waiting = &node->front->redis->waiting;
+    size_t count = waits_blocked_count(front->node);
+    const struct list *waiting = &front->redis->waiting;
     for (const struct list *at = waiting->next; at != waiting; at = at->next) {
         count += redis_is_blocked(CONTAINER_OF(at, struct redis_connection, waiting)->connection);
     }
@@ -29,17 +28,16 @@ const char client_unblocked_text[] = "UNBLOCKED client unblocked via CLIENT UNBL
 /* Returns whether the client has waited. One that CLIENT PAUSE holds back goes on waiting. */
 static bool unblock(struct client_connection *client, bool is_error)
 {
-    struct waits *waits = &client->node->waits;
     if (wait_unblock(client, is_error)) {
         return true;
     }
-    if (!waits_is_blocked(waits, &client->caller)) {
+    if (!waits_is_blocked(&client->caller)) {
         return false;
     }
     if (is_error) {
-        return waits_refuse(waits, &client->caller, slice_of_string(client_unblocked_text));
+        return waits_refuse(&client->caller, slice_of_string(client_unblocked_text));
     }
-    waits_time_out(waits, &client->caller);
+    waits_time_out(&client->caller);
     return true;
 }
 
@@ -55,7 +53,7 @@ static void cmd_client_unblock(struct client_connection *connection,
     } else if (!number_parse(request->arguments[2], &id)) {
         resp_error(writer, "ERR value is not an integer or out of range");
     } else {
-        const struct redis_connection *found = redis_find_client(connection->node, (uint64_t)id);
+        const struct redis_connection *found = redis_find_client(connection->front, (uint64_t)id);
         resp_integer(writer, found != NULL && unblock(found->connection, is_error));
     }
 }

@@ -4,7 +4,6 @@
 #include "base/hash.h"
 #include "base/number.h"
 #include "front/front.h"
-#include "node/node.h"
 
 /* Which clients to end. NULL stands for any text. */
 struct filter {
@@ -42,7 +41,7 @@ static bool read_user(const struct client_connection *connection, const struct s
                       const struct resp_writer *writer, struct filter *filter)
 {
     filter->user = name;
-    if (accounts_find(&connection->node->front->redis->accounts, *name) == NULL) {
+    if (accounts_find(&connection->front->users->accounts, *name) == NULL) {
         resp_error(writer, "ERR No such user '%.*s'", (int)name->size, (const char *)name->data);
         return false;
     }
@@ -98,11 +97,11 @@ static bool fits(const struct filter *filter, const struct client_connection *cl
     if (filter->address != NULL) {
         io_stream_peer(client->stream, peer);
     }
-    const uint64_t age_ms = shared_now_ms(&client->node->shared) - redis_of(client)->opened_ms;
+    const uint64_t age_ms = front_now_ms(client->front) - redis_of(client)->opened_ms;
     return age_ms / 1000 >= (uint64_t)filter->age_s &&
            (filter->id == 0 || filter->id == redis_of(client)->id) &&
            client_has_type(redis_of(client), filter->type) && is_text(filter->address, peer) &&
-           is_text(filter->own_address, client->node->config.client_address) &&
+           is_text(filter->own_address, client->front->config->client_address) &&
            is_text(filter->user, client->account->name);
 }
 
@@ -126,10 +125,10 @@ static bool kill_one(const struct client_connection *caller, const struct filter
 /* Returns how many clients it has disconnected. */
 static int64_t kill_matching(const struct client_connection *caller, const struct filter *filter)
 {
-    const struct front *front = caller->node->front;
+    const struct front *front = caller->front;
     int64_t count = 0;
     if (filter->id != 0) {
-        const struct redis_connection *found = redis_find_client(caller->node, filter->id);
+        const struct redis_connection *found = redis_find_client(caller->front, filter->id);
         return found != NULL && kill_one(caller, filter, found->connection);
     }
     if (filter->address != NULL) {
@@ -141,9 +140,9 @@ static int64_t kill_matching(const struct client_connection *caller, const struc
         }
         return count;
     }
-    const struct list *at = &front->connections;
+    const struct list *at = &front->clients->connections;
     for (struct client_connection *client;
-         (client = client_next(&front->connections, &at)) != NULL;) {
+         (client = client_next(&front->clients->connections, &at)) != NULL;) {
         count += kill_one(caller, filter, client);
     }
     return count;

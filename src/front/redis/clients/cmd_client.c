@@ -6,7 +6,6 @@
 
 #include "front/front.h"
 #include "front/redis/execute.h"
-#include "node/node.h"
 
 #include "base/memory.h"
 #include "base/number.h"
@@ -54,8 +53,8 @@ bool client_set_name(struct redis_connection *redis, struct slice name,
 /* Returns for how many seconds the client has sent no request. */
 static uint64_t idle_s(const struct redis_connection *redis)
 {
-    const struct kvapp_node *node = redis->connection->node;
-    return redis->wait == NULL ? (io_now_us(node->io) - redis->active_us) / 1000000 : 0;
+    const struct front *front = redis->connection->front;
+    return redis->wait == NULL ? (io_now_us(front->io) - redis->active_us) / 1000000 : 0;
 }
 
 static unsigned subscription_count(const struct redis_connection *redis, enum channel_kind kind)
@@ -109,13 +108,13 @@ void client_describe(const struct client_connection *connection, struct buf *out
     char flags[FLAGS_MAX];
     io_stream_peer(connection->stream, peer);
     buf_print(out, "id=%" PRIu64 " addr=%s laddr=%s fd=%d name=", redis->id, peer,
-              connection->node->config.client_address,
-              io_stream_descriptor(connection->node->io, connection->stream));
+              connection->front->config->client_address,
+              io_stream_descriptor(connection->front->io, connection->stream));
     buf_append_slice(out, buf_slice(&redis->name));
     buf_print(out,
               " age=%" PRIu64 " idle=%" PRIu64
               " flags=%s db=%u sub=%u psub=%u ssub=%u multi=%d qbuf=%zu ",
-              (shared_now_ms(&connection->node->shared) - redis->opened_ms) / 1000, idle_s(redis),
+              (front_now_ms(connection->front) - redis->opened_ms) / 1000, idle_s(redis),
               flags_of(redis, flags), redis->database, subscription_count(redis, CHANNEL_PLAIN),
               subscription_count(redis, CHANNEL_PATTERN), subscription_count(redis, CHANNEL_SHARD),
               queued_count(redis), redis->received.size - redis->decoded_size);
@@ -175,9 +174,9 @@ bool client_is_open(const struct client_connection *client)
     return client->stream != NULL && !client->closing;
 }
 
-struct redis_connection *redis_find_client(const struct kvapp_node *node, uint64_t id)
+struct redis_connection *redis_find_client(const struct front *front, uint64_t id)
 {
-    struct hash_node *found = hash_table_find(&node->front->redis->ids, id);
+    struct hash_node *found = hash_table_find(&front->redis->ids, id);
     if (found == NULL) {
         return NULL;
     }
@@ -231,15 +230,15 @@ static void put_line(const struct client_connection *client, struct buf *text)
 
 /* As in Redis, the lines have the order of the ids. An id that is repeated is listed only once, so
  * that the reply is no longer than the list of all clients. */
-static void list_by_id(const struct kvapp_node *node, const struct resp_request *request,
+static void list_by_id(const struct front *front, const struct resp_request *request,
                        struct buf *text)
 {
     struct hash_table listed = {0};
-    struct hash_node *nodes = memory_new(node->front->count, sizeof *nodes);
+    struct hash_node *nodes = memory_new(front->clients->count, sizeof *nodes);
     for (size_t i = 3; i < request->count; i++) {
         int64_t id = 0;
         (void)number_parse(request->arguments[i], &id);
-        const struct redis_connection *found = redis_find_client(node, (uint64_t)id);
+        const struct redis_connection *found = redis_find_client(front, (uint64_t)id);
         if (found != NULL && hash_table_find(&listed, found->id) == NULL) {
             hash_table_insert(&listed, &nodes[listed.count], found->id);
             put_line(found->connection, text);
@@ -249,9 +248,9 @@ static void list_by_id(const struct kvapp_node *node, const struct resp_request 
     free(nodes);
 }
 
-static void list_by_type(const struct kvapp_node *node, enum client_type type, struct buf *text)
+static void list_by_type(const struct front *front, enum client_type type, struct buf *text)
 {
-    const struct list *all = &node->front->connections;
+    const struct list *all = &front->clients->connections;
     const struct list *at = all;
     for (const struct client_connection *client; (client = client_next(all, &at)) != NULL;) {
         if (client_has_type(redis_of(client), type)) {
@@ -269,9 +268,9 @@ static void cmd_client_list(struct client_connection *connection,
     }
     struct buf text = {0};
     if (argument_is(request, 2, "id")) {
-        list_by_id(connection->node, request, &text);
+        list_by_id(connection->front, request, &text);
     } else {
-        list_by_type(connection->node, type, &text);
+        list_by_type(connection->front, type, &text);
     }
     resp_verbatim(writer, buf_slice(&text));
     buf_done(&text);

@@ -1,7 +1,6 @@
 /* CLIENT TRACKING, CACHING, TRACKINGINFO and GETREDIR; tracking.c does the work. */
 #include "front/front.h"
 #include "front/redis/execute.h"
-#include "node/node.h"
 
 #include "base/limits.h"
 #include "base/number.h"
@@ -30,7 +29,7 @@ static bool read_redirect(const struct client_connection *connection, struct sli
         resp_error(writer, "ERR A client can only redirect to a single other client");
     } else if (!number_parse(text, &options->redirect)) {
         resp_error(writer, "ERR value is not an integer or out of range");
-    } else if (redis_find_client(connection->node, (uint64_t)options->redirect) == NULL) {
+    } else if (redis_find_client(connection->front, (uint64_t)options->redirect) == NULL) {
         resp_error(writer, "ERR The client ID you want redirect to does not exist");
     } else {
         return true;
@@ -149,11 +148,11 @@ static bool check_options(const struct tracking_client *client, const struct opt
 static bool has_room(const struct client_connection *connection, const struct options *options,
                      const struct resp_writer *writer)
 {
-    size_t size = connection->node->front->redis->tracking.prefixes.text_size;
+    size_t size = connection->front->redis->tracking.prefixes.text_size;
     for (size_t i = 0; i < options->prefix_count; i++) {
         size += options->prefixes[i].size;
     }
-    const uint64_t most = 4 * memory_limit_share(&connection->node->memory, TEXTS_SIZE_MAX / 4);
+    const uint64_t most = 4 * memory_limit_share(connection->front->limit, TEXTS_SIZE_MAX / 4);
     if (size > most) {
         resp_error(writer, "ERR the prefixes of all clients may have %d MiB",
                    (int)(most / 1024 / 1024));
@@ -164,7 +163,7 @@ static bool has_room(const struct client_connection *connection, const struct op
 static void turn_on(struct redis_connection *redis, const struct options *options)
 {
     struct tracking_client *client = tracking_on(redis);
-    struct tracked_prefixes *prefixes = &redis->connection->node->front->redis->tracking.prefixes;
+    struct tracked_prefixes *prefixes = &redis->connection->front->redis->tracking.prefixes;
     client->redirect = (uint64_t)options->redirect;
     client->is_broken = false;
     client->is_broadcast = options->is_broadcast;

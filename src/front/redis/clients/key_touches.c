@@ -1,9 +1,8 @@
 /* While the cluster is a cache, notes the keys that clients and their scripts use. */
 #include "front/front.h"
 #include "front/redis/execute.h"
-#include "node/node.h"
 
-static void touch_keys(struct kvapp_node *node, uint8_t database, const struct command_row *row,
+static void touch_keys(struct front *front, uint8_t database, const struct command_row *row,
                        const struct resp_request *request)
 {
     if (row == NULL || !key_uses_concern(row)) {
@@ -11,14 +10,14 @@ static void touch_keys(struct kvapp_node *node, uint8_t database, const struct c
     }
     const struct key_places places = redis_key_places(row, request);
     for (size_t i = 0; i < key_places_count(&places); i++) {
-        key_uses_note(node, database, request->arguments[key_places_at(&places, i)],
+        key_uses_note(front->node, database, request->arguments[key_places_at(&places, i)],
                       (row->flags & ROW_WRITES) != 0);
     }
 }
 
 static bool watches(const struct redis_connection *redis)
 {
-    return key_uses_are_noted(&redis->connection->node->uses);
+    return key_uses_are_noted(redis->connection->front->node);
 }
 
 static void taken(struct client_connection *connection, const struct resp_request *request,
@@ -29,15 +28,14 @@ static void taken(struct client_connection *connection, const struct resp_reques
     (void)writer;
     if (watches(redis) && !redis->request.is_rejected && row != NULL &&
         (!redis->is_no_touch || strcmp(row->name, "touch") == 0)) {
-        touch_keys(connection->node, redis->request.database, row, request);
+        touch_keys(connection->front, redis->request.database, row, request);
     }
 }
 
-static void script_called(struct kvapp_node *node, uint8_t database,
-                          const struct resp_request *request)
+static void script_called(struct front *front, uint8_t database, const struct resp_request *request)
 {
-    if (key_uses_are_noted(&node->uses)) {
-        touch_keys(node, database, redis_find(redis_index_of(node), request), request);
+    if (key_uses_are_noted(front->node)) {
+        touch_keys(front, database, redis_find(redis_index_of(front), request), request);
     }
 }
 

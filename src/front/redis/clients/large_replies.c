@@ -14,7 +14,7 @@
 #include "commands/call.h"
 #include "front/front.h"
 #include "front/redis/connection.h"
-#include "node/node.h"
+#include "peers/messages.h"
 #include "redis/translate.h"
 #include "scripts/script.h"
 #include "wire/forward.h"
@@ -72,12 +72,12 @@ static void begin_gap(struct large_reply *reply)
 
 void large_replies_add(struct client_connection *connection, struct slice gaps)
 {
-    struct kvapp_node *node = connection->node;
+    struct front *front = connection->front;
     struct redis_connection *redis = redis_of(connection);
     const bool is_new = redis->large_reply == NULL;
     if (is_new) {
         redis->large_reply = memory_new(1, sizeof *redis->large_reply);
-        node->front->redis->large_replies->count++;
+        front->redis->large_replies->count++;
     }
     struct large_reply *reply = redis->large_reply;
     size_t moved = 0;
@@ -90,20 +90,20 @@ void large_replies_add(struct client_connection *connection, struct slice gaps)
     }
     if (is_new) {
         reply->connection = connection;
-        reply->renewed_ms = shared_now_ms(&node->shared);
+        reply->renewed_ms = front_now_ms(front);
         list_init(&reply->link);
-        list_push(&node->front->redis->large_replies->waiting, &reply->link);
+        list_push(&front->redis->large_replies->waiting, &reply->link);
         begin_gap(reply);
     }
-    node->shared.more_work = true;
+    node_wake(front->node);
 }
 
-void large_replies_drop(struct kvapp_node *node, struct buf *gaps, size_t kept_size)
+void large_replies_drop(struct front *front, struct buf *gaps, size_t kept_size)
 {
     for (; gaps->size > kept_size; gaps->size -= sizeof(struct reply_gap)) {
         struct reply_gap gap;
         memcpy(&gap, gaps->data + gaps->size - sizeof gap, sizeof gap);
-        loans_end(&node->machine.loans, &gap.loan);
+        loans_end(front->loans, &gap.loan);
     }
 }
 
@@ -111,7 +111,7 @@ void large_replies_drop(struct kvapp_node *node, struct buf *gaps, size_t kept_s
  * Which loan causes that is not known, so all get an equal part. */
 size_t large_replies_memory(const struct client_connection *connection)
 {
-    const struct memory_limit *limit = &connection->node->memory;
+    const struct memory_limit *limit = connection->front->limit;
     return redis_of(connection)->large_reply == NULL
                ? 0
                : (limit->beside_state - limit->held) /
@@ -124,11 +124,11 @@ static void forget(struct client_connection *connection)
     if (reply == NULL) {
         return;
     }
-    large_replies_drop(connection->node, &reply->gaps, reply->filled * sizeof(struct reply_gap));
+    large_replies_drop(connection->front, &reply->gaps, reply->filled * sizeof(struct reply_gap));
     list_remove(&reply->link);
     buf_done(&reply->gaps);
     free(reply);
-    connection->node->front->redis->large_replies->count--;
+    connection->front->redis->large_replies->count--;
     redis_of(connection)->large_reply = NULL;
 }
 
@@ -137,7 +137,7 @@ static void give_up(struct large_reply *reply)
     struct client_connection *connection = reply->connection;
     char address[ADDRESS_SIZE_MAX];
     io_stream_peer(connection->stream, address);
-    TRACE(&connection->node->trace, TRACE_WARN,
+    TRACE(connection->front->trace, TRACE_WARN,
           "closing the connection of %s: node %" PRIu64 " does not send the rest of a large reply",
           address, reply->writer.loan.server);
     forget(connection);
@@ -156,7 +156,7 @@ static void end_piece(struct large_reply *reply, size_t size)
     }
     send_buffer_end_ahead(&connection->out);
     connection_mark_dirty(connection);
-    redis_of(connection)->active_us = io_now_us(connection->node->io);
+    redis_of(connection)->active_us = io_now_us(connection->front->io);
     if (is_last && ++reply->filled < gap_count(reply)) {
         begin_gap(reply);
     } else if (is_last) {
@@ -219,13 +219,13 @@ static bool has_large_reply(const struct map *map, const struct pipeline_batch *
 /* The log has only the effects of such a batch, so a follower could not make the reply itself. */
 bool large_replies_expected(const struct redis_connection *redis)
 {
-    const struct kvapp_node *node = redis->connection->node;
-    const struct map *map = kv_map(node->machine.kv);
+    const struct front *front = redis->connection->front;
+    const struct map *map = kv_map(view_keys(front->node));
     uint64_t large_strings = 0;
     for (unsigned i = 0; map != NULL && i < map->database_count && i < DATABASES; i++) {
         large_strings += map->databases[i].large_strings;
     }
-    if (large_strings == 0 || raft_role(node->core.raft) == RAFT_LEADER) {
+    if (large_strings == 0 || view_is_leader(front->node)) {
         return false;
     }
     const struct pipeline_batch *batch = &redis->batch;
@@ -242,7 +242,7 @@ bool large_replies_expected(const struct redis_connection *redis)
 static void read_here(struct large_reply *reply, const struct loan_question *question,
                       uint64_t now_ms)
 {
-    struct loans *loans = &reply->connection->node->machine.loans;
+    struct loans *loans = reply->connection->front->loans;
     if (now_ms >= reply->renewed_ms + RENEW_MS) {
         loans_renew(loans, question->number, question->last);
         reply->renewed_ms = now_ms;
@@ -263,7 +263,7 @@ static void read_here(struct large_reply *reply, const struct loan_question *que
 /* The other server was not reached. It keeps the loan for a while. */
 static void ask_later(struct large_reply *reply)
 {
-    const uint64_t now_ms = shared_now_ms(&reply->connection->node->shared);
+    const uint64_t now_ms = front_now_ms(reply->connection->front);
     reply->retry_ms = now_ms + RETRY_MS;
     if (now_ms >= reply->renewed_ms + LOAN_SECONDS * 1000) {
         give_up(reply);
@@ -275,20 +275,20 @@ static void on_piece(struct caller *caller, const struct request *request,
                      const struct result *result)
 {
     CONTAINER_OF(caller, struct large_replies, caller)->question_count--;
-    struct redis_connection *redis = redis_find_client(caller->node, request->id);
+    struct redis_connection *redis = redis_find_client(front_of(caller->node), request->id);
     struct large_reply *reply = redis == NULL ? NULL : redis->large_reply;
     if (reply == NULL) {
         return;
     }
     const struct slice piece = result->reply.data;
     reply->is_asking = false;
-    caller->node->shared.more_work = true;
+    node_wake(caller->node);
     if (result->reply.status != 0 && result->reply.status != KV_ERR_NOT_FOUND) {
         ask_later(reply);
     } else if (result->reply.status != 0 || piece.size != request->context) {
         give_up(reply);
     } else {
-        reply->renewed_ms = shared_now_ms(&caller->node->shared);
+        reply->renewed_ms = front_now_ms(front_of(caller->node));
         if (piece.size > 0) {
             buf_append_slice(send_buffer_begin_ahead(&reply->connection->out), piece);
             end_piece(reply, piece.size);
@@ -308,8 +308,7 @@ static void ask(struct large_replies *all, struct large_reply *reply,
         .size = (uint32_t)bytes.size,
         .is_read = true,
     };
-    if (forward_ask(&request, reply->writer.loan.server, buf_slice(&bytes))) {
-        request_accept(&request);
+    if (ask_server(&request, reply->writer.loan.server, buf_slice(&bytes))) {
         reply->is_asking = true;
         all->question_count++;
     } else {
@@ -331,7 +330,7 @@ static bool serve(struct large_replies *all, struct large_reply *reply, uint64_t
     if (question.size == 0 && now_ms < reply->renewed_ms + RENEW_MS) {
         return false;
     }
-    if (reply->writer.loan.server == all->caller.node->machine.loans.server) {
+    if (reply->writer.loan.server == front_of(all->caller.node)->loans->server) {
         read_here(reply, &question, now_ms);
         return true;
     }
@@ -343,9 +342,9 @@ static bool serve(struct large_replies *all, struct large_reply *reply, uint64_t
 }
 
 /* Connections that are served go to the end of the list, so that all have their turn. */
-static void step(struct kvapp_node *node)
+static void step(struct front *front)
 {
-    struct large_replies *all = node->front->redis->large_replies;
+    struct large_replies *all = front->redis->large_replies;
     if (list_empty(&all->waiting)) {
         return;
     }
@@ -358,29 +357,30 @@ static void step(struct kvapp_node *node)
     for (struct list *at = list_pop(&unseen); at != NULL; at = list_pop(&unseen)) {
         struct large_reply *reply = CONTAINER_OF(at, struct large_reply, link);
         const struct redis_connection *redis = redis_of(reply->connection);
-        const bool is_served =
-            count < TURN_PIECES_MAX && serve(all, reply, shared_now_ms(&node->shared));
+        const bool is_served = count < TURN_PIECES_MAX && serve(all, reply, front_now_ms(front));
         count += is_served;
         if (redis->large_reply != NULL) {
             list_push(is_served ? &served : &all->waiting, at);
         }
     }
     list_move(&all->waiting, &served);
-    node->shared.more_work = node->shared.more_work || count > 0;
+    if (count > 0) {
+        node_wake(front->node);
+    }
 }
 
-static void init(struct kvapp_node *node)
+static void init(struct front *front)
 {
     struct large_replies *all = memory_new(1, sizeof *all);
     list_init(&all->waiting);
-    caller_init(&all->caller, node, on_piece);
-    node->front->redis->large_replies = all;
+    caller_init(&all->caller, front->node, on_piece);
+    front->redis->large_replies = all;
 }
 
-static void done(struct kvapp_node *node)
+static void done(struct front *front)
 {
-    caller_done(&node->front->redis->large_replies->caller);
-    free(node->front->redis->large_replies);
+    caller_done(&front->redis->large_replies->caller);
+    free(front->redis->large_replies);
 }
 
 const struct redis_feature large_replies_feature = {

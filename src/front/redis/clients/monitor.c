@@ -9,8 +9,8 @@
  */
 #include "base/memory.h"
 #include "front/front.h"
-#include "front/redis/login.h"
-#include "node/node.h"
+#include "front/redis/execute.h"
+#include "front/users/login.h"
 #include "redis/secrets.h"
 
 #include <inttypes.h>
@@ -28,14 +28,14 @@ struct monitors {
     struct buf of_calls; /* lines of a script that is not logged yet */
 };
 
-static struct monitors *monitors_of(const struct kvapp_node *node)
+static struct monitors *monitors_of(const struct front *front)
 {
-    return node->front->redis->monitors;
+    return front->redis->monitors;
 }
 
-static bool is_watched(const struct kvapp_node *node)
+static bool is_watched(const struct front *front)
 {
-    return !list_empty(&monitors_of(node)->all);
+    return !list_empty(&monitors_of(front)->all);
 }
 
 /* ---- lines ---- */
@@ -62,13 +62,13 @@ static void put_quoted(struct slice argument, struct buf *out)
 }
 
 /* Appends a line without its time. That of a large request is cut short. */
-static void put_request(const struct kvapp_node *node, uint8_t database, const char *client,
+static void put_request(const struct front *front, uint8_t database, const char *client,
                         const struct resp_request *request, struct buf *out)
 {
     /* Quoting makes a byte up to four. */
-    const size_t size_max = memory_limit_share(&node->memory, 4 * RESP_REQUEST_SIZE_MAX) / 4;
+    const size_t size_max = memory_limit_share(front->limit, 4 * RESP_REQUEST_SIZE_MAX) / 4;
     const struct request_secrets secrets =
-        request_secrets_of(request, stored_script_of(node, request));
+        request_secrets_of(request, stored_script_is_secret(front, request));
     buf_print(out, "[%u %s]", database, client);
     for (size_t i = 0; i < request->count; i++) {
         buf_put_u8(out, ' ');
@@ -85,11 +85,11 @@ static void put_request(const struct kvapp_node *node, uint8_t database, const c
 
 /* Returns the Unix time in microseconds. The machine only tells milliseconds; between them a clock
  * that never goes back counts. */
-static uint64_t now_us(const struct kvapp_node *node)
+static uint64_t now_us(const struct front *front)
 {
-    struct monitors *monitors = monitors_of(node);
-    const uint64_t wall_us = io_wall_ms(node->io) * 1000;
-    const uint64_t clock_us = io_clock_us(node->io);
+    struct monitors *monitors = monitors_of(front);
+    const uint64_t wall_us = io_wall_ms(front->io) * 1000;
+    const uint64_t clock_us = io_clock_us(front->io);
     const uint64_t time_us = monitors->clock_us + clock_us;
     if (time_us < wall_us || time_us >= wall_us + 1000) {
         monitors->clock_us = wall_us - clock_us;
@@ -100,11 +100,11 @@ static uint64_t now_us(const struct kvapp_node *node)
 
 /* Sends a line to all that look. The client that has made the request gets it behind the reply, in
  * `own`; NULL: the reply is on its way. */
-static void show(struct kvapp_node *node, struct slice line, const struct redis_connection *from,
+static void show(struct front *front, struct slice line, const struct redis_connection *from,
                  struct buf *own)
 {
-    struct monitors *monitors = monitors_of(node);
-    const uint64_t time_us = now_us(node);
+    struct monitors *monitors = monitors_of(front);
+    const uint64_t time_us = now_us(front);
     buf_clear(&monitors->text);
     buf_print(&monitors->text, "+%" PRIu64 ".%06" PRIu64 " ", time_us / 1000000, time_us % 1000000);
     buf_append_slice(&monitors->text, line);
@@ -127,10 +127,10 @@ static void show_request(struct client_connection *connection, uint8_t database,
 {
     char client[ADDRESS_SIZE_MAX];
     struct buf line = {0};
-    if ((redis_find(redis_index_of(connection->node), request)->flags & ROW_ADMIN) == 0) {
+    if ((redis_find(redis_index_of(connection->front), request)->flags & ROW_ADMIN) == 0) {
         io_stream_peer(connection->stream, client);
-        put_request(connection->node, database, client, request, &line);
-        show(connection->node, buf_slice(&line), redis_of(connection), own);
+        put_request(connection->front, database, client, request, &line);
+        show(connection->front, buf_slice(&line), redis_of(connection), own);
         buf_done(&line);
     }
 }
@@ -141,7 +141,7 @@ static void taken(struct client_connection *connection, const struct resp_reques
                   const struct resp_writer *writer)
 {
     struct redis_connection *redis = redis_of(connection);
-    if (!is_watched(connection->node) || redis->request.is_rejected ||
+    if (!is_watched(connection->front) || redis->request.is_rejected ||
         redis->request.is_uncounted) {
         return;
     }
@@ -158,7 +158,7 @@ static void after_replies(const struct redis_answered *answered)
 {
     struct client_connection *connection = answered->connection;
     const struct pipeline_batch *batch = &redis_of(connection)->batch;
-    for (size_t i = 0; is_watched(connection->node) && i < answered->count; i++) {
+    for (size_t i = 0; is_watched(connection->front) && i < answered->count; i++) {
         const struct redis_request *exec = &answered->requests[i];
         if (exec->kind != REPLY_EXEC) {
             continue;
@@ -174,23 +174,22 @@ static void after_replies(const struct redis_answered *answered)
     }
 }
 
-static void script_called(struct kvapp_node *node, uint8_t database,
-                          const struct resp_request *request)
+static void script_called(struct front *front, uint8_t database, const struct resp_request *request)
 {
     struct buf line = {0};
-    struct buf *lines = &monitors_of(node)->of_calls;
-    if (is_watched(node) && lines->size < memory_limit_share(&node->memory, CALLS_SIZE_MAX)) {
-        put_request(node, database, "lua", request, &line);
+    struct buf *lines = &monitors_of(front)->of_calls;
+    if (is_watched(front) && lines->size < memory_limit_share(front->limit, CALLS_SIZE_MAX)) {
+        put_request(front, database, "lua", request, &line);
         buf_put_sized(lines, buf_slice(&line));
         buf_done(&line);
     }
 }
 
-static void script_ended(struct kvapp_node *node, bool counts)
+static void script_ended(struct front *front, bool counts)
 {
-    struct buf *lines = &monitors_of(node)->of_calls;
+    struct buf *lines = &monitors_of(front)->of_calls;
     for (struct reader reader = reader_of(buf_slice(lines)); counts && reader.left > 0;) {
-        show(node, reader_sized(&reader), NULL, NULL);
+        show(front, reader_sized(&reader), NULL, NULL);
     }
     redis_clear_buffer(lines);
 }
@@ -210,7 +209,7 @@ static bool may_listen(const struct redis_connection *redis, const struct accoun
     return listens(redis) == 0 ||
            ((redis->connection->has_logged_in || user_is_open(account->user)) &&
             accounts_check(login_accounts(redis->connection), account,
-                           redis_find(redis_index_of(redis->connection->node), &request), &request,
+                           redis_find(redis_index_of(redis->connection->front), &request), &request,
                            &place) == USER_MAY);
 }
 
@@ -235,7 +234,7 @@ static void cmd_monitor(struct client_connection *connection, const struct resp_
     if (redis->is_executing_local) {
         resp_error(writer, "ERR MONITOR isn't allowed for DENY BLOCKING client");
     } else if (list_empty(&redis->monitor)) {
-        list_push(&monitors_of(connection->node)->all, &redis->monitor);
+        list_push(&monitors_of(connection->front)->all, &redis->monitor);
         redis->batch.is_complete = true; /* No line may come before the reply. */
         resp_status(writer, "OK");
     }
@@ -243,7 +242,7 @@ static void cmd_monitor(struct client_connection *connection, const struct resp_
 
 static bool watches(const struct redis_connection *redis)
 {
-    return is_watched(redis->connection->node);
+    return is_watched(redis->connection->front);
 }
 
 static void opened(struct client_connection *connection)
@@ -256,17 +255,17 @@ static void end(struct client_connection *connection)
     list_remove(&redis_of(connection)->monitor);
 }
 
-static void init(struct kvapp_node *node)
+static void init(struct front *front)
 {
-    node->front->redis->monitors = memory_new(1, sizeof(struct monitors));
-    list_init(&monitors_of(node)->all);
+    front->redis->monitors = memory_new(1, sizeof(struct monitors));
+    list_init(&monitors_of(front)->all);
 }
 
-static void done(struct kvapp_node *node)
+static void done(struct front *front)
 {
-    buf_done(&monitors_of(node)->text);
-    buf_done(&monitors_of(node)->of_calls);
-    free(monitors_of(node));
+    buf_done(&monitors_of(front)->text);
+    buf_done(&monitors_of(front)->of_calls);
+    free(monitors_of(front));
 }
 
 const struct redis_feature monitor_feature = {

@@ -3,14 +3,13 @@
 #include "commands/functions.h"
 #include "front/front.h"
 #include "front/redis/execute.h"
-#include "node/node.h"
 #include "scripts/script_header.h"
 
 #include "base/number.h"
 
 static struct client_pause *pause_of(const struct client_connection *connection)
 {
-    return &connection->node->front->redis->pause;
+    return &connection->front->redis->pause;
 }
 
 /* ---- what may write ---- */
@@ -23,12 +22,12 @@ static bool is_reading_script(const struct client_connection *connection,
     struct script_header header;
     struct stored_function function;
     if (redis_id(row) == REDIS_FCALL) {
-        const struct map *map = kv_map(connection->node->machine.kv);
+        const struct map *map = kv_map(view_keys(connection->front->node));
         return map != NULL && functions_find(map, text, &function) &&
                (function.flags & FUNCTION_NO_WRITES) != 0;
     }
     if (redis_id(row) == REDIS_EVALSHA &&
-        !script_cache_find(&connection->node->front->redis->script_cache, text, &text)) {
+        !script_cache_find(&connection->front->redis->script_cache, text, &text)) {
         return false;
     }
     return script_header_read(text, NULL, &header) && header.is_read_only;
@@ -65,8 +64,7 @@ static bool may_request_write(const struct client_connection *connection,
 
 static bool is_over(struct client_connection *connection)
 {
-    return connection->ended ||
-           shared_now_ms(&connection->node->shared) >= pause_of(connection)->until_ms;
+    return connection->ended || front_now_ms(connection->front) >= pause_of(connection)->until_ms;
 }
 
 static enum redis_taken before(struct client_connection *connection, struct resp_request *request,
@@ -76,7 +74,7 @@ static enum redis_taken before(struct client_connection *connection, struct resp
         .is_over = is_over, .end = redis_end_delay, .is_blocked = true};
     struct client_pause *pause = pause_of(connection);
     (void)writer;
-    if (shared_now_ms(&connection->node->shared) >= pause->until_ms) {
+    if (front_now_ms(connection->front) >= pause->until_ms) {
         *pause = (struct client_pause){0};
         return REDIS_NOT_HANDLED;
     }
@@ -98,7 +96,7 @@ const struct redis_feature pause_feature = {.watches = is_paused, .before = befo
 static void cmd_client_pause(struct client_connection *connection,
                              const struct resp_request *request, const struct resp_writer *writer)
 {
-    const uint64_t now_ms = shared_now_ms(&connection->node->shared);
+    const uint64_t now_ms = front_now_ms(connection->front);
     struct client_pause *pause = pause_of(connection);
     const bool is_for_writes = argument_is(request, 3, "write");
     int64_t duration_ms = 0;
@@ -126,7 +124,7 @@ static void cmd_client_unpause(struct client_connection *connection,
 {
     (void)request;
     *pause_of(connection) = (struct client_pause){0};
-    connection->node->shared.more_work = true; /* The next turn ends the waits. */
+    node_wake(connection->front->node); /* The next turn ends the waits. */
     resp_status(writer, "OK");
 }
 

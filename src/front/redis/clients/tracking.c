@@ -4,7 +4,6 @@
 #include "front/front.h"
 #include "front/redis/connection.h"
 #include "front/redis/execute.h"
-#include "node/node.h"
 
 #include <stdlib.h>
 
@@ -17,23 +16,23 @@ enum {
 
 #define NO_INDEX UINT64_MAX /* no write */
 
-static struct tracking *tracking_of(const struct kvapp_node *node)
+static struct tracking *tracking_of(const struct front *front)
 {
-    return &node->front->redis->tracking;
+    return &front->redis->tracking;
 }
 
 /* ---- on and off ---- */
 
-static void note_written(struct tracking *tracking, struct kvapp_node *node, bool notes)
+static void note_written(struct tracking *tracking, struct front *front, bool notes)
 {
-    tracking->kv = notes ? node->machine.kv : NULL;
-    kv_note_written(node->machine.kv, WRITES_FOR_COPIES, notes);
+    tracking->kv = notes ? view_keys(front->node) : NULL;
+    observe_written_keys(front->node, notes);
 }
 
 struct tracking_client *tracking_on(struct redis_connection *redis)
 {
-    struct kvapp_node *node = redis->connection->node;
-    struct tracking *tracking = tracking_of(node);
+    struct front *front = redis->connection->front;
+    struct tracking *tracking = tracking_of(front);
     struct tracking_client *client = redis->tracking;
     if (client != NULL) {
         return client;
@@ -46,17 +45,17 @@ struct tracking_client *tracking_on(struct redis_connection *redis)
     redis->tracking = client;
     tracking->count++;
     if (tracking->count == 1) {
-        note_written(tracking, node, true);
-        tracking->goal_index = node->core.commit_index;
-        tracking->fresh_ms = shared_now_ms(&node->shared);
+        note_written(tracking, front, true);
+        tracking->goal_index = view_of(front->node).commit_index;
+        tracking->fresh_ms = front_now_ms(front);
     }
     return client;
 }
 
 void tracking_off(struct redis_connection *redis)
 {
-    struct kvapp_node *node = redis->connection->node;
-    struct tracking *tracking = tracking_of(node);
+    struct front *front = redis->connection->front;
+    struct tracking *tracking = tracking_of(front);
     struct tracking_client *client = redis->tracking;
     if (client == NULL) {
         return;
@@ -67,10 +66,10 @@ void tracking_off(struct redis_connection *redis)
     redis->tracking = NULL;
     tracking->count--;
     if (tracking->count == 0) {
-        note_written(tracking, node, false);
+        note_written(tracking, front, false);
         tracked_keys_clear(&tracking->keys);
         buf_done(&tracking->unchecked);
-        node->shared.more_work = true; /* The next step frees the keys. */
+        node_wake(front->node); /* The next step frees the keys. */
     }
 }
 
@@ -92,10 +91,10 @@ static void tell_broken(struct tracking *tracking, struct tracking_client *clien
 
 void tracking_tell(struct tracking_client *client, struct slice keys)
 {
-    struct tracking *tracking = tracking_of(client->redis->connection->node);
+    struct tracking *tracking = tracking_of(client->redis->connection->front);
     struct redis_connection *to = client->redis;
     if (client->redirect != 0) {
-        to = redis_find_client(to->connection->node, client->redirect);
+        to = redis_find_client(to->connection->front, client->redirect);
         if (to == NULL) {
             tell_broken(tracking, client);
             return;
@@ -123,7 +122,7 @@ void tracking_tell(struct tracking_client *client, struct slice keys)
 
 void tracking_tell_key(struct tracking_client *client, struct slice key)
 {
-    struct tracking *tracking = tracking_of(client->redis->connection->node);
+    struct tracking *tracking = tracking_of(client->redis->connection->front);
     const struct resp_writer writer = {.out = &tracking->room, .version = 3};
     buf_clear(&tracking->room);
     resp_array(&writer, 1);
@@ -140,9 +139,9 @@ static void tell_all_to_forget(struct tracking *tracking)
     }
 }
 
-struct tracking_client *tracking_find_reader(const struct kvapp_node *node, uint64_t id)
+struct tracking_client *tracking_find_reader(const struct front *front, uint64_t id)
 {
-    struct redis_connection *redis = redis_find_client(node, id);
+    struct redis_connection *redis = redis_find_client(front, id);
     struct tracking_client *client = redis == NULL ? NULL : redis->tracking;
     return client == NULL || client->is_broadcast ? NULL : client;
 }
@@ -159,14 +158,14 @@ static bool is_own(const struct tracking_client *client, uint64_t index,
 
 /* Tells the clients that have read the key. A client that does not hear of its own write still has
  * to hear of the next one. */
-static void invalidate(struct kvapp_node *node, struct slice name, uint64_t index,
+static void invalidate(struct front *front, struct slice name, uint64_t index,
                        const struct caller *writer)
 {
-    struct tracking *tracking = tracking_of(node);
+    struct tracking *tracking = tracking_of(front);
     struct tracked_key *key = tracked_keys_find(&tracking->keys, name);
     uint64_t kept = 0;
     for (uint32_t i = 0; key != NULL && i < key->client_count; i++) {
-        struct tracking_client *client = tracking_find_reader(node, key->clients[i]);
+        struct tracking_client *client = tracking_find_reader(front, key->clients[i]);
         if (client != NULL && is_own(client, index, writer)) {
             kept = key->clients[i];
         } else if (client != NULL) {
@@ -195,15 +194,15 @@ static uint64_t find_writer(const struct tracked_prefix *prefix, uint64_t index,
     return 0;
 }
 
-void tracking_tell_readers(struct kvapp_node *node, const struct caller *writer)
+void tracking_tell_readers(struct front *front, const struct caller *writer)
 {
-    struct tracking *tracking = tracking_of(node);
+    struct tracking *tracking = tracking_of(front);
     bool has_cleared = false; /* FLUSHALL clears several databases. */
     for (struct reader reader = reader_of(tracking->written); reader.left > 0;) {
         (void)reader_u8(&reader); /* As in Redis, copies have no database. */
         const struct slice key = reader_sized(&reader);
         if (key.size > 0) {
-            invalidate(node, key, tracking->told_index, writer);
+            invalidate(front, key, tracking->told_index, writer);
         } else if (!has_cleared) {
             tell_all_to_forget(tracking);
             has_cleared = true;
@@ -211,15 +210,13 @@ void tracking_tell_readers(struct kvapp_node *node, const struct caller *writer)
     }
 }
 
-void tracking_written(struct kvapp_node *node, uint64_t index, const struct caller *writer)
+void tracking_written(struct front *front, uint64_t index, const struct caller *writer)
 {
-    struct tracking *tracking = tracking_of(node);
-    tracking->written = kv_take_written(node->machine.kv, WRITES_FOR_COPIES);
+    struct tracking *tracking = tracking_of(front);
+    tracking->written = tracking->untold;
+    tracking->untold = slice_of(NULL, 0);
     tracking->told_index = index;
-    if (index <= node->replay.marked_index) {
-        tracking->written = slice_of(NULL, 0); /* Every copy is newer than a replayed entry. */
-    }
-    tracking_tell_readers(node, writer);
+    tracking_tell_readers(front, writer);
     for (struct reader reader = reader_of(tracking->written); reader.left > 0;) {
         (void)reader_u8(&reader);
         const struct slice key = reader_sized(&reader);
@@ -231,8 +228,24 @@ void tracking_written(struct kvapp_node *node, uint64_t index, const struct call
                                 find_writer(prefix, index, writer));
         }
     }
-    node->shared.more_work = true;
+    node_wake(front->node);
 }
+
+static void before_reply(struct kvapp_node *node, const struct applied_entry *entry)
+{
+    if (entry->written.size > 0 && !entry->is_replayed) { /* Every copy is newer than those. */
+        tracking_of(front_of(node))->untold = entry->written;
+    }
+}
+
+static void after_reply(struct kvapp_node *node, const struct applied_entry *entry)
+{
+    if (entry->written.size > 0 && tracking_of(front_of(node))->untold.size > 0) {
+        tracking_written(front_of(node), entry->index, entry->writer);
+    }
+}
+
+const struct observer tracking_observer = {before_reply, after_reply};
 
 /* ---- BCAST ---- */
 
@@ -287,20 +300,20 @@ static void broadcast(struct tracking *tracking, struct tracked_prefix *prefix)
 /* ---- the turn ---- */
 
 /* Keeps the table within its limits. The clients whose keys leave it forget their copies. */
-static void limit_table(struct kvapp_node *node)
+static void limit_table(struct front *front)
 {
-    struct tracking *tracking = tracking_of(node);
+    struct tracking *tracking = tracking_of(front);
     const uint64_t keys_max =
-        node->options.tracking_keys == 0 ? UINT64_MAX : node->options.tracking_keys;
-    const uint64_t size_max = memory_limit_share(&node->memory, TABLE_SIZE_MAX);
+        front->options->tracking_keys == 0 ? UINT64_MAX : front->options->tracking_keys;
+    const uint64_t size_max = memory_limit_share(front->limit, TABLE_SIZE_MAX);
     size_t left = EVICTIONS_MAX;
     while (tracking->keys.table.count > keys_max || tracking->keys.size > size_max) {
         if (left == 0) {
-            node->shared.more_work = true;
+            node_wake(front->node);
             break;
         }
         struct tracked_key *oldest = tracked_keys_oldest(&tracking->keys);
-        invalidate(node, tracked_key_name(oldest), NO_INDEX, NULL);
+        invalidate(front, tracked_key_name(oldest), NO_INDEX, NULL);
         left--;
     }
 }
@@ -309,87 +322,89 @@ static void on_answer(struct caller *caller, const struct request *request,
                       const struct result *result)
 {
     (void)request;
-    tracking_of(caller->node)->is_asking = false;
+    tracking_of(front_of(caller->node))->is_asking = false;
     if (result->reply.status == 0) {
-        caller->node->shared.more_work = true;
+        node_wake(caller->node);
     }
 }
 
 /* Reads from the present state, as long as there are entries of which this server does not know
  * whether they are committed. The answer comes when it has applied all that were. */
-static void ask_for_commits(struct kvapp_node *node)
+static void ask_for_commits(struct front *front)
 {
-    struct tracking *tracking = tracking_of(node);
-    const bool is_behind = raft_last_index(node->core.raft) > kv_applied_index(node->machine.kv);
-    if (!is_behind || tracking->is_asking || node->core.leader == 0 ||
-        raft_role(node->core.raft) == RAFT_LEADER || node->shared.state != NODE_SERVING) {
+    struct tracking *tracking = tracking_of(front);
+    const bool is_behind =
+        view_of(front->node).last_index > kv_applied_index(view_keys(front->node));
+    if (!is_behind || tracking->is_asking || view_leader(front->node) == 0 ||
+        view_is_leader(front->node) || !view_is_serving(front->node)) {
         return;
     }
     tracking->is_asking = true;
-    reads_ask_present(&tracking->caller, 0, false);
+    submit_barrier(&tracking->caller, 0, false);
 }
 
 /* Tells all clients to forget their copies if this server may have missed writes for as long as
  * clients wait for a leader: it has no leader, or has not applied what is committed. A server that
  * lags behind its leader repeats this every few seconds, since its clients read new copies through
  * the leader. */
-static void check_contact(struct kvapp_node *node)
+static void check_contact(struct front *front)
 {
-    struct tracking *tracking = tracking_of(node);
-    const uint64_t now_ms = shared_now_ms(&node->shared);
-    const bool has_leader = node->core.leader != 0;
-    if (has_leader && kv_applied_index(node->machine.kv) >= tracking->goal_index) {
-        const uint64_t late_ms = reads_late_since_ms(&node->reads);
-        tracking->goal_index = node->core.commit_index;
+    struct tracking *tracking = tracking_of(front);
+    const uint64_t now_ms = front_now_ms(front);
+    const bool has_leader = view_leader(front->node) != 0;
+    if (has_leader && kv_applied_index(view_keys(front->node)) >= tracking->goal_index) {
+        const uint64_t late_ms = reads_late_since_ms(front->node);
+        tracking->goal_index = view_of(front->node).commit_index;
         tracking->fresh_ms = late_ms > tracking->fresh_ms ? late_ms : tracking->fresh_ms;
     }
     tracking->is_cut_off = tracking->is_cut_off && !has_leader;
-    if (!tracking->is_cut_off && now_ms >= leader_deadline_ms(&node->core, tracking->fresh_ms)) {
+    if (!tracking->is_cut_off &&
+        now_ms >= view_leader_deadline_ms(front->node, tracking->fresh_ms)) {
         tell_all_to_forget(tracking);
         tracking->fresh_ms = now_ms;
         tracking->is_cut_off = !has_leader;
     }
 }
 
-static void step(struct kvapp_node *node)
+static void step(struct front *front)
 {
-    struct tracking *tracking = tracking_of(node);
+    struct tracking *tracking = tracking_of(front);
     if (!tracked_keys_free_step(&tracking->keys, FREED_MAX)) {
-        node->shared.more_work = true;
+        node_wake(front->node);
     }
     if (tracking->count == 0) {
         return;
     }
-    if (tracking->kv != node->machine.kv) { /* A snapshot was loaded. */
-        note_written(tracking, node, true);
+    if (tracking->kv != view_keys(front->node)) { /* A snapshot was loaded. */
+        note_written(tracking, front, true);
         tell_all_to_forget(tracking);
     }
-    check_contact(node);
-    ask_for_commits(node);
-    tracking_check_reads(node);
+    check_contact(front);
+    ask_for_commits(front);
+    tracking_check_reads(front);
     for (struct list *at = list_pop(&tracking->prefixes.written); at != NULL;
          at = list_pop(&tracking->prefixes.written)) {
         broadcast(tracking, CONTAINER_OF(at, struct tracked_prefix, written));
     }
-    limit_table(node);
+    limit_table(front);
     buf_clear(&tracking->text);
     buf_shrink(&tracking->text, KEPT_SIZE);
     buf_clear(&tracking->room);
     buf_shrink(&tracking->room, KEPT_SIZE);
 }
 
-static void init(struct kvapp_node *node)
+static void init(struct front *front)
 {
-    struct tracking *tracking = tracking_of(node);
-    caller_init(&tracking->caller, node, on_answer);
+    struct tracking *tracking = tracking_of(front);
+    caller_init(&tracking->caller, front->node, on_answer);
     list_init(&tracking->clients);
     tracked_keys_init(&tracking->keys);
     tracked_prefixes_init(&tracking->prefixes);
 }
 
-static void done(struct kvapp_node *node)
+static void done(struct front *front)
 {
-    struct tracking *tracking = tracking_of(node);
+    struct tracking *tracking = tracking_of(front);
     caller_done(&tracking->caller);
     CHECK(tracking->count == 0);
     tracked_keys_done(&tracking->keys);
@@ -412,7 +427,7 @@ static bool is_on(const struct redis_connection *redis)
 /* Any write may outdate a copy of the same program, which can have several connections. */
 static bool may_use_batch(struct client_connection *connection)
 {
-    if (tracking_of(connection->node)->count > 0) {
+    if (tracking_of(connection->front)->count > 0) {
         redis_of(connection)->batch.traits |= TRAIT_APPLIED_HERE;
     }
     return true;

@@ -33,7 +33,7 @@
 
 struct client_connection;
 struct kv;
-struct kvapp_node;
+struct front;
 struct redis_connection;
 
 /* What a connection has while tracking is on: redis_connection.tracking. */
@@ -60,6 +60,7 @@ struct tracking {
      * copy may lack u64, the database u8, and the key, sized. */
     struct buf unchecked;
     uint64_t told_index;  /* of the newest entry whose written keys were told, */
+    struct slice untold;  /* the keys of the entry that is being answered, until tracking_written */
     struct slice written; /* and these keys, until the next entry: kv_take_written */
     bool is_told_early;   /* That is before the copies of the present batch enter the table. */
     uint64_t goal_index;  /* the entry that must be applied before the state counts as new again */
@@ -78,10 +79,6 @@ struct tracking_client *tracking_on(struct redis_connection *redis);
 /* Does nothing if tracking is off. */
 void tracking_off(struct redis_connection *redis);
 
-/* An entry was applied, and its requests have their replies. See `on_written` in node/callbacks.h.
- */
-void tracking_written(struct kvapp_node *node, uint64_t index, const struct caller *writer);
-
 /* ---- for tracking_reads.c ---- */
 
 /* Tells a client which of its copies are outdated. `keys` is an array as clients get it; empty: all
@@ -89,11 +86,14 @@ void tracking_written(struct kvapp_node *node, uint64_t index, const struct call
 void tracking_tell(struct tracking_client *client, struct slice keys);
 void tracking_tell_key(struct tracking_client *client, struct slice key);
 
+/* Tells clients with copies which keys the entry has written. `writer` may be NULL. */
+void tracking_written(struct front *front, uint64_t index, const struct caller *writer);
+
 /* Tells the clients that have read keys which the newest entry has written. */
-void tracking_tell_readers(struct kvapp_node *node, const struct caller *writer);
+void tracking_tell_readers(struct front *front, const struct caller *writer);
 
 /* Returns the client with this id if the keys that it reads are tracked, or NULL. */
-struct tracking_client *tracking_find_reader(const struct kvapp_node *node, uint64_t id);
+struct tracking_client *tracking_find_reader(const struct front *front, uint64_t id);
 
 /* ---- tracking_reads.c: see struct redis_feature ---- */
 
@@ -105,6 +105,6 @@ void tracking_before_replies(const struct redis_answered *answered);
 void tracking_after_replies(const struct redis_answered *answered);
 
 /* Decides about reads whose replies came late. */
-void tracking_check_reads(struct kvapp_node *node);
+void tracking_check_reads(struct front *front);
 
 #endif

@@ -4,13 +4,12 @@
 
 #include "front/front.h"
 #include "front/redis/execute.h"
-#include "node/node.h"
 
 enum { ANY_INDEX = 1 /* A copy may lack the writes of any entry. */ };
 
-static struct tracking *tracking_of(const struct kvapp_node *node)
+static struct tracking *tracking_of(const struct front *front)
 {
-    return &node->front->redis->tracking;
+    return &front->redis->tracking;
 }
 
 /* ---- requests ---- */
@@ -98,12 +97,11 @@ static bool is_transaction(const struct redis_answered *answered)
  * from the table. In a pipeline it is sent before the replies; after an EXEC, as in Redis. */
 void tracking_before_replies(const struct redis_answered *answered)
 {
-    struct kvapp_node *node = answered->connection->node;
-    struct tracking *tracking = tracking_of(node);
+    struct front *front = answered->connection->front;
+    struct tracking *tracking = tracking_of(front);
     tracking->is_told_early = false;
-    if (redis_of(answered->connection)->tracking == NULL || kv_is_suspended(node->machine.kv) ||
-        entry_of(answered) != kv_applied_index(node->machine.kv) ||
-        !kv_has_written(node->machine.kv, WRITES_FOR_COPIES)) {
+    if (redis_of(answered->connection)->tracking == NULL || tracking->untold.size == 0 ||
+        entry_of(answered) != kv_applied_index(view_keys(front->node))) {
         return;
     }
     bool has_written = false;
@@ -112,7 +110,7 @@ void tracking_before_replies(const struct redis_answered *answered)
         has_written = has_written || may_write(&answered->requests[i]);
     }
     if (tracking->is_told_early && !is_transaction(answered)) {
-        tracking_written(node, entry_of(answered), &answered->connection->caller);
+        tracking_written(front, entry_of(answered), &answered->connection->caller);
     }
 }
 
@@ -143,7 +141,7 @@ static void note_keys(const struct redis_answered *answered, size_t number, stru
     const struct resp_request arguments =
         pipeline_batch_arguments(&redis_of(answered->connection)->batch, request, decoder);
     const struct command_row *row =
-        redis_find(redis_index_of(answered->connection->node), &arguments);
+        redis_find(redis_index_of(answered->connection->front), &arguments);
     const struct key_places places = redis_key_places(row, &arguments);
     const size_t count = key_places_count(&places);
     if (copies == NULL &&
@@ -190,8 +188,8 @@ static struct copies find_copies(const struct redis_answered *answered)
  * has told of its writes already; else 0. */
 static void add_copies(const struct redis_connection *redis, const struct buf *keys, uint64_t lacks)
 {
-    struct kvapp_node *node = redis->connection->node;
-    struct tracking *tracking = tracking_of(node);
+    struct front *front = redis->connection->front;
+    struct tracking *tracking = tracking_of(front);
     for (struct reader reader = reader_of(buf_slice(keys)); reader.left > 0;) {
         const uint8_t database = reader_u8(&reader);
         const struct slice key = reader_sized(&reader);
@@ -203,7 +201,7 @@ static void add_copies(const struct redis_connection *redis, const struct buf *k
         buf_put_u64(&tracking->unchecked, lacks);
         buf_put_u8(&tracking->unchecked, database);
         buf_put_sized(&tracking->unchecked, key);
-        node->shared.more_work = true;
+        node_wake(front->node);
     }
 }
 
@@ -213,9 +211,9 @@ void tracking_after_replies(const struct redis_answered *answered)
     if (redis->tracking == NULL) {
         return;
     }
-    struct kvapp_node *node = answered->connection->node;
-    const struct tracking *tracking = tracking_of(node);
-    const uint64_t applied = kv_applied_index(node->machine.kv);
+    struct front *front = answered->connection->front;
+    const struct tracking *tracking = tracking_of(front);
+    const uint64_t applied = kv_applied_index(view_keys(front->node));
     const uint64_t index = entry_of(answered);
     const bool is_script = (redis->sent.command.traits & TRAITS_OF_FORK) != 0;
     if (index > applied && (!is_script || answered->reply->count > 0) &&
@@ -224,7 +222,7 @@ void tracking_after_replies(const struct redis_answered *answered)
         tracking_tell(redis->tracking, slice_of(NULL, 0));
     }
     if (tracking->is_told_early && is_transaction(answered)) {
-        tracking_written(node, index, &answered->connection->caller);
+        tracking_written(front, index, &answered->connection->caller);
     }
     if (redis->tracking->is_broadcast) {
         return;
@@ -233,12 +231,12 @@ void tracking_after_replies(const struct redis_answered *answered)
     if (tracking->is_told_early) {
         add_copies(redis, &copies.doubtful, 0);
         if (copies.doubtful.size > 0) {
-            tracking_tell_readers(node, &answered->connection->caller);
+            tracking_tell_readers(front, &answered->connection->caller);
         }
         add_copies(redis, &copies.complete, 0);
     } else if (index == 0) {
-        const bool is_read_here =
-            answered->reply != NULL && !redis_sent_write(redis) && !redis->sent.reads_at_leader;
+        const bool is_read_here = answered->reply != NULL && answered->request != NULL &&
+                                  !redis_sent_write(redis) && !answered->request->is_forwarded;
         add_copies(redis, &copies.doubtful, is_read_here ? 0 : ANY_INDEX);
         add_copies(redis, &copies.complete, is_read_here ? 0 : ANY_INDEX);
     } else {
@@ -251,25 +249,25 @@ void tracking_after_replies(const struct redis_answered *answered)
 }
 
 /* Whether the key exists, and was last written before this entry. */
-static bool is_older(struct kv *kv, uint8_t database, struct slice key, uint64_t index)
+static bool is_older(struct front *front, uint8_t database, struct slice key, uint64_t index)
 {
     const struct command command = {.operation = OPERATION_STAT, .database = database, .key = key};
     struct reply reply;
-    kv_query(kv, &command, REPLY_SIZE_MAX, &reply);
+    view_query(front->node, &command, &reply);
     return reply.status == 0 && reply.revision < index;
 }
 
-void tracking_check_reads(struct kvapp_node *node)
+void tracking_check_reads(struct front *front)
 {
-    struct tracking *tracking = tracking_of(node);
-    const bool can_look = !kv_is_suspended(node->machine.kv);
+    struct tracking *tracking = tracking_of(front);
+    const bool can_look = view_map(front->node) != NULL;
     for (struct reader reader = reader_of(buf_slice(&tracking->unchecked)); reader.left > 0;) {
         const uint64_t id = reader_u64(&reader);
         const uint64_t index = reader_u64(&reader);
         const uint8_t database = reader_u8(&reader);
         const struct slice key = reader_sized(&reader);
-        struct tracking_client *client = tracking_find_reader(node, id);
-        if (client != NULL && can_look && is_older(node->machine.kv, database, key, index)) {
+        struct tracking_client *client = tracking_find_reader(front, id);
+        if (client != NULL && can_look && is_older(front, database, key, index)) {
             tracked_keys_add(&tracking->keys, key, id);
         } else if (client != NULL) {
             tracking_tell_key(client, key);

@@ -33,8 +33,7 @@ struct redis_uploads {
     size_t sent_size; /* bytes of it that the store has, or that are in `part` */
     struct buf part;  /* the command that is on its way */
     part_done *on_done;
-    uint64_t retry_ms; /* when to send it again, and when to give up; 0: it has not failed */
-    uint64_t deadline_ms;
+    struct retry retry; /* of that part; its deadline starts with the first failure */
 
     /* The request that is being received: */
     struct buf head;       /* its bytes up to the present value's end, with the stand-ins */
@@ -46,9 +45,6 @@ struct redis_uploads {
 
     struct buf join; /* what is sent in place of the batch's command; empty: nothing */
 };
-
-/* Returns the bytes that a request or transaction may have which this server holds as a whole. */
-size_t large_size_max(const struct kvapp_node *node);
 
 /* ---- upload.c ---- */
 

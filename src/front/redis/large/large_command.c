@@ -5,9 +5,9 @@
 #include "front/redis/large/large.h"
 
 #include "commands/call.h"
+#include "commands/executor/executor.h"
 #include "commands/string/growth.h"
 #include "front/front.h"
-#include "node/node.h"
 #include "scripts/script.h"
 
 bool large_command_needs_upload(const struct client_connection *connection)
@@ -21,22 +21,20 @@ bool large_command_needs_upload(const struct client_connection *connection)
         return true;
     }
     if (script_is_request(command->bytes)) {
-        return command->bytes.size > COMMAND_SIZE_MAX &&
-               raft_role(connection->node->core.raft) != RAFT_LEADER;
+        return command->bytes.size > COMMAND_SIZE_MAX && !view_is_leader(connection->front->node);
     }
     return command_needs_parts(command->bytes, command->count);
 }
 
-static void put_join(struct redis_uploads *uploads, const struct kvapp_node *node,
-                     struct slice command)
+static void put_join(struct redis_uploads *uploads, const struct front *front, struct slice command)
 {
-    const struct map *map = kv_map(node->machine.kv);
+    const struct map *map = kv_map(view_keys(front->node));
     if (script_is_request(command)) {
         buf_put_u8(&uploads->join, SCRIPT_UPLOADED);
         upload_encode(&uploads->newest, &uploads->join);
     } else {
         uploads->newest.growth = map == NULL ? 0 : bitop_growth(map, command);
-        if (node->level.used < LEVEL_BUDGETS) {
+        if (view_level(front->node) < LEVEL_BUDGETS) {
             uploads->newest.growth += transaction_growth(map, command);
         }
         upload_encode_join(&uploads->newest, 1, level_needed(command), &uploads->join);
@@ -47,7 +45,7 @@ static void on_part(struct client_connection *connection, const struct result *r
 
 static bool is_not_busy(struct client_connection *connection)
 {
-    return !node_is_busy(connection->node);
+    return !node_is_busy(connection->front->node);
 }
 
 static void send_next(struct client_connection *connection)
@@ -65,7 +63,7 @@ static void wait_for_room(struct client_connection *connection)
     static const struct redis_wait wait = {
         .is_over = is_not_busy, .end = send_next, .is_uploading = true};
     redis_wait(connection, &wait, 0);
-    connection->node->shared.more_work = true;
+    node_wake(connection->front->node);
 }
 
 static void on_part(struct client_connection *connection, const struct result *result)
@@ -77,10 +75,10 @@ static void on_part(struct client_connection *connection, const struct result *r
         wait_for_room(connection);
         return;
     } else {
-        put_join(redis->uploads, connection->node, redis->sent.command.bytes);
+        put_join(redis->uploads, connection->front, redis->sent.command.bytes);
     }
     redis_mark_ready(connection);
-    connection->node->shared.more_work = true;
+    node_wake(connection->front->node);
 }
 
 struct slice large_command_upload(struct client_connection *connection)
@@ -92,7 +90,7 @@ struct slice large_command_upload(struct client_connection *connection)
     redis->batch.is_complete = true;
     const struct slice command = redis->sent.command.bytes;
     /* A script learns of full memory when it writes. */
-    const bool may_free = script_is_request(command) || !disk_full_concerns(command);
+    const bool may_free = script_is_request(command) || !write_needs_space(command);
     upload_begin(connection, command.size)->newest.may_free = may_free;
     wait_for_room(connection);
     return slice_of(NULL, 0);

@@ -15,8 +15,8 @@
 #include "base/amounts.h"
 #include "base/memory.h"
 #include "front/front.h"
-#include "front/redis/login.h"
-#include "node/node.h"
+#include "front/redis/execute.h"
+#include "front/users/login.h"
 
 #include <stdlib.h>
 
@@ -33,14 +33,15 @@ static void wait_for_bytes(struct client_connection *connection)
         .is_over = can_go_on, .end = go_on, .is_uploading = true};
     redis_wait(connection, &wait, 0);
     if (can_go_on(connection)) {
-        connection->node->shared.more_work = true;
+        node_wake(connection->front->node);
     }
 }
 
 static bool can_go_on(struct client_connection *connection)
 {
     const struct redis_connection *redis = redis_of(connection);
-    return (redis->received.size > 0 || connection->ended) && !node_is_busy(connection->node);
+    return (redis->received.size > 0 || connection->ended) &&
+           !node_is_busy(connection->front->node);
 }
 
 /* Puts the request's beginning back in front of the received bytes, to be decoded anew. */
@@ -53,7 +54,7 @@ static void end_value(struct client_connection *connection)
     redis->received = uploads->head;
     uploads->head = (struct buf){0};
     redis_mark_ready(connection);
-    connection->node->shared.more_work = true;
+    node_wake(connection->front->node);
 }
 
 static void on_part(struct client_connection *connection, const struct result *result)
@@ -114,7 +115,8 @@ static bool is_value(const struct command_row *row, size_t place)
 static void check_beginning(struct client_connection *connection, const struct command_row *row,
                             const struct resp_request *request, const struct resp_writer *writer)
 {
-    const struct translation_context context = {.now_ms = kv_time_ms(connection->node->machine.kv)};
+    const struct translation_context context = {.now_ms =
+                                                    kv_time_ms(view_keys(connection->front->node))};
     struct buf unused = {0};
     struct reply_form form;
     size_t place;
@@ -165,13 +167,13 @@ size_t large_value_begin(struct client_connection *connection, const struct resp
                                                .end = redis_mark_ready};
     struct resp_decoder *decoder = &redis_of(connection)->decoder;
     const struct command_row *row =
-        request->count == 0 ? NULL : redis_find(redis_index_of(connection->node), request);
+        request->count == 0 ? NULL : redis_find(redis_index_of(connection->front), request);
     if (!is_value(row, request->count)) {
         decoder->keeps_large = true;
         return 0;
     }
     if (connection->limits != NULL && !login_is_certain(connection) &&
-        !login_discovery_is_late(connection->node)) {
+        !login_discovery_is_late(connection->front)) {
         redis_wait(connection, &one_turn, 0);
         return 0;
     }
@@ -184,7 +186,7 @@ size_t large_value_begin(struct client_connection *connection, const struct resp
     buf_append(&uploads->head, bytes.data, decoder->from);
     put_stand_in(uploads);
     wait_for_bytes(connection);
-    connection->node->shared.more_work = true;
+    node_wake(connection->front->node);
     return resp_decoder_leave(decoder);
 }
 

@@ -3,39 +3,14 @@
 
 #include "base/memory.h"
 #include "front/front.h"
-#include "node/node.h"
 
 #include <stdlib.h>
 
 enum {
-    /* A request that is held as a whole is in several buffers at once. */
-    HELD_COPIES = 8,
     /* A server with little memory may queue only few bytes. A part takes this fraction of them, so
      * that other writes have room. */
     PARTS_PER_SHARE = 4,
 };
-
-size_t large_size_max(const struct kvapp_node *node)
-{
-    /* Even a server whose memory is full has its reserve. */
-    const uint64_t least = 2 * memory_limit_share(&node->memory, STRING_SIZE_MAX / 2);
-    const uint64_t of_free = node->memory.available / HELD_COPIES;
-    const uint64_t size = of_free > least ? of_free : least;
-    const uint64_t at_least_usual = size > RESP_REQUEST_SIZE_MAX ? size : RESP_REQUEST_SIZE_MAX;
-    return at_least_usual < STRING_SIZE_MAX ? at_least_usual : STRING_SIZE_MAX;
-}
-
-/* Hands a write to the leader, which may be this server. Returns false if there is no way to it. */
-static bool submit(const struct request *request, struct slice command)
-{
-    struct kvapp_node *node = request->caller->node;
-    const bool leads = raft_role(node->core.raft) == RAFT_LEADER;
-    if (leads) {
-        request_submit(request, command);
-    }
-    node->shared.more_work = true;
-    return leads || forward_send(request, command);
-}
 
 /* ---- parts ---- */
 
@@ -47,7 +22,7 @@ struct redis_uploads *upload_begin(struct client_connection *connection, size_t 
     }
     struct redis_uploads *uploads = redis->uploads;
     if (uploads->count == 0) {
-        uploads->id = io_random(connection->node->io);
+        uploads->id = io_random(connection->front->io);
     }
     uploads->newest =
         (struct upload){.id = uploads->id, .number = uploads->count++, .size = (uint32_t)size};
@@ -60,7 +35,7 @@ size_t upload_part_size(const struct client_connection *connection)
     const size_t chosen = redis_of(connection)->part_size;
     return chosen != 0
                ? chosen
-               : memory_limit_share(&connection->node->memory, PARTS_PER_SHARE * VALUE_SIZE_MAX) /
+               : memory_limit_share(connection->front->limit, PARTS_PER_SHARE * VALUE_SIZE_MAX) /
                      PARTS_PER_SHARE;
 }
 
@@ -68,14 +43,7 @@ static void send_part(struct client_connection *connection);
 
 static bool is_retry_due(struct client_connection *connection)
 {
-    return shared_now_ms(&connection->node->shared) >= redis_of(connection)->uploads->retry_ms;
-}
-
-/* Whether another attempt may succeed. It does no harm if the store has got the part already. */
-static bool is_temporary(int status)
-{
-    return status == KV_ERR_NOT_LEADER || status == KV_ERR_NO_LEADER || status == KV_ERR_BUSY ||
-           status == KV_ERR_OUTCOME_UNKNOWN || status == KV_ERR_TIMEOUT;
+    return front_now_ms(connection->front) >= redis_of(connection)->uploads->retry.due_ms;
 }
 
 static void on_result(struct client_connection *connection, const struct request *request,
@@ -84,25 +52,24 @@ static void on_result(struct client_connection *connection, const struct request
     static const struct redis_wait for_leader = {
         .is_over = is_retry_due, .end = send_part, .is_uploading = true};
     static const struct result no_leader = {.reply.status = KV_ERR_NO_LEADER};
-    const struct kvapp_node *node = connection->node;
+    const struct front *front = connection->front;
     struct redis_uploads *uploads = redis_of(connection)->uploads;
-    const uint64_t now_ms = shared_now_ms(&node->shared);
-    (void)request;
+    const int status = result->reply.status;
     if (connection->stream == NULL || connection->closing) {
         return;
     }
-    if (node->shared.state != NODE_SERVING) {
+    if (uploads->retry.deadline_ms == 0) {
+        retry_begin(&uploads->retry, front->node);
+    }
+    if (!view_is_serving(front->node)) {
         connection_abort(connection);
-    } else if (!is_temporary(result->reply.status)) {
-        uploads->on_done(connection, result);
-    } else if (uploads->retry_ms != 0 && now_ms >= uploads->deadline_ms) {
-        uploads->on_done(connection, &no_leader);
-    } else {
-        if (uploads->retry_ms == 0) {
-            uploads->deadline_ms = leader_deadline_ms(&node->core, now_ms);
-        }
-        uploads->retry_ms = now_ms + node->config.timing.heartbeat_ms;
+    } else if (status != 0 && retry_after(&uploads->retry, request, status)) {
         redis_wait(connection, &for_leader, 0);
+    } else {
+        /* The command that would use the part was certainly not executed. */
+        const bool is_lost =
+            retry_is_safe(status) || status == KV_ERR_OUTCOME_UNKNOWN || status == KV_ERR_TIMEOUT;
+        uploads->on_done(connection, is_lost ? &no_leader : result);
     }
 }
 
@@ -112,12 +79,14 @@ static void send_part(struct client_connection *connection)
     const struct slice part = buf_slice(&redis_of(connection)->uploads->part);
     const struct request request = {
         .caller = &connection->caller,
-        .started_us = io_now_us(connection->node->io),
+        .started_us = io_now_us(connection->front->io),
         .size = (uint32_t)part.size,
     };
     redis_wait(connection, &for_store, 0);
     connection_accept(connection, &request);
-    if (connection->node->shared.state != NODE_SERVING || !submit(&request, part)) {
+    if (view_is_serving(connection->front->node)) {
+        submit_anywhere(request, part);
+    } else {
         request_fail(&request, KV_ERR_NO_LEADER, NULL);
     }
 }
@@ -131,7 +100,7 @@ void upload_send(struct client_connection *connection, struct slice bytes, part_
     uploads->sent_size += bytes.size;
     uploads->has_parts = true;
     uploads->on_done = on_done;
-    uploads->retry_ms = 0;
+    uploads->retry = (struct retry){.is_idempotent = true};
     send_part(connection);
 }
 
@@ -141,8 +110,8 @@ void uploads_drop(struct client_connection *connection)
 {
     struct redis_uploads *uploads = redis_of(connection)->uploads;
     if (uploads->has_parts) {
-        buf_put_u64(&connection->node->front->redis->dropped_uploads, uploads->id);
-        connection->node->shared.more_work = true;
+        buf_put_u64(&connection->front->redis->dropped_uploads, uploads->id);
+        node_wake(connection->front->node);
     }
     uploads->has_parts = false;
     uploads->count = 0;
@@ -157,23 +126,14 @@ static void on_dropped(struct caller *caller, const struct request *request,
     (void)result;
 }
 
-static void step(struct kvapp_node *node)
+static void step(struct front *front)
 {
-    struct redis_server *server = node->front->redis;
+    struct redis_server *server = front->redis;
     struct reader ids = reader_of(buf_slice(&server->dropped_uploads));
-    while (ids.left > 0 && node->shared.state == NODE_SERVING) {
+    while (ids.left > 0 && view_is_serving(front->node)) {
         const struct command drop = {.operation = OPERATION_DROP_PARTS,
                                      .last = (int64_t)reader_u64(&ids)};
-        struct buf bytes = {0};
-        command_encode(&drop, &bytes);
-        const struct request request = {.caller = &server->uploads_caller,
-                                        .started_us = io_now_us(node->io),
-                                        .size = (uint32_t)bytes.size};
-        request_accept(&request);
-        if (!submit(&request, buf_slice(&bytes))) {
-            request_release(&request);
-        }
-        buf_done(&bytes);
+        submit_own((struct request){.caller = &server->uploads_caller}, &drop);
     }
     buf_clear(&server->dropped_uploads);
 }
@@ -216,16 +176,16 @@ static bool watches(const struct redis_connection *redis)
     return redis->uploads != NULL;
 }
 
-static void init(struct kvapp_node *node)
+static void init(struct front *front)
 {
-    caller_init(&node->front->redis->uploads_caller, node, on_dropped);
-    node->front->redis->uploads_caller.has_many_clients = true;
+    caller_init(&front->redis->uploads_caller, front->node, on_dropped);
+    front->redis->uploads_caller.has_many_clients = true;
 }
 
-static void done(struct kvapp_node *node)
+static void done(struct front *front)
 {
-    caller_done(&node->front->redis->uploads_caller);
-    buf_done(&node->front->redis->dropped_uploads);
+    caller_done(&front->redis->uploads_caller);
+    buf_done(&front->redis->dropped_uploads);
 }
 
 const struct redis_feature uploads_feature = {

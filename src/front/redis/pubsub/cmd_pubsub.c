@@ -10,13 +10,12 @@
 #include "base/glob.h"
 #include "front/front.h"
 #include "front/redis/execute.h"
-#include "node/node.h"
 
 enum { CONFIRMATION_MS = 1000 };
 
 static struct subscriptions *subscriptions_of(const struct client_connection *connection)
 {
-    return &connection->node->front->redis->pubsub.subscriptions;
+    return &connection->front->redis->pubsub.subscriptions;
 }
 
 /* ---- the state of a connection ---- */
@@ -44,7 +43,7 @@ static void reset(struct client_connection *connection)
     struct redis_connection *redis = redis_of(connection);
     if (redis->pubsub != NULL) {
         subscriptions_remove_all(subscriptions_of(redis->connection), &redis->pubsub->subscriber);
-        redis->connection->node->shared.more_work = true;
+        node_wake(redis->connection->front->node);
     }
     pubsub_update_mode(redis);
 }
@@ -92,8 +91,8 @@ static void put_confirmation(const struct subscriber *subscriber, enum channel_k
 
 static bool is_known_everywhere(struct client_connection *connection)
 {
-    return shared_now_ms(&connection->node->shared) >= redis_of(connection)->deadline_ms ||
-           pubsub_peers_know(connection->node, redis_of(connection)->pubsub->version);
+    return front_now_ms(connection->front) >= redis_of(connection)->deadline_ms ||
+           pubsub_peers_know(connection->front, redis_of(connection)->pubsub->version);
 }
 
 /* Sends the confirmation, and behind it the messages that have come meanwhile. */
@@ -102,22 +101,22 @@ static void confirm(struct client_connection *connection)
     struct pubsub_client *client = redis_of(connection)->pubsub;
     pubsub_confirm(client);
     client->is_waiting = false;
-    buf_append_slice(&connection->node->front->redis->text, buf_slice(&client->held));
+    buf_append_slice(&connection->front->redis->text, buf_slice(&client->held));
     buf_done(&client->held);
     redis_answer_late(connection);
 }
 
 /* The other servers store the channels, too, so the limit does not depend on free memory. */
-static bool has_memory(const struct kvapp_node *node, const struct slice *names, size_t count)
+static bool has_memory(const struct front *front, const struct slice *names, size_t count)
 {
     enum { SHARES = 8, SUBSCRIPTION_COST = 256 };
-    const struct subscriptions *subscriptions = &node->front->redis->pubsub.subscriptions;
+    const struct subscriptions *subscriptions = &front->redis->pubsub.subscriptions;
     uint64_t size =
         subscriptions->names_size + (subscriptions->table.count + count) * SUBSCRIPTION_COST;
     for (size_t i = 0; i < count; i++) {
         size += names[i].size;
     }
-    return size / SHARES <= memory_limit_share(&node->memory, UINT64_MAX);
+    return size / SHARES <= memory_limit_share(front->limit, UINT64_MAX);
 }
 
 static void subscribe(struct client_connection *connection, enum channel_kind kind,
@@ -143,7 +142,7 @@ static void subscribe(struct client_connection *connection, enum channel_kind ki
                    SUBSCRIPTIONS_CLIENT_MAX, SUBSCRIPTIONS_MAX, SUBSCRIPTION_NAMES_MAX >> 20);
         return;
     }
-    if (!has_memory(connection->node, names, count)) {
+    if (!has_memory(connection->front, names, count)) {
         resp_error(writer,
                    "OOM subscriptions may take a tenth of this server's memory: unsubscribe, "
                    "or add memory");
@@ -154,7 +153,7 @@ static void subscribe(struct client_connection *connection, enum channel_kind ki
         put_confirmation(subscriber, kind, what, &names[i], writer);
     }
     redis->pubsub->version = subscriptions->version;
-    if (redis->is_executing_local || pubsub_peers_know(connection->node, subscriptions->version)) {
+    if (redis->is_executing_local || pubsub_peers_know(connection->front, subscriptions->version)) {
         pubsub_confirm(redis->pubsub);
         redis->batch.is_complete = true; /* Messages must not come before the confirmation. */
     } else {
@@ -163,11 +162,10 @@ static void subscribe(struct client_connection *connection, enum channel_kind ki
         buf_append_slice(&redis->pubsub->held, buf_slice(writer->out));
         buf_clear(writer->out);
         redis->pubsub->is_waiting = true;
-        redis_wait(connection, &for_servers,
-                   shared_now_ms(&connection->node->shared) + CONFIRMATION_MS);
+        redis_wait(connection, &for_servers, front_now_ms(connection->front) + CONFIRMATION_MS);
     }
     pubsub_update_mode(redis);
-    connection->node->shared.more_work = true; /* pubsub_step tells the other servers. */
+    node_wake(connection->front->node); /* pubsub_step tells the other servers. */
 }
 
 static void unsubscribe(struct client_connection *connection, enum channel_kind kind,
@@ -192,7 +190,7 @@ static void unsubscribe(struct client_connection *connection, enum channel_kind 
         put_confirmation(subscriber, kind, what, &name, writer);
     }
     pubsub_update_mode(redis);
-    connection->node->shared.more_work = true;
+    node_wake(connection->front->node);
 }
 
 static void cmd_subscribe(struct client_connection *connection, const struct resp_request *request,
@@ -236,14 +234,14 @@ static void cmd_sunsubscribe(struct client_connection *connection,
 static void cmd_publish(struct client_connection *connection, const struct resp_request *request,
                         const struct resp_writer *writer)
 {
-    resp_integer(writer, (int64_t)pubsub_publish(connection->node, CHANNEL_PLAIN,
+    resp_integer(writer, (int64_t)pubsub_publish(connection->front, CHANNEL_PLAIN,
                                                  request->arguments[1], request->arguments[2]));
 }
 
 static void cmd_spublish(struct client_connection *connection, const struct resp_request *request,
                          const struct resp_writer *writer)
 {
-    resp_integer(writer, (int64_t)pubsub_publish(connection->node, CHANNEL_SHARD,
+    resp_integer(writer, (int64_t)pubsub_publish(connection->front, CHANNEL_SHARD,
                                                  request->arguments[1], request->arguments[2]));
 }
 
@@ -258,7 +256,7 @@ static bool changes_subscriptions(const struct command_row *row)
 
 static bool may_publish(struct client_connection *connection)
 {
-    return !pubsub_is_busy(connection->node);
+    return !pubsub_is_busy(connection->front);
 }
 
 static const struct redis_wait for_messages = {.is_over = may_publish, .end = redis_mark_ready};
@@ -268,7 +266,7 @@ static const struct redis_wait for_messages = {.is_over = may_publish, .end = re
 static bool may_use_batch(struct client_connection *connection)
 {
     const bool waits = (redis_of(connection)->batch.traits & TRAIT_MESSAGE) != 0 &&
-                       pubsub_is_congested(connection->node);
+                       pubsub_is_congested(connection->front);
     if (waits) {
         redis_wait(connection, &for_messages, 0);
     }
@@ -290,7 +288,7 @@ static enum redis_taken take_publish(struct client_connection *connection)
     if (may_publish(connection)) {
         return REDIS_NOT_HANDLED;
     }
-    connection->node->shared.more_work = true;
+    node_wake(connection->front->node);
     return redis_delay(connection, &for_messages, 0);
 }
 

@@ -4,7 +4,6 @@
 #include "front/front.h"
 #include "front/redis/connection.h"
 #include "front/redis/large/large.h"
-#include "node/node.h"
 
 #include <stdlib.h>
 
@@ -24,9 +23,9 @@ enum {
 
 static const uint64_t UNREAD_ALL_MAX = 1024 * 1024 * 1024; /* bytes, of all that are behind */
 
-static struct pubsub *pubsub_of(const struct kvapp_node *node)
+static struct pubsub *pubsub_of(const struct front *front)
 {
-    return &node->front->redis->pubsub;
+    return &front->redis->pubsub;
 }
 
 /* ---- clients ---- */
@@ -45,9 +44,9 @@ struct pubsub_client *pubsub_client_of(struct redis_connection *redis)
 
 void pubsub_confirm(struct pubsub_client *client)
 {
-    const struct kvapp_node *node = client->redis->connection->node;
-    const uint64_t here = kv_applied_index(node->machine.kv);
-    const uint64_t elsewhere = pubsub_of(node)->applied_elsewhere;
+    const struct front *front = client->redis->connection->front;
+    const uint64_t here = kv_applied_index(view_keys(front->node));
+    const uint64_t elsewhere = pubsub_of(front)->applied_elsewhere;
     subscriber_confirm(&client->subscriber, here > elsewhere ? here : elsewhere);
 }
 
@@ -67,7 +66,7 @@ void pubsub_client_free(struct client_connection *connection)
     if (client == NULL) {
         return;
     }
-    struct pubsub *pubsub = pubsub_of(redis->connection->node);
+    struct pubsub *pubsub = pubsub_of(redis->connection->front);
     subscriptions_remove_all(&pubsub->subscriptions, &client->subscriber);
     list_remove(&client->unsent);
     leave_behind(pubsub, client);
@@ -93,7 +92,7 @@ static void count_message(struct pubsub_client *client, size_t size)
 
 static const struct output_limit *limit_of(const struct pubsub_client *client)
 {
-    return &client->redis->connection->node->front->redis->kept.pubsub;
+    return &client->redis->connection->front->redis->kept.pubsub;
 }
 
 static bool is_behind(const struct output_limit *limit, size_t unread)
@@ -113,7 +112,7 @@ static void check_unread(struct pubsub *pubsub, struct pubsub_client *client)
     client->is_cut = limit->hard != 0 && unread >= limit->hard;
 }
 
-static void cut(struct kvapp_node *node, struct pubsub_client *client)
+static void cut(struct front *front, struct pubsub_client *client)
 {
     struct client_connection *connection = client->redis->connection;
     char address[ADDRESS_SIZE_MAX];
@@ -121,11 +120,11 @@ static void cut(struct kvapp_node *node, struct pubsub_client *client)
         return;
     }
     io_stream_peer(connection->stream, address);
-    TRACE(&node->trace, TRACE_WARN,
+    TRACE(front->trace, TRACE_WARN,
           "closing the connection of %s, which does not read the messages of its subscriptions",
           address);
     client->is_cut = true;
-    subscriptions_remove_all(&pubsub_of(node)->subscriptions, &client->subscriber);
+    subscriptions_remove_all(&pubsub_of(front)->subscriptions, &client->subscriber);
     connection_abort(connection);
 }
 
@@ -136,10 +135,10 @@ static size_t own_size(const struct pubsub_client *client)
 }
 
 /* Returns how many bytes each client may have now, so that all together do not take too much. */
-static size_t fair_share(const struct kvapp_node *node)
+static size_t fair_share(const struct front *front)
 {
-    const struct pubsub *pubsub = pubsub_of(node);
-    const uint64_t most = memory_limit_share(&node->memory, UNREAD_ALL_MAX / SHARES) * SHARES;
+    const struct pubsub *pubsub = pubsub_of(front);
+    const uint64_t most = memory_limit_share(front->limit, UNREAD_ALL_MAX / SHARES) * SHARES;
     uint64_t size = 0;
     for (const struct list *at = pubsub->behind.next; at != &pubsub->behind; at = at->next) {
         size += own_size(CONTAINER_OF(at, struct pubsub_client, behind));
@@ -148,15 +147,15 @@ static size_t fair_share(const struct kvapp_node *node)
 }
 
 /* Looks at the clients that have much to read. */
-static void check_behind(struct kvapp_node *node)
+static void check_behind(struct front *front)
 {
-    struct pubsub *pubsub = pubsub_of(node);
-    const uint64_t now_ms = shared_now_ms(&node->shared);
+    struct pubsub *pubsub = pubsub_of(front);
+    const uint64_t now_ms = front_now_ms(front);
     if (list_empty(&pubsub->behind) || now_ms < pubsub->check_ms) {
         return;
     }
     pubsub->check_ms = now_ms + CHECK_MS;
-    const size_t share = fair_share(node);
+    const size_t share = fair_share(front);
     struct list *at = pubsub->behind.next;
     while (at != &pubsub->behind) {
         struct pubsub_client *client = CONTAINER_OF(at, struct pubsub_client, behind);
@@ -167,7 +166,7 @@ static void check_behind(struct kvapp_node *node)
         } else if (own_size(client) > share ||
                    output_limit_is_broken(limit_of(client), unread, now_ms,
                                           &client->behind_since_ms)) {
-            cut(node, client);
+            cut(front, client);
         }
     }
 }
@@ -227,19 +226,19 @@ static void note_unsent(struct pubsub *pubsub, struct pubsub_client *client)
 /* Cuts the client off if there is no memory for its own copy of a large message. */
 static bool overflows(struct pubsub_client *client, size_t size)
 {
-    struct kvapp_node *node = client->redis->connection->node;
-    if (size <= COPIED_MAX || client_memory_pressure(&node->clients) != PRESSURE_CRITICAL) {
+    struct front *front = client->redis->connection->front;
+    if (size <= COPIED_MAX || client_memory_pressure(front->memory) != PRESSURE_CRITICAL) {
         return false;
     }
-    note_unsent(pubsub_of(node), client);
+    note_unsent(pubsub_of(front), client);
     client->is_cut = true;
-    node->shared.more_work = true;
+    node_wake(front->node);
     return true;
 }
 
 void pubsub_send(struct pubsub_client *client, struct slice bytes)
 {
-    struct kvapp_node *node = client->redis->connection->node;
+    struct front *front = client->redis->connection->front;
     struct send_buffer *out = &client->redis->connection->out;
     if (is_gone(client) || overflows(client, bytes.size)) {
         return;
@@ -251,11 +250,11 @@ void pubsub_send(struct pubsub_client *client, struct slice bytes)
         buf_append_slice(send_buffer_begin(out), bytes);
         send_buffer_end(out);
     }
-    note_unsent(pubsub_of(node), client);
-    node->shared.more_work = true;
+    note_unsent(pubsub_of(front), client);
+    node_wake(front->node);
 }
 
-static void deliver(struct kvapp_node *node, struct pubsub_client *client,
+static void deliver(struct front *front, struct pubsub_client *client,
                     struct encoded_message *message)
 {
     const struct redis_connection *redis = client->redis;
@@ -272,7 +271,7 @@ static void deliver(struct kvapp_node *node, struct pubsub_client *client,
         append_message(redis, message, send_buffer_begin(out));
         send_buffer_end(out);
     }
-    note_unsent(pubsub_of(node), client);
+    note_unsent(pubsub_of(front), client);
 }
 
 static void encode_message(const struct channel *receiver, const struct publication *publication,
@@ -293,10 +292,10 @@ static void encode_message(const struct channel *receiver, const struct publicat
 }
 
 /* Hands a message to this server's subscribers of one channel or pattern. */
-static void deliver_all(struct kvapp_node *node, const struct channel *receiver,
+static void deliver_all(struct front *front, const struct channel *receiver,
                         enum message_source source, const struct publication *publication)
 {
-    struct pubsub *pubsub = pubsub_of(node);
+    struct pubsub *pubsub = pubsub_of(front);
     if (receiver->subscriber_count == 0) {
         return;
     }
@@ -306,7 +305,7 @@ static void deliver_all(struct kvapp_node *node, const struct channel *receiver,
     for (const struct list *at = all->next; at != all; at = at->next) {
         const struct subscription *subscription = CONTAINER_OF(at, struct subscription, of_channel);
         if (source != FROM_LOG || publication->index > subscription->after_index) {
-            deliver(node, CONTAINER_OF(subscription->subscriber, struct pubsub_client, subscriber),
+            deliver(front, CONTAINER_OF(subscription->subscriber, struct pubsub_client, subscriber),
                     &encoded);
         }
     }
@@ -323,10 +322,10 @@ static void deliver_all(struct kvapp_node *node, const struct channel *receiver,
 /* ---- publishing ---- */
 
 /* Publishes to the clients of this server. */
-static uint64_t publish_here(struct kvapp_node *node, enum message_source source,
+static uint64_t publish_here(struct front *front, enum message_source source,
                              const struct publication *publication)
 {
-    struct pubsub *pubsub = pubsub_of(node);
+    struct pubsub *pubsub = pubsub_of(front);
     const struct channel *receiver = NULL;
     uint64_t count = 0;
     while ((receiver = subscriptions_match(&pubsub->subscriptions, publication->kind,
@@ -338,26 +337,26 @@ static uint64_t publish_here(struct kvapp_node *node, enum message_source source
             CONTAINER_OF(remote->server, struct pubsub_remote, server)->receivers +=
                 remote->subscriber_count;
         }
-        deliver_all(node, receiver, source, publication);
+        deliver_all(front, receiver, source, publication);
     }
     pubsub->work += 1 + pubsub->subscriptions.active_count[CHANNEL_PATTERN] / 16;
     return count;
 }
 
-static uint64_t publish_everywhere(struct kvapp_node *node, const struct publication *publication)
+static uint64_t publish_everywhere(struct front *front, const struct publication *publication)
 {
-    const struct list *remotes = &pubsub_of(node)->remotes;
+    const struct list *remotes = &pubsub_of(front)->remotes;
     for (const struct list *at = remotes->next; at != remotes; at = at->next) {
         CONTAINER_OF(at, struct pubsub_remote, link)->receivers = 0;
     }
-    uint64_t count = publish_here(node, FROM_HERE, publication);
+    uint64_t count = publish_here(front, FROM_HERE, publication);
     for (const struct list *at = remotes->next; at != remotes; at = at->next) {
         const struct pubsub_remote *remote = CONTAINER_OF(at, struct pubsub_remote, link);
-        if (remote->receivers > 0 && pubsub_peers_send(node, remote->id, *publication)) {
+        if (remote->receivers > 0 && pubsub_peers_send(front, remote->id, *publication)) {
             count += remote->receivers;
         }
     }
-    node->shared.more_work = true; /* pubsub_step sends the messages. */
+    node_wake(front->node); /* pubsub_step sends the messages. */
     return count;
 }
 
@@ -368,10 +367,10 @@ struct queued_message {
     struct publication publication; /* Only the sizes of its slices are valid. */
 };
 
-void pubsub_queue(struct kvapp_node *node, enum message_source source, uint64_t sender,
+void pubsub_queue(struct front *front, enum message_source source, uint64_t sender,
                   const struct publication *publication)
 {
-    struct pubsub *pubsub = pubsub_of(node);
+    struct pubsub *pubsub = pubsub_of(front);
     const struct queued_message queued = {source, sender, *publication};
     buf_append(&pubsub->queue, &queued, sizeof queued);
     buf_append_slice(&pubsub->queue, publication->channel);
@@ -393,34 +392,36 @@ static void note_progress(struct pubsub *pubsub, uint64_t id, uint64_t position)
 
 /* Messages for other servers wait in the queue while too many are on their way. If it is full, they
  * are published anyway, and a server that lags too far misses them. */
-static bool queue_has_room(const struct kvapp_node *node)
+static bool queue_has_room(const struct front *front)
 {
-    const struct pubsub *pubsub = pubsub_of(node);
-    return pubsub->queue.size - pubsub->queue_at <= 2 * large_size_max(node);
+    const struct pubsub *pubsub = pubsub_of(front);
+    return pubsub->queue.size - pubsub->queue_at <= 2 * client_memory_request_max(front->node);
 }
 
-static void publish_queued(struct kvapp_node *node)
+static void publish_queued(struct front *front)
 {
-    struct pubsub *pubsub = pubsub_of(node);
+    struct pubsub *pubsub = pubsub_of(front);
     while (pubsub->queue_at < pubsub->queue.size && pubsub->work < WORK_MAX) {
         struct queued_message queued;
         struct publication *publication = &queued.publication;
         memcpy(&queued, pubsub->queue.data + pubsub->queue_at, sizeof queued);
-        if (queued.source == FROM_SCRIPT && pubsub_peers_are_full(node) && queue_has_room(node)) {
+        if (queued.source == FROM_SCRIPT && pubsub_peers_are_full(front) && queue_has_room(front)) {
             break; /* A turn after their next progress continues. */
         }
         publication->channel.data = pubsub->queue.data + pubsub->queue_at + sizeof queued;
         publication->message.data = publication->channel.data + publication->channel.size;
         pubsub->queue_at += sizeof queued + publication->channel.size + publication->message.size;
         if (queued.source == FROM_SCRIPT) {
-            (void)publish_everywhere(node, publication);
+            (void)publish_everywhere(front, publication);
             pubsub->queued_scripts--;
         } else if (queued.source != FROM_NOWHERE) {
-            (void)publish_here(node, queued.source, publication);
+            (void)publish_here(front, queued.source, publication);
         }
         note_progress(pubsub, queued.sender, publication->position);
     }
-    node->shared.more_work = node->shared.more_work || pubsub->work >= WORK_MAX;
+    if (pubsub->work >= WORK_MAX) {
+        node_wake(front->node);
+    }
     if (pubsub->queue_at >= pubsub->queue.size / 2) {
         buf_consume(&pubsub->queue, pubsub->queue_at);
         buf_shrink(&pubsub->queue, QUEUE_CAPACITY);
@@ -428,35 +429,35 @@ static void publish_queued(struct kvapp_node *node)
     }
 }
 
-uint64_t pubsub_publish(struct kvapp_node *node, enum channel_kind kind, struct slice channel,
+uint64_t pubsub_publish(struct front *front, enum channel_kind kind, struct slice channel,
                         struct slice message)
 {
     const struct publication publication = {.kind = kind, .channel = channel, .message = message};
-    publish_queued(node); /* A script before the request may have published something. */
-    if (!pubsub_is_congested(node) || !queue_has_room(node)) {
-        return publish_everywhere(node, &publication);
+    publish_queued(front); /* A script before the request may have published something. */
+    if (!pubsub_is_congested(front) || !queue_has_room(front)) {
+        return publish_everywhere(front, &publication);
     }
     /* Only a request in a transaction or after a write gets here, since it cannot wait. */
-    pubsub_queue(node, FROM_SCRIPT, 0, &publication);
-    return subscriptions_receivers(&pubsub_of(node)->subscriptions, kind, channel);
+    pubsub_queue(front, FROM_SCRIPT, 0, &publication);
+    return subscriptions_receivers(&pubsub_of(front)->subscriptions, kind, channel);
 }
 
-bool pubsub_is_congested(struct kvapp_node *node)
+bool pubsub_is_congested(struct front *front)
 {
-    return pubsub_of(node)->queued_scripts > 0 || pubsub_peers_are_full(node);
+    return pubsub_of(front)->queued_scripts > 0 || pubsub_peers_are_full(front);
 }
 
-bool pubsub_is_busy(struct kvapp_node *node)
+bool pubsub_is_busy(struct front *front)
 {
-    return pubsub_of(node)->work >= WORK_MAX || pubsub_is_congested(node);
+    return pubsub_of(front)->work >= WORK_MAX || pubsub_is_congested(front);
 }
 
 /* ---- the turn ---- */
 
 /* Sends messages to some of the clients that have got any. */
-static void send_messages(struct kvapp_node *node)
+static void send_messages(struct front *front)
 {
-    struct pubsub *pubsub = pubsub_of(node);
+    struct pubsub *pubsub = pubsub_of(front);
     size_t size = 0;
     for (size_t i = 0; i < SENDS_MAX && size < SENDS_SIZE_MAX && !list_empty(&pubsub->unsent);
          i++) {
@@ -464,7 +465,7 @@ static void send_messages(struct kvapp_node *node)
             CONTAINER_OF(list_pop(&pubsub->unsent), struct pubsub_client, unsent);
         struct client_connection *connection = client->redis->connection;
         if (client->is_cut) {
-            cut(node, client);
+            cut(front, client);
             continue;
         }
         if (client->held.size > 0 && !client->is_waiting && !connection->closing &&
@@ -476,38 +477,39 @@ static void send_messages(struct kvapp_node *node)
         size += send_buffer_size(&connection->out);
         connection_mark_dirty(connection);
     }
-    node->shared.more_work = node->shared.more_work || !list_empty(&pubsub->unsent);
+    if (!list_empty(&pubsub->unsent)) {
+        node_wake(front->node);
+    }
 }
 
-void pubsub_step(struct kvapp_node *node)
+void pubsub_step(struct front *front)
 {
-    struct pubsub *pubsub = pubsub_of(node);
+    struct pubsub *pubsub = pubsub_of(front);
     pubsub->work = 0;
-    script_messages_step(node);
-    publish_queued(node);
-    pubsub_peers_step(node);
-    send_messages(node);
-    check_behind(node);
+    script_messages_step(front);
+    publish_queued(front);
+    pubsub_peers_step(front);
+    send_messages(front);
+    check_behind(front);
 }
 
-void pubsub_init(struct kvapp_node *node)
+void pubsub_init(struct front *front)
 {
-    struct pubsub *pubsub = pubsub_of(node);
+    struct pubsub *pubsub = pubsub_of(front);
     subscriptions_init(&pubsub->subscriptions);
     list_init(&pubsub->unsent);
     list_init(&pubsub->behind);
     list_init(&pubsub->remotes);
     list_init(&pubsub->lost);
-    script_messages_init(node);
-    node->peers->events = &pubsub_peer_events;
+    script_messages_init(front);
 }
 
-void pubsub_done(struct kvapp_node *node)
+void pubsub_done(struct front *front)
 {
-    struct pubsub *pubsub = pubsub_of(node);
-    pubsub_peers_done(node);
+    struct pubsub *pubsub = pubsub_of(front);
+    pubsub_peers_done(front);
     subscriptions_done(&pubsub->subscriptions);
-    script_messages_done(node);
+    script_messages_done(front);
     buf_done(&pubsub->queue);
     buf_done(&pubsub->text);
 }

@@ -6,11 +6,11 @@
 #define FRONT_REDIS_PUBSUB_PUBSUB_H
 
 #include "front/redis/pubsub/script_messages.h"
-#include "peers/peers.h"
+#include "peers/messages.h"
 #include "redis/subscriptions.h"
 
 struct client_connection;
-struct kvapp_node;
+struct front;
 struct redis_connection;
 
 /* What a connection has that has subscribed to something: redis_connection.pubsub. */
@@ -75,11 +75,11 @@ struct pubsub {
     struct list lost; /* remotes whose channels are being forgotten */
 };
 
-void pubsub_init(struct kvapp_node *node);
-void pubsub_done(struct kvapp_node *node);
+void pubsub_init(struct front *front);
+void pubsub_done(struct front *front);
 
 /* Does what is due, once a turn. */
-void pubsub_step(struct kvapp_node *node);
+void pubsub_step(struct front *front);
 
 /* Returns the state of a connection, which has none before it first subscribes. */
 struct pubsub_client *pubsub_client_of(struct redis_connection *redis);
@@ -93,41 +93,37 @@ void pubsub_send(struct pubsub_client *client, struct slice bytes);
 
 /* Publishes a message, or queues it while other servers lag. Returns how many clients of all
  * servers get it. */
-uint64_t pubsub_publish(struct kvapp_node *node, enum channel_kind kind, struct slice channel,
+uint64_t pubsub_publish(struct front *front, enum channel_kind kind, struct slice channel,
                         struct slice message);
 
 /* Queues a message. `sender`: the server that has sent it, and waits for progress; 0: none. */
-void pubsub_queue(struct kvapp_node *node, enum message_source source, uint64_t sender,
+void pubsub_queue(struct front *front, enum message_source source, uint64_t sender,
                   const struct publication *publication);
 
 /* The client gets the confirmation of its new subscriptions now. */
 void pubsub_confirm(struct pubsub_client *client);
 
-/* Queues messages about keys for the clients of this server that have subscribed to them. See
- * `notify` in node/callbacks.h. */
-void pubsub_notify(struct kvapp_node *node, struct slice events);
-
 /* Whether a client should wait until the messages so far are on their way. */
-bool pubsub_is_busy(struct kvapp_node *node);
+bool pubsub_is_busy(struct front *front);
 
 /* Whether a new message would have to wait behind earlier ones. */
-bool pubsub_is_congested(struct kvapp_node *node);
+bool pubsub_is_congested(struct front *front);
 
 /* ---- pubsub_peers.c: the other servers ---- */
 
 extern const struct peer_events pubsub_peer_events;
 
 /* Sends a message to a server. Returns false if the server is not connected or does not keep up. */
-bool pubsub_peers_send(struct kvapp_node *node, uint64_t id, struct publication publication);
+bool pubsub_peers_send(struct front *front, uint64_t id, struct publication publication);
 
 /* Whether all connected servers know the subscriptions up to this version. */
-bool pubsub_peers_know(const struct kvapp_node *node, uint64_t version);
+bool pubsub_peers_know(const struct front *front, uint64_t version);
 
 /* Whether a server has to catch up before clients should publish more. */
-bool pubsub_peers_are_full(struct kvapp_node *node);
+bool pubsub_peers_are_full(struct front *front);
 
 /* Tells the other servers what has changed, and what was received. */
-void pubsub_peers_step(struct kvapp_node *node);
-void pubsub_peers_done(struct kvapp_node *node);
+void pubsub_peers_step(struct front *front);
+void pubsub_peers_done(struct front *front);
 
 #endif

@@ -9,10 +9,9 @@
 
 #include "front/front.h"
 #include "front/redis/connection.h"
-#include "node/node.h"
 #include "values/events.h"
 
-static void queue(struct kvapp_node *node, const char *kind, unsigned database, struct slice name,
+static void queue(struct front *front, const char *kind, unsigned database, struct slice name,
                   struct slice message)
 {
     struct buf channel = {0};
@@ -20,35 +19,38 @@ static void queue(struct kvapp_node *node, const char *kind, unsigned database, 
     buf_append_slice(&channel, name);
     const struct publication publication = {
         .kind = CHANNEL_PLAIN, .channel = buf_slice(&channel), .message = message};
-    pubsub_queue(node, FROM_HERE, 0, &publication);
+    pubsub_queue(front, FROM_HERE, 0, &publication);
     buf_done(&channel);
 }
 
 /* Whether anybody could have subscribed: most servers have no subscribers. */
-static bool has_subscribers(const struct kvapp_node *node)
+static bool has_subscribers(const struct front *front)
 {
-    const struct subscriptions *subscriptions = &node->front->redis->pubsub.subscriptions;
+    const struct subscriptions *subscriptions = &front->redis->pubsub.subscriptions;
     return subscriptions->active_count[CHANNEL_PLAIN] > 0 ||
            subscriptions->active_count[CHANNEL_PATTERN] > 0;
 }
 
-void pubsub_notify(struct kvapp_node *node, struct slice events)
+static void on_applied(struct kvapp_node *node, const struct applied_entry *entry)
 {
-    if (!has_subscribers(node)) {
+    struct front *front = front_of(node);
+    if (entry->events.size == 0 || entry->is_old || !has_subscribers(front)) {
         return;
     }
-    const uint32_t classes = kv_notify(node->machine.kv);
-    struct reader reader = reader_of(events);
+    const uint32_t classes = kv_notify(view_keys(front->node));
+    struct reader reader = reader_of(entry->events);
     while (reader.left > 0) {
         const unsigned database = reader_u8(&reader);
         const struct slice event = reader_sized(&reader);
         const struct slice key = reader_sized(&reader);
         if ((classes & EVENT_KEYSPACE) != 0) {
-            queue(node, "keyspace", database, key, event);
+            queue(front, "keyspace", database, key, event);
         }
         if ((classes & EVENT_KEYEVENT) != 0) {
-            queue(node, "keyevent", database, event, key);
+            queue(front, "keyevent", database, event, key);
         }
     }
-    node->shared.more_work = true;
+    node_wake(front->node);
 }
+
+const struct observer keyspace_events_observer = {.before_reply = on_applied};

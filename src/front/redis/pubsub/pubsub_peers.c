@@ -15,7 +15,6 @@
 #include "base/memory.h"
 #include "front/front.h"
 #include "front/redis/connection.h"
-#include "node/node.h"
 
 #include <stdlib.h>
 
@@ -29,9 +28,9 @@ enum {
     PUBLICATION_COST = 64,            /* bytes for which a message counts besides its own */
 };
 
-static struct pubsub *pubsub_of(const struct kvapp_node *node)
+static struct pubsub *pubsub_of(const struct front *front)
 {
-    return &node->front->redis->pubsub;
+    return &front->redis->pubsub;
 }
 
 /* ---- connections to other servers ---- */
@@ -51,27 +50,27 @@ static struct pubsub_peer *find_peer(struct pubsub *pubsub, uint64_t id)
     return NULL;
 }
 
-static void on_disconnected(struct kvapp_node *node, uint64_t id)
+static void on_disconnected(struct front *front, uint64_t id)
 {
-    struct pubsub_peer *peer = id == 0 ? NULL : find_peer(pubsub_of(node), id);
+    struct pubsub_peer *peer = id == 0 ? NULL : find_peer(pubsub_of(front), id);
     if (peer != NULL) {
         subscriptions_end_changes(&peer->cursor);
         *peer = (struct pubsub_peer){0};
     }
 }
 
-static void on_connected(struct kvapp_node *node, uint64_t id)
+static void on_connected(struct front *front, uint64_t id)
 {
-    struct pubsub *pubsub = pubsub_of(node);
+    struct pubsub *pubsub = pubsub_of(front);
     struct subscriptions *subscriptions = &pubsub->subscriptions;
-    on_disconnected(node, id);
+    on_disconnected(front, id);
     struct pubsub_peer *peer = find_peer(pubsub, 0);
-    if (peer == NULL || !level_is_spoken_by(&node->shared, id, LEVEL_PUBSUB)) {
+    if (peer == NULL || !view_speaks(front->node, id, LEVEL_PUBSUB)) {
         return;
     }
     if (subscriptions->version < UINT32_MAX) {
         /* Versions start at random, so that no confirmation to an earlier process fits. */
-        subscriptions->version += ((uint64_t)io_random(node->io) >> 2) + UINT32_MAX;
+        subscriptions->version += ((uint64_t)io_random(front->io) >> 2) + UINT32_MAX;
     }
     subscriptions->version++;
     *peer = (struct pubsub_peer){
@@ -108,11 +107,11 @@ static bool tell_changes(struct subscriptions *subscriptions, struct pubsub_peer
     return channel == NULL;
 }
 
-static void tell_peer(struct kvapp_node *node, struct pubsub_peer *peer)
+static void tell_peer(struct front *front, struct pubsub_peer *peer)
 {
-    struct subscriptions *subscriptions = &pubsub_of(node)->subscriptions;
+    struct subscriptions *subscriptions = &pubsub_of(front)->subscriptions;
     while (peer->told_version != subscriptions->version) {
-        struct send_buffer *out = peers_send_buffer(node->peers, peer->id);
+        struct send_buffer *out = peers_send_buffer(front->peers, peer->id);
         if (out == NULL || send_buffer_size(out) > CHANGES_ON_WAY_MAX) {
             return; /* A later turn continues. */
         }
@@ -141,10 +140,10 @@ static void send_one(struct pubsub_peer *peer, struct publication publication,
     send_buffer_end(out);
 }
 
-bool pubsub_peers_send(struct kvapp_node *node, uint64_t id, struct publication publication)
+bool pubsub_peers_send(struct front *front, uint64_t id, struct publication publication)
 {
-    struct pubsub_peer *peer = find_peer(pubsub_of(node), id);
-    struct send_buffer *out = peer == NULL ? NULL : peers_send_buffer(node->peers, id);
+    struct pubsub_peer *peer = find_peer(pubsub_of(front), id);
+    struct send_buffer *out = peer == NULL ? NULL : peers_send_buffer(front->peers, id);
     if (out == NULL || on_way(peer) > ON_WAY_MAX) {
         return false;
     }
@@ -152,11 +151,11 @@ bool pubsub_peers_send(struct kvapp_node *node, uint64_t id, struct publication 
         send_one(peer, publication, out);
         return true;
     }
-    if (!level_is_spoken_by(&node->shared, id, LEVEL_MESSAGE_PARTS)) {
+    if (!view_speaks(front->node, id, LEVEL_MESSAGE_PARTS)) {
         return false; /* Its client subscribed after the script had run. */
     }
     if (peer->is_new) { /* The receiver keeps the parts with the subscriptions of this server. */
-        (void)tell_changes(&pubsub_of(node)->subscriptions, peer, out);
+        (void)tell_changes(&pubsub_of(front)->subscriptions, peer, out);
     }
     while (publication.channel.size + publication.message.size > 0) {
         send_one(peer, publication_split(&publication, VALUE_SIZE_MAX), out);
@@ -164,9 +163,9 @@ bool pubsub_peers_send(struct kvapp_node *node, uint64_t id, struct publication 
     return true;
 }
 
-bool pubsub_peers_know(const struct kvapp_node *node, uint64_t version)
+bool pubsub_peers_know(const struct front *front, uint64_t version)
 {
-    const struct pubsub *pubsub = pubsub_of(node);
+    const struct pubsub *pubsub = pubsub_of(front);
     for (size_t i = 0; i < pubsub->peer_count; i++) {
         if (pubsub->peers[i].id != 0 && pubsub->peers[i].known_version < version) {
             return false;
@@ -175,9 +174,9 @@ bool pubsub_peers_know(const struct kvapp_node *node, uint64_t version)
     return true;
 }
 
-bool pubsub_peers_are_full(struct kvapp_node *node)
+bool pubsub_peers_are_full(struct front *front)
 {
-    struct pubsub *pubsub = pubsub_of(node);
+    struct pubsub *pubsub = pubsub_of(front);
     bool are_full = false;
     for (size_t i = 0; i < pubsub->peer_count; i++) {
         struct pubsub_peer *peer = &pubsub->peers[i];
@@ -186,16 +185,16 @@ bool pubsub_peers_are_full(struct kvapp_node *node)
             continue;
         }
         if (peer->full_since_ms == 0) {
-            peer->full_since_ms = shared_now_ms(&node->shared);
+            peer->full_since_ms = front_now_ms(front);
         }
-        are_full = are_full || shared_now_ms(&node->shared) - peer->full_since_ms < STALLED_MS;
+        are_full = are_full || front_now_ms(front) - peer->full_since_ms < STALLED_MS;
     }
     return are_full;
 }
 
-static int take_progress(struct kvapp_node *node, uint64_t from, struct slice payload)
+static int take_progress(struct front *front, uint64_t from, struct slice payload)
 {
-    struct pubsub *pubsub = pubsub_of(node);
+    struct pubsub *pubsub = pubsub_of(front);
     struct pubsub_progress progress;
     int err = pubsub_progress_decode(payload, &progress);
     struct pubsub_peer *peer = err == 0 ? find_peer(pubsub, from) : NULL;
@@ -245,20 +244,20 @@ static void forget(struct pubsub *pubsub, uint64_t id)
     }
 }
 
-static void on_lost(struct kvapp_node *node, uint64_t id)
+static void on_lost(struct front *front, uint64_t id)
 {
     /* If there is a newer connection, its first message replaces the subscriptions. */
-    if (!inbound_is_connected(node->peers, id)) {
-        forget(pubsub_of(node), id);
+    if (!inbound_is_connected(front->peers, id)) {
+        forget(pubsub_of(front), id);
     }
 }
 
-static int take_subscriptions(struct kvapp_node *node, uint64_t from, struct slice payload)
+static int take_subscriptions(struct front *front, uint64_t from, struct slice payload)
 {
-    struct pubsub *pubsub = pubsub_of(node);
+    struct pubsub *pubsub = pubsub_of(front);
     struct subscriptions_message message;
     int err = subscriptions_message_decode(payload, &message);
-    if (err != 0 || !inbound_is_connected(node->peers, from)) {
+    if (err != 0 || !inbound_is_connected(front->peers, from)) {
         return err;
     }
     if (message.is_first) {
@@ -304,51 +303,51 @@ static bool add_part(struct pubsub_remote *remote, const struct publication *par
 
 /* Each part counts as progress, or the sender of a long message would consider this server stalled.
  */
-static void take_part(struct kvapp_node *node, uint64_t from, const struct publication *part)
+static void take_part(struct front *front, uint64_t from, const struct publication *part)
 {
-    struct pubsub_remote *remote = find_remote(pubsub_of(node), from);
+    struct pubsub_remote *remote = find_remote(pubsub_of(front), from);
     struct publication whole = {.position = part->position, .kind = part->kind};
     if (remote == NULL || !add_part(remote, part) || part->is_continued) {
-        script_messages_receive(node, FROM_NOWHERE, from, &whole);
+        script_messages_receive(front, FROM_NOWHERE, from, &whole);
         return;
     }
     whole.channel = buf_slice(&remote->channel);
     whole.message = buf_slice(&remote->message);
-    script_messages_receive(node, FROM_HERE, from, &whole);
+    script_messages_receive(front, FROM_HERE, from, &whole);
     drop_parts(remote);
 }
 
-static int take_publication(struct kvapp_node *node, uint64_t from, struct slice payload)
+static int take_publication(struct front *front, uint64_t from, struct slice payload)
 {
     struct publication publication;
     int err = publication_decode(payload, &publication);
     if (err == 0 && (publication.is_continued || publication.continues)) {
-        take_part(node, from, &publication);
+        take_part(front, from, &publication);
     } else if (err == 0) {
-        script_messages_receive(node, FROM_HERE, from, &publication);
+        script_messages_receive(front, FROM_HERE, from, &publication);
     }
     return err;
 }
 
-static int on_frame(struct kvapp_node *node, uint64_t from, const struct frame *frame)
+static int on_frame(struct front *front, uint64_t from, const struct frame *frame)
 {
     switch (frame->type) {
     case FRAME_SUBSCRIPTIONS:
-        return take_subscriptions(node, from, frame->payload);
+        return take_subscriptions(front, from, frame->payload);
     case FRAME_PUBLICATION:
-        return take_publication(node, from, frame->payload);
+        return take_publication(front, from, frame->payload);
     default:
-        return take_progress(node, from, frame->payload);
+        return take_progress(front, from, frame->payload);
     }
 }
 
-static void tell_progress(struct kvapp_node *node, struct pubsub_remote *remote)
+static void tell_progress(struct front *front, struct pubsub_remote *remote)
 {
     struct send_buffer *out =
-        remote->owes_progress ? peers_reply_buffer(node->peers, remote->id) : NULL;
+        remote->owes_progress ? peers_reply_buffer(front->peers, remote->id) : NULL;
     if (out != NULL) {
-        const bool is_told = level_is_spoken_by(&node->shared, remote->id, LEVEL_MESSAGES);
-        remote->progress.applied = is_told ? kv_applied_index(node->machine.kv) : 0;
+        const bool is_told = view_speaks(front->node, remote->id, LEVEL_MESSAGES);
+        remote->progress.applied = is_told ? kv_applied_index(view_keys(front->node)) : 0;
         pubsub_progress_encode(&remote->progress, send_buffer_begin(out));
         send_buffer_end(out);
         remote->owes_progress = false;
@@ -372,27 +371,27 @@ static bool forget_lost(struct pubsub *pubsub)
 
 /* ---- the turn ---- */
 
-void pubsub_peers_step(struct kvapp_node *node)
+void pubsub_peers_step(struct front *front)
 {
-    struct pubsub *pubsub = pubsub_of(node);
+    struct pubsub *pubsub = pubsub_of(front);
     for (size_t i = 0; i < pubsub->peer_count; i++) {
         if (pubsub->peers[i].id != 0) {
-            tell_peer(node, &pubsub->peers[i]);
+            tell_peer(front, &pubsub->peers[i]);
         }
     }
     for (struct list *at = pubsub->remotes.next; at != &pubsub->remotes; at = at->next) {
-        tell_progress(node, CONTAINER_OF(at, struct pubsub_remote, link));
+        tell_progress(front, CONTAINER_OF(at, struct pubsub_remote, link));
     }
     if (!forget_lost(pubsub) || !subscriptions_settle(&pubsub->subscriptions, SETTLED_MAX)) {
-        node->shared.more_work = true;
+        node_wake(front->node);
     }
 }
 
-void pubsub_peers_done(struct kvapp_node *node)
+void pubsub_peers_done(struct front *front)
 {
-    struct pubsub *pubsub = pubsub_of(node);
+    struct pubsub *pubsub = pubsub_of(front);
     for (size_t i = 0; i < pubsub->peer_count; i++) {
-        on_disconnected(node, pubsub->peers[i].id);
+        on_disconnected(front, pubsub->peers[i].id);
     }
     list_move(&pubsub->lost, &pubsub->remotes);
     while (!forget_lost(pubsub)) {

@@ -4,8 +4,6 @@
 #include "base/mutation.h"
 #include "front/front.h"
 #include "front/redis/connection.h"
-#include "node/node.h"
-#include "peers/forward.h"
 
 #include <stdlib.h>
 
@@ -22,9 +20,9 @@ struct waiting_message {
     struct publication publication; /* Only the sizes of its slices are valid. */
 };
 
-static struct script_messages *messages_of(const struct kvapp_node *node)
+static struct script_messages *messages_of(const struct front *front)
 {
-    return &node->front->redis->pubsub.scripts;
+    return &front->redis->pubsub.scripts;
 }
 
 /* Reads the next message that a script has published. Returns false at the end. */
@@ -51,7 +49,7 @@ static void on_script_done(struct caller *caller, const struct request *request,
     struct reader reader = reader_of(buf_slice(&script->messages));
     struct publication publication = {0};
     while (result->reply.status == 0 && next_message(&reader, &publication)) {
-        pubsub_queue(caller->node, FROM_SCRIPT, 0, &publication);
+        pubsub_queue(front_of(caller->node), FROM_SCRIPT, 0, &publication);
     }
     script->request.term = request->term;
     script->request.caller->on_done(script->request.caller, &script->request, result);
@@ -62,13 +60,15 @@ static void on_script_done(struct caller *caller, const struct request *request,
 struct slice script_messages_stage(struct kvapp_node *node, struct buf *messages,
                                    struct request *request)
 {
-    const bool are_logged = node->level.used >= LEVEL_MESSAGES && !MUTATION(unlogged_messages) &&
+    struct front *front = front_of(node);
+    const bool are_logged = view_level(front->node) >= LEVEL_MESSAGES &&
+                            !MUTATION(unlogged_messages) &&
                             messages->size <= LOGGED_MESSAGES_SIZE_MAX;
     if (messages->size > 0 && !are_logged) {
         struct publishing_script *script = memory_new(1, sizeof *script);
         *script = (struct publishing_script){.request = *request, .messages = *messages};
         *messages = (struct buf){0};
-        request->caller = &messages_of(node)->caller;
+        request->caller = &messages_of(front)->caller;
         request->id = (uintptr_t)script;
     }
     return buf_slice(messages);
@@ -88,34 +88,27 @@ static bool take_if_new(struct script_messages *messages, const struct publicati
     return true;
 }
 
-/* Whether the next entries of the log will be applied here soon. */
-static bool follows_log(const struct kvapp_node *node)
-{
-    return !node->disk_full.has_ignored_entries && !peers_receive_snapshot(node) &&
-           node->load.kv == NULL && !quarantine_is_held(&node->quarantine) &&
-           !state_machine_lacks_memory(&node->machine) && !MUTATION(messages_overtake);
-}
-
 /* Queues a Publication, or returns false if it has to wait. The log has brought its messages up to
  * the entry `logged_index`. */
-static bool pass_on(struct kvapp_node *node, const struct waiting_message *message,
+static bool pass_on(struct front *front, const struct waiting_message *message,
                     uint64_t logged_index)
 {
     const struct publication *publication = &message->publication;
-    const bool is_left_to_log = publication->index > logged_index && follows_log(node);
-    if (is_left_to_log && shared_now_ms(&node->shared) < message->received_ms + WAIT_MS) {
+    const bool is_left_to_log = publication->index > logged_index &&
+                                view_of(front->node).follows_log && !MUTATION(messages_overtake);
+    if (is_left_to_log && front_now_ms(front) < message->received_ms + WAIT_MS) {
         return false;
     }
-    const bool is_new =
-        publication->index == 0 || (!is_left_to_log && take_if_new(messages_of(node), publication));
-    messages_of(node)->early_count += is_new && publication->index > logged_index;
-    pubsub_queue(node, is_new ? message->source : FROM_NOWHERE, message->sender, publication);
+    const bool is_new = publication->index == 0 ||
+                        (!is_left_to_log && take_if_new(messages_of(front), publication));
+    messages_of(front)->early_count += is_new && publication->index > logged_index;
+    pubsub_queue(front, is_new ? message->source : FROM_NOWHERE, message->sender, publication);
     return true;
 }
 
-static void pass_on_waiting(struct kvapp_node *node, uint64_t logged_index)
+static void pass_on_waiting(struct front *front, uint64_t logged_index)
 {
-    struct script_messages *messages = messages_of(node);
+    struct script_messages *messages = messages_of(front);
     while (messages->waiting_at < messages->waiting.size) {
         struct waiting_message message;
         struct publication *publication = &message.publication;
@@ -123,7 +116,7 @@ static void pass_on_waiting(struct kvapp_node *node, uint64_t logged_index)
         memcpy(&message, record, sizeof message);
         publication->channel.data = record + sizeof message;
         publication->message.data = publication->channel.data + publication->channel.size;
-        if (!pass_on(node, &message, logged_index)) {
+        if (!pass_on(front, &message, logged_index)) {
             break;
         }
         messages->waiting_at +=
@@ -137,52 +130,53 @@ static void pass_on_waiting(struct kvapp_node *node, uint64_t logged_index)
 }
 
 /* The sender gets no progress for what waits, so it limits the size of `waiting`. */
-void script_messages_receive(struct kvapp_node *node, enum message_source source, uint64_t sender,
+void script_messages_receive(struct front *front, enum message_source source, uint64_t sender,
                              const struct publication *publication)
 {
-    struct buf *waiting = &messages_of(node)->waiting;
-    const struct waiting_message message = {source, sender, shared_now_ms(&node->shared),
-                                            *publication};
-    if (waiting->size > 0 || !pass_on(node, &message, kv_applied_index(node->machine.kv))) {
+    struct buf *waiting = &messages_of(front)->waiting;
+    const struct waiting_message message = {source, sender, front_now_ms(front), *publication};
+    if (waiting->size > 0 || !pass_on(front, &message, kv_applied_index(view_keys(front->node)))) {
         buf_append(waiting, &message, sizeof message);
         buf_append_slice(waiting, publication->channel);
         buf_append_slice(waiting, publication->message);
     }
 }
 
-void script_messages_step(struct kvapp_node *node)
+void script_messages_step(struct front *front)
 {
-    pass_on_waiting(node, kv_applied_index(node->machine.kv));
+    pass_on_waiting(front, kv_applied_index(view_keys(front->node)));
 }
 
-void script_messages_applied(struct kvapp_node *node, const struct entry *entry)
+static void on_applied(struct kvapp_node *node, const struct applied_entry *entry)
 {
-    const bool is_own = node->core.role == RAFT_LEADER && entry->term == raft_term(node->core.raft);
-    struct reader reader = reader_of(entry_messages(entry->kind, entry->payload));
+    struct front *front = front_of(node);
+    if (entry->messages.size == 0) {
+        return;
+    }
+    struct reader reader = reader_of(entry->messages);
     struct publication publication = {.index = entry->index};
-    held_replies_release_scripts(&node->waits.queue);
-    forward_release_scripts(node);
-    pass_on_waiting(node, entry->index - 1);
-    const bool has_audience = node->front->redis->pubsub.subscriptions.table.count > 0 &&
-                              !replay_is_old(&node->replay, entry);
+    pass_on_waiting(front, entry->index - 1);
+    const bool has_audience = front->redis->pubsub.subscriptions.table.count > 0 && !entry->is_old;
     for (; next_message(&reader, &publication); publication.number++) {
-        const bool is_new = take_if_new(messages_of(node), &publication);
-        if (is_own) {
-            pubsub_queue(node, FROM_SCRIPT, 0, &publication);
+        const bool is_new = take_if_new(messages_of(front), &publication);
+        if (entry->is_own) {
+            pubsub_queue(front, FROM_SCRIPT, 0, &publication);
         } else if (is_new && has_audience) {
-            pubsub_queue(node, FROM_LOG, 0, &publication);
+            pubsub_queue(front, FROM_LOG, 0, &publication);
         }
     }
 }
 
-void script_messages_init(struct kvapp_node *node)
+const struct observer script_messages_observer = {.before_reply = on_applied};
+
+void script_messages_init(struct front *front)
 {
-    caller_init(&messages_of(node)->caller, node, on_script_done);
-    messages_of(node)->caller.has_many_clients = true;
+    caller_init(&messages_of(front)->caller, front->node, on_script_done);
+    messages_of(front)->caller.has_many_clients = true;
 }
 
-void script_messages_done(struct kvapp_node *node)
+void script_messages_done(struct front *front)
 {
-    caller_done(&messages_of(node)->caller);
-    buf_done(&messages_of(node)->waiting);
+    caller_done(&messages_of(front)->caller);
+    buf_done(&messages_of(front)->waiting);
 }

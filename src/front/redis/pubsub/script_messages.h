@@ -21,7 +21,8 @@
 #include "node/request.h"
 #include "wire/pubsub.h"
 
-struct entry;
+struct front;
+struct kvapp_node;
 
 /* Where a queued message comes from. That decides who gets it. */
 enum message_source {
@@ -44,8 +45,8 @@ struct script_messages {
     size_t waiting_at;        /* the oldest record */
 };
 
-void script_messages_init(struct kvapp_node *node);
-void script_messages_done(struct kvapp_node *node);
+void script_messages_init(struct front *front);
+void script_messages_done(struct front *front);
 
 /*
  * Leader: returns what the script's entry must have of `messages` (struct script_state). If they
@@ -55,14 +56,11 @@ void script_messages_done(struct kvapp_node *node);
 struct slice script_messages_stage(struct kvapp_node *node, struct buf *messages,
                                    struct request *request);
 
-/* See `publish` in node/callbacks.h. */
-void script_messages_applied(struct kvapp_node *node, const struct entry *entry);
-
 /* Queues a Publication of another server, behind those that wait. */
-void script_messages_receive(struct kvapp_node *node, enum message_source source, uint64_t sender,
+void script_messages_receive(struct front *front, enum message_source source, uint64_t sender,
                              const struct publication *publication);
 
 /* Queues the Publications that need not wait any longer. */
-void script_messages_step(struct kvapp_node *node);
+void script_messages_step(struct front *front);
 
 #endif

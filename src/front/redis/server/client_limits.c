@@ -7,7 +7,6 @@
  */
 #include "front/front.h"
 #include "front/redis/execute.h"
-#include "node/node.h"
 
 #include <stdlib.h>
 
@@ -17,7 +16,7 @@ static bool is_idle(const struct client_connection *connection, uint64_t now_us)
 {
     const struct redis_connection *redis = redis_of(connection);
     char letters[FEATURES_MAX];
-    const uint64_t timeout_ms = connection->node->options.client_timeout_ms;
+    const uint64_t timeout_ms = connection->front->options->client_timeout_ms;
     return timeout_ms != 0 && now_us - redis->active_us >= timeout_ms * 1000 &&
            redis->wait == NULL && features_listened(redis, letters) == 0;
 }
@@ -32,7 +31,7 @@ static void cut(struct client_connection *connection, const char *parameter)
 {
     char address[ADDRESS_SIZE_MAX];
     io_stream_peer(connection->stream, address);
-    TRACE(&connection->node->trace, TRACE_WARN,
+    TRACE(connection->front->trace, TRACE_WARN,
           "closing the connection of %s, whose buffers are beyond %s", address, parameter);
     connection_abort(connection);
 }
@@ -67,11 +66,11 @@ static void cut_largest(struct buf *candidates, uint64_t excess)
 }
 
 /* Checks the limits of each client, and that of all together. */
-static void check_all(struct kvapp_node *node)
+static void check_all(struct front *front)
 {
-    const struct kept_parameters *kept = &node->front->redis->kept;
-    const struct list *connections = &node->front->connections;
-    const uint64_t size_max = kept_clients_memory(kept, memory_limit_max(&node->memory));
+    const struct kept_parameters *kept = &front->redis->kept;
+    const struct list *connections = &front->clients->connections;
+    const uint64_t size_max = kept_clients_memory(kept, memory_limit_max(front->limit));
     struct buf candidates = {0};
     uint64_t size = 0;
     for (struct list *at = connections->next; at != connections; at = at->next) {
@@ -83,9 +82,9 @@ static void check_all(struct kvapp_node *node)
         struct redis_connection *redis = redis_of(connection);
         if (!pubsub_has_subscriptions(redis) &&
             output_limit_is_broken(&kept->normal, send_buffer_size(&connection->out),
-                                   shared_now_ms(&node->shared), &redis->behind_since_ms)) {
+                                   front_now_ms(front), &redis->behind_since_ms)) {
             cut(connection, "client-output-buffer-limit");
-        } else if (is_idle(connection, io_now_us(node->io))) {
+        } else if (is_idle(connection, io_now_us(front->io))) {
             connection_end(connection);
         } else if (size_max != 0 && !redis->is_never_evicted && buffers_size(redis) > 0) {
             const struct candidate candidate = {.size = buffers_size(redis), .redis = redis};
@@ -99,27 +98,27 @@ static void check_all(struct kvapp_node *node)
     buf_done(&candidates);
 }
 
-static void step(struct kvapp_node *node)
+static void step(struct front *front)
 {
-    const uint64_t now_ms = shared_now_ms(&node->shared);
-    struct redis_server *server = node->front->redis;
+    const uint64_t now_ms = front_now_ms(front);
+    struct redis_server *server = front->redis;
     const struct kept_parameters *kept = &server->kept;
-    const bool has_limits = node->options.client_timeout_ms != 0 || kept->normal.hard != 0 ||
+    const bool has_limits = front->options->client_timeout_ms != 0 || kept->normal.hard != 0 ||
                             kept->normal.soft != 0 || kept->clients_memory != 0;
     if (has_limits && now_ms >= server->limits_check_ms) {
         server->limits_check_ms = now_ms + CHECK_MS;
-        check_all(node);
+        check_all(front);
     }
 }
 
-static void init(struct kvapp_node *node)
+static void init(struct front *front)
 {
-    kept_init(node->front->redis);
+    kept_init(front);
 }
 
-static void done(struct kvapp_node *node)
+static void done(struct front *front)
 {
-    kept_done(&node->front->redis->kept);
+    kept_done(&front->redis->kept);
 }
 
 const struct redis_feature client_limits_feature = {.init = init, .step = step, .done = done};

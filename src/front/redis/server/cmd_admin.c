@@ -7,7 +7,6 @@
 #include "front/front.h"
 #include "front/redis/execute.h"
 #include "front/redis/members.h"
-#include "node/node.h"
 
 #include "base/number.h"
 
@@ -20,7 +19,7 @@ static void on_result(struct client_connection *connection, const struct request
     struct redis_connection *redis = redis_of(connection);
     const struct admin_response *admin = result->admin;
     const int status = admin == NULL ? result->reply.status : admin->status;
-    const struct resp_writer writer = {.out = &connection->node->front->redis->text,
+    const struct resp_writer writer = {.out = &connection->front->redis->text,
                                        .version = redis->version};
     if (connection->stream == NULL || connection->closing) {
         return;
@@ -43,24 +42,24 @@ static void submit(struct client_connection *connection, const struct admin_requ
     redis_wait(connection, &for_outcome, 0);
     connection_accept(connection, &request);
     audit_expect_admin(connection, &request, admin);
-    admin_submit(&connection->node->admin, &request, admin);
+    submit_admin(&request, admin, false);
 }
 
 /* ---- snapshots ---- */
 
-uint64_t last_save_s(const struct kvapp_node *node)
+uint64_t last_save_s(const struct front *front)
 {
-    if (node->snapshot.taken_ms != 0) {
-        return node->snapshot.taken_ms / 1000;
+    if (view_stats(front->node).snapshot_ms != 0) {
+        return view_stats(front->node).snapshot_ms / 1000;
     }
-    return io_wall_ms(node->io) / 1000 - (io_now_us(node->io) - node->started_us) / 1000000;
+    return io_wall_ms(front->io) / 1000 - view_of(front->node).uptime_ms / 1000;
 }
 
 static void cmd_lastsave(struct client_connection *connection, const struct resp_request *request,
                          const struct resp_writer *writer)
 {
     (void)request;
-    resp_integer(writer, (int64_t)last_save_s(connection->node));
+    resp_integer(writer, (int64_t)last_save_s(connection->front));
 }
 
 void cmd_save(struct client_connection *connection, const struct resp_request *request,
@@ -79,7 +78,7 @@ static void cmd_bgsave(struct client_connection *connection, const struct resp_r
         resp_error(writer, "ERR syntax error");
         return;
     }
-    (void)snapshot_ask(&connection->node->snapshot);
+    (void)submit_snapshot(connection->front->node);
     resp_status(writer, "Background saving started");
 }
 
@@ -87,7 +86,7 @@ static void cmd_bgrewriteaof(struct client_connection *connection,
                              const struct resp_request *request, const struct resp_writer *writer)
 {
     (void)request;
-    (void)snapshot_ask(&connection->node->snapshot);
+    (void)submit_snapshot(connection->front->node);
     resp_status(writer, "Background append only file rewriting started");
 }
 
@@ -119,10 +118,10 @@ static void cmd_shutdown(struct client_connection *connection, const struct resp
     } else {
         char peer[ADDRESS_SIZE_MAX];
         io_stream_peer(connection->stream, peer);
-        TRACE(&connection->node->trace, TRACE_INFO, "SHUTDOWN from %s, user %s: ending cleanly",
+        TRACE(connection->front->trace, TRACE_INFO, "SHUTDOWN from %s, user %s: ending cleanly",
               peer, connection->account->name);
         audit_end(connection, audit_begin(connection, "shutdown"));
-        connection->node->shared.callbacks->stop(connection->node);
+        submit_stop(connection->front->node);
     }
 }
 
@@ -192,21 +191,21 @@ static uint64_t find_target(const struct failover *failover, const struct member
 static void cmd_failover(struct client_connection *connection, const struct resp_request *request,
                          const struct resp_writer *writer)
 {
-    struct kvapp_node *node = connection->node;
+    struct front *front = connection->front;
     struct failover failover;
     struct member_address replicas[RAFT_MEMBERS_MAX];
     char leader[ADDRESS_SIZE_MAX];
     if (!read_failover(request, writer, &failover)) {
         return;
     }
-    const size_t count = members_list_replicas(node, replicas);
+    const size_t count = members_list_replicas(front, replicas);
     struct admin_request transfer = {.verb = ADMIN_TRANSFER};
     transfer.target = find_target(&failover, replicas, count);
     if (failover.is_aborted) {
         resp_error(writer, "ERR No failover in progress.");
-    } else if (raft_role(node->core.raft) != RAFT_LEADER) {
+    } else if (!view_is_leader(front->node)) {
         resp_error(writer, "ERR FAILOVER is not valid when server is a replica. The master is %s",
-                   members_leader_address(node, leader) ? leader : "being elected");
+                   members_leader_address(front, leader) ? leader : "being elected");
     } else if (count == 0) {
         resp_error(writer, "ERR FAILOVER requires connected replicas.");
     } else if (failover.is_forced && (!failover.has_timeout || failover.host.size == 0)) {

@@ -13,7 +13,6 @@
 #include "front/redis/execute.h"
 #include "front/redis/server/kept_parameters.h"
 #include "front/redis/server/parameters.h"
-#include "node/node.h"
 
 #include "base/glob.h"
 
@@ -46,10 +45,9 @@ static void compare_option(void *to, const struct kvapp_setting *setting)
     }
 }
 
-static struct search search_option(const struct kvapp_node *node, struct slice name,
-                                   char *ret_value)
+static struct search search_option(const struct front *front, struct slice name, char *ret_value)
 {
-    const struct kvapp_settings *settings = node->options.settings;
+    const struct kvapp_settings *settings = front->options->settings;
     struct search search = {.name = name, .ret_value = ret_value};
     if (settings != NULL) {
         settings->list(settings->context, compare_option, &search);
@@ -57,12 +55,12 @@ static struct search search_option(const struct kvapp_node *node, struct slice n
     return search;
 }
 
-static struct kvapp_setting find_option(const struct kvapp_node *node, struct slice name)
+static struct kvapp_setting find_option(const struct front *front, struct slice name)
 {
-    return search_option(node, name, NULL).found;
+    return search_option(front, name, NULL).found;
 }
 
-static const char *parameter_value(const struct kvapp_node *node, const struct parameter *parameter,
+static const char *parameter_value(const struct front *front, const struct parameter *parameter,
                                    char text[PARAMETER_SIZE_MAX])
 {
     text[0] = '\0';
@@ -70,9 +68,9 @@ static const char *parameter_value(const struct kvapp_node *node, const struct p
         return parameter->value;
     }
     if (parameter->format != NULL) {
-        parameter->format(node, text);
+        parameter->format(front, text);
     } else {
-        (void)search_option(node, slice_of_string(parameter->option), text);
+        (void)search_option(front, slice_of_string(parameter->option), text);
     }
     return text;
 }
@@ -114,8 +112,8 @@ static void select_option(void *to, const struct kvapp_setting *setting)
 static void cmd_config_get(struct client_connection *connection, const struct resp_request *request,
                            const struct resp_writer *writer)
 {
-    const struct kvapp_node *node = connection->node;
-    const struct kvapp_settings *settings = node->options.settings;
+    const struct front *front = connection->front;
+    const struct kvapp_settings *settings = front->options->settings;
     struct selection selection = {.count = 0};
     selection.writer = (struct resp_writer){.out = &selection.pairs, .version = writer->version};
     size_t size = 0;
@@ -139,17 +137,17 @@ static void cmd_config_get(struct client_connection *connection, const struct re
     const struct parameter *parameter;
     for (size_t i = 0; (parameter = parameter_at(i)) != NULL; i++) {
         char text[PARAMETER_SIZE_MAX];
-        select_if_matching(&selection, parameter->name, parameter_value(node, parameter, text));
+        select_if_matching(&selection, parameter->name, parameter_value(front, parameter, text));
     }
     for (enum setting_id id = 0; id < SETTINGS; id++) {
         if (find_parameter(slice_of_string(setting_name(id))) == NULL) {
             select_if_matching(&selection, setting_name(id),
-                               kv_setting(node->machine.kv, id)->text);
+                               kv_setting(view_keys(front->node), id)->text);
         }
     }
     const char *name;
     for (size_t i = 0; (name = kept_name(i)) != NULL; i++) {
-        const char *value = kept_value(&node->front->redis->kept, i);
+        const char *value = kept_value(&front->redis->kept, i);
         select_if_matching(&selection, name, value);
         if (kept_old_name(i) != NULL) {
             select_if_matching(&selection, kept_old_name(i), value);
@@ -215,19 +213,18 @@ static bool is_current(const struct parameter *parameter, struct slice value, co
 
 /* Checks the new value of one of Redis's parameters. A fact may be set to what it is, since some
  * clients do that when they connect. Returns NULL, or what is wrong. */
-static const char *change_parameter(const struct kvapp_node *node,
-                                    const struct parameter *parameter, struct slice value,
-                                    struct changes *changes)
+static const char *change_parameter(const struct front *front, const struct parameter *parameter,
+                                    struct slice value, struct changes *changes)
 {
     char text[PARAMETER_SIZE_MAX];
-    if (is_current(parameter, value, parameter_value(node, parameter, text))) {
+    if (is_current(parameter, value, parameter_value(front, parameter, text))) {
         return NULL;
     }
     if (parameter->refusal != NULL) {
         return parameter->refusal;
     }
     if (parameter->option == NULL ||
-        !find_option(node, slice_of_string(parameter->option)).at_run_time) {
+        !find_option(front, slice_of_string(parameter->option)).at_run_time) {
         return "can't set immutable config";
     }
     const char *problem = parameter->parse(value, text);
@@ -237,11 +234,11 @@ static const char *change_parameter(const struct kvapp_node *node,
 }
 
 /* Checks the new value of a parameter that is only kept. Returns NULL, or what is wrong. */
-static const char *change_kept(const struct kvapp_node *node, size_t place, struct slice value,
+static const char *change_kept(const struct front *front, size_t place, struct slice value,
                                struct changes *changes)
 {
     char text[KEPT_SIZE_MAX];
-    return kept_check(node, place, value, text, changes->problem)
+    return kept_check(front, place, value, text, changes->problem)
                ? add_change(changes, changes->kept, &changes->kept_count, kept_name(place),
                             slice_of_string(text))
                : changes->problem;
@@ -254,7 +251,7 @@ static void put_failure(const struct resp_writer *writer, struct slice name, con
 }
 
 /* Returns the name by which two names of the same option are equal, or NULL if it is unknown. */
-static const char *target_of(const struct kvapp_node *node, struct slice name)
+static const char *target_of(const struct front *front, struct slice name)
 {
     const struct parameter *parameter = find_parameter(name);
     if (parameter != NULL) {
@@ -266,11 +263,11 @@ static const char *target_of(const struct kvapp_node *node, struct slice name)
     if (kept_find(name) != KEPT_MAX) {
         return kept_name(kept_find(name));
     }
-    return find_option(node, name).name;
+    return find_option(front, name).name;
 }
 
 /* Checks the names in the request. Returns false after it has appended an error. */
-static bool check_names(const struct kvapp_node *node, const struct resp_request *request,
+static bool check_names(const struct front *front, const struct resp_request *request,
                         const struct resp_writer *writer)
 {
     const char *targets[CONFIG_CHANGES_MAX];
@@ -281,7 +278,7 @@ static bool check_names(const struct kvapp_node *node, const struct resp_request
     }
     for (size_t i = 0; i < count; i++) {
         const struct slice name = request->arguments[2 + 2 * i];
-        targets[i] = target_of(node, name);
+        targets[i] = target_of(front, name);
         if (targets[i] == NULL) {
             resp_error(writer, "ERR Unknown option or number of arguments for CONFIG SET - '%.*s'",
                        (int)name.size, (const char *)name.data);
@@ -300,20 +297,20 @@ static bool check_names(const struct kvapp_node *node, const struct resp_request
 }
 
 /* Collects the changes that the request asks for. Returns false after it has appended an error. */
-static bool read_changes(const struct kvapp_node *node, const struct resp_request *request,
+static bool read_changes(const struct front *front, const struct resp_request *request,
                          const struct resp_writer *writer, struct changes *changes)
 {
     for (size_t i = 2; i < request->count; i += 2) {
         const struct slice name = request->arguments[i];
         const struct parameter *parameter = find_parameter(name);
-        const struct kvapp_setting option = find_option(node, name);
+        const struct kvapp_setting option = find_option(front, name);
         const char *problem = "can't set immutable config";
         if (parameter != NULL) {
-            problem = change_parameter(node, parameter, request->arguments[i + 1], changes);
+            problem = change_parameter(front, parameter, request->arguments[i + 1], changes);
         } else if (setting_find(name) != SETTINGS) {
             problem = NULL; /* It has this value already: config_of_cluster.c. */
         } else if (kept_find(name) != KEPT_MAX) {
-            problem = change_kept(node, kept_find(name), request->arguments[i + 1], changes);
+            problem = change_kept(front, kept_find(name), request->arguments[i + 1], changes);
         } else if (option.at_run_time) {
             problem = add_change(changes, changes->settings, &changes->count, option.name,
                                  request->arguments[i + 1]);
@@ -329,13 +326,13 @@ static bool read_changes(const struct kvapp_node *node, const struct resp_reques
 void cmd_config_set(struct client_connection *connection, const struct resp_request *request,
                     const struct resp_writer *writer)
 {
-    const struct kvapp_node *node = connection->node;
-    const struct kvapp_settings *settings = node->options.settings;
+    struct front *front = connection->front;
+    const struct kvapp_settings *settings = front->options->settings;
     struct changes changes;
     changes.count = 0;
     changes.kept_count = 0;
     changes.size = 0;
-    if (!check_names(node, request, writer) || !read_changes(node, request, writer, &changes)) {
+    if (!check_names(front, request, writer) || !read_changes(front, request, writer, &changes)) {
         return;
     }
     char sentence[SENTENCE_SIZE_MAX] = "";
@@ -356,11 +353,11 @@ void cmd_config_set(struct client_connection *connection, const struct resp_requ
         return;
     }
     for (size_t i = 2; i < request->count; i += 2) {
-        node->front->redis->config_write.has_set_memory |= argument_is(request, i, "maxmemory");
+        front->redis->config_write.has_set_memory |= argument_is(request, i, "maxmemory");
     }
     for (size_t i = 0; i < changes.kept_count; i++) {
         const struct slice name = slice_of_string(changes.kept[i].name);
-        kept_set(node->front->redis, kept_find(name), changes.kept[i].value);
+        kept_set(front, kept_find(name), changes.kept[i].value);
         audit_option(connection, name, slice_of_string(changes.kept[i].value), 0);
     }
     resp_status(writer, "OK");
@@ -373,7 +370,7 @@ static void cmd_config_resetstat(struct client_connection *connection,
                                  const struct resp_writer *writer)
 {
     (void)request;
-    server_stats_reset(connection->node);
+    server_stats_reset(connection->front);
     resp_status(writer, "OK");
 }
 
@@ -381,9 +378,9 @@ static void cmd_config_rewrite(struct client_connection *connection,
                                const struct resp_request *request, const struct resp_writer *writer)
 {
     (void)request;
-    const struct kvapp_settings *settings = connection->node->options.settings;
+    const struct kvapp_settings *settings = connection->front->options->settings;
     char sentence[SENTENCE_SIZE_MAX] = "";
-    if (!search_option(connection->node, slice_of_string("config"), NULL).has_value) {
+    if (!search_option(connection->front, slice_of_string("config"), NULL).has_value) {
         resp_error(writer, "ERR The server is running without a config file");
     } else if (settings->save(settings->context, sentence, sizeof sentence) != 0) {
         resp_error(writer, "ERR Rewriting config file: %s", sentence);

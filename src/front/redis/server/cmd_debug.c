@@ -9,7 +9,6 @@
 #include "front/front.h"
 #include "front/redis/execute.h"
 #include "io/address.h"
-#include "node/node.h"
 
 #include <math.h>
 #include <stdio.h>
@@ -21,13 +20,13 @@ enum { SLEEP_S_MAX = 1000 * 1000 };
 
 static bool is_awake(struct client_connection *connection)
 {
-    return connection->ended || shared_now_ms(&connection->node->shared) >=
-                                    connection->node->front->redis->asleep_until_ms;
+    return connection->ended ||
+           front_now_ms(connection->front) >= connection->front->redis->asleep_until_ms;
 }
 
 static void wake_up(struct client_connection *connection)
 {
-    const struct resp_writer writer = {.out = &connection->node->front->redis->text, .version = 2};
+    const struct resp_writer writer = {.out = &connection->front->redis->text, .version = 2};
     resp_status(&writer, "OK");
     redis_answer_late(connection);
 }
@@ -44,8 +43,8 @@ static void debug_sleep(struct client_connection *connection, const struct resp_
         resp_status(writer, "OK");
         return;
     }
-    connection->node->front->redis->asleep_until_ms =
-        shared_now_ms(&connection->node->shared) + (uint64_t)(seconds * 1000);
+    connection->front->redis->asleep_until_ms =
+        front_now_ms(connection->front) + (uint64_t)(seconds * 1000);
     if (redis->is_executing_local) { /* EXEC must not wait. */
         redis->sleep_us = (uint64_t)(seconds * 1e6);
         resp_status(writer, "OK");
@@ -137,7 +136,7 @@ static void debug_log(struct client_connection *connection, const struct resp_re
         const uint8_t byte = request->arguments[2].data[i];
         text[i] = byte < ' ' || byte == 0x7f ? ' ' : (char)byte;
     }
-    TRACE(&connection->node->trace, TRACE_INFO, "DEBUG LOG: %.*s", (int)size, text);
+    TRACE(connection->front->trace, TRACE_INFO, "DEBUG LOG: %.*s", (int)size, text);
     resp_status(writer, "OK");
 }
 
@@ -288,7 +287,7 @@ static bool is_allowed(const struct client_connection *connection)
 {
     char peer[ADDRESS_SIZE_MAX];
     io_stream_peer(connection->stream, peer);
-    const enum kvapp_debug_command allowed = connection->node->options.debug_command;
+    const enum kvapp_debug_command allowed = connection->front->options->debug_command;
     return allowed == KVAPP_DEBUG_YES ||
            (allowed == KVAPP_DEBUG_LOCAL && address_is_loopback(peer));
 }
@@ -301,17 +300,16 @@ static enum redis_taken before(struct client_connection *connection, struct resp
     static const struct redis_wait delayed = {.is_over = is_awake, .end = redis_end_delay};
     const struct command_row *row = redis_of(connection)->request.form.row;
     (void)writer;
-    if (shared_now_ms(&connection->node->shared) <
-        connection->node->front->redis->asleep_until_ms) {
+    if (front_now_ms(connection->front) < connection->front->redis->asleep_until_ms) {
         return redis_delay(connection, &delayed, 0);
     }
-    connection->node->front->redis->asleep_until_ms = 0;
+    connection->front->redis->asleep_until_ms = 0;
     const struct subcommand *found =
         redis_id(row) == REDIS_DEBUG && is_allowed(connection) ? find(request) : NULL;
     if (found == NULL || found->script == NULL) {
         return REDIS_NOT_HANDLED;
     }
-    struct buf *words = &connection->node->front->redis->prepared_words;
+    struct buf *words = &connection->front->redis->prepared_words;
     const struct slice begin[] = {slice_of_string(found->command), slice_of_string(found->script),
                                   slice_of_string("0")};
     buf_clear(words);
@@ -319,13 +317,13 @@ static enum redis_taken before(struct client_connection *connection, struct resp
     buf_append(words, request->arguments + 2, (request->count - 2) * sizeof begin[0]);
     *request = (struct resp_request){.arguments = (const struct slice *)words->data,
                                      .count = request->count + 1};
-    redis_of(connection)->request.form.row = redis_find(redis_index_of(connection->node), request);
+    redis_of(connection)->request.form.row = redis_find(redis_index_of(connection->front), request);
     return REDIS_NOT_HANDLED;
 }
 
 static bool is_asleep(const struct redis_connection *redis)
 {
-    return redis->connection->node->front->redis->asleep_until_ms != 0;
+    return redis->connection->front->redis->asleep_until_ms != 0;
 }
 
 const struct redis_feature debug_feature = {.watches = is_asleep, .before = before};

@@ -8,7 +8,6 @@
  */
 #include "front/front.h"
 #include "front/redis/execute.h"
-#include "node/node.h"
 
 #include "commands/admin/settings.h"
 #include "commands/call.h"
@@ -66,10 +65,10 @@ static const struct slice *value_for(const struct resp_request *request, enum se
     return NULL;
 }
 
-static void split_request(const struct kvapp_node *node, const struct resp_request *request,
+static void split_request(const struct front *front, const struct resp_request *request,
                           struct split *split)
 {
-    const struct kv *kv = node->machine.kv;
+    const struct kv *kv = view_keys(front->node);
     const struct slice *policy = value_for(request, SETTING_MAXMEMORY_POLICY);
     const bool has_limit = kv_setting(kv, SETTING_MAXMEMORY)->number != 0;
     const bool evicts =
@@ -96,7 +95,7 @@ static void split_request(const struct kvapp_node *node, const struct resp_reque
     if (policy != NULL && evicts && !has_limit && split->write->has_set_memory &&
         value_for(request, SETTING_MAXMEMORY) == NULL) {
         (void)snprintf(split->write->memory, sizeof split->write->memory, "%" PRIu64,
-                       node->options.memory_max);
+                       front->options->memory_max);
         add_for_cluster(split, kv, slice_of_string(setting_name(SETTING_MAXMEMORY)),
                         slice_of_string(split->write->memory));
     }
@@ -167,16 +166,16 @@ static enum redis_taken before(struct client_connection *connection, struct resp
                                const struct resp_writer *writer)
 {
     struct reply_form *form = &redis_of(connection)->request.form;
-    const struct kvapp_node *node = connection->node;
+    const struct front *front = connection->front;
     if (redis_id(form->row) != REDIS_CONFIG_SET || request->count % 2 != 0 ||
         request->count > 2 + 2 * CONFIG_CHANGES_MAX) {
         return REDIS_NOT_HANDLED;
     }
-    struct split split = {.write = &node->front->redis->config_write, .count = 1};
-    split_request(node, request, &split);
+    struct split split = {.write = &front->redis->config_write, .count = 1};
+    split_request(front, request, &split);
     /* Some clients set the initial values when they connect. That must not end an upgrade. */
     const bool is_needless =
-        !split.is_wrong && !split.changes_state && node->level.used < LEVEL_SETTINGS;
+        !split.is_wrong && !split.changes_state && view_level(front->node) < LEVEL_SETTINGS;
     if (split.count == 1 || is_needless) {
         return REDIS_NOT_HANDLED;
     }
@@ -189,7 +188,7 @@ static enum redis_taken before(struct client_connection *connection, struct resp
         return REDIS_REJECTED;
     }
     *request = write_of(&split);
-    form->row = redis_find(redis_index_of(connection->node), request);
+    form->row = redis_find(redis_index_of(connection->front), request);
     return REDIS_NOT_HANDLED;
 }
 

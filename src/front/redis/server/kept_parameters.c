@@ -2,7 +2,6 @@
 
 #include "front/front.h"
 #include "front/redis/connection.h"
-#include "node/node.h"
 
 #include "base/memory.h"
 #include "base/number.h"
@@ -15,7 +14,7 @@
 /* What a client's value is checked for, and where the result goes. */
 struct check {
     const struct kept_row *row;
-    const struct kvapp_node *node;
+    const struct front *front;
     struct slice value;
     char *text;    /* KEPT_SIZE_MAX */
     char *problem; /* KEPT_PROBLEM_SIZE */
@@ -31,7 +30,7 @@ struct kept_row {
     int64_t min;
     int64_t max;
     const char *choices; /* "a, b, c" */
-    void (*apply)(struct redis_server *server, const char *value);
+    void (*apply)(struct front *front, const char *value);
 };
 
 /* ---- checks ---- */
@@ -179,7 +178,7 @@ static bool is_percentiles(const struct check *check)
 /* A write is answered when a majority has it, so that many replicas need no check. */
 static bool is_replicas(const struct check *check)
 {
-    const struct raft_membership *members = &raft_membership(check->node->core.raft)->membership;
+    const struct raft_membership *members = view_members(check->front->node);
     size_t voters = 0;
     for (size_t i = 0; i < members->count; i++) {
         voters += members->members[i].voter ? 1 : 0;
@@ -255,7 +254,7 @@ static struct buffer_limits read_limits(const char *text)
 
 static bool is_buffer_limits(const struct check *check)
 {
-    const struct kept_parameters *kept = &check->node->front->redis->kept;
+    const struct kept_parameters *kept = &check->front->redis->kept;
     struct buffer_limits limits =
         read_limits(kept_value(kept, kept_find(slice_of_string(check->row->name))));
     struct slice left = check->value;
@@ -290,13 +289,13 @@ static bool is_buffer_limits(const struct check *check)
     return true;
 }
 
-static void apply_buffer_limits(struct redis_server *server, const char *value)
+static void apply_buffer_limits(struct front *front, const char *value)
 {
     const struct buffer_limits limits = read_limits(value);
     const uint64_t *normal = limits.numbers[0];
     const uint64_t *pubsub = limits.numbers[2];
-    server->kept.normal = (struct output_limit){normal[0], normal[1], normal[2]};
-    server->kept.pubsub = (struct output_limit){pubsub[0], pubsub[1], pubsub[2]};
+    front->redis->kept.normal = (struct output_limit){normal[0], normal[1], normal[2]};
+    front->redis->kept.pubsub = (struct output_limit){pubsub[0], pubsub[1], pubsub[2]};
 }
 
 bool output_limit_is_broken(const struct output_limit *limit, size_t unread, uint64_t now_ms,
@@ -313,11 +312,11 @@ bool output_limit_is_broken(const struct output_limit *limit, size_t unread, uin
 
 /* ---- others that change something ---- */
 
-static void apply_clients_memory(struct redis_server *server, const char *value)
+static void apply_clients_memory(struct front *front, const char *value)
 {
     char *end;
     const int64_t number = strtoll(value, &end, 10);
-    server->kept.clients_memory = *end == '%' ? -number : number;
+    front->redis->kept.clients_memory = *end == '%' ? -number : number;
 }
 
 uint64_t kept_clients_memory(const struct kept_parameters *kept, uint64_t memory_max)
@@ -328,16 +327,16 @@ uint64_t kept_clients_memory(const struct kept_parameters *kept, uint64_t memory
     return size == 0 || size > SIZE_MIN ? size : SIZE_MIN;
 }
 
-static void apply_latency_tracking(struct redis_server *server, const char *value)
+static void apply_latency_tracking(struct front *front, const char *value)
 {
-    server->kept.tracks_latency = strcmp(value, "yes") == 0;
+    front->redis->kept.tracks_latency = strcmp(value, "yes") == 0;
 }
 
-static void apply_percentiles(struct redis_server *server, const char *value)
+static void apply_percentiles(struct front *front, const char *value)
 {
     struct slice left = slice_of_string(value);
     struct slice word;
-    struct kept_parameters *kept = &server->kept;
+    struct kept_parameters *kept = &front->redis->kept;
     for (kept->percentile_count = 0; next_word(&left, &word); kept->percentile_count++) {
         double percent = 0;
         CHECK(number_parse_double(word, &percent));
@@ -345,14 +344,14 @@ static void apply_percentiles(struct redis_server *server, const char *value)
     }
 }
 
-static void apply_bulk_size(struct redis_server *server, const char *value)
+static void apply_bulk_size(struct front *front, const char *value)
 {
-    server->kept.bulk_max = strtoull(value, NULL, 10);
+    front->redis->kept.bulk_max = strtoull(value, NULL, 10);
 }
 
-static void apply_acl_log(struct redis_server *server, const char *value)
+static void apply_acl_log(struct front *front, const char *value)
 {
-    server->acl_log.count_max = strtoull(value, NULL, 10);
+    front->users->acl_log.count_max = strtoull(value, NULL, 10);
 }
 
 /* ---- the parameters ---- */
@@ -501,11 +500,11 @@ enum { ROWS = sizeof rows / sizeof rows[0] };
 
 STATIC_CHECK((int)ROWS <= (int)KEPT_MAX, "each parameter has a place");
 
-void kept_init(struct redis_server *server)
+void kept_init(struct front *front)
 {
     for (size_t i = 0; i < ROWS; i++) {
         if (rows[i].apply != NULL) {
-            rows[i].apply(server, rows[i].initial);
+            rows[i].apply(front, rows[i].initial);
         }
     }
 }
@@ -543,12 +542,12 @@ const char *kept_value(const struct kept_parameters *kept, size_t place)
     return kept->values[place] != NULL ? kept->values[place] : rows[place].initial;
 }
 
-bool kept_check(const struct kvapp_node *node, size_t place, struct slice value,
+bool kept_check(const struct front *front, size_t place, struct slice value,
                 char ret_value[KEPT_SIZE_MAX], char ret_problem[KEPT_PROBLEM_SIZE])
 {
     const struct check check = {
         .row = &rows[place],
-        .node = node,
+        .front = front,
         .value = value,
         .text = ret_value,
         .problem = ret_problem,
@@ -556,11 +555,11 @@ bool kept_check(const struct kvapp_node *node, size_t place, struct slice value,
     return rows[place].check(&check);
 }
 
-void kept_set(struct redis_server *server, size_t place, const char *value)
+void kept_set(struct front *front, size_t place, const char *value)
 {
-    free(server->kept.values[place]);
-    server->kept.values[place] = memory_copy_string(value);
+    free(front->redis->kept.values[place]);
+    front->redis->kept.values[place] = memory_copy_string(value);
     if (rows[place].apply != NULL) {
-        rows[place].apply(server, value);
+        rows[place].apply(front, value);
     }
 }

@@ -15,8 +15,7 @@
 
 #include "base/bytes.h"
 
-struct kvapp_node;
-struct redis_server;
+struct front;
 
 enum {
     KEPT_MAX = 96,        /* parameters */
@@ -47,7 +46,7 @@ struct kept_parameters {
     size_t percentile_count;
 };
 
-void kept_init(struct redis_server *server);
+void kept_init(struct front *front);
 void kept_done(struct kept_parameters *kept);
 
 /* Returns how many bytes the buffers of all clients may have; 0: any number. */
@@ -64,10 +63,10 @@ const char *kept_value(const struct kept_parameters *kept, size_t place);
 
 /* Checks a new value, and writes it as CONFIG GET shows it. If it is wrong, returns false with a
  * sentence in `ret_problem`. */
-bool kept_check(const struct kvapp_node *node, size_t place, struct slice value,
+bool kept_check(const struct front *front, size_t place, struct slice value,
                 char ret_value[KEPT_SIZE_MAX], char ret_problem[KEPT_PROBLEM_SIZE]);
 
 /* Sets a value that kept_check has written. */
-void kept_set(struct redis_server *server, size_t place, const char *value);
+void kept_set(struct front *front, size_t place, const char *value);
 
 #endif

@@ -3,7 +3,6 @@
 #include "front/front.h"
 #include "front/redis/connection.h"
 #include "front/redis/large/large.h"
-#include "node/node.h"
 
 #include "base/number.h"
 #include "values/events.h"
@@ -26,10 +25,10 @@ static const struct {
 
 enum { LOG_LEVELS = sizeof log_levels / sizeof log_levels[0] };
 
-static void format_log_level(const struct kvapp_node *node, char ret_value[PARAMETER_SIZE_MAX])
+static void format_log_level(const struct front *front, char ret_value[PARAMETER_SIZE_MAX])
 {
     size_t at = 0;
-    while (log_levels[at].level != node->options.log_level) {
+    while (log_levels[at].level != front->options->log_level) {
         at++;
         CHECK(at < LOG_LEVELS);
     }
@@ -50,14 +49,14 @@ static const char *parse_log_level(struct slice value, char ret_value[PARAMETER_
 /* ---- numbers ---- */
 
 /* Redis counts its main thread, too. */
-static void format_io_threads(const struct kvapp_node *node, char ret_value[PARAMETER_SIZE_MAX])
+static void format_io_threads(const struct front *front, char ret_value[PARAMETER_SIZE_MAX])
 {
-    (void)snprintf(ret_value, PARAMETER_SIZE_MAX, "%zu", io_threads_count(node->io) + 1);
+    (void)snprintf(ret_value, PARAMETER_SIZE_MAX, "%zu", io_threads_count(front->io) + 1);
 }
 
-static void format_memory(const struct kvapp_node *node, char ret_value[PARAMETER_SIZE_MAX])
+static void format_memory(const struct front *front, char ret_value[PARAMETER_SIZE_MAX])
 {
-    (void)snprintf(ret_value, PARAMETER_SIZE_MAX, "%" PRIu64, memory_limit_max(&node->memory));
+    (void)snprintf(ret_value, PARAMETER_SIZE_MAX, "%" PRIu64, memory_limit_max(front->limit));
 }
 
 static const char *parse_memory(struct slice value, char ret_value[PARAMETER_SIZE_MAX])
@@ -70,26 +69,24 @@ static const char *parse_memory(struct slice value, char ret_value[PARAMETER_SIZ
     return NULL;
 }
 
-static void format_slowlog_time(const struct kvapp_node *node, char ret_value[PARAMETER_SIZE_MAX])
+static void format_slowlog_time(const struct front *front, char ret_value[PARAMETER_SIZE_MAX])
 {
-    (void)snprintf(ret_value, PARAMETER_SIZE_MAX, "%" PRId64, node->options.slowlog_us);
+    (void)snprintf(ret_value, PARAMETER_SIZE_MAX, "%" PRId64, front->options->slowlog_us);
 }
 
-static void format_slowlog_entries(const struct kvapp_node *node,
-                                   char ret_value[PARAMETER_SIZE_MAX])
+static void format_slowlog_entries(const struct front *front, char ret_value[PARAMETER_SIZE_MAX])
 {
-    (void)snprintf(ret_value, PARAMETER_SIZE_MAX, "%" PRIu32, node->options.slowlog_entries);
+    (void)snprintf(ret_value, PARAMETER_SIZE_MAX, "%" PRIu32, front->options->slowlog_entries);
 }
 
-static void format_tracking_keys(const struct kvapp_node *node, char ret_value[PARAMETER_SIZE_MAX])
+static void format_tracking_keys(const struct front *front, char ret_value[PARAMETER_SIZE_MAX])
 {
-    (void)snprintf(ret_value, PARAMETER_SIZE_MAX, "%" PRIu32, node->options.tracking_keys);
+    (void)snprintf(ret_value, PARAMETER_SIZE_MAX, "%" PRIu32, front->options->tracking_keys);
 }
 
-static void format_latency_monitor(const struct kvapp_node *node,
-                                   char ret_value[PARAMETER_SIZE_MAX])
+static void format_latency_monitor(const struct front *front, char ret_value[PARAMETER_SIZE_MAX])
 {
-    (void)snprintf(ret_value, PARAMETER_SIZE_MAX, "%" PRIu32, node->options.latency_monitor_ms);
+    (void)snprintf(ret_value, PARAMETER_SIZE_MAX, "%" PRIu32, front->options->latency_monitor_ms);
 }
 
 static const char *parse_integer(struct slice value, int64_t min,
@@ -125,15 +122,15 @@ static const char *parse_clients_max(struct slice value, char ret_value[PARAMETE
                : "argument must be between 1 and 4294967295 inclusive";
 }
 
-static void format_clients_max(const struct kvapp_node *node, char ret_value[PARAMETER_SIZE_MAX])
+static void format_clients_max(const struct front *front, char ret_value[PARAMETER_SIZE_MAX])
 {
-    (void)snprintf(ret_value, PARAMETER_SIZE_MAX, "%zu", node->front->count_max);
+    (void)snprintf(ret_value, PARAMETER_SIZE_MAX, "%zu", front->clients->count_max);
 }
 
-static void format_client_timeout(const struct kvapp_node *node, char ret_value[PARAMETER_SIZE_MAX])
+static void format_client_timeout(const struct front *front, char ret_value[PARAMETER_SIZE_MAX])
 {
     (void)snprintf(ret_value, PARAMETER_SIZE_MAX, "%" PRIu64,
-                   (node->options.client_timeout_ms + 999) / 1000); /* 0 would mean never. */
+                   (front->options->client_timeout_ms + 999) / 1000); /* 0 would mean never. */
 }
 
 static const char *parse_client_timeout(struct slice value, char ret_value[PARAMETER_SIZE_MAX])
@@ -159,9 +156,9 @@ static const char *parse_text(struct slice value, char ret_value[PARAMETER_SIZE_
     return NULL;
 }
 
-static void format_port(const struct kvapp_node *node, char ret_value[PARAMETER_SIZE_MAX])
+static void format_port(const struct front *front, char ret_value[PARAMETER_SIZE_MAX])
 {
-    const char *colon = strrchr(node->config.client_address, ':');
+    const char *colon = strrchr(front->config->client_address, ':');
     (void)snprintf(ret_value, PARAMETER_SIZE_MAX, "%s", colon == NULL ? "" : colon + 1);
 }
 
@@ -169,24 +166,24 @@ static void format_port(const struct kvapp_node *node, char ret_value[PARAMETER_
 
 STATIC_CHECK(DATABASES == 16, "that is the value of databases");
 
-static void format_notify(const struct kvapp_node *node, char ret_value[PARAMETER_SIZE_MAX])
+static void format_notify(const struct front *front, char ret_value[PARAMETER_SIZE_MAX])
 {
     struct buf letters = {0};
-    event_classes_format(kv_notify(node->machine.kv), &letters);
+    event_classes_format(kv_notify(view_keys(front->node)), &letters);
     (void)snprintf(ret_value, PARAMETER_SIZE_MAX, "%.*s", (int)letters.size,
                    (const char *)letters.data);
     buf_done(&letters);
 }
 
-static void format_request_size(const struct kvapp_node *node, char ret_value[PARAMETER_SIZE_MAX])
+static void format_request_size(const struct front *front, char ret_value[PARAMETER_SIZE_MAX])
 {
-    (void)snprintf(ret_value, PARAMETER_SIZE_MAX, "%zu", large_size_max(node));
+    (void)snprintf(ret_value, PARAMETER_SIZE_MAX, "%zu", client_memory_request_max(front->node));
 }
 
 /* Only the hash of a password is known. */
-static void format_password(const struct kvapp_node *node, char ret_value[PARAMETER_SIZE_MAX])
+static void format_password(const struct front *front, char ret_value[PARAMETER_SIZE_MAX])
 {
-    const struct account *account = accounts_default(&node->front->redis->accounts);
+    const struct account *account = accounts_default(&front->users->accounts);
     const bool has_none = (account->user->flags & USER_NO_PASSWORD) != 0;
     (void)snprintf(ret_value, PARAMETER_SIZE_MAX, "%s", has_none ? "" : "(redacted)");
 }

@@ -7,7 +7,7 @@
 
 #include "base/bytes.h"
 
-struct kvapp_node;
+struct front;
 
 enum { PARAMETER_SIZE_MAX = 4096 }; /* bytes of a value in Redis's words, with a zero */
 
@@ -16,7 +16,7 @@ struct parameter {
     const char *value;   /* a fact; NULL: the value changes */
     const char *refusal; /* why a fact has this value, and what to do instead */
     /* Writes a value that changes. NULL: it is that of the option. */
-    void (*format)(const struct kvapp_node *node, char ret_value[PARAMETER_SIZE_MAX]);
+    void (*format)(const struct front *front, char ret_value[PARAMETER_SIZE_MAX]);
     /* The server's option that the parameter stands for; NULL: it cannot be changed. */
     const char *option;
     /* Turns the client's value into the option's. Returns NULL, or what is wrong in Redis's words.

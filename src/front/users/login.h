@@ -3,10 +3,37 @@
  * if there is such a user, or as `default`. As long as the user may do everything and needs no
  * password, connection->limits is NULL, and nothing is checked.
  */
-#ifndef FRONT_REDIS_LOGIN_H
-#define FRONT_REDIS_LOGIN_H
+#ifndef FRONT_USERS_LOGIN_H
+#define FRONT_USERS_LOGIN_H
 
-#include "front/redis/execute.h"
+#include "access/guesses.h"
+#include "front/connections.h"
+#include "redis/accounts.h"
+#include "redis/acl_log.h"
+
+struct redis_index;
+
+/* Whether this server knows the present users. */
+struct user_discovery {
+    bool is_done;
+    bool is_asking;
+    struct caller caller;
+    uint64_t since_ms;           /* when it first asked; 0: not yet */
+    struct caller leader_caller; /* asks the leader for its users while this server is behind */
+    uint64_t leader_ms;          /* when to ask the leader again */
+    bool has_same_users;         /* The leader's users equalled those in the state here, */
+    uint64_t same_digest;        /* which then had this users_digest. */
+    uint64_t confirmed_ms;       /* The accounts have every change from before this time. */
+};
+
+/* front->users */
+struct users {
+    const struct redis_index *index; /* the commands that rules name */
+    struct accounts accounts;
+    struct user_discovery discovery;
+    struct acl_log acl_log;
+    struct guesses guesses;
+};
 
 /* Makes the connection that of a new client, at first or again. */
 void login_reset(struct client_connection *connection);
@@ -17,15 +44,14 @@ struct accounts *login_accounts(const struct client_connection *connection);
 
 /* Reads the users again if they have changed, gives all connections their new rights, and ends
  * those of deleted users. Call it each turn, and before a command looks at the users. */
-void login_update(struct kvapp_node *node);
+void login_update(struct front *front);
 
-/* Sends the command of a client to the leader, which refuses it if it has newer users than those by
- * which this server has allowed it. See forward_send. */
-bool login_forward(const struct request *request, struct slice command);
+/* Calls login_update, and returns the users. */
+const struct accounts *login_present_accounts(struct front *front);
 
 /* Call these when the server starts and ends. */
-void login_init(struct kvapp_node *node);
-void login_done(struct kvapp_node *node);
+void login_init(struct front *front, const struct redis_index *index);
+void login_done(struct front *front);
 
 /* Whether the users are at least as new as those that this server had before its start. Until then
  * they decide only who may diagnose the server: node/replay.h. */
@@ -37,9 +63,9 @@ bool login_is_certain(const struct client_connection *connection);
 
 /* Whether the server asks for the present users for so long that clients should not wait any more.
  * The leader may never answer, for example if the cluster refuses a server whose disk was wiped. */
-bool login_discovery_is_late(const struct kvapp_node *node);
+bool login_discovery_is_late(const struct front *front);
 /* Whether a request that needs up-to-date users should wait for them, instead of failing. */
-bool login_awaits_users(const struct kvapp_node *node);
+bool login_awaits_users(const struct front *front);
 extern const char login_unlearned_sentence[]; /* what its clients are told */
 
 /* Whether the connection has to log in before it can do anything else. */
@@ -62,21 +88,12 @@ void login_note_wrong(struct client_connection *connection, struct slice name);
  * address. */
 uint64_t login_delay_ms(const struct client_connection *connection);
 
-/* ---- login_redis.c ---- */
+enum { ACL_ERROR_SIZE = 1024 };
 
-/* AUTH and HELLO. Appends an error and returns false if the password is wrong. */
-bool login_with(struct client_connection *connection, const struct resp_request *request,
-                struct slice name, struct slice password, const struct resp_writer *writer);
-
-/* Ends the wait of a client that may not make its request any more, such as BLPOP. */
-void login_check_waiting(struct client_connection *connection);
-
-/* ---- login_native.c ---- */
-
-extern const struct native_logins native_logins;
-
-/* ---- login_etcd.c ---- */
-
-extern const struct etcd_logins etcd_logins;
+/* Applies rules, each sized, to a copy of the user. Returns false with redis-server's error if one
+ * is wrong whatever the user may do. The store decides about the others, since this server may not
+ * know the newest rules of the user. */
+bool acl_check_rules(const struct client_connection *connection, struct slice name,
+                     struct slice rules, char ret_text[ACL_ERROR_SIZE]);
 
 #endif

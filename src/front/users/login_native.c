@@ -2,12 +2,14 @@
  * The users of native clients. Their commands need the same rights as the commands of Redis that do
  * the same, so one set of rules holds for both.
  */
+#include "front/users/login_native.h"
 #include "commands/admin/backups.h"
 #include "commands/call.h"
 #include "commands/operations.h"
 #include "front/front.h"
-#include "front/redis/login.h"
-#include "node/node.h"
+#include "front/users/login.h"
+#include "redis/command_table.h"
+#include "redis/translate.h"
 #include "wire/admin.h"
 #include "wire/backup.h"
 #include "wire/config.h"
@@ -34,7 +36,7 @@ struct tried {
 static void note_refusal(const struct client_connection *connection, const char *reason,
                          struct slice name)
 {
-    struct kvapp_node *node = connection->node;
+    struct front *front = connection->front;
     char peer[ADDRESS_SIZE_MAX];
     char client[ADDRESS_SIZE_MAX + 32];
     io_stream_peer(connection->stream, peer);
@@ -46,7 +48,7 @@ static void note_refusal(const struct client_connection *connection, const char 
         .username = slice_of_string(connection->account->name),
         .client = slice_of(client, (size_t)size),
     };
-    acl_log_add(&node->front->redis->acl_log, &event, shared_now_ms(&node->shared));
+    acl_log_add(&front->users->acl_log, &event, front_now_ms(front));
 }
 
 /* `reason` is for ACL LOG; `what` stands before the name in the message. */
@@ -138,7 +140,7 @@ static bool may_call(struct tried *tried, const struct command *command)
 static const struct command_row *find_row(const struct tried *tried, const char *name)
 {
     const struct command_row *row =
-        redis_find_name(redis_index_of(tried->connection->node), slice_of_string(name));
+        redis_find_name(tried->connection->front->users->index, slice_of_string(name));
     CHECK(row != NULL);
     return row;
 }
@@ -198,8 +200,8 @@ static bool may_execute_all(struct tried *tried, struct slice bytes)
     return may_execute(tried, &command);
 }
 
-static bool accepts_rules(struct client_connection *connection, const struct command *command,
-                          char *ret_error, size_t error_size)
+bool login_accepts_rules(struct client_connection *connection, const struct command *command,
+                         char *ret_error, size_t error_size)
 {
     char text[ACL_ERROR_SIZE];
     struct reader arguments = reader_of(command->arguments);
@@ -249,36 +251,37 @@ static bool may_send(struct tried *tried, const struct frame *frame)
 /* Whether a client may send the frame even to a server that does not know the present users yet. A
  * held server cannot learn them before the entry is voided, so it goes by those before the entry.
  */
-static bool is_harmless(const struct kvapp_node *node, const struct frame *frame)
+static bool is_harmless(const struct front *front, const struct frame *frame)
 {
     struct admin_request admin;
     return frame->type == FRAME_STATUS_REQUEST ||
            (frame->type == FRAME_ADMIN_REQUEST &&
             admin_request_decode(frame->payload, &admin) == 0 &&
             (admin.verb == ADMIN_LIST || admin.verb == ADMIN_HEALTH ||
-             (admin.verb == ADMIN_VOID && quarantine_is_held(&node->quarantine))));
+             (admin.verb == ADMIN_VOID && view_of(front->node).is_held)));
 }
 
 static bool needs_newer_users(const struct client_connection *connection, const struct frame *frame)
 {
-    const struct kvapp_node *node = connection->node;
+    const struct front *front = connection->front;
     if (!login_knows_users(connection)) {
         /* A login that the old users refuse may be right. */
-        return !is_harmless(node, frame) ||
+        return !is_harmless(front, frame) ||
                (connection->unconfirmed != NULL && login_is_missing(connection));
     }
-    return !login_is_certain(connection) && node->core.leader != 0 && !is_harmless(node, frame);
+    return !login_is_certain(connection) && view_leader(front->node) != 0 &&
+           !is_harmless(front, frame);
 }
 
 static void retry_soon(struct client_connection *connection)
 {
-    connection->login_due_ms = shared_now_ms(&connection->node->shared) + 1;
+    connection->login_due_ms = front_now_ms(connection->front) + 1;
 }
 
-static int check(struct client_connection *connection, const struct frame *frame,
-                 struct login_refusal *ret_refusal)
+int login_check_frame(struct client_connection *connection, const struct frame *frame,
+                      struct login_refusal *ret_refusal)
 {
-    struct kvapp_node *node = connection->node;
+    struct front *front = connection->front;
     struct reader payload = reader_of(frame->payload);
     struct tried tried = {.connection = connection, .refusal = ret_refusal};
     if (frame->type == FRAME_LOGIN_REQUEST) {
@@ -286,7 +289,7 @@ static int check(struct client_connection *connection, const struct frame *frame
     }
     connection->login_due_ms = 0;
     const bool is_uncertain = needs_newer_users(connection, frame);
-    if (replay_delays_status(node) || (is_uncertain && login_awaits_users(node))) {
+    if (replay_delays_status(front->node) || (is_uncertain && login_awaits_users(front))) {
         retry_soon(connection);
         return FRAME_READER_RETRY;
     }
@@ -310,9 +313,9 @@ static int check(struct client_connection *connection, const struct frame *frame
     return ret_refusal->status;
 }
 
-static bool has_old_rights(struct client_connection *connection, const struct request *request)
+bool login_has_old_rights(struct client_connection *connection, const struct request *request)
 {
-    login_update(connection->node);
+    login_update(connection->front);
     return connection->user_changed_us != 0 && connection->user_changed_us >= request->started_us;
 }
 
@@ -323,14 +326,15 @@ static bool has_old_rights(struct client_connection *connection, const struct re
 static bool log_in_early(struct client_connection *connection, struct slice user,
                          struct slice password, const char **ret_name)
 {
-    const struct kvapp_node *node = connection->node;
+    const struct front *front = connection->front;
     const uint64_t delay_ms = login_delay_ms(connection);
-    if (replay_delays_status(node) || (node->core.leader != 0 && !login_discovery_is_late(node))) {
+    if (replay_delays_status(front->node) ||
+        (view_leader(front->node) != 0 && !login_discovery_is_late(front))) {
         retry_soon(connection);
         return false;
     }
     if (delay_ms > 0 && connection->login_due_ms == 0) {
-        connection->login_due_ms = shared_now_ms(&node->shared) + delay_ms;
+        connection->login_due_ms = front_now_ms(front) + delay_ms;
         return false;
     }
     connection->login_due_ms = 0;
@@ -343,13 +347,13 @@ static bool log_in_early(struct client_connection *connection, struct slice user
 
 /* See struct native_logins. After earlier wrong passwords, checks the password only when the delay
  * is over. Otherwise checks it at once, and a wrong one again after SECOND_LOOK_MS. */
-static bool log_in(struct client_connection *connection, struct slice user, struct slice password,
-                   const char **ret_name)
+bool login_native(struct client_connection *connection, struct slice user, struct slice password,
+                  const char **ret_name)
 {
-    const uint64_t now_ms = shared_now_ms(&connection->node->shared);
+    const uint64_t now_ms = front_now_ms(connection->front);
     const bool is_delay_over = connection->login_due_ms != 0 && now_ms >= connection->login_due_ms;
     const bool only_asks = user.size == 0;
-    if (!login_knows_users(connection) && !connection->front->is_http) {
+    if (!login_knows_users(connection) && !connection->port->is_http) {
         return log_in_early(connection, user, password, ret_name);
     }
     if (only_asks) {
@@ -377,8 +381,8 @@ static bool log_in(struct client_connection *connection, struct slice user, stru
 
 /* Each request is that of a new client, since a proxy may send those of several users on one
  * connection. */
-static int may_watch(struct client_connection *connection, struct slice user, struct slice password,
-                     bool keys)
+int login_may_watch(struct client_connection *connection, struct slice user, struct slice password,
+                    bool keys)
 {
     const struct slice info = slice_of_string("info");
     const struct slice all_keys = {0};
@@ -393,9 +397,9 @@ static int may_watch(struct client_connection *connection, struct slice user, st
     size_t place;
     /* Without a state, the page itself says that the server is loading. */
     const bool is_early =
-        keys && connection->node->machine.kv != NULL && !login_knows_users(connection);
-    if (replay_delays_status(connection->node) ||
-        (is_early && login_awaits_users(connection->node))) {
+        keys && view_keys(connection->front->node) != NULL && !login_knows_users(connection);
+    if (replay_delays_status(connection->front->node) ||
+        (is_early && login_awaits_users(connection->front))) {
         retry_soon(connection);
         return FRAME_READER_RETRY;
     }
@@ -410,7 +414,7 @@ static int may_watch(struct client_connection *connection, struct slice user, st
     if (user.size == 0) {
         return connection->has_logged_in ? KV_ERR_FORBIDDEN : KV_ERR_LOGIN;
     }
-    if (!log_in(connection, user, password, &name)) {
+    if (!login_native(connection, user, password, &name)) {
         return FRAME_READER_RETRY;
     }
     if (name == NULL) {
@@ -419,13 +423,3 @@ static int may_watch(struct client_connection *connection, struct slice user, st
     const bool is_allowed = may(&tried) && (!keys || may_use_prefix(&tried, all_keys, KEY_READ));
     return is_allowed ? 0 : KV_ERR_FORBIDDEN;
 }
-
-const struct native_logins native_logins = {
-    .open = login_reset,
-    .close = login_close,
-    .log_in = log_in,
-    .accepts_rules = accepts_rules,
-    .check = check,
-    .has_old_rights = has_old_rights,
-    .may_watch = may_watch,
-};

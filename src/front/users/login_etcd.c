@@ -1,15 +1,7 @@
-/* ACL users as etcd's clients have them, until `auth enable`. */
+#include "front/users/login_etcd.h"
 #include "base/hash.h"
-#include "front/etcd_logins.h"
 #include "front/front.h"
-#include "front/redis/login.h"
-#include "node/node.h"
-
-static const struct accounts *present_accounts(struct kvapp_node *node)
-{
-    login_update(node);
-    return &node->front->redis->accounts;
-}
+#include "front/users/login.h"
 
 /* Whether the user may run the command with this row, and with `keys` read all keys by it. */
 static bool may_run(const struct accounts *accounts, const struct account *account,
@@ -24,13 +16,13 @@ static bool may_run(const struct accounts *accounts, const struct account *accou
                                         slice_of(NULL, 0), KEY_READ)));
 }
 
-static struct acl_rights rights_of(struct kvapp_node *node, struct slice name)
+struct acl_rights acl_rights_of(struct front *front, struct slice name)
 {
     static const struct command_row etcd = {.name = "kv.etcd"};
     static const struct command_row sync = {.name = "sync"};
     static const struct command_row config = {.name = "config|set"};
     static const struct command_row info = {.name = "info"};
-    const struct accounts *accounts = present_accounts(node);
+    const struct accounts *accounts = login_present_accounts(front);
     const struct account *account = accounts_find(accounts, name);
     if (account == NULL || (account->user->flags & USER_ON) == 0) {
         return (struct acl_rights){0};
@@ -47,36 +39,3 @@ static struct acl_rights rights_of(struct kvapp_node *node, struct slice name)
                                    2 * account->create + user_is_open(account->user)),
     };
 }
-
-static bool accepts(struct kvapp_node *node, struct slice name, struct slice password)
-{
-    return accounts_accept(present_accounts(node), name, password);
-}
-
-static uint64_t digest(struct kvapp_node *node)
-{
-    return present_accounts(node)->digest;
-}
-
-static bool is_certain(struct kvapp_node *node)
-{
-    return present_accounts(node)->is_certain;
-}
-
-static void note_login(struct client_connection *connection, struct slice name, bool is_right)
-{
-    if (is_right) {
-        login_record(connection, name, true);
-    } else {
-        login_note_wrong(connection, name);
-    }
-}
-
-const struct etcd_logins etcd_logins = {
-    .rights_of = rights_of,
-    .accepts = accepts,
-    .digest = digest,
-    .is_certain = is_certain,
-    .note_login = note_login,
-    .delay_ms = login_delay_ms,
-};

@@ -1,9 +1,10 @@
-#include "node/etcd/duties.h"
+#include "front/etcd/leader/duties.h"
 
 #include "base/protobuf.h"
 #include "etcd/calls.h"
 #include "etcd/keyspace.h"
-#include "node/node.h"
+#include "front/etcd/etcd_front.h"
+#include "front/front.h"
 
 #include <inttypes.h>
 
@@ -23,17 +24,17 @@ enum {
 static void on_done(struct caller *caller, const struct request *request,
                     const struct result *result)
 {
-    struct kvapp_node *node = caller->node;
-    struct etcd_duty_state *duty = &node->etcd_duties.duties[request->id];
+    struct front *front = front_of(caller->node);
+    struct etcd_duty_state *duty = &front->etcd->duties.duties[request->id];
     duty->open--;
     if (request->id == DUTY_RESTART_LEASES && result->reply.status != 0) {
-        node->etcd_duties.restart.after = 0; /* The next walk finds this lease again. */
-        node->etcd_duties.restart.count--;
+        front->etcd->duties.restart.after = 0; /* The next walk finds this lease again. */
+        front->etcd->duties.restart.count--;
     }
     duty->passed = request->index > request->context ? request->index - request->context - 1 : 0;
-    if (result->reply.status != 0 || node->disk_full.is_full) {
-        duty->next_us =
-            io_now_us(node->io) + (node->disk_full.is_full ? FULL_DISK_PAUSE_US : RETRY_US);
+    if (result->reply.status != 0 || view_stats(front->node).is_disk_full) {
+        duty->next_us = io_now_us(front->io) +
+                        (view_stats(front->node).is_disk_full ? FULL_DISK_PAUSE_US : RETRY_US);
     }
 }
 
@@ -45,29 +46,22 @@ void etcd_duties_init(struct etcd_duties *duties, struct kvapp_node *node)
 }
 
 /* Submits a call whose request is one number. */
-static void submit(struct kvapp_node *node, enum etcd_duty duty, enum etcd_call_number call,
+static void submit(struct front *front, enum etcd_duty duty, enum etcd_call_number call,
                    uint64_t number)
 {
     struct buf message = {0};
     struct buf arguments = {0};
-    struct buf bytes = {0};
     protobuf_put_number(&message, 1, number);
     const struct command command = etcd_call_make(call, buf_slice(&message), 0, &arguments);
-    command_encode(&command, &bytes);
     const struct request request = {
-        .caller = &node->etcd_duties.caller,
+        .caller = &front->etcd->duties.caller,
         .id = duty,
-        .context = kv_applied_index(node->machine.kv),
-        .started_us = io_now_us(node->io),
-        .size = (uint32_t)bytes.size,
+        .context = kv_applied_index(view_keys(front->node)),
     };
-    node->etcd_duties.duties[duty].open++;
-    request_accept(&request);
-    request_submit(&request, buf_slice(&bytes));
-    node->shared.more_work = true;
+    front->etcd->duties.duties[duty].open++;
+    submit_own(request, &command);
     buf_done(&message);
     buf_done(&arguments);
-    buf_done(&bytes);
 }
 
 static void wake_at(struct etcd_duties *duties, uint64_t moment_us)
@@ -75,11 +69,11 @@ static void wake_at(struct etcd_duties *duties, uint64_t moment_us)
     duties->wake_us = moment_us < duties->wake_us ? moment_us : duties->wake_us;
 }
 
-static bool may_begin(struct kvapp_node *node, enum etcd_duty which)
+static bool may_begin(struct front *front, enum etcd_duty which)
 {
-    const struct etcd_duty_state *duty = &node->etcd_duties.duties[which];
-    if (duty->next_us > io_now_us(node->io)) {
-        wake_at(&node->etcd_duties, duty->next_us);
+    const struct etcd_duty_state *duty = &front->etcd->duties.duties[which];
+    if (duty->next_us > io_now_us(front->io)) {
+        wake_at(&front->etcd->duties, duty->next_us);
         return false;
     }
     return duty->open == 0;
@@ -93,9 +87,9 @@ static uint64_t work_of(const struct etcd_duties *duties, enum etcd_duty duty)
 
 /* Gives the next leases their whole TTL again. Ordinary keepalives do that at every feature level,
  * and later leaders find the result in the state. */
-static void restart_leases(struct kvapp_node *node, const struct map *map)
+static void restart_leases(struct front *front, const struct map *map)
 {
-    struct lease_restart *restart = &node->etcd_duties.restart;
+    struct lease_restart *restart = &front->etcd->duties.restart;
     struct etcd_lease_walk walk;
     struct etcd_lease lease;
     int64_t ids[WORK_MIN];
@@ -110,95 +104,101 @@ static void restart_leases(struct kvapp_node *node, const struct map *map)
     }
     restart->count += count;
     for (size_t i = 0; i < count; i++) {
-        submit(node, DUTY_RESTART_LEASES, ETCD_CALL_LEASE_KEEP_ALIVE, (uint64_t)ids[i]);
+        submit(front, DUTY_RESTART_LEASES, ETCD_CALL_LEASE_KEEP_ALIVE, (uint64_t)ids[i]);
     }
-    node->etcd_duties.outage.is_unhandled = seen > 0;
-    node->shared.more_work = true;
+    front->etcd->duties.outage.is_unhandled = seen > 0;
+    node_wake(front->node);
     if (seen == 0 && restart->count > 0) {
-        TRACE(&node->trace, TRACE_INFO,
+        TRACE(front->trace, TRACE_INFO,
               "restarted the TTL of etcd's leases after an outage: %" PRIu64 " in all",
               restart->count);
     }
 }
 
-static void end_leases(struct kvapp_node *node, const struct map *map)
+static void end_leases(struct front *front, const struct map *map)
 {
     const uint64_t end_ms = etcd_leases_first_end_ms(map);
-    const uint64_t now_ms = cluster_clock_now_ms(&node->clock);
+    const uint64_t now_ms = view_time_ms(front->node);
     if (end_ms <= now_ms) {
-        submit(node, DUTY_END_LEASES, ETCD_CALL_END_LEASES,
-               work_of(&node->etcd_duties, DUTY_END_LEASES));
+        submit(front, DUTY_END_LEASES, ETCD_CALL_END_LEASES,
+               work_of(&front->etcd->duties, DUTY_END_LEASES));
     } else if (end_ms - now_ms <= WAKE_MS_MAX) {
-        wake_at(&node->etcd_duties, io_now_us(node->io) + 1000 * (end_ms - now_ms));
+        wake_at(&front->etcd->duties, io_now_us(front->io) + 1000 * (end_ms - now_ms));
     }
 }
 
-static void compact_old_history(struct kvapp_node *node, const struct map *map)
+static void compact_old_history(struct front *front, const struct map *map)
 {
-    const uint64_t kept_ms = node->options.etcd_history_ms;
+    const uint64_t kept_ms = front->options->etcd_history_ms;
     const uint64_t look_ms = kept_ms / 10 < LOOK_MS_MIN   ? LOOK_MS_MIN
                              : kept_ms / 10 > LOOK_MS_MAX ? LOOK_MS_MAX
                                                           : kept_ms / 10;
-    node->etcd_duties.duties[DUTY_COMPACT].next_us = io_now_us(node->io) + 1000 * look_ms;
+    front->etcd->duties.duties[DUTY_COMPACT].next_us = io_now_us(front->io) + 1000 * look_ms;
 
-    const uint64_t now_ms = cluster_clock_now_ms(&node->clock);
+    const uint64_t now_ms = view_time_ms(front->node);
     const uint64_t bytes = etcd_sizes(map).history_bytes;
     const uint64_t bytes_max =
-        node->memory.nearest.memory.state_max / 100 * node->options.etcd_history_percent;
+        front->limit->nearest.memory.state_max / 100 * front->options->etcd_history_percent;
     if (bytes < bytes_max || now_ms < kept_ms) {
         return;
     }
     const int64_t revision = etcd_revision_before(map, now_ms - kept_ms);
     if (revision > 0 && revision > etcd_compacted(map)) {
-        TRACE(&node->trace, TRACE_INFO,
+        TRACE(front->trace, TRACE_INFO,
               "compacting etcd's history to revision %" PRId64 ": it takes %" PRIu64
               " KiB, and is older than --etcd-history says",
               revision, bytes >> 10);
-        submit(node, DUTY_COMPACT, ETCD_CALL_COMPACT, (uint64_t)revision);
+        submit(front, DUTY_COMPACT, ETCD_CALL_COMPACT, (uint64_t)revision);
     }
 }
 
 /* A failover that is shorter than an outage leaves the ends of leases as they are, so that frequent
  * elections keep no lease alive. Clients get the lost time plus an election timeout to renew. */
-static void begin_leading(struct kvapp_node *node)
+static void begin_leading(struct front *front)
 {
-    struct etcd_duties *duties = &node->etcd_duties;
+    struct etcd_duties *duties = &front->etcd->duties;
     const uint64_t lost_ms = duties->outage.is_unhandled ? 0 : duties->outage.gap_ms;
-    duties->term = raft_term(node->core.raft);
+    duties->term = view_of(front->node).term;
     duties->duties[DUTY_END_LEASES].next_us =
-        io_now_us(node->io) + 1000 * (lost_ms + node->config.timing.election_max_ms);
-    duties->restart = (struct lease_restart){.index = raft_last_index(node->core.raft),
-                                             .time_ms = cluster_clock_now_ms(&node->clock)};
+        io_now_us(front->io) + 1000 * (lost_ms + front->config->timing.election_max_ms);
+    duties->restart = (struct lease_restart){.index = view_of(front->node).last_index,
+                                             .time_ms = view_time_ms(front->node)};
 }
 
 void etcd_duties_step(struct kvapp_node *node)
 {
-    struct etcd_duties *duties = &node->etcd_duties;
-    const struct map *map = kv_map(node->machine.kv);
-    const bool ends_outage = outage_step(&duties->outage, node);
+    struct front *front = front_of(node);
+    struct etcd_duties *duties = &front->etcd->duties;
+    const struct map *map = kv_map(view_keys(front->node));
+    const bool ends_outage = outage_step(&duties->outage, front);
     duties->wake_us = UINT64_MAX;
-    if (node->core.role != RAFT_LEADER || node->shared.state != NODE_SERVING) {
+    if (!view_is_leader(front->node) || !view_is_serving(front->node)) {
         return;
     }
-    if (ends_outage || duties->term != raft_term(node->core.raft)) {
-        begin_leading(node);
+    if (ends_outage || duties->term != view_of(front->node).term) {
+        begin_leading(front);
     }
-    if (map == NULL || !etcd_is_used(map) ||
-        disk_full_expiry_us(&node->disk_full) > io_now_us(node->io)) {
+    if (map == NULL || !etcd_is_used(map) || view_expiry_us(front->node) > io_now_us(front->io)) {
         return;
     }
     if (duties->outage.is_unhandled) {
-        if (kv_applied_index(node->machine.kv) >= duties->restart.index &&
-            may_begin(node, DUTY_RESTART_LEASES)) {
-            restart_leases(node, map);
+        if (kv_applied_index(view_keys(front->node)) >= duties->restart.index &&
+            may_begin(front, DUTY_RESTART_LEASES)) {
+            restart_leases(front, map);
         }
-    } else if (may_begin(node, DUTY_END_LEASES)) {
-        end_leases(node, map);
+    } else if (may_begin(front, DUTY_END_LEASES)) {
+        end_leases(front, map);
     }
-    if (may_begin(node, DUTY_SWEEP) && !etcd_is_swept(map, etcd_compacted(map))) {
-        submit(node, DUTY_SWEEP, ETCD_CALL_SWEEP, work_of(duties, DUTY_SWEEP));
+    if (may_begin(front, DUTY_SWEEP) && !etcd_is_swept(map, etcd_compacted(map))) {
+        submit(front, DUTY_SWEEP, ETCD_CALL_SWEEP, work_of(duties, DUTY_SWEEP));
     }
-    if (node->options.etcd_history_ms != 0 && may_begin(node, DUTY_COMPACT)) {
-        compact_old_history(node, map);
+    if (front->options->etcd_history_ms != 0 && may_begin(front, DUTY_COMPACT)) {
+        compact_old_history(front, map);
     }
+}
+
+uint64_t etcd_duties_next_us(const struct kvapp_node *node)
+{
+    const struct front *front = front_of(node);
+    return front->config->timing.paced ? UINT64_MAX : front->etcd->duties.wake_us;
 }

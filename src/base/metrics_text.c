@@ -12,7 +12,7 @@
  * The page is made while clients wait, and most of it are buckets. So they are not formatted by
  * printf.
  */
-#include "front/http/metrics_text.h"
+#include "base/metrics_text.h"
 
 #include "base/assert.h"
 #include "base/bytes.h"

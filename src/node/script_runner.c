@@ -17,20 +17,16 @@
  * the script is cancelled, and begins again. The same holds while large changes are logged in
  * parts.
  */
-#include "front/front.h"
-#include "front/redis/connection.h"
-#include "front/redis/info.h"
-#include "front/redis/large/large.h"
-#include "front/redis/login.h"
 #include "node/memory/entry_budget.h"
 #include "node/node.h"
 
 #include "base/memory.h"
 #include "base/mutation.h"
 #include "base/pause.h"
+#include "commands/executor/executor.h"
 #include "commands/store.h"
 #include "io/fiber.h"
-#include "scripts/script.h"
+#include "node/interface/script_host.h"
 
 #include <stdlib.h>
 
@@ -43,6 +39,7 @@ enum {
 
 struct script_runner {
     struct kvapp_node *node;
+    struct script_host host;
     struct fiber *fiber;  /* runs the scripts of a batch */
     struct pauser pauser; /* lets a single command of a script pause */
     bool is_running;      /* A script has paused. */
@@ -99,7 +96,7 @@ static bool rejects_commands(struct kvapp_node *node, const struct request *requ
     struct script_parts parts = script_parts_of(bytes);
     struct slice part;
     while (disk_full_is_reached(&node->disk_full) && script_parts_next(&parts, &part)) {
-        if (!script_is_request(part) && disk_full_concerns(part)) {
+        if (!script_is_request(part) && write_needs_space(part)) {
             request_queue_take(&node->proposer.scripts);
             return disk_full_rejects(&node->disk_full, request, part);
         }
@@ -130,7 +127,8 @@ static void stage(struct script_runner *runner, struct request request)
 {
     struct kvapp_node *node = runner->node;
     struct caller *caller = request.caller;
-    const struct slice messages = script_messages_stage(node, &runner->state.messages, &request);
+    const struct slice messages =
+        runner->host.stage_messages(node, &runner->state.messages, &request);
     struct reader entries = reader_of(buf_slice(&runner->entries));
     while (entries.left > 0) {
         const struct slice command = reader_sized(&entries);
@@ -226,13 +224,13 @@ static bool run(struct script_runner *runner, struct request request)
     runner->state.is_full = memory_limit_is_reached(&node->memory);
     runner->state.is_exhausted = runner->state.is_full && memory_limit_is_exhausted(&node->memory);
     runner->state.answer_must_fit_frame = !request.has_large_reply;
-    runner->state.upload_size_max = large_size_max(node);
+    runner->state.upload_size_max = client_memory_request_max(node);
     const uint64_t room = client_memory_request_room(&node->clients);
-    node->front->redis->interpreter.memory_max = room > MEMORY_MIN ? room : MEMORY_MIN;
+    runner->host.interpreter->memory_max = room > MEMORY_MIN ? room : MEMORY_MIN;
     request.prepared = memory_new(1, sizeof *request.prepared);
     runner->may_pause = true;
     const bool is_usable =
-        script_run(&node->front->redis->interpreter, &runner->state, buf_slice(&runner->script),
+        script_run(runner->host.interpreter, &runner->state, buf_slice(&runner->script),
                    (uint32_t)io_random(node->io), request.prepared, entries);
     runner->may_pause = false;
     if (!is_usable) {
@@ -248,16 +246,15 @@ static bool run(struct script_runner *runner, struct request request)
     const bool has_parts = !must_wait && log_upload(runner);
     if (must_wait || runner->state.is_cancelled) {
         /* It stays in the queue. */
-        FEATURES_CALL(script_ended, node, false)
+        runner->host.end(node, &runner->state, false);
         buf_done(request.prepared);
         free(request.prepared);
         return false;
     }
     request_queue_take(&node->proposer.scripts);
-    server_stats_add_calls(&node->front->redis->stats, &runner->state.calls);
     node->apply.keys.hits += runner->state.reads.hits;
     node->apply.keys.misses += runner->state.reads.misses;
-    FEATURES_CALL(script_ended, node, true)
+    runner->host.end(node, &runner->state, true);
     if (refusal != NULL) {
         request_finish(&request, &(struct result){.reply = *refusal});
         return false;
@@ -332,20 +329,19 @@ static bool continue_scripts(struct script_runner *runner, int64_t budget)
     return has_ended;
 }
 
-static void info(struct script_state *state, const struct resp_request *request,
-                 const struct resp_writer *writer)
+struct kvapp_node *script_runner_node(const struct script_state *state)
 {
-    info_write(CONTAINER_OF(state, struct script_runner, state)->node, request, writer);
+    return CONTAINER_OF(state, struct script_runner, state)->node;
 }
 
 static uint64_t clock_us(const struct script_state *state)
 {
-    return io_clock_us(CONTAINER_OF(state, struct script_runner, state)->node->io);
+    return io_clock_us(script_runner_node(state)->io);
 }
 
 static bool is_waited(struct script_state *state)
 {
-    const struct kvapp_node *node = CONTAINER_OF(state, struct script_runner, state)->node;
+    const struct kvapp_node *node = script_runner_node(state);
     struct reader written = reader_of(kv_take_written(state->kv, WAITS_FOR_ELEMENTS));
     while (written.left > 0) {
         const uint8_t database = reader_u8(&written);
@@ -355,24 +351,6 @@ static bool is_waited(struct script_state *state)
         }
     }
     return false;
-}
-
-static void on_refused(struct script_state *state, const char *reason, struct slice object)
-{
-    struct kvapp_node *node = CONTAINER_OF(state, struct script_runner, state)->node;
-    const struct acl_event event = {
-        .reason = reason,
-        .context = "lua",
-        .object = object,
-        .username = slice_of_string(state->account->name),
-    };
-    acl_log_add(&node->front->redis->acl_log, &event, shared_now_ms(&node->shared));
-}
-
-static void on_call(struct script_state *state, const struct resp_request *request)
-{
-    struct kvapp_node *node = CONTAINER_OF(state, struct script_runner, state)->node;
-    FEATURES_CALL(script_called, node, state->database, request)
 }
 
 /* In the timing modes for demonstrations, a turn comes only once a period. */
@@ -386,40 +364,33 @@ static void begin(struct script_runner *runner, uint64_t time_ms)
 {
     struct kvapp_node *node = runner->node;
     struct script_state *state = &runner->state;
-    script_state_begin(state, redis_index_of(node), node->machine.kv, time_ms);
-    login_update(node); /* The state has every change of a user. */
+    script_state_begin(state, runner->host.index, node->machine.kv, time_ms);
+    runner->host.begin(node, state);
     state->level = node->level.used;
     const struct memory_budget budget = entry_budget_choose(node);
     kv_fork_limit(state->kv, &budget);
     kv_store(state->kv)->loans = &node->machine.loans;
     state->upload.id = io_random(node->io);
-    state->info = info;
     state->is_waited = node->waits.queue.notes_written ? is_waited : NULL;
     kv_note_written(state->kv, WAITS_FOR_ELEMENTS, node->waits.queue.notes_written);
-    state->on_refused = on_refused;
     state->clock_us = clock_us;
-    state->on_call = on_call;
-    state->accounts = &node->front->redis->accounts;
-    state->subscriptions = &node->front->redis->pubsub.subscriptions;
     state->pause = node->config.timing.paced ? NULL : pause;
     runner->is_running = !continue_scripts(runner, budget_of(node));
 }
 
-uint64_t script_run_batch(struct kvapp_node *node, uint64_t first, uint64_t time_ms, uint64_t room)
+uint64_t script_runner_batch(struct kvapp_node *node, uint64_t first, uint64_t time_ms,
+                             uint64_t room)
 {
-    struct script_runner *runner = node->front->redis->scripts;
+    struct script_runner *runner = node->scripts;
     if (room < SERIES_COUNT_MAX ||
         (!node->proposer.is_script_running && client_memory_holds_writes(&node->clients))) {
         return 0;
     }
-    if (runner == NULL) {
-        runner = memory_new(1, sizeof *runner);
-        runner->node = node;
+    if (runner->fiber == NULL) {
         runner->fiber = fiber_new();
-        node->front->redis->scripts = runner;
     }
     if (runner->is_running && first != runner->next_index) {
-        script_run_cancel(node);
+        script_runner_cancel(node);
     }
     runner->next_index = first;
     runner->end_index = first + room;
@@ -440,7 +411,7 @@ uint64_t script_run_batch(struct kvapp_node *node, uint64_t first, uint64_t time
 static void kill(struct script_runner *runner, bool kills_function,
                  const struct resp_writer *writer)
 {
-    if (runner == NULL || !runner->is_running || runner->is_logging) {
+    if (!runner->is_running || runner->is_logging) {
         resp_error(writer, "NOTBUSY No scripts in execution right now.");
         return;
     }
@@ -454,34 +425,34 @@ static void kill(struct script_runner *runner, bool kills_function,
     resp_status(writer, "OK");
 }
 
-bool script_run_kill(const struct request *request, struct slice command)
+bool script_runner_kill(const struct request *request, struct slice command)
 {
     if (command.data[0] != SCRIPT_KILL) {
         return false;
     }
     struct buf text = {0};
     const struct resp_writer writer = {.out = &text, .version = 2};
-    kill(request->caller->node->front->redis->scripts, command.data[1] != 0, &writer);
+    kill(request->caller->node->scripts, command.data[1] != 0, &writer);
     const struct result result = {.reply.data = buf_slice(&text)};
     request_finish(request, &result);
     buf_done(&text);
     return true;
 }
 
-void script_run_describe(const struct kvapp_node *node, const struct resp_writer *writer)
+void script_runner_describe(const struct kvapp_node *node, const struct resp_writer *writer)
 {
-    const struct script_runner *runner = node->front->redis->scripts;
-    if (runner != NULL && runner->is_running) {
+    const struct script_runner *runner = node->scripts;
+    if (runner->is_running) {
         script_put_running(&runner->state, writer);
     } else {
         resp_null(writer);
     }
 }
 
-void script_run_cancel(struct kvapp_node *node)
+void script_runner_cancel(struct kvapp_node *node)
 {
-    struct script_runner *runner = node->front->redis->scripts;
-    if (runner != NULL && runner->is_running) {
+    struct script_runner *runner = node->scripts;
+    if (runner->is_running) {
         runner->state.is_cancelled = true;
         /* A cancelled script does not pause again. */
         CHECK(continue_scripts(runner, INT64_MAX));
@@ -490,14 +461,21 @@ void script_run_cancel(struct kvapp_node *node)
     }
 }
 
-void script_run_done(struct kvapp_node *node)
+void script_runner_start(struct kvapp_node *node, const struct script_host *host)
 {
-    struct script_runner *runner = node->front->redis->scripts;
-    if (runner != NULL) {
-        script_run_cancel(node);
+    node->scripts = memory_new(1, sizeof *node->scripts);
+    node->scripts->node = node;
+    node->scripts->host = *host;
+}
+
+void script_runner_stop(struct kvapp_node *node)
+{
+    struct script_runner *runner = node->scripts;
+    script_runner_cancel(node);
+    if (runner->fiber != NULL) {
         fiber_free(runner->fiber);
-        buf_done(&runner->script);
-        buf_done(&runner->entries);
-        free(runner);
     }
+    buf_done(&runner->script);
+    buf_done(&runner->entries);
+    free(runner);
 }

@@ -1,6 +1,6 @@
 /* Prometheus's text format, for the page /metrics. */
-#ifndef FRONT_HTTP_METRICS_TEXT_H
-#define FRONT_HTTP_METRICS_TEXT_H
+#ifndef BASE_METRICS_TEXT_H
+#define BASE_METRICS_TEXT_H
 
 #include "base/histogram.h"
 

@@ -6,13 +6,13 @@
  * outage. A follower remembers an outage until one leader has had the time to handle it, because
  * the first leader may immediately transfer its leadership.
  */
-#ifndef NODE_ETCD_OUTAGE_H
-#define NODE_ETCD_OUTAGE_H
+#ifndef FRONT_ETCD_LEADER_OUTAGE_H
+#define FRONT_ETCD_LEADER_OUTAGE_H
 
 #include <stdbool.h>
 #include <stdint.h>
 
-struct kvapp_node;
+struct front;
 
 struct outage {
     bool is_unhandled;  /* A leader clears this when it has restarted the leases. */
@@ -23,9 +23,9 @@ struct outage {
 };
 
 /* Call it once a turn. Returns true if an outage ends with this turn. */
-bool outage_step(struct outage *outage, const struct kvapp_node *node);
+bool outage_step(struct outage *outage, const struct front *front);
 
 /* Returns the shortest time without a leader that is an outage, and not just a failover. */
-uint64_t outage_min_ms(const struct kvapp_node *node);
+uint64_t outage_min_ms(const struct front *front);
 
 #endif

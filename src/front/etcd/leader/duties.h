@@ -10,10 +10,10 @@
  * The state machine decides what a call ends or removes. So a leader whose state is behind, or that
  * has been deposed, does no harm.
  */
-#ifndef NODE_ETCD_DUTIES_H
-#define NODE_ETCD_DUTIES_H
+#ifndef FRONT_ETCD_LEADER_DUTIES_H
+#define FRONT_ETCD_LEADER_DUTIES_H
 
-#include "node/etcd/outage.h"
+#include "front/etcd/leader/outage.h"
 #include "node/request.h"
 
 enum etcd_duty { DUTY_RESTART_LEASES, DUTY_END_LEASES, DUTY_SWEEP, DUTY_COMPACT, ETCD_DUTIES };
@@ -41,5 +41,6 @@ void etcd_duties_init(struct etcd_duties *duties, struct kvapp_node *node);
 
 /* Call it once a turn, after entries were applied. */
 void etcd_duties_step(struct kvapp_node *node);
+uint64_t etcd_duties_next_us(const struct kvapp_node *node);
 
 #endif

@@ -1,14 +1,13 @@
-#include "front/redis/login.h"
+#include "front/users/login.h"
 
 #include "base/memory.h"
 #include "base/mutation.h"
 #include "commands/admin/users.h"
 #include "front/front.h"
-#include "front/native/native.h"
 #include "io/tls.h"
-#include "node/node.h"
-#include "peers/forward.h"
+#include "peers/messages.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 enum {
@@ -27,7 +26,7 @@ struct unconfirmed_login {
 
 struct accounts *login_accounts(const struct client_connection *connection)
 {
-    return &connection->node->front->redis->accounts;
+    return &connection->front->users->accounts;
 }
 
 /* ---- the user of a connection ---- */
@@ -51,16 +50,16 @@ bool login_is_certain(const struct client_connection *connection)
 const char login_unlearned_sentence[] =
     "this server has not learned the cluster's users since it started";
 
-bool login_discovery_is_late(const struct kvapp_node *node)
+bool login_discovery_is_late(const struct front *front)
 {
-    const uint64_t since_ms = node->front->redis->discovery.since_ms;
-    return since_ms != 0 && shared_now_ms(&node->shared) - since_ms > DISCOVERY_MS;
+    const uint64_t since_ms = front->users->discovery.since_ms;
+    return since_ms != 0 && front_now_ms(front) - since_ms > DISCOVERY_MS;
 }
 
-bool login_awaits_users(const struct kvapp_node *node)
+bool login_awaits_users(const struct front *front)
 {
-    return replay_is_awaited(&node->replay) ||
-           (node->core.leader != 0 && !login_discovery_is_late(node));
+    return view_freshness(front->node).is_replay_awaited ||
+           (view_leader(front->node) != 0 && !login_discovery_is_late(front));
 }
 
 static void forget_unconfirmed(struct client_connection *connection)
@@ -127,7 +126,7 @@ static bool check_login_again(struct client_connection *connection)
     if (!login->is_deferred) {
         /* As in Redis, a password that changes after the login does not end the connection. */
         return is_right || MUTATION(keep_old_login) ||
-               login->time_ms < connection->node->front->redis->discovery.confirmed_ms;
+               login->time_ms < connection->front->users->discovery.confirmed_ms;
     }
     login->is_deferred = !login_knows_users(connection);
     if (is_right) {
@@ -145,66 +144,42 @@ static bool check_login_again(struct client_connection *connection)
 }
 
 /* Gives a connection the present rules of its user. */
-static void renew(struct client_connection *connection)
+static void renew(struct client_connection *connection, bool were_known)
 {
+    const bool is_reset = !were_known && connection->unconfirmed == NULL;
+    if (is_reset) {
+        login_reset(connection); /* Only known users can tell whether a certificate names one. */
+    }
     const bool is_wrong = connection->unconfirmed != NULL && !check_login_again(connection);
-    struct redis_connection *redis =
-        connection->protocol == &redis_protocol ? redis_of(connection) : NULL;
-    struct account *before = connection->account;
+    const struct account *before = connection->account;
     struct account *now = accounts_find(login_accounts(connection), slice_of_string(before->name));
+    const bool has_changed = now != before;
     /* `default` cannot be deleted, but is stored only from its first change on. */
-    const bool is_deleted = now == NULL || (now->create != before->create && before->create != 0);
-    if (redis != NULL && (now != before || !connection->has_logged_in)) {
-        redis->batch.has_old_rights = !pipeline_batch_is_empty(&redis->batch);
+    const bool is_gone =
+        is_wrong || now == NULL || (now->create != before->create && before->create != 0);
+    if (has_changed) {
+        connection->user_changed_us = io_now_us(connection->front->io);
     }
-    if (now != before) {
-        connection->user_changed_us = io_now_us(connection->node->io);
-    }
-    if (is_wrong ||
-        (now != before && (is_deleted || (redis != NULL && !features_may_listen(redis, now))))) {
-        if (redis != NULL) {
-            redis->is_ending = true;
-        }
+    if (is_gone) {
         connection_end(connection);
-        return;
+    } else {
+        set_account(connection, now);
     }
-    set_account(connection, now);
-    if (now != before && redis != NULL) {
-        redis->transaction.has_new_rules = redis->mode == REDIS_MODE_MULTI;
-        login_check_waiting(connection);
-    }
-}
-
-/* Only known users can tell whether a certificate names one of them. */
-static void begin_again(struct client_connection *connection)
-{
-    login_reset(connection);
-    if (connection->protocol == &redis_protocol) {
-        struct redis_connection *redis = redis_of(connection);
-        redis->batch.has_old_rights = !pipeline_batch_is_empty(&redis->batch);
-        redis->transaction.has_new_rules = redis->mode == REDIS_MODE_MULTI;
+    if (connection->protocol->user_changed != NULL &&
+        (is_gone || is_reset || has_changed || !connection->has_logged_in)) {
+        connection->protocol->user_changed(connection, is_reset || has_changed, is_gone);
     }
 }
 
-static void renew_all(struct kvapp_node *node, bool were_known)
+static void renew_all(struct front *front, bool were_known)
 {
-    const struct list *clients = &node->front->connections;
+    const struct list *clients = &front->clients->connections;
     for (const struct list *at = clients->next; at != clients; at = at->next) {
         struct client_connection *client = CONTAINER_OF(at, struct client_connection, link);
-        if (client->account == NULL || client->stream == NULL || client->closing) {
-            continue;
+        if (client->account != NULL && client->stream != NULL && !client->closing) {
+            renew(client, were_known);
         }
-        if (!were_known && client->unconfirmed == NULL) {
-            begin_again(client);
-        }
-        renew(client);
     }
-}
-
-bool login_forward(const struct request *request, struct slice command)
-{
-    return forward_send_checked(request, command,
-                                &request->caller->node->front->redis->accounts.digest);
 }
 
 /* ---- the present users ---- */
@@ -223,110 +198,115 @@ static const struct command all_users = {.operation = OPERATION_READ_CALL, .numb
 static void on_discovered(struct caller *caller, const struct request *request,
                           const struct result *result)
 {
-    struct user_discovery *discovery = &caller->node->front->redis->discovery;
+    struct user_discovery *discovery = &front_of(caller->node)->users->discovery;
     (void)request;
     discovery->is_asking = false;
     discovery->is_done = discovery->is_done || result->reply.status == 0;
-    caller->node->shared.more_work = true;
+    node_wake(caller->node);
 }
 
 static void on_leader_users(struct caller *caller, const struct request *request,
                             const struct result *result)
 {
-    struct kvapp_node *node = caller->node;
-    struct user_discovery *discovery = &node->front->redis->discovery;
+    struct front *front = front_of(caller->node);
+    struct user_discovery *discovery = &front->users->discovery;
     struct reply own;
     (void)request;
-    if (result->reply.status != 0 || kv_is_suspended(node->machine.kv) ||
-        node->load.has_dropped_state) {
+    if (result->reply.status != 0 || view_map(front->node) == NULL) {
         return;
     }
-    kv_query(node->machine.kv, &all_users, REPLY_SIZE_MAX, &own);
+    view_query(front->node, &all_users, &own);
     discovery->has_same_users = own.status == 0 && slice_equal(own.data, result->reply.data);
-    discovery->same_digest = users_digest(kv_map(node->machine.kv));
-    node->shared.more_work = true;
+    discovery->same_digest = users_digest(kv_map(view_keys(front->node)));
+    node_wake(front->node);
 }
 
 /* Returns false if the leader cannot be asked now. */
-static bool ask_leader(struct kvapp_node *node)
+static bool ask_leader(struct front *front)
 {
     struct buf command = {0};
     command_encode(&all_users, &command);
     const struct request request = {
-        .caller = &node->front->redis->discovery.leader_caller,
-        .started_us = io_now_us(node->io),
+        .caller = &front->users->discovery.leader_caller,
+        .started_us = io_now_us(front->io),
         .size = (uint32_t)command.size,
         .is_read = true,
     };
-    request_accept(&request);
-    const bool is_sent = forward_send(&request, buf_slice(&command));
-    if (!is_sent) {
-        request_release(&request);
-    }
+    const bool is_sent = ask_server(&request, view_leader(front->node), buf_slice(&command));
     buf_done(&command);
     return is_sent;
 }
 
-static void discover(struct kvapp_node *node)
+static void discover(struct front *front)
 {
-    struct user_discovery *discovery = &node->front->redis->discovery;
-    const uint64_t now_ms = shared_now_ms(&node->shared);
-    if (node->core.leader == 0 || node->shared.state != NODE_SERVING ||
-        node->front->redis->accounts.is_waiting) {
+    struct user_discovery *discovery = &front->users->discovery;
+    const uint64_t now_ms = front_now_ms(front);
+    if (view_leader(front->node) == 0 || !view_is_serving(front->node) ||
+        front->users->accounts.is_waiting) {
         return;
     }
     if (!discovery->is_asking) {
         discovery->is_asking = true;
         discovery->since_ms = discovery->since_ms == 0 ? now_ms : discovery->since_ms;
-        reads_ask_present(&discovery->caller, 0, false);
+        submit_barrier(&discovery->caller, 0, false);
     }
-    if (login_discovery_is_late(node) && now_ms >= discovery->leader_ms &&
-        raft_role(node->core.raft) != RAFT_LEADER && ask_leader(node)) {
+    if (login_discovery_is_late(front) && now_ms >= discovery->leader_ms &&
+        !view_is_leader(front->node) && ask_leader(front)) {
         discovery->leader_ms = now_ms + DISCOVERY_MS;
     }
 }
 
-void login_init(struct kvapp_node *node)
+void login_init(struct front *front, const struct redis_index *index)
 {
-    accounts_init(&node->front->redis->accounts, redis_index_of(node));
-    node->front->logins = &native_logins;
-    node->front->etcd_logins = &etcd_logins;
-    caller_init(&node->front->redis->discovery.caller, node, on_discovered);
-    caller_init(&node->front->redis->discovery.leader_caller, node, on_leader_users);
+    struct users *users = memory_new(1, sizeof *users);
+    front->users = users;
+    users->index = index;
+    accounts_init(&users->accounts, index);
+    submit_check_users(front->node, &users->accounts.digest);
+    caller_init(&users->discovery.caller, front->node, on_discovered);
+    caller_init(&users->discovery.leader_caller, front->node, on_leader_users);
 }
 
-void login_done(struct kvapp_node *node)
+void login_done(struct front *front)
 {
-    caller_done(&node->front->redis->discovery.caller);
-    caller_done(&node->front->redis->discovery.leader_caller);
-    accounts_done(&node->front->redis->accounts);
-    acl_log_clear(&node->front->redis->acl_log);
+    caller_done(&front->users->discovery.caller);
+    caller_done(&front->users->discovery.leader_caller);
+    accounts_done(&front->users->accounts);
+    acl_log_clear(&front->users->acl_log);
+    free(front->users);
 }
 
-void login_update(struct kvapp_node *node)
+void login_update(struct front *front)
 {
-    if (kv_is_suspended(node->machine.kv)) {
+    if (kv_is_suspended(view_keys(front->node))) {
         return; /* The users that are known are those before the present entry. */
     }
-    struct redis_server *server = node->front->redis;
-    const bool was_certain = server->accounts.is_certain;
-    const bool was_known = server->accounts.is_known;
-    if (!server->discovery.is_done) {
-        discover(node);
+    struct users *users = front->users;
+    const bool was_certain = users->accounts.is_certain;
+    const bool was_known = users->accounts.is_known;
+    if (!users->discovery.is_done) {
+        discover(front);
     }
-    const struct user_discovery *discovery = &server->discovery;
-    const bool has_changed = accounts_update(&server->accounts, kv_map(node->machine.kv));
-    server->accounts.is_certain =
+    const struct user_discovery *discovery = &users->discovery;
+    const bool has_changed = accounts_update(&users->accounts, kv_map(view_keys(front->node)));
+    users->accounts.is_certain =
         discovery->is_done ||
-        (discovery->has_same_users && discovery->same_digest == server->accounts.digest);
-    server->accounts.is_known = server->accounts.is_certain || replay_is_done(&node->replay);
-    if (has_changed || was_certain != server->accounts.is_certain ||
-        was_known != server->accounts.is_known) {
-        renew_all(node, was_known);
+        (discovery->has_same_users && discovery->same_digest == users->accounts.digest);
+    users->accounts.is_known =
+        users->accounts.is_certain || view_freshness(front->node).is_replayed;
+    if (has_changed || was_certain != users->accounts.is_certain ||
+        was_known != users->accounts.is_known) {
+        renew_all(front, was_known);
     }
-    if (node->reads.fresh_ms != UINT64_MAX) {
-        server->discovery.confirmed_ms = node->reads.fresh_ms;
+    if (view_freshness(front->node).fresh_ms != UINT64_MAX) {
+        users->discovery.confirmed_ms = view_freshness(front->node).fresh_ms;
     }
+}
+
+const struct accounts *login_present_accounts(struct front *front)
+{
+    login_update(front);
+    return &front->users->accounts;
 }
 
 /* ---- passwords ---- */
@@ -342,19 +322,19 @@ void login_record(const struct client_connection *connection, struct slice name,
 }
 
 /* Whether a password may have changed without this server's knowledge. */
-static bool may_have_old_users(const struct kvapp_node *node)
+static bool may_have_old_users(const struct front *front)
 {
-    const uint64_t fresh_ms = node->reads.fresh_ms;
-    return node->core.leader == 0 || fresh_ms == UINT64_MAX ||
-           shared_now_ms(&node->shared) >
-               fresh_ms + LAG_HEARTBEATS * (uint64_t)node->config.timing.heartbeat_ms;
+    const uint64_t fresh_ms = view_freshness(front->node).fresh_ms;
+    return view_leader(front->node) == 0 || fresh_ms == UINT64_MAX ||
+           front_now_ms(front) >
+               fresh_ms + LAG_HEARTBEATS * (uint64_t)front->config->timing.heartbeat_ms;
 }
 
 static void keep_unconfirmed(struct client_connection *connection, struct slice name,
                              struct slice password)
 {
     struct unconfirmed_login *login = memory_new(1, sizeof *login + name.size);
-    login->time_ms = shared_now_ms(&connection->node->shared);
+    login->time_ms = front_now_ms(connection->front);
     password_hash(password, login->hash);
     login->name_size = name.size;
     if (name.size > 0) {
@@ -366,7 +346,7 @@ static void keep_unconfirmed(struct client_connection *connection, struct slice 
 
 void login_defer(struct client_connection *connection, struct slice name, struct slice password)
 {
-    struct kvapp_node *node = connection->node;
+    struct front *front = connection->front;
     keep_unconfirmed(connection, name, password);
     connection->unconfirmed->is_deferred = true;
     (void)check_login_again(connection);
@@ -374,24 +354,23 @@ void login_defer(struct client_connection *connection, struct slice name, struct
         /* A status request tells whether the password was right, so guessing must be slow. */
         char peer[ADDRESS_SIZE_MAX];
         io_stream_peer(connection->stream, peer);
-        (void)guesses_add(&node->front->redis->guesses, peer, shared_now_ms(&node->shared));
+        (void)guesses_add(&front->users->guesses, peer, front_now_ms(front));
     }
 }
 
 bool login_try(struct client_connection *connection, struct slice name, struct slice password)
 {
-    const struct accounts *accounts = login_accounts(connection);
-    login_update(connection->node);
+    const struct accounts *accounts = login_present_accounts(connection->front);
     if (!accounts_accept(accounts, name, password)) {
         return false;
     }
     /* At the HTTP port each request is a login: Prometheus sends one all the time. */
-    if (!connection->front->is_http) {
+    if (!connection->port->is_http) {
         login_record(connection, name, true);
     }
     forget_unconfirmed(connection);
     log_in_as(connection, accounts_find(accounts, name));
-    if (connection->has_logged_in && may_have_old_users(connection->node)) {
+    if (connection->has_logged_in && may_have_old_users(connection->front)) {
         keep_unconfirmed(connection, name, password);
     }
     return true;
@@ -399,12 +378,11 @@ bool login_try(struct client_connection *connection, struct slice name, struct s
 
 void login_note_wrong(struct client_connection *connection, struct slice name)
 {
-    struct kvapp_node *node = connection->node;
+    struct front *front = connection->front;
     char peer[ADDRESS_SIZE_MAX];
     io_stream_peer(connection->stream, peer);
-    const unsigned count =
-        guesses_add(&node->front->redis->guesses, peer, shared_now_ms(&node->shared));
-    TRACE(&node->trace, TRACE_WARN,
+    const unsigned count = guesses_add(&front->users->guesses, peer, front_now_ms(front));
+    TRACE(front->trace, TRACE_WARN,
           "a client at %s sent a wrong user name or password; this address has sent %u lately%s",
           peer, count, login_delay_ms(connection) > 0 ? ", so all logins from there are slow" : "");
     login_record(connection, name, false);
@@ -412,8 +390,41 @@ void login_note_wrong(struct client_connection *connection, struct slice name)
 
 uint64_t login_delay_ms(const struct client_connection *connection)
 {
-    const struct kvapp_node *node = connection->node;
+    const struct front *front = connection->front;
     char peer[ADDRESS_SIZE_MAX];
     io_stream_peer(connection->stream, peer);
-    return guesses_delay_ms(&node->front->redis->guesses, peer, shared_now_ms(&node->shared));
+    return guesses_delay_ms(&front->users->guesses, peer, front_now_ms(front));
+}
+
+/* ---- rules ---- */
+
+bool acl_check_rules(const struct client_connection *connection, struct slice name,
+                     struct slice rules, char ret_text[ACL_ERROR_SIZE])
+{
+    if (rules.size > USER_RULES_SIZE_MAX) { /* Each rule is compared with all before it. */
+        (void)snprintf(ret_text, ACL_ERROR_SIZE, "The user has too many rules");
+        return false;
+    }
+    const struct accounts *accounts = login_present_accounts(connection->front);
+    const struct account *account = accounts_find(accounts, name);
+    struct user *user = account == NULL ? user_new() : user_copy(account->user);
+    enum access_error first = ACCESS_OK;
+    struct slice wrong = {0};
+    bool is_certain = false;
+    struct reader reader = reader_of(rules);
+    while (reader.left > 0 && !is_certain) {
+        const struct slice rule = reader_sized(&reader);
+        const enum access_error error = user_apply(user, rule, &accounts->commands);
+        is_certain = error != ACCESS_OK && error < ACCESS_HAS_ALL_KEYS;
+        if (error != ACCESS_OK && first == ACCESS_OK) {
+            first = error;
+            wrong = rule;
+        }
+    }
+    user_free(user);
+    if (is_certain) {
+        (void)snprintf(ret_text, ACL_ERROR_SIZE, "Error in ACL SETUSER modifier '%.*s': %s",
+                       (int)wrong.size, (const char *)wrong.data, access_error_text(first));
+    }
+    return !is_certain;
 }

@@ -1,0 +1,35 @@
+#include "front/etcd/auth/users.h"
+
+#include "etcd/auth.h"
+#include "front/etcd/etcd_front.h"
+#include "front/front.h"
+
+void etcd_users_done(struct front *front)
+{
+    struct elements_garbage garbage = {0};
+    size_t nodes = SIZE_MAX;
+    elements_drop(front->etcd->users.elements.root, &garbage);
+    (void)elements_free_step(&garbage, &nodes);
+}
+
+const struct items *etcd_users(struct front *front)
+{
+    struct items *users = &front->etcd->users;
+    const struct map *map = view_map(front->node);
+    /* A loaded snapshot may have the same users in another tree. The old tree is then freed. */
+    if (map != NULL && auth_items(map)->elements.root != users->elements.root) {
+        etcd_users_done(front);
+        *users = *auth_items(map);
+        elements_share(users->elements.root);
+    }
+    return users;
+}
+
+/* The next entry may pause, and then the map cannot be read. */
+static void on_applied(struct kvapp_node *node, const struct applied_entry *entry)
+{
+    (void)entry;
+    (void)etcd_users(front_of(node));
+}
+
+const struct observer etcd_users_observer = {.before_reply = on_applied};

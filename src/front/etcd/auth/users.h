@@ -1,0 +1,15 @@
+/* A frozen copy of etcd's users, so that permissions can be checked in every turn. */
+#ifndef FRONT_ETCD_AUTH_USERS_H
+#define FRONT_ETCD_AUTH_USERS_H
+
+#include "tree/items.h"
+
+struct front;
+
+/* Returns the users (etcd/auth.h), also while an entry has paused or a snapshot is loaded. They are
+ * valid until the next entry is applied. */
+const struct items *etcd_users(struct front *front);
+
+void etcd_users_done(struct front *front);
+
+#endif

@@ -1,0 +1,19 @@
+/* ACL users as etcd's clients have them, until `auth enable`. */
+#ifndef FRONT_USERS_LOGIN_ETCD_H
+#define FRONT_USERS_LOGIN_ETCD_H
+
+#include "front/users/login.h"
+
+/* All is 0 for a user who does not exist or is off. */
+struct acl_rights {
+    bool is_on;
+    bool is_open;        /* Any password is right. */
+    bool may_use_etcd;   /* +kv.etcd */
+    bool may_administer; /* what backups and changes of members need */
+    bool may_monitor;    /* +info */
+    uint64_t stamp;      /* changes with the passwords */
+};
+
+struct acl_rights acl_rights_of(struct front *front, struct slice name);
+
+#endif

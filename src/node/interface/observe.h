@@ -1,0 +1,47 @@
+/*
+ * What applied entries have done. Every observer gets each entry once, in the order of the log,
+ * unless a snapshot replaces it. src/server/observers.c has the table of a server's observers.
+ *
+ *     the entry is applied ─► before_reply ─► its client gets the reply ─► after_reply
+ */
+#ifndef NODE_INTERFACE_OBSERVE_H
+#define NODE_INTERFACE_OBSERVE_H
+
+#include "commands/command.h"
+
+struct caller;
+struct kvapp_node;
+
+/* Its slices are borrowed for the call. */
+struct applied_entry {
+    uint64_t index;
+    struct slice command; /* encoded; empty if the entry has none, or is void */
+    const struct reply *reply;
+    struct slice events;   /* for keyspace notifications: kv_last_events */
+    struct slice messages; /* what a script has published */
+    struct slice written;  /* its keys, as from kv_take_written: see observe_written_keys */
+    bool is_own;           /* This server has logged it, and still leads. */
+    bool is_replayed;      /* This server had applied it before its restart. */
+    bool is_old; /* It was logged before this process heard of a leader, so before any client came.
+                  */
+    /* For after_reply: who made its request, only to be compared; NULL: not known */
+    const struct caller *writer;
+};
+
+typedef void observer_function(struct kvapp_node *node, const struct applied_entry *entry);
+
+/* Either function may be NULL. */
+struct observer {
+    observer_function *before_reply;
+    observer_function *after_reply;
+};
+
+enum { OBSERVERS_MAX = 16 };
+
+/* Adds an observer after the others. */
+void observe_entries(struct kvapp_node *node, const struct observer *observer);
+
+/* Sets whether entries list the keys that they write. Loading a snapshot turns this off. */
+void observe_written_keys(struct kvapp_node *node, bool are_listed);
+
+#endif

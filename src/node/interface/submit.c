@@ -1,0 +1,160 @@
+#include "node/interface/submit.h"
+
+#include "node/node.h"
+
+struct front *front_of(const struct kvapp_node *node)
+{
+    return node->front;
+}
+
+void node_wake(struct kvapp_node *node)
+{
+    node->shared.more_work = true;
+}
+
+bool node_is_busy(const struct kvapp_node *node)
+{
+    return node->shared.waiting_bytes > memory_limit_share(&node->memory, NODE_WAITING_MAX);
+}
+
+bool node_has_room(const struct kvapp_node *node)
+{
+    return node->shared.waiting_bytes <= memory_limit_share(&node->memory, NODE_WAITING_MAX) / 2;
+}
+
+/* ---- commands ---- */
+
+/* Chooses between this server and the leader. A follower answers reads itself, unless its state is
+ * old. */
+static bool must_forward(const struct request *request)
+{
+    const struct kvapp_node *node = request->caller->node;
+    if (view_is_leader(node) || !request->is_read) {
+        return !view_is_leader(node);
+    }
+    if (request->read_place == READ_HERE ||
+        reads_kind(&node->reads, request->reads) == READ_STALE) {
+        return false;
+    }
+    return request->read_place == READ_AT_LEADER
+               ? level_is_spoken_by(&node->shared, node->core.leader, LEVEL_FULL_DISKS)
+               : reads_need_leader(node);
+}
+
+bool submit_has_route(const struct request *request)
+{
+    struct kvapp_node *node = request->caller->node;
+    return !must_forward(request) || node->shared.callbacks->reaches_leader(node);
+}
+
+void submit_anywhere(struct request request, struct slice command)
+{
+    struct kvapp_node *node = request.caller->node;
+    if (request.is_read && !view_is_leader(node) &&
+        reads_kind(&node->reads, request.reads) != READ_STALE) {
+        request.reads = KVAPP_READS_LINEARIZABLE; /* Only the leader has a lease. */
+    }
+    request.fails_if_behind |= request.read_place != READ_HERE;
+    request.is_forwarded = must_forward(&request);
+    node->shared.more_work = true;
+    if (!request.is_forwarded) {
+        submit_here(&request, command);
+    } else if (!node->shared.callbacks->forward(&request, command, node->user_changes.checked)) {
+        request_fail(&request, KV_ERR_NO_LEADER, NULL);
+    }
+}
+
+void submit_own(struct request request, const struct command *command)
+{
+    struct buf bytes = {0};
+    command_encode(command, &bytes);
+    request.started_us = io_now_us(request.caller->node->io);
+    request.size = (uint32_t)bytes.size;
+    request.is_read = !operation_is_write(command->operation);
+    request_accept(&request);
+    submit_anywhere(request, buf_slice(&bytes));
+    buf_done(&bytes);
+}
+
+void submit_barrier(struct caller *caller, uint64_t id, bool fails_without_leader)
+{
+    const struct request request = {.caller = caller,
+                                    .id = id,
+                                    .reads = KVAPP_READS_LINEARIZABLE,
+                                    .fails_without_leader = fails_without_leader};
+    submit_own(request, &(struct command){.operation = OPERATION_COUNT});
+}
+
+void submit_check_users(struct kvapp_node *node, const uint64_t *digest)
+{
+    node->user_changes.checked = digest;
+}
+
+/* ---- retries ---- */
+
+static void set_deadline(struct retry *retry, const struct kvapp_node *node)
+{
+    const uint64_t now_ms = shared_now_ms(&node->shared);
+    retry->deadline_ms = retry->patience_ms != 0 ? now_ms + retry->patience_ms
+                                                 : leader_deadline_ms(&node->core, now_ms);
+}
+
+void retry_begin(struct retry *retry, const struct kvapp_node *node)
+{
+    set_deadline(retry, node);
+    retry->due_ms = 0;
+    retry->read_place = READ_ANYWHERE;
+}
+
+/* Whether a read must go to the leader since this server is far behind, or come back since the
+ * leader cannot send so large a reply. */
+static bool moves_read(struct retry *retry, const struct request *request, int status)
+{
+    const bool moves = request->read_place != READ_HERE &&
+                       (request->is_forwarded ? status == KV_ERR_REPLY_TOO_LARGE
+                                              : status == KV_ERR_NOT_LEADER &&
+                                                    reads_need_leader(request->caller->node));
+    if (moves) {
+        retry->read_place = request->is_forwarded ? READ_HERE : READ_AT_LEADER;
+    }
+    return moves;
+}
+
+bool retry_after(struct retry *retry, const struct request *request, int status)
+{
+    const struct kvapp_node *node = request->caller->node;
+    const uint64_t now_ms = shared_now_ms(&node->shared);
+    const bool moves = moves_read(retry, request, status);
+    /* With a term, the leader was lost with the command, perhaps after a long stall. */
+    if (moves || (status == KV_ERR_NOT_LEADER && request->term != 0)) {
+        set_deadline(retry, node);
+    }
+    /* A server that has refused the command needs a moment. */
+    retry->due_ms = moves ? 0 : now_ms + node->config.timing.heartbeat_ms;
+    const bool is_unknown = status == KV_ERR_OUTCOME_UNKNOWN || status == KV_ERR_TIMEOUT;
+    return moves || (now_ms < retry->deadline_ms &&
+                     (retry_is_safe(status) || (retry->is_idempotent && is_unknown)));
+}
+
+/* ---- operators ---- */
+
+void submit_admin(const struct request *request, const struct admin_request *admin, bool at_leader)
+{
+    struct kvapp_node *node = request->caller->node;
+    node->shared.more_work = true;
+    if (!at_leader || view_is_leader(node)) {
+        admin_submit(&node->admin, request, admin);
+    } else if (!node->shared.callbacks->forward_admin(request, admin)) {
+        request_fail(request, KV_ERR_NO_LEADER, NULL);
+    }
+}
+
+uint64_t submit_snapshot(struct kvapp_node *node)
+{
+    return snapshot_ask(&node->snapshot);
+}
+
+void submit_stop(struct kvapp_node *node)
+{
+    node->shared.callbacks->stop(node);
+}

@@ -1,0 +1,19 @@
+/* The observers of applied entries (node/interface/observe.h), in the order of their calls. */
+#include "node/interface/observe.h"
+#include "server/server.h"
+
+#define OBSERVERS(OBSERVER)                                                                        \
+    OBSERVER(keyspace_events_observer) /* keyspace notifications */                                \
+    OBSERVER(script_messages_observer) /* what scripts have published */                           \
+    OBSERVER(tracking_observer)        /* client-side caches */                                    \
+    OBSERVER(etcd_users_observer)      /* etcd's users and roles */
+
+#define DECLARE(name) extern const struct observer name;
+#define ADD(name) observe_entries(node, &(name));
+
+OBSERVERS(DECLARE)
+
+void observers_add_all(struct kvapp_node *node)
+{
+    OBSERVERS(ADD)
+}

@@ -1,0 +1,186 @@
+/*
+ * The parts of a turn. A turn runs the table once, from top to bottom, and no part calls an earlier
+ * one. The same table says when the next turn is due, and how a server stops.
+ *
+ *     receive    what disks and other servers have reported ─► Raft
+ *     maintain   time, memory, disk space, members and operators
+ *     propose    the writes and reads that have gathered ─► one proposal, one read index
+ *     apply      committed entries ─► state machine ─► observers and replies
+ *     use state  what needs the new state: snapshots, duties, reads
+ *     expire     requests whose time is up
+ *     resume     clients and servers that waited
+ */
+#include "base/amounts.h"
+#include "front/activity.h"
+#include "front/etcd/etcd_front.h"
+#include "front/redis/connection.h"
+#include "node/node.h"
+#include "peers/peers.h"
+#include "peers/replace_lost.h"
+#include "server/server.h"
+
+/* Each function may be NULL. */
+struct part {
+    void (*step)(struct kvapp_node *node);
+    /* Returns when the part needs a turn; UINT64_MAX: never. */
+    uint64_t (*wake_us)(const struct kvapp_node *node);
+    /* Whether it has no open request. Otherwise a server that stops gives it a moment. */
+    bool (*is_drained)(const struct kvapp_node *node);
+    /* Ends its open requests: they were not executed, or their outcome is unknown. */
+    void (*stop)(struct kvapp_node *node);
+};
+
+static void tick(struct kvapp_node *node)
+{
+    if (step_time(node)) {
+        inbound_expire(node);
+    }
+}
+
+/* Disks and other servers work while this one applies entries. */
+static void start_io(struct kvapp_node *node)
+{
+    step_flush(node);
+    peers_flush(node->peers);
+    io_submit(node->io);
+}
+
+static void apply(struct kvapp_node *node)
+{
+    const uint64_t begin_us = latency_begin(&node->latency);
+    state_machine_begin_turn(&node->machine);
+    apply_committed(node);
+    latency_end(&node->latency, LATENCY_APPLY, begin_us);
+}
+
+static void take_snapshot(struct kvapp_node *node)
+{
+    if (kv_is_suspended(node->machine.kv)) {
+        return;
+    }
+    state_digest_send(&node->digest);
+    const uint64_t begin_us = latency_begin(&node->latency);
+    snapshot_take(node);
+    latency_end(&node->latency, LATENCY_SNAPSHOT, begin_us);
+}
+
+/* A command that waits for memory may get it from what was deleted before. */
+static void free_deleted(struct kvapp_node *node)
+{
+    const bool is_busy =
+        kv_is_suspended(node->machine.kv) && !state_machine_lacks_memory(&node->machine);
+    if (is_busy) {
+        return;
+    }
+    if (node->load.kv != NULL || kv_lazy_free_step(node->machine.kv, LAZY_FREE_NODES)) {
+        defragment_step(node);
+    } else {
+        node->shared.more_work = true;
+    }
+}
+
+static const struct part parts[] = {
+    /* receive */
+    {.step = step_stored},
+    {.step = inbox_step},
+    {.step = snapshot_receive_step},
+    /* maintain */
+    {.step = snapshot_compact},
+    {.step = snapshot_sends_step},
+    {.step = compaction_step},
+    {.step = tick},
+    {.step = cluster_clock_step},
+    {.step = quarantine_step},
+    {.step = apply_stall_check},
+    {.step = alarm_step},
+    {.step = client_memory_step},
+    {.step = memory_limit_step},
+    {.step = small_disk_step},
+    {.step = admission_step},
+    {.step = admin_step, .is_drained = admin_is_drained},
+    {.step = replace_lost_step},
+    {.step = leadership_transfer_step, .is_drained = leadership_transfer_is_over},
+    {.step = disk_full_step},
+    /* propose */
+    {.step = waits_step, .wake_us = waits_next_us},
+    {.step = user_changes_step, .stop = user_changes_stop},
+    {.step = eviction_step},
+    {.step = propose_batch, .wake_us = propose_expiry_us},
+    {.step = reads_request_index},
+    {.step = start_io, .wake_us = peers_next_us},
+    /* apply */
+    {.step = apply},
+    {.step = write_phases_step},
+    {.step = level_step},
+    {.step = key_uses_step},
+    {.step = eviction_applied},
+    /* use state */
+    {.step = backups_step},
+    {.step = take_snapshot},
+    {.step = etcd_duties_step, .wake_us = etcd_duties_next_us},
+    {.step = configured_settings_step},
+    {.step = activity_step, .wake_us = activity_next_us},
+    {.step = free_deleted},
+    {.step = starved_reads_step},
+    {.step = reads_reply_ready},
+    {.step = replay_step},
+    /* expire */
+    {.step = pending_writes_expire, .is_drained = propose_is_drained, .stop = propose_stop},
+    {.step = reads_expire, .is_drained = reads_none, .stop = reads_stop},
+    {.step = forward_expire, .is_drained = forwards_none, .stop = forward_stop},
+    {.is_drained = waits_is_drained, .stop = waits_stop}, /* Their commands have ended by now. */
+    /* resume */
+    {.step = client_buffers_step, .wake_us = client_buffers_next_us},
+    {.step = redis_resume, .is_drained = redis_is_drained, .stop = redis_stop},
+    {.step = etcd_front_step,
+     .wake_us = etcd_front_next_us,
+     .is_drained = etcd_front_is_drained,
+     .stop = etcd_front_stop},
+    {.step = front_resume, .wake_us = front_next_us, .is_drained = front_is_drained},
+    {.step = inbound_resume},
+    {.step = server_check_http_port},
+    {.step = peers_update},
+};
+
+enum { PARTS = sizeof parts / sizeof parts[0] };
+
+/* Unrolled, the loops of each turn call the functions directly, and skip the missing ones. */
+void parts_step(struct kvapp_node *node)
+{
+    /* A node that has failed may have a wrong state, so it must not answer reads from it. */
+#pragma GCC unroll 64
+    for (size_t i = 0; i < PARTS; i++) {
+        if (parts[i].step != NULL && node->shared.state != NODE_CLOSING) {
+            parts[i].step(node);
+        }
+    }
+}
+
+uint64_t parts_wake_us(const struct kvapp_node *node)
+{
+    uint64_t wake_us = UINT64_MAX;
+#pragma GCC unroll 64
+    for (size_t i = 0; i < PARTS; i++) {
+        wake_us = parts[i].wake_us == NULL ? wake_us : least(wake_us, parts[i].wake_us(node));
+    }
+    return wake_us;
+}
+
+bool parts_are_drained(const struct kvapp_node *node)
+{
+    for (size_t i = 0; i < PARTS; i++) {
+        if (parts[i].is_drained != NULL && !parts[i].is_drained(node)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+void parts_stop(struct kvapp_node *node)
+{
+    for (size_t i = 0; i < PARTS; i++) {
+        if (parts[i].stop != NULL) {
+            parts[i].stop(node);
+        }
+    }
+}
