@@ -12,6 +12,8 @@ add_project_arguments(
     cc.get_supported_arguments(
         '-Wshadow', '-Wconversion', '-Wstrict-prototypes', '-Wmissing-prototypes',
         '-Wvla', '-Wundef', '-fvisibility=hidden', '-fno-strict-aliasing',
+        # `rep stos` takes longer to start than memset needs for a struct of a few hundred bytes.
+        '-mstringop-strategy=libcall',
     ),
     # All processors must compute the same. ARM64 would round a * b + c only once, and its plain char has no sign.
     '-ffp-contract=off', '-fsigned-char',

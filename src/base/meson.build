@@ -5,7 +5,7 @@ configure_file(
 )
 base_sources = files(
     'address_list.c', 'assert.c', 'base64.c', 'bytes.c', 'edit_distance.c', 'err.c', 'extended.c',
-    'glob.c', 'hash.c', 'hash_table.c', 'heap.c', 'heavy_hitters.c', 'histogram.c', 'json.c',
+    'glob.c', 'hash.c', 'hash_avx2.c', 'hash_table.c', 'heap.c', 'heavy_hitters.c', 'histogram.c', 'json.c',
     'last_words.c', 'log_terms.c', 'memory.c', 'metrics_text.c', 'number.c', 'pause.c', 'prng.c', 'protobuf.c', 'secret.c',
     'relocation.c', 'sorter.c', 'trace.c', 'utf8.c',
 )

@@ -5,7 +5,7 @@
  */
 #include "commands/arguments.h"
 #include "commands/call.h"
-#include "commands/list_commands.h"
+#include "commands/list/list_commands.h"
 #include "commands/sorted_set/sorted_set_reply.h"
 #include "commands/waits.h"
 #include "values/sorted_set.h"

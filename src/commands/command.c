@@ -1,5 +1,5 @@
 /*
- * Encodes, decodes and checks commands and replies. A table in operations.c has the rules for each
+ * Encodes, decodes and checks commands. A table in operations.c has the rules for each
  * operation, and one here the parts of a command. command.h shows the format.
  *
  * The encoder sets the flag of each part that the operation needs, and of each optional part that
@@ -14,8 +14,6 @@
 #include "commands/internal_call.h"
 #include "commands/large/uploads.h"
 #include "commands/operations.h"
-
-enum { REPLY_MORE = 1 << 0, REPLY_LOAN = 1 << 1 };
 
 /* ---- parts ---- */
 
@@ -143,6 +141,59 @@ static inline __attribute__((always_inline)) void read_parts(struct reader *read
     }
 }
 
+/* ---- plain commands ---- */
+
+enum {
+    PLAIN_GET = OPERATION_GET | COMMAND_KEY << 8,
+    PLAIN_PUT = OPERATION_PUT | (COMMAND_KEY | COMMAND_VALUE) << 8,
+};
+
+static bool is_plain(struct slice key, struct slice value)
+{
+    return key.size - 1 < KEY_SIZE_MAX && value.size <= VALUE_SIZE_MAX;
+}
+
+bool command_encode_plain(enum operation operation, uint8_t database, struct slice key,
+                          struct slice value, struct buf *commands)
+{
+    const bool is_put = operation == OPERATION_PUT;
+    if ((!is_put && operation != OPERATION_GET) || !is_plain(key, value) ||
+        (is_put && value.size == 0)) {
+        return false;
+    }
+    const size_t size = 8 + key.size + (is_put ? 4 + value.size : 0);
+    uint8_t *at = buf_extend(commands, 4 + size);
+    put_u32(at, (uint32_t)size);
+    put_u32(at + 4, (is_put ? PLAIN_PUT : PLAIN_GET) | (uint32_t)database << 24);
+    put_u32(at + 8, (uint32_t)key.size);
+    memcpy(at + 12, key.data, key.size);
+    if (is_put) {
+        put_u32(at + 12 + key.size, (uint32_t)value.size);
+        memcpy(at + 16 + key.size, value.data, value.size);
+    }
+    return true;
+}
+
+/* Returns true if the bytes are a plain command, which needs no other check. */
+static inline bool decode_plain(struct slice bytes, struct slice *ret_key, struct slice *ret_value)
+{
+    if (bytes.size < 8 || bytes.data[DATABASE_OFFSET] >= DATABASES) {
+        return false;
+    }
+    const uint32_t kind = get_u32(bytes.data) & 0xffffff;
+    const uint64_t key_end = 8 + (uint64_t)get_u32(bytes.data + 4);
+    if (kind == PLAIN_GET && key_end == bytes.size) {
+        *ret_value = slice_of(NULL, 0);
+    } else if (kind == PLAIN_PUT && key_end + 4 <= bytes.size &&
+               get_u32(bytes.data + key_end) == bytes.size - key_end - 4) {
+        *ret_value = slice_of(bytes.data + key_end + 4, bytes.size - key_end - 4);
+    } else {
+        return false;
+    }
+    *ret_key = slice_of(bytes.data + 8, key_end - 8);
+    return is_plain(*ret_key, *ret_value);
+}
+
 /* ---- commands ---- */
 
 void command_encode(const struct command *command, struct buf *out)
@@ -227,6 +278,10 @@ struct slice command_key(struct slice bytes, struct slice *ret_element)
     const unsigned until_key = COMMAND_SESSION | COMMAND_EXPECT | COMMAND_LIMIT | COMMAND_KEY;
     struct reader reader = reader_of(bytes);
     struct command command;
+    if (decode_plain(bytes, &command.key, &command.value)) {
+        *ret_element = slice_of(NULL, 0);
+        return command.key;
+    }
     command.key = slice_of(NULL, 0);
     command.arguments = slice_of(NULL, 0);
     const bool is_call = command_is_call(reader_u8(&reader));
@@ -392,25 +447,35 @@ static bool changes_uploads(const struct command *command)
     return command->operation == OPERATION_PART || command->operation == OPERATION_DROP_PARTS;
 }
 
+static int check_batched(struct slice bytes, bool may_write, bool is_large)
+{
+    struct command command;
+    const int err = decode_into(bytes, &command);
+    if (err != 0) {
+        return err;
+    }
+    const struct operation_row *row = operation_row(command.operation);
+    const bool allowed = is_batched(row) && command.session == 0 &&
+                         !command_is_internal(&command) && !changes_uploads(&command) &&
+                         command.budget.weight_max == 0 &&
+                         (may_write || (row->traits & IS_WRITE) == 0);
+    return allowed ? check_alone(row, &command, is_large) : KV_ERR_INVALID;
+}
+
 static int check_commands(const struct command *batch, bool is_large)
 {
-    bool may_write = batch->operation == OPERATION_BATCH;
+    const bool may_write = batch->operation == OPERATION_BATCH;
     struct reader reader = reader_of(batch->commands);
     size_t count = 0;
     while (reader.left > 0) {
-        struct command command;
-        struct slice bytes = reader_sized(&reader);
-        int err = reader.failed ? KV_ERR_MALFORMED : decode_into(bytes, &command);
-        if (err != 0) {
-            return err;
-        }
-        const struct operation_row *row = operation_row(command.operation);
-        bool allowed = is_batched(row) && command.session == 0 && !command_is_internal(&command) &&
-                       !changes_uploads(&command) && command.budget.weight_max == 0 &&
-                       (may_write || (row->traits & IS_WRITE) == 0);
-        err = allowed ? check_alone(row, &command, is_large) : KV_ERR_INVALID;
-        if (err != 0) {
-            return err;
+        struct slice key;
+        struct slice value;
+        const struct slice bytes = reader_sized(&reader);
+        if (!decode_plain(bytes, &key, &value) || (!may_write && bytes.data[0] != OPERATION_GET)) {
+            const int err = check_batched(bytes, may_write, is_large);
+            if (err != 0) {
+                return err;
+            }
         }
         if (++count > BATCH_COUNT_MAX) {
             pause_point(PAUSE_COMPARE);
@@ -498,99 +563,16 @@ bool command_next(struct reader *commands, struct command *ret_command)
     if (commands->left == 0) {
         return false;
     }
-    int err = decode_into(reader_sized(commands), ret_command);
-    CHECK(err == 0);
+    struct slice key;
+    struct slice value;
+    const struct slice bytes = reader_sized(commands);
+    if (decode_plain(bytes, &key, &value)) {
+        *ret_command = (struct command){.operation = (enum operation)bytes.data[0],
+                                        .database = bytes.data[DATABASE_OFFSET],
+                                        .key = key,
+                                        .value = value};
+    } else {
+        CHECK(decode_into(bytes, ret_command) == 0);
+    }
     return true;
-}
-
-/* ---- replies ---- */
-
-void key_stat_encode(const struct key_stat *stat, struct buf *out)
-{
-    buf_put_u64(out, stat->create);
-    buf_put_u64(out, stat->modify);
-    buf_put_u64(out, stat->version);
-    buf_put_u64(out, stat->expires_ms);
-    buf_put_u64(out, stat->now_ms);
-}
-
-int key_stat_decode(struct slice bytes, struct key_stat *ret_stat)
-{
-    struct reader reader = reader_of(bytes);
-    struct key_stat stat;
-    stat.create = reader_u64(&reader);
-    stat.modify = reader_u64(&reader);
-    stat.version = reader_u64(&reader);
-    stat.expires_ms = reader_u64(&reader);
-    stat.now_ms = reader_u64(&reader);
-    if (!reader_finished(&reader)) {
-        return KV_ERR_MALFORMED;
-    }
-    *ret_stat = stat;
-    return 0;
-}
-
-struct slice key_stat_later(struct slice bytes, uint64_t now_ms, uint8_t out[KEY_STAT_SIZE])
-{
-    struct key_stat stat;
-    int err = key_stat_decode(bytes, &stat);
-    CHECK(err == 0);
-    memcpy(out, bytes.data, KEY_STAT_SIZE);
-    if (now_ms > stat.now_ms) {
-        put_u64(out + KEY_STAT_SIZE - 8, now_ms);
-    }
-    return slice_of(out, KEY_STAT_SIZE);
-}
-
-void lcs_match_encode(const struct lcs_match *match, struct buf *out)
-{
-    for (size_t side = 0; side < 2; side++) {
-        buf_put_u32(out, match->first[side]);
-        buf_put_u32(out, match->last[side]);
-    }
-}
-
-bool lcs_match_next(struct reader *reader, struct lcs_match *ret_match)
-{
-    if (reader->left == 0) {
-        return false;
-    }
-    for (size_t side = 0; side < 2; side++) {
-        ret_match->first[side] = reader_u32(reader);
-        ret_match->last[side] = reader_u32(reader);
-    }
-    return !reader->failed;
-}
-
-void reply_encode(const struct reply *reply, struct buf *out)
-{
-    CHECK(reply->status <= 0);
-    buf_put_u32(out, (uint32_t)reply->status);
-    buf_put_u8(out, (reply->more ? REPLY_MORE : 0) | (reply->is_loan ? REPLY_LOAN : 0));
-    buf_put_u8(out, 0);
-    buf_put_u16(out, 0);
-    buf_put_u64(out, reply->revision);
-    buf_put_u64(out, reply->count);
-    buf_put_sized(out, reply->data);
-}
-
-int reply_decode(struct slice bytes, struct reply *ret_reply)
-{
-    struct reader reader = reader_of(bytes);
-    struct reply reply = {.status = (int32_t)reader_u32(&reader)};
-    unsigned flags = reader_u8(&reader);
-    unsigned zero = reader_u8(&reader);
-    zero |= reader_u16(&reader);
-    reply.more = (flags & REPLY_MORE) != 0;
-    reply.is_loan = (flags & REPLY_LOAN) != 0;
-    reply.revision = reader_u64(&reader);
-    reply.count = reader_u64(&reader);
-    reply.data = reader_sized(&reader);
-    bool sound =
-        reply.status <= 0 && (flags & ~(unsigned)(REPLY_MORE | REPLY_LOAN)) == 0 && zero == 0;
-    if (!reader_finished(&reader) || !sound) {
-        return KV_ERR_MALFORMED;
-    }
-    *ret_reply = reply;
-    return 0;
 }

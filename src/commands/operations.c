@@ -16,7 +16,7 @@
 
 /* Name, function, traits, the parts of a command (those that it needs, those that it may have, and
  * its options), and the command of Redis that does the same. */
-static const struct operation_row operations[] = {
+const struct operation_row operation_rows[OPERATION_JOIN + 1] = {
     [OPERATION_GET] = {"get", string_get, IS_TRIVIAL, COMMAND_KEY, 0, 0, "get"},
     [OPERATION_PUT] = {"put", string_put, IS_WRITE | NEEDS_SPACE | IS_TRIVIAL,
                        COMMAND_KEY | COMMAND_VALUE,
@@ -97,11 +97,6 @@ static const struct operation_row operations[] = {
                         OPTION_MAY_FREE | OPTION_EFFECTS, NULL},
 };
 
-const struct operation_row *operation_row(unsigned operation)
-{
-    return operation < sizeof operations / sizeof operations[0] ? &operations[operation] : NULL;
-}
-
 bool operation_is_write(enum operation operation)
 {
     return operation_has(operation, IS_WRITE);
@@ -127,7 +122,7 @@ void operation_write(struct store *store, const struct command *command, struct 
     if ((command->options & OPTION_UPLOADED) != 0) {
         upload_execute(store, command, reply);
     } else {
-        operations[command->operation].execute(store, command, reply);
+        operation_rows[command->operation].execute(store, command, reply);
     }
     subject_set_command(NULL);
 }
@@ -138,7 +133,7 @@ void operation_read(struct store *store, const struct command *command, struct r
     buf_clear(&store->page);
     buf_shrink(&store->page, FRAME_SIZE_MAX);
     subject_set_command(command);
-    operations[command->operation].execute(store, command, reply);
+    operation_rows[command->operation].execute(store, command, reply);
     subject_set_command(NULL);
     if (reply->status == 0 && reply->data.size > store->room) {
         reply->status = KV_ERR_REPLY_TOO_LARGE;

@@ -41,8 +41,13 @@ struct operation_row {
     const char *like; /* the command of Redis whose right a user needs for it; NULL: none */
 };
 
+extern const struct operation_row operation_rows[OPERATION_JOIN + 1];
+
 /* Returns NULL for a number that is no operation. */
-const struct operation_row *operation_row(unsigned operation);
+static inline const struct operation_row *operation_row(unsigned operation)
+{
+    return operation <= OPERATION_JOIN ? &operation_rows[operation] : NULL;
+}
 
 static inline bool operation_has(unsigned operation, enum operation_trait trait)
 {

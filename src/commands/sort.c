@@ -15,7 +15,7 @@
 #include "base/sorter.h"
 #include "commands/arguments.h"
 #include "commands/executor/executor.h"
-#include "commands/list_commands.h"
+#include "commands/list/list_commands.h"
 #include "values/hash_fields.h"
 #include "values/sorted_set.h"
 

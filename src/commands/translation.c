@@ -82,6 +82,19 @@ bool translation_add(struct translation *translation, const struct command *comm
     return true;
 }
 
+bool translation_add_plain(struct translation *translation, enum operation operation,
+                           struct slice key, struct slice value)
+{
+    if (translation->form.count < LARGE_BATCH_COUNT_MAX && !is_reference(translation, value) &&
+        command_encode_plain(operation, translation->context->database, key, value,
+                             translation->commands)) {
+        translation->form.count++;
+        return true;
+    }
+    return translation_add(translation,
+                           &(struct command){.operation = operation, .key = key, .value = value});
+}
+
 uint32_t translation_large_option(const struct translation *translation)
 {
     return translation->context->level >= LEVEL_LARGE_STRINGS ? OPTION_LARGE : 0;
@@ -251,11 +264,8 @@ bool translate_no_key(struct translation *translation)
 bool translate_each_key(struct translation *translation)
 {
     for (size_t i = 1; i < translation->count; i++) {
-        const struct command command = {
-            .operation = translation->row->operation,
-            .key = translation->arguments[i],
-        };
-        if (!translation_add(translation, &command)) {
+        if (!translation_add_plain(translation, translation->row->operation,
+                                   translation->arguments[i], slice_of(NULL, 0))) {
             return false;
         }
     }

@@ -61,6 +61,9 @@ enum { WAITS_NOT = -1 };
 /* Adds a command of the store. It gets the selected database, unless it is for all databases. If
  * the command exceeds a limit of the store, writes an error and returns false. */
 bool translation_add(struct translation *translation, const struct command *command);
+/* The same for a command that has nothing but a key, and perhaps a value. */
+bool translation_add_plain(struct translation *translation, enum operation operation,
+                           struct slice key, struct slice value);
 
 /* Returns OPTION_LARGE if the cluster's feature level allows it, else 0. */
 uint32_t translation_large_option(const struct translation *translation);

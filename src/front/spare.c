@@ -7,7 +7,7 @@
 
 enum {
     SPARES_MIN = 16,
-    /* Before a probe is read, its port and the other one can accept a few hundred connections. */
+    /* A burst of connections must not push a health probe out before its first bytes are read. */
     SPARES_MAX = 512,
     SILENCE_US = 1000 * 1000,      /* until the first bytes */
     LIFETIME_US = 3 * 1000 * 1000, /* from then on */

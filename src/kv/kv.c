@@ -251,7 +251,8 @@ static void prefetch_add(struct prefetch *prefetch, struct slice bytes)
     if (key.size == 0) {
         return;
     }
-    if (prefetch->key_count == 0 || !slice_equal(key, prefetch->keys[prefetch->key_count - 1])) {
+    if (element.size == 0 || prefetch->key_count == 0 ||
+        !slice_equal(key, prefetch->keys[prefetch->key_count - 1])) {
         prefetch_elements(prefetch);
         prefetch->keys[prefetch->key_count++] = key;
     }

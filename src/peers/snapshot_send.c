@@ -153,9 +153,6 @@ void snapshot_send_start(struct snapshot_send *transfer, const struct raft_messa
                          bool is_reachable)
 {
     struct kvapp_node *node = transfer->outbound.node;
-    if (transfer->state != SNAPSHOT_SEND_IDLE && message->snapshot_request.term == 0) {
-        return; /* The quarantine asks again, but Raft waits for the end of its own request. */
-    }
     if (transfer->state != SNAPSHOT_SEND_IDLE) {
         /* A transfer from an earlier term has not ended yet. It ends now, and this request fails
          * with it, so that Raft asks again. */

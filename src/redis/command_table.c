@@ -55,6 +55,21 @@ void redis_index_init(struct redis_index *index, const struct command_rows *cons
     add_rows(index, &redis_refused_rows);
 }
 
+bool redis_names(const struct command_row *row, struct slice name)
+{
+    if (name.size >= sizeof row->name || row->name[name.size] != '\0' ||
+        (row->flags & ROW_CONTAINER) != 0) {
+        return false;
+    }
+    for (size_t i = 0; i < name.size; i++) {
+        const uint8_t lower = name.data[i] | ('a' - 'A');
+        if (lower != (uint8_t)row->name[i] || lower < 'a' || lower > 'z') {
+            return false;
+        }
+    }
+    return true;
+}
+
 size_t redis_row_index(const struct redis_index *index, const struct command_row *row)
 {
     return index->places[place_of(index, row->name, strlen(row->name))] - 1u;

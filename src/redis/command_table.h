@@ -130,6 +130,9 @@ void redis_index_init(struct redis_index *index, const struct command_rows *cons
 const struct command_row *redis_find(const struct redis_index *index,
                                      const struct resp_request *request);
 
+/* A shortcut for a command that is repeated: if it returns true, redis_find would return `row`. */
+bool redis_names(const struct command_row *row, struct slice name);
+
 /* Returns the row with a name, which may be a subcommand's, "client|list"; or NULL. */
 const struct command_row *redis_find_name(const struct redis_index *index, struct slice name);
 

@@ -100,30 +100,47 @@ static int find(struct resp_decoder *decoder, struct slice bytes, uint8_t byte, 
 
 /* ---- arrays ---- */
 
-/* Reads a line with up to eight digits that has arrived with its CR LF, as nearly every line has.
- * False: read_any_number has to look closer. */
-static bool read_short_number(struct resp_decoder *decoder, struct slice bytes, int64_t *ret_number)
+static bool ends_line(const uint8_t *at)
 {
-    const size_t first = decoder->from + 1;
-    const size_t end = bytes.size < first + 10 ? bytes.size : first + 10;
-    size_t at = first;
-    int64_t number = 0;
-    for (; at < end && bytes.data[at] >= '0' && bytes.data[at] <= '9'; at++) {
-        number = number * 10 + (bytes.data[at] - '0');
-    }
-    if (at == first || at + 1 >= end || bytes.data[at] != '\r' || bytes.data[at + 1] != '\n' ||
-        (bytes.data[first] == '0' && at > first + 1)) {
-        return false;
-    }
-    decoder->at = at;
-    *ret_number = number;
-    return true;
+    return get_u16(at) == ('\r' | '\n' << 8);
 }
 
-static int read_any_number(struct resp_decoder *decoder, struct slice bytes, const char *too_big,
-                           int64_t *ret_number)
+/* Reads a line with a type and a number of up to seven digits. Returns its end, or NULL. */
+static inline const uint8_t *read_short_line(const uint8_t *at, const uint8_t *end,
+                                             size_t *ret_number)
+{
+    if (end - at < 4) {
+        return NULL;
+    }
+    size_t number = (size_t)at[1] - '0';
+    if (number > 9) {
+        return NULL;
+    }
+    for (at += 2; !ends_line(at); at++) {
+        const size_t digit = (size_t)*at - '0';
+        if (digit > 9 || number == 0 || number > 999999 || end - at < 3) {
+            return NULL;
+        }
+        number = 10 * number + digit;
+    }
+    *ret_number = number;
+    return at + 2;
+}
+
+/* Moves `at` to the CR of the line, and reads the number between that and the line's first byte,
+ * which is its type. INT64_MAX, which is too large for any line: there is no number. */
+static int read_number(struct resp_decoder *decoder, struct slice bytes, const char *too_big,
+                       int64_t *ret_number)
 {
     const size_t first = decoder->from + 1;
+    const uint8_t *line = bytes.data + decoder->from;
+    size_t number = 0;
+    const uint8_t *end = read_short_line(line, bytes.data + bytes.size, &number);
+    if (end != NULL) {
+        decoder->at = (size_t)(end - bytes.data) - 2;
+        *ret_number = (int64_t)number;
+        return 0;
+    }
     const int err = find(decoder, bytes, '\r', too_big);
     if (err != 0 || decoder->at + 1 == bytes.size) {
         return err != 0 ? err : KV_ERR_INCOMPLETE;
@@ -133,16 +150,6 @@ static int read_any_number(struct resp_decoder *decoder, struct slice bytes, con
         *ret_number = INT64_MAX;
     }
     return 0;
-}
-
-/* Moves `at` to the CR of the line, and reads the number between that and the line's first byte,
- * which is its type. INT64_MAX, which is too large for any line: there is no number. */
-static int read_number(struct resp_decoder *decoder, struct slice bytes, const char *too_big,
-                       int64_t *ret_number)
-{
-    return read_short_number(decoder, bytes, ret_number)
-               ? 0
-               : read_any_number(decoder, bytes, too_big, ret_number);
 }
 
 /* Moves `at` forward, to the start of the next line or argument. */
@@ -277,6 +284,37 @@ static int decode_array(struct resp_decoder *decoder, struct slice bytes)
         }
     }
     return 0;
+}
+
+/* ---- arrays that have arrived whole ---- */
+
+/* Returns the size of an array that has arrived whole and is far from every limit, as nearly all
+ * are. 0: decode_array has to look closer. */
+static size_t decode_whole_array(struct resp_decoder *decoder, struct slice bytes,
+                                 struct resp_request *ret_request)
+{
+    const uint8_t *end = bytes.data + bytes.size;
+    size_t count = 0;
+    const uint8_t *at = read_short_line(bytes.data, end, &count);
+    if (at == NULL || bytes.data[0] != '*' || count > decoder->capacity || decoder->is_stranger) {
+        return 0;
+    }
+    for (size_t i = 0; i < count; i++) {
+        size_t size = 0;
+        at = at < end && *at == '$' ? read_short_line(at, end, &size) : NULL;
+        if (at == NULL || (size_t)(end - at) < size + 2 || !ends_line(at + size)) {
+            return 0;
+        }
+        decoder->arguments[i] = slice_of(at, size);
+        at += size + 2;
+    }
+    /* A limit of 0 stands for none. */
+    const size_t size = (size_t)(at - bytes.data);
+    const bool is_usual = size <= RESP_REQUEST_SIZE_MAX && size <= decoder->size_max - 1 &&
+                          size <= decoder->bulk_max - 1 && size <= decoder->usual_max - 1 &&
+                          count <= decoder->count_max - 1;
+    *ret_request = (struct resp_request){.arguments = decoder->arguments, .count = count};
+    return is_usual ? size : 0;
 }
 
 /* ---- inline requests ---- */
@@ -457,10 +495,9 @@ static int discard(struct resp_decoder *decoder, int err, struct resp_request *r
     return err;
 }
 
-int resp_decode(struct resp_decoder *decoder, struct slice bytes, struct resp_request *ret_request,
-                size_t *ret_size)
+static __attribute__((noinline)) int decode_any(struct resp_decoder *decoder, struct slice bytes,
+                                                struct resp_request *ret_request, size_t *ret_size)
 {
-    *ret_size = 0;
     if (decoder->error[0] != '\0') {
         return KV_ERR_MALFORMED;
     }
@@ -492,6 +529,16 @@ int resp_decode(struct resp_decoder *decoder, struct slice bytes, struct resp_re
         end(decoder);
     }
     return err;
+}
+
+int resp_decode(struct resp_decoder *decoder, struct slice bytes, struct resp_request *ret_request,
+                size_t *ret_size)
+{
+    const bool is_idle = decoder->at == 0 && !decoder->discards && decoder->error[0] == '\0' &&
+                         decoder->capacity <= ARGUMENTS_KEPT_MAX &&
+                         decoder->text.capacity <= TEXT_KEPT_MAX;
+    *ret_size = is_idle && bytes.size > 0 ? decode_whole_array(decoder, bytes, ret_request) : 0;
+    return *ret_size > 0 ? 0 : decode_any(decoder, bytes, ret_request, ret_size);
 }
 
 size_t resp_decoder_leave(struct resp_decoder *decoder)

@@ -54,7 +54,7 @@ static void put_value(const struct resp_writer *writer, const struct reply_value
         resp_bulk(writer, value->bytes);
         break;
     case VALUE_OK:
-        resp_status(writer, "OK");
+        buf_append(writer->out, "+OK\r\n", 5);
         break;
     case VALUE_STATUS:
         resp_status_of(writer, value->bytes);

@@ -280,7 +280,7 @@ static bool execute_other(struct script_state *state, const struct command_row *
 static bool lacks_memory(struct script_state *state, const struct command_row *row,
                          const struct resp_writer *writer)
 {
-    /* Pending entries may be added to full memory, but not from the last of the reserve. */
+    /* XREADGROUP and XCLAIM still work when memory is full, until the reserve is exhausted. */
     const bool lacks = (row->flags & ROW_DENYOOM) != 0
                            ? state->is_exhausted || (state->is_full && !state->may_fill)
                            : state->is_exhausted && row_delivers_entries(row);

@@ -302,8 +302,8 @@ bool script_clients_applied(struct workload *workload, uint64_t index,
 
 /* ---- the listener ---- */
 
-/* Counts the chances of a server to lose logged messages: a snapshot has none, and a message that
- * is delivered ahead of the log ends the delivery of earlier ones. */
+/* Returns how often the server may have skipped logged messages: it has loaded a snapshot, or has
+ * delivered a later message before the log brought the earlier ones. */
 static uint64_t gaps_of(const struct kvapp_node *node)
 {
     return node->apply.skips + node->front->redis->pubsub.scripts.early_count;

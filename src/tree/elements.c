@@ -7,7 +7,7 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "base/pause.h"
-#include "tree/elements_node.h"
+#include "tree/elements_search.h"
 #include "tree/item_record.h"
 
 #include <stdlib.h>
@@ -58,31 +58,35 @@ bool elements_find(const struct elements *elements, struct slice key,
     unsigned depth = 0;
     for (; node != NULL && node->level > 0; depth++) {
         ret_place->nodes[depth] = node;
-        ret_place->slots[depth] = (uint16_t)inner_search(inner_of(node), key);
-        node = inner_of(node)->children[ret_place->slots[depth]];
+        const size_t slot = inner_search(inner_of(node), key, true);
+        ret_place->slots[depth] = (uint16_t)slot;
+        node = inner_of(node)->children[slot];
     }
     enter_leaf(ret_place, depth, node);
     const struct slice bytes = elements_leaf_bytes(elements, ret_place);
     const uint8_t *at = bytes.data;
-    while (at < bytes.data + bytes.size) {
+    const bool has_values = elements->has_values;
+    uint16_t index = 0;
+    int order = -1;
+    for (; at < bytes.data + bytes.size; index++) {
         struct element element;
-        const uint8_t *next = element_read(at, elements->has_values, &element);
-        const int order = slice_compare(element.key, key);
+        const uint8_t *next = element_read(at, has_values, &element);
+        order = compare_keys(element.key, key);
         if (order >= 0) {
-            ret_place->offset = (uint32_t)(at - bytes.data);
-            return order == 0;
+            break;
         }
         at = next;
-        ret_place->index++;
     }
-    ret_place->offset = (uint32_t)bytes.size;
-    return false;
+    ret_place->index = index;
+    ret_place->offset = (uint32_t)(at - bytes.data);
+    return order == 0;
 }
 
-static void prefetch_node(const struct elements_node *node, unsigned level)
+/* Loads the heads of an inner node, or the first half of a leaf. */
+static void prefetch_node(const struct elements_node *node)
 {
-    const size_t size = level > 0 ? offsetof(struct elements_inner, counts) : RUN_SIZE_MAX / 2;
-    for (size_t at = 0; at < size; at += CACHE_LINE) {
+#pragma GCC unroll 16
+    for (size_t at = 0; at < offsetof(struct elements_inner, counts); at += CACHE_LINE) {
         __builtin_prefetch((const char *)node + at);
     }
 }
@@ -98,13 +102,12 @@ void elements_prefetch(const struct elements *elements, const struct slice keys[
     for (unsigned level = elements->root == NULL ? 0 : elements->root->level; level > 0; level--) {
         for (size_t i = 0; i < count; i++) {
             const struct elements_inner *inner = inner_of(nodes[i]);
-            unsigned equal;
-            children[i] = &inner->children[inner_search_heads(inner, keys[i], &equal)];
+            children[i] = &inner->children[inner_search(inner, keys[i], false)];
             __builtin_prefetch(children[i]);
         }
         for (size_t i = 0; i < count; i++) {
             nodes[i] = *children[i];
-            prefetch_node(nodes[i], level - 1);
+            prefetch_node(nodes[i]);
         }
     }
 }
@@ -207,8 +210,8 @@ bool elements_next_leaf(struct elements_place *place)
 }
 
 /* Returns the end of the element at the place, or NULL behind the last one. */
-static const uint8_t *read_at(const struct elements *elements, struct elements_place *place,
-                              struct element *ret_element)
+static inline const uint8_t *read_at(const struct elements *elements, struct elements_place *place,
+                                     struct element *ret_element)
 {
     struct slice bytes = elements_leaf_bytes(elements, place);
     if (place->offset == bytes.size) {

@@ -4,10 +4,9 @@
 
 #include "base/assert.h"
 #include "base/limits.h"
+#include "tree/elements_search.h"
 #include "tree/item_record.h"
 #include "tree/tree_memory.h"
-
-#include <endian.h>
 
 STATIC_CHECK(RUN_SIZE_MAX <= UINT16_MAX, "the elements of a leaf can be counted in its header");
 
@@ -168,43 +167,6 @@ struct elements_node *leaf_splice(struct elements_node *node, size_t offset, siz
 
 /* ---- inner nodes ---- */
 
-/* Returns the first key below a node. */
-static struct slice first_key(const struct elements_node *node)
-{
-    while (node->level > 0) {
-        node = inner_of(node)->children[0];
-    }
-    struct slice key;
-    (void)element_read_part(leaf_of(node)->bytes, &key);
-    return key;
-}
-
-/* Returns the eight bytes behind the prefix as a number; zeros fill up a shorter key. */
-static uint64_t head_of(const struct elements_inner *inner, struct slice key)
-{
-    const size_t size = key.size - inner->prefix_size;
-    const uint8_t *at = key.data + inner->prefix_size;
-    uint64_t head = 0;
-    if (size >= sizeof head) {
-        memcpy(&head, at, sizeof head);
-    } else if (size > 0 && key.size >= sizeof head) { /* faster than to copy a few bytes */
-        memcpy(&head, at + size - sizeof head, sizeof head);
-        return be64toh(head) << 8 * (sizeof head - size);
-    } else if (size > 0) {
-        memcpy(&head, at, size);
-    }
-    return be64toh(head);
-}
-
-/* Whether the key comes before all keys with the node's prefix (<0), has the prefix (0), or comes
- * after them (>0). */
-static int compare_with_prefix(const struct elements_inner *inner, struct slice key)
-{
-    const size_t size = key.size < inner->prefix_size ? key.size : inner->prefix_size;
-    const int order = size == 0 ? 0 : memcmp(key.data, inner->prefix, size);
-    return order != 0 || size == inner->prefix_size ? order : -1;
-}
-
 /* Computes the prefix and all heads. */
 static void set_heads(struct elements_inner *inner)
 {
@@ -291,54 +253,6 @@ struct elements_node *inner_add_earliest(struct elements_node *node)
         inner->earliest[i] = UINT64_MAX;
     }
     return &inner->node;
-}
-
-/* Returns the first child from 1 on whose head is not less, or the number of children. Has no
- * branches that depend on the heads, as no processor can predict these. */
-static unsigned find_head(const struct elements_inner *inner, uint64_t head)
-{
-    const uint64_t *from = &inner->heads[1];
-    size_t left = inner->node.count - 1u;
-    while (left > 1) {
-        const size_t half = left / 2;
-        from += half & -(size_t)(from[half - 1] < head);
-        left -= half;
-    }
-    return (unsigned)(from - inner->heads) + (*from < head);
-}
-
-unsigned inner_search_heads(const struct elements_inner *inner, struct slice key,
-                            unsigned *ret_equal)
-{
-    const unsigned count = inner->node.count;
-    const int order = count == 1 ? -1 : compare_with_prefix(inner, key);
-    *ret_equal = 0;
-    if (order != 0) {
-        return order < 0 ? 0 : count - 1;
-    }
-    const uint64_t head = head_of(inner, key);
-    unsigned slot = find_head(inner, head);
-    for (; slot < count && inner->heads[slot] == head; slot++) {
-        (*ret_equal)++;
-    }
-    return slot - 1;
-}
-
-unsigned inner_search(const struct elements_inner *inner, struct slice key)
-{
-    unsigned equal;
-    const unsigned last = inner_search_heads(inner, key, &equal);
-    unsigned from = last + 1 - equal;
-    unsigned to = last + 1;
-    while (from < to) {
-        const unsigned middle = from + (to - from) / 2;
-        if (slice_compare(first_key(inner->children[middle]), key) <= 0) {
-            from = middle + 1;
-        } else {
-            to = middle;
-        }
-    }
-    return from - 1;
 }
 
 /* Sets the heads of new children. The first of them keeps the head of the one that it replaces. */

@@ -147,14 +147,6 @@ struct elements_node *inner_add_earliest(struct elements_node *node);
 struct elements_node *inner_new(unsigned level, struct elements_node *const children[],
                                 size_t count, bool is_sorted);
 
-/* Returns the last child whose head is not greater than that of the key, and how many have the same
- * head. The key belongs to this child, or to one of as many before it. Reads only the node. */
-unsigned inner_search_heads(const struct elements_inner *inner, struct slice key,
-                            unsigned *ret_equal);
-
-/* Returns the child that the key belongs to. */
-unsigned inner_search(const struct elements_inner *inner, struct slice key);
-
 /* Puts `count` nodes, at least one, in place of the child at `slot`. There must be room. */
 void inner_replace(struct elements_inner *inner, unsigned slot, struct elements_node *const nodes[],
                    size_t count, bool is_sorted);

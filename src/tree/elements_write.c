@@ -10,7 +10,7 @@
  *                                        a leaf; then the same for its parent
  *
  * An element at either end of a full tree gets a new leaf. So a list or stream that only grows at
- * its ends, and sorted elements that arrive in order, fill their leaves.
+ * its ends fills its leaves. So do ascending runs anywhere in the tree: see fill_previous.
  */
 #include "base/assert.h"
 #include "base/pause.h"
@@ -268,6 +268,42 @@ static void insert_leaf(struct elements *elements, struct elements_place *path,
     replace_leaf(elements, path, &parts);
 }
 
+/*
+ * Moves the first of these elements to the previous leaf, if the last split has left that half
+ * empty. An ascending run within the tree would otherwise leave every leaf so. Returns the rest.
+ * The path then leads to that leaf, and the one that it led to has left the tree.
+ */
+static const uint8_t *fill_previous(struct elements *elements, struct elements_place *path,
+                                    struct slice bytes, struct parts *parts)
+{
+    const unsigned depth = path->leaf;
+    if (depth == 0 || path->slots[depth - 1] == 0 || path->offset < bytes.size / 2) {
+        return bytes.data;
+    }
+    struct elements_inner *parent = inner_of(path->nodes[depth - 1]);
+    struct elements_node *previous = parent->children[path->slots[depth - 1] - 1];
+    const size_t before = leaf_of(previous)->size;
+    const uint8_t *cut = bytes.data;
+    for (const uint8_t *next; before + (size_t)(cut - bytes.data) < RUN_SIZE_MAX; cut = next) {
+        next = element_skip(cut, 1, elements->has_values);
+        if (before + (size_t)(next - bytes.data) > RUN_SIZE_MAX) {
+            break;
+        }
+    }
+    const struct slice moved = slice_of(bytes.data, (size_t)(cut - bytes.data));
+    if (moved.size < RUN_SIZE_MAX / 3 || bytes.size - moved.size > RUN_SIZE_MAX) {
+        return bytes.data;
+    }
+    elements->memory -= elements_node_footprint(previous);
+    previous = leaf_splice(elements_node_own(previous), before, 0, moved.size);
+    memcpy(leaf_of(previous)->bytes + before, moved.data, moved.size);
+    previous->count = (uint16_t)(previous->count + run_count(moved, elements->has_values));
+    previous->holds |= path->nodes[depth]->holds;
+    add_part(elements, parts, previous);
+    inner_remove(parent, path->slots[depth - 1]--);
+    return cut;
+}
+
 /* Distributes the elements of a full leaf and the new one to two leaves. */
 static void split_leaf(struct elements *elements, struct elements_place *path,
                        const struct element *element)
@@ -279,10 +315,14 @@ static void split_leaf(struct elements *elements, struct elements_place *path,
     uint8_t *behind = element_write(bytes + path->offset, element, elements->has_values);
     memcpy(behind, leaf->bytes + path->offset, leaf->size - path->offset);
     const uint8_t *end = behind + (leaf->size - path->offset);
-    const uint8_t *middle = middle_of(bytes, end, elements->has_values);
     struct parts parts = {.count = 0};
     note_value(elements, node, element);
-    add_leaf(elements, &parts, bytes, middle, node->holds);
+    const uint8_t *middle =
+        fill_previous(elements, path, slice_of(bytes, (size_t)(end - bytes)), &parts);
+    if (parts.count == 0) {
+        middle = middle_of(bytes, end, elements->has_values);
+        add_leaf(elements, &parts, bytes, middle, node->holds);
+    }
     add_leaf(elements, &parts, middle, end, node->holds);
     elements_free_node(elements, node);
     replace_leaf(elements, path, &parts);

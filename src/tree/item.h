@@ -116,7 +116,12 @@ static inline uint64_t item_weight(const struct item *item)
 }
 
 /* Returns the memory that an allocation of `size` bytes takes from the heap of the C library. */
-size_t allocation_footprint(size_t size);
+static inline size_t allocation_footprint(size_t size)
+{
+    /* glibc on 64-bit machines adds one word and rounds up to a multiple of 16, at least 32. */
+    size_t rounded = (size + sizeof(size_t) + 15) / 16 * 16;
+    return rounded < 32 ? 32 : rounded;
+}
 
 /* Returns the memory that the item's value takes, with its trees. */
 uint64_t item_value_memory(const struct item *item);

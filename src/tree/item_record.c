@@ -161,13 +161,6 @@ void records_drop(struct slice leaf, struct elements_garbage *garbage)
 
 /* ---- memory ---- */
 
-size_t allocation_footprint(size_t size)
-{
-    /* glibc on 64-bit machines adds one word and rounds up to a multiple of 16, at least 32. */
-    size_t rounded = (size + sizeof(size_t) + 15) / 16 * 16;
-    return rounded < 32 ? 32 : rounded;
-}
-
 uint64_t item_value_memory(const struct item *item)
 {
     if (item->outside == NULL) {

@@ -19,6 +19,20 @@ static const struct item *read_item(const struct element *element, struct item *
     return room;
 }
 
+/* Returns the element at a place where a search has found a key. */
+static inline struct element found_at(const struct elements_place *place)
+{
+    struct element element;
+    (void)element_read(leaf_of(place->nodes[place->leaf])->bytes + place->offset, true, &element);
+    return element;
+}
+
+static const struct item *read_found(const struct elements_place *place, struct item *room)
+{
+    const struct element element = found_at(place);
+    return read_item(&element, room);
+}
+
 const struct item *items_at(const struct items *items, struct elements_place *place,
                             struct item *room)
 {
@@ -37,7 +51,7 @@ const struct item *items_find(const struct items *items, struct slice key,
                               struct item_place *ret_place)
 {
     ret_place->is_found = elements_find(&items->elements, key, &ret_place->at);
-    return ret_place->is_found ? items_at(items, &ret_place->at, &ret_place->item) : NULL;
+    return ret_place->is_found ? read_found(&ret_place->at, &ret_place->item) : NULL;
 }
 
 struct item_place *items_find_known(struct items *items, struct slice key)
@@ -52,7 +66,7 @@ struct item_place *items_find_known(struct items *items, struct slice key)
 const struct item *items_get(const struct items *items, struct slice key, struct item *room)
 {
     struct elements_place place;
-    return elements_find(&items->elements, key, &place) ? items_at(items, &place, room) : NULL;
+    return elements_find(&items->elements, key, &place) ? read_found(&place, room) : NULL;
 }
 
 void items_seek(const struct items *items, struct slice key, struct elements_place *ret_place)
@@ -121,8 +135,7 @@ static void add(struct items *items, const struct item *item)
 /* Replaces the record at the place, whose nodes are not shared. */
 static void set_record(struct items *items, struct item_place *place, struct slice record)
 {
-    struct element element;
-    CHECK(elements_at(&items->elements, &place->at, &element));
+    const struct element element = found_at(&place->at);
     if (record.data[0] == element.value.data[0] && record.size == element.value.size &&
         !record_expires(record)) {
         memcpy((uint8_t *)(uintptr_t)element.value.data, record.data, record.size);

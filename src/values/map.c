@@ -29,15 +29,14 @@ static uint64_t digest_of_parts(struct slice key, struct slice value, unsigned t
     put_u64(bytes + 8, facts->modify);
     put_u64(bytes + 16, facts->version);
     put_u64(bytes + 24, facts->expires_ms);
-    uint64_t digest = hash_bytes_seeded(bytes, sizeof bytes, seed_item);
-    digest = hash_bytes_seeded(key.data, key.size, digest);
-    if (type == TYPE_STRING) {
-        return hash_bytes_seeded(value.data, value.size, digest);
+    uint8_t content[16];
+    if (type != TYPE_STRING) {
+        put_u64(content, type & ITEM_TYPE);
+        put_u64(content + 8, recompute ? collection_digest_recompute(type, value)
+                                       : collection_digest(type, value));
+        value = slice_of(content, sizeof content);
     }
-    put_u64(bytes, type & ITEM_TYPE);
-    put_u64(bytes + 8,
-            recompute ? collection_digest_recompute(type, value) : collection_digest(type, value));
-    return hash_bytes_seeded(bytes, 16, digest);
+    return hash_chain(bytes, key, value, seed_item);
 }
 
 static uint64_t compute_digest(const struct item *item, bool recompute)

@@ -82,7 +82,7 @@ unit_tests = {
     'server': {
         'tests': [
             'client_idle', 'embed', 'node_log', 'node_parts', 'node_stall', 'node_tls', 'replace_lost',
-            'replace_plan', 'reports', 'write_phases', 'etcd_duties',
+            'replace_plan', 'reports', 'write_phases', 'etcd_duties', 'interface',
         ],
         'dependencies': [client, server, raft, io_sim, openssl],
         'helpers': [certificates, server_cluster],

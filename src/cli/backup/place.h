@@ -23,7 +23,7 @@ struct backup_place {
     bool is_bucket;
     struct s3 s3;
     size_t archived_count;              /* objects that backup_place_read has found in an archive */
-    char unreadable[BACKUP_ERROR_SIZE]; /* why it has last skipped any other object, or empty */
+    char unreadable[BACKUP_ERROR_SIZE]; /* the last error in reading an object, or empty */
     char error[BACKUP_ERROR_SIZE];
 };
 

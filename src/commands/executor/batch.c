@@ -55,9 +55,7 @@ static void execute(struct store *store, const struct command *command, struct s
 void batch_add_reply(struct buf *replies, const struct reply *reply)
 {
     buf_put_u32(replies, (uint32_t)(BATCH_EMPTY_REPLY_SIZE - 4 + reply->data.size));
-    size_t before = replies->size;
     reply_encode(reply, replies);
-    CHECK(replies->size - before == BATCH_EMPTY_REPLY_SIZE - 4 + reply->data.size);
 }
 
 uint64_t batch_skip(const struct command *guard, struct reader *commands, struct buf *replies)

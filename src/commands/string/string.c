@@ -160,6 +160,10 @@ static const unsigned options_of_set = SET_CONDITIONS | SET_GET | SET_KEEPTTL | 
 /* A PUT cannot compare values. So SET with IFEQ and the like becomes a call. */
 static bool translate_set(struct translation *translation)
 {
+    if (translation->count == 3) {
+        return translation_add_plain(translation, OPERATION_PUT, translation->arguments[1],
+                                     translation->arguments[2]);
+    }
     struct command put = put_of(translation->arguments[1], translation->arguments[2]);
     unsigned options = 0;
     if (!read_set_options(translation, 3, options_of_set, &options, &put.expiry)) {

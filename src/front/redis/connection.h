@@ -264,8 +264,7 @@ void redis_answer_late(struct client_connection *connection);
 /* Processes the received bytes in this turn or a later one. */
 void redis_mark_ready(struct client_connection *connection);
 
-/* Updates what the connection adds to node->shared.waiting_bytes, which limits the memory of
- * requests. */
+/* Updates what the connection counts for backpressure: caller_count. */
 void redis_update_size(struct redis_connection *redis);
 
 /* ---- connection_requests.c ---- */

@@ -54,12 +54,13 @@ static bool translate(struct client_connection *connection, const struct resp_re
         return false;
     }
     const uint64_t time_ms = (row->flags & ROW_USES_TIME) != 0 ? view_time_ms(front->node) : 0;
+    const struct kv *keys = view_keys(front->node);
     const struct translation_context context = {
         .random = (row->flags & ROW_USES_RANDOM) != 0 ? prng_next(&front->redis->chance) : time_ms,
-        .now_ms = kv_time_ms(view_keys(front->node)),
+        .now_ms = kv_time_ms(keys),
         .level = view_level(front->node),
         .database = record->database,
-        .map = kv_map(view_keys(front->node)),
+        .map = (row->flags & ROW_HAS_CURSOR) != 0 ? kv_map(keys) : NULL,
         .size_max =
             (row->flags & ROW_MAY_BE_LARGE) != 0 ? client_memory_request_max(front->node) : 0,
         .references = large_value_refer(redis_of(connection)->uploads, &prepared),
@@ -316,7 +317,10 @@ static bool take_request(struct client_connection *connection, const struct resp
     struct redis_connection *redis = redis_of(connection);
     struct redis_server *server = connection->front->redis;
     const struct resp_writer writer = {.out = &server->text, .version = redis->version};
-    const struct command_row *row = redis_find(&server->index, request);
+    const struct command_row *row = redis->request.form.row;
+    if (row == NULL || !redis_names(row, request->arguments[0])) {
+        row = redis_find(&server->index, request);
+    }
     if (row == NULL && is_http(request->arguments[0])) {
         redis->is_ending = true;
         return true;

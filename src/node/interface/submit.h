@@ -4,7 +4,7 @@
  *     request_accept ─► submit_anywhere ─┬─ the leader, or a read ─► this server's queue
  *            ▲                           └─ otherwise ─────────────► forwarded to the leader
  *            │                                                             │
- *            └── retry_is_due ◄── retry_after ◄── caller->on_done ◄────────┘
+ *            └── a pause ◄───── retry_after ◄── caller->on_done ◄────────┘
  *
  * The functions take requests that were accepted (request.h), and may end them immediately.
  */

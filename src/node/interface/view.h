@@ -143,7 +143,8 @@ struct peer_view {
     uint32_t protocol;    /* version of the peer protocol on the connection to the peer */
     uint64_t snapshot_index; /* the last entry of the snapshot that this server is sending to the
                                 peer, 0: none */
-    const char *tls_error;   /* why TLS with the peer fails; NULL: it does not */
+    bool has_transfer;     /* A snapshot transfer has not ended yet, even if it has no file now. */
+    const char *tls_error; /* why TLS with the peer fails; NULL: it does not */
     const struct io_stream *stream;      /* the connection to the peer; NULL: is_reached is false */
     uint64_t failures;                   /* failed connections and dropped messages */
     const struct histogram *round_trips; /* leader: of appends; NULL: none so far */

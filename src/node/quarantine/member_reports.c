@@ -162,14 +162,13 @@ void quarantine_offer_snapshots(struct kvapp_node *node)
         struct peer_view peer;
         if (!is_recent(quarantine, member) || !member->report.wants_snapshot ||
             index > kv_applied_index(node->machine.kv) ||
-            !shared_find_peer(&node->shared, member->id, &peer) || peer.snapshot_index != 0) {
+            !shared_find_peer(&node->shared, member->id, &peer) || peer.has_transfer) {
             continue;
         }
         if (newest < index && node->snapshot.wanted < index) {
             (void)snapshot_ask(&node->snapshot);
         } else if (newest >= index && now_ms >= member->snapshot_ms) {
             member->snapshot_ms = now_ms + SNAPSHOT_PERIOD_MS;
-            /* Without the snapshot's term, the request never replaces one of Raft. */
             const struct raft_message request = {
                 .type = RAFT_SNAPSHOT_REQUEST,
                 .from = node->config.id,

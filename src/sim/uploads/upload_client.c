@@ -162,11 +162,11 @@ static void on_lost(struct redis_link *link)
 static void take_id(struct upload_client *client, const struct redis_reply *reply)
 {
     const struct server *server = client->link.server;
-    struct redis_connection *redis = reply->kind == ':' && server != NULL &&
-                                             server->starts == client->link.server_start &&
-                                             server->node != NULL
-                                         ? redis_find_client(server->node->front, (uint64_t)reply->number)
-                                         : NULL;
+    struct redis_connection *redis =
+        reply->kind == ':' && server != NULL && server->starts == client->link.server_start &&
+                server->node != NULL
+            ? redis_find_client(server->node->front, (uint64_t)reply->number)
+            : NULL;
     if (redis != NULL) {
         redis->part_size = PART_SIZE;
     }

@@ -42,7 +42,7 @@ static uint64_t collect(struct cluster *cluster)
 static bool page_has(struct cluster *cluster, const char *text)
 {
     struct buf page = {0};
-    http_cluster_write(cluster->nodes[0], &page);
+    http_cluster_write(front_of(cluster->nodes[0]), &page);
     const bool has = memmem(page.data, page.size, text, strlen(text)) != NULL;
     buf_done(&page);
     return has;

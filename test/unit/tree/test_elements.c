@@ -344,6 +344,24 @@ static void elements_in_order_fill_their_leaves(void **state)
     }
 }
 
+static void ascending_runs_within_a_tree_fill_their_leaves(void **state)
+{
+    (void)state;
+    enum { RUNS = 20, COUNT = 40000, VALUE_SIZE = 100, PACKED_SIZE = 2 + 10 + VALUE_SIZE };
+    static const uint8_t value[VALUE_SIZE] = {0};
+    struct elements elements = {.is_sorted = true, .has_values = true, .has_digest = true};
+    for (unsigned i = 0; i < COUNT; i++) {
+        char text[16];
+        (void)snprintf(text, sizeof text, "%02u%08u", i % RUNS, i);
+        assert_true(elements_put(&elements, slice_of_string(text), slice_of(value, sizeof value)));
+    }
+    elements_check(&elements);
+    assert_true(elements.memory < (uint64_t)COUNT * PACKED_SIZE * 118 / 100);
+    struct elements_garbage garbage = {0};
+    elements_drop(elements.root, &garbage);
+    assert_true(elements_free_step(&garbage, &(size_t){SIZE_MAX}));
+}
+
 static void packing_fills_the_leaves_that_deletions_have_thinned_out(void **state)
 {
     (void)state;
@@ -377,6 +395,7 @@ int main(void)
         cmocka_unit_test(a_list_behaves_as_an_array),
         cmocka_unit_test(a_run_is_read_in_place_and_copied_by_the_first_write),
         cmocka_unit_test(elements_in_order_fill_their_leaves),
+        cmocka_unit_test(ascending_runs_within_a_tree_fill_their_leaves),
         cmocka_unit_test(packing_fills_the_leaves_that_deletions_have_thinned_out),
     };
     cmocka_set_message_output(CM_OUTPUT_TAP);

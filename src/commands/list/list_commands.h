@@ -1,7 +1,7 @@
 /* What the commands for lists share. list.c has their table and those that work at the ends of
  * a list; list_positions.c has those that look into it. */
-#ifndef COMMANDS_LIST_COMMANDS_H
-#define COMMANDS_LIST_COMMANDS_H
+#ifndef COMMANDS_LIST_LIST_COMMANDS_H
+#define COMMANDS_LIST_LIST_COMMANDS_H
 
 #include "commands/command_row.h"
 #include "values/collection.h"

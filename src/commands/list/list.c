@@ -1,7 +1,7 @@
 /* Lists: the commands of Redis's group "list". */
 #include "commands/arguments.h"
 #include "commands/call.h"
-#include "commands/list_commands.h"
+#include "commands/list/list_commands.h"
 
 /* Reads LEFT or RIGHT. */
 static bool parse_end(struct store *store, struct slice word, enum list_end *ret_end)

@@ -1,7 +1,7 @@
 /* The commands that look into a list: by position, or for equal elements. */
 #include "base/limits.h"
 #include "commands/arguments.h"
-#include "commands/list_commands.h"
+#include "commands/list/list_commands.h"
 
 #include <stdlib.h>
 

@@ -1,0 +1,14 @@
+/* XXH3 with AVX2, for long inputs on the processors that have it. The results are the same. */
+#if defined(__x86_64__) && !defined(__clang__)
+#pragma GCC target("avx2")
+#endif
+
+#include "base/hash.h"
+
+#define XXH_INLINE_ALL
+#include <xxhash.h>
+
+uint64_t hash_bytes_with_avx2(const void *data, size_t size, uint64_t seed)
+{
+    return XXH3_64bits_withSeed(data, size, seed);
+}
