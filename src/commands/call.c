@@ -7,6 +7,7 @@
 #include "commands/dump/load.h"
 #include "commands/executor/executor.h"
 #include "commands/internal_call.h"
+#include "commands/large/uploads.h"
 #include "commands/operations.h"
 #include "commands/reply_value.h"
 
@@ -349,6 +350,16 @@ static bool stores_small_pieces(const struct command_row *row, struct reader arg
         before = size;
     }
     return true;
+}
+
+static bool internal_call_is_valid(const struct command *call)
+{
+    struct reader reader = reader_of(call->arguments);
+    const struct internal_call arguments = internal_call_read(&reader);
+    const bool refers_to_upload = arguments.upload.size == UPLOAD_REFERENCE_SIZE &&
+                                  arguments.request.size == 0 && call->operation == OPERATION_CALL;
+    return reader.left == 0 && arguments.request.size <= ETCD_REQUEST_SIZE_MAX &&
+           (arguments.upload.size == 0 || refers_to_upload);
 }
 
 int call_check(const struct command *call, bool is_large)

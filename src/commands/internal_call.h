@@ -36,10 +36,24 @@ static inline bool command_is_internal(const struct command *command)
 /* Returns the row of the internal call with this number, or NULL. */
 const struct command_row *internal_call_row(int64_t number);
 
-struct internal_call internal_call_read(struct reader *arguments);
-struct internal_call internal_call_of(const struct command *call);
+static inline struct internal_call internal_call_read(struct reader *reader)
+{
+    struct internal_call arguments = {.request = reader_sized(reader)};
+    arguments.has_caller = reader->left > 0;
+    if (arguments.has_caller) {
+        arguments.caller = reader_sized(reader);
+    }
+    arguments.is_extended = reader->left > 0;
+    if (arguments.is_extended) {
+        arguments.upload = reader_sized(reader);
+    }
+    return arguments;
+}
 
-/* Whether the arguments of an internal call are well-formed. */
-bool internal_call_is_valid(const struct command *call);
+static inline struct internal_call internal_call_of(const struct command *call)
+{
+    struct reader reader = reader_of(call->arguments);
+    return internal_call_read(&reader);
+}
 
 #endif

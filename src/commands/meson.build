@@ -1,7 +1,7 @@
 commands_sources = files(
     'arguments.c', 'blocking.c', 'call.c', 'collection_scan.c', 'command.c', 'expiry.c',
     'executor/batch.c', 'executor/executor.c', 'executor/fork_notes.c',
-    'function_commands.c', 'functions.c', 'hash.c', 'hash_expiry.c', 'internal_call.c', 'keys.c',
+    'function_commands.c', 'functions.c', 'hash.c', 'hash_expiry.c', 'keys.c',
     'keyspace.c', 'largest_keys.c', 'list/list.c', 'list/list_positions.c', 'member_heap.c', 'operations.c',
     'ranges.c', 'rendering.c', 'reply.c', 'scan.c', 'set.c', 'set_algebra.c', 'sort.c', 'translation.c',
     'admin/backups.c', 'admin/settings.c',
