@@ -96,8 +96,10 @@ const char *config_value_read(struct slice raw, enum config_place place, struct 
 struct config_text config_text_of(struct slice bytes)
 {
     const struct slice mark = slice_of("\xef\xbb\xbf", 3); /* the byte order mark of UTF-8 */
-    const size_t skipped = slice_has_prefix(bytes, mark) ? mark.size : 0;
-    return (struct config_text){.rest = slice_of(bytes.data + skipped, bytes.size - skipped)};
+    if (slice_has_prefix(bytes, mark)) {
+        bytes = slice_of(bytes.data + mark.size, bytes.size - mark.size);
+    }
+    return (struct config_text){.rest = bytes};
 }
 
 /* Takes a line off the text, with any of the three ends that lines have. */
