@@ -271,15 +271,24 @@ def a_restarted_server_publishes_nothing_that_is_older_than_its_subscribers(env)
 
 @case(timeout=60)
 def messages_of_scripts_keep_their_order_after_a_pause_of_the_server(env):
-    cluster = connected(env)
-    leader, server = cluster.wait_settled(), cluster.followers()[0]
+    cluster = env.cluster(start=False)
+    *others, server = cluster.servers
+    for other in others:
+        other.start()
+    leader = cluster.wait_leader()
+    # It applies 1 MiB in 100 ms, so new messages arrive while the log brings the dropped ones.
+    server.start("--debug-mode", "--heartbeat-interval", "50", "--client-delay", "0")
+    cluster.wait_settled()
+    wait_connected(cluster)
     with Subscriber(server, "c") as subscriber, resp.Connection(leader.client_address) as client:
         server.pause()
-        for first in range(0, 120, 10):  # The leader drops some of these 12 MB for the server.
+        for first in range(0, 120, 10):
             publish_orders(client, range(first, first + 10), 100000)
+        time.sleep(1.2)  # After a second without progress, the leader drops some of these 12 MB.
         server.resume()
         for number in range(120, 220):
             publish_orders(client, range(number, number + 1))
+            time.sleep(0.01)
         expect_equal([int(message) for message in subscriber.messages(220)], list(range(220)))
         expect(subscriber.is_silent(), "no message comes twice")
 
