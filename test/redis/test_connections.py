@@ -224,6 +224,7 @@ def monitor_and_slowlog_hide_the_passwords_of_scripts(env):
     lines = [shlex.join(words) for words in [
         ("EVALSHA", resp.ask(address, "SCRIPT", "LOAD", stored).decode(), "0", ">secret"),
         ("FCALL", "f", "0", "secret"),
+        ("FCALL", "unknown", "0", "secret"), ("EVALSHA", "0" * 40, "0", "secret"),
         ("EVAL", "return redis.call('AUTH', 'secret')", "0"),
         ("EVAL_RO", 'return redis.pcall ( "hello", 3, "auth", "me", ARGV[1])', "0", "secret"),
         ("SCRIPT", "LOAD", "redis.call([[ACL]], 'SETUSER', 'me', '>secret')"),

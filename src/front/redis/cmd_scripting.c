@@ -133,16 +133,19 @@ bool stored_script_is_secret(const struct front *front, const struct resp_reques
         return false;
     }
     const struct slice name = request->arguments[1];
+    const bool has_arguments = request->count > 3; /* They are hidden if the text is unknown. */
     if (argument_is(request, 0, "evalsha") || argument_is(request, 0, "evalsha_ro")) {
         struct slice text;
-        return !script_cache_find(&front->redis->script_cache, name, &text) ||
-               script_has_password(text);
+        return script_cache_find(&front->redis->script_cache, name, &text)
+                   ? script_has_password(text)
+                   : has_arguments;
     }
     if (argument_is(request, 0, "fcall") || argument_is(request, 0, "fcall_ro")) {
         const struct map *map = view_map(front->node);
         struct stored_function function;
-        return map == NULL || !functions_find(map, name, &function) ||
-               script_has_password(function.text);
+        return map != NULL && functions_find(map, name, &function)
+                   ? script_has_password(function.text)
+                   : has_arguments;
     }
     return false;
 }
