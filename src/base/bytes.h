@@ -30,6 +30,12 @@ static inline struct slice slice_of_string(const char *string)
     return slice_of(string, strlen(string));
 }
 
+/* Returns where the bytes end. C does not allow adding even 0 to the NULL of an empty slice. */
+static inline const uint8_t *slice_end(struct slice bytes)
+{
+    return bytes.size == 0 ? bytes.data : bytes.data + bytes.size;
+}
+
 bool slice_equal(struct slice a, struct slice b);
 
 /* Compares unsigned bytes lexicographically. A prefix comes before the longer slice. Returns <0, 0

@@ -325,7 +325,7 @@ static bool take_number(struct scan scan, size_t limbs_max, struct extended *ret
 
 bool extended_parse(struct slice text, struct extended *ret_value)
 {
-    struct scan scan = {.at = text.data, .end = text.data + text.size};
+    struct scan scan = {.at = text.data, .end = slice_end(text)};
     struct extended value;
     bool is_certain = true;
     if (text.size == 0 || text.size > FLOAT_TEXT_SIZE_MAX) {

@@ -111,7 +111,7 @@ static bool find_value(struct store *store, struct slice pattern, struct slice e
     if (star == NULL) {
         return false;
     }
-    const uint8_t *end = pattern.data + pattern.size;
+    const uint8_t *end = slice_end(pattern);
     const uint8_t *arrow = memmem(star + 1, (size_t)(end - star - 1), "->", 2);
     const bool has_field = arrow != NULL && arrow + 2 < end;
     const uint8_t *key_end = has_field ? arrow : end;

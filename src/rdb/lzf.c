@@ -96,7 +96,7 @@ bool lzf_compress(struct slice bytes, size_t size_max, struct buf *out)
         const size_t size =
             earlier == 0 || distance > DISTANCE_MAX
                 ? 0
-                : match_size(bytes.data + earlier - 1, bytes.data + at, bytes.data + bytes.size);
+                : match_size(bytes.data + earlier - 1, bytes.data + at, slice_end(bytes));
         if (size < MATCH_MIN) {
             at++;
             literals++;
@@ -108,7 +108,7 @@ bool lzf_compress(struct slice bytes, size_t size_max, struct buf *out)
         literals = 0;
     }
     literals += bytes.size - at;
-    put_literals(bytes.data + bytes.size - literals, literals, out);
+    put_literals(slice_end(bytes) - literals, literals, out);
     const bool is_smaller = out->size - before < size_max;
     out->size = is_smaller ? out->size : before;
     return is_smaller;

@@ -29,7 +29,7 @@ uint64_t run_count(struct slice run, bool has_values)
 {
     uint64_t count = 0;
     struct element element;
-    for (const uint8_t *at = run.data; at < run.data + run.size; count++) {
+    for (const uint8_t *at = run.data; at < slice_end(run); count++) {
         at = element_read(at, has_values, &element);
     }
     return count;
@@ -68,7 +68,7 @@ bool elements_find(const struct elements *elements, struct slice key,
     const bool has_values = elements->has_values;
     uint16_t index = 0;
     int order = -1;
-    for (; at < bytes.data + bytes.size; index++) {
+    for (; at < slice_end(bytes); index++) {
         struct element element;
         const uint8_t *next = element_read(at, has_values, &element);
         order = compare_keys(element.key, key);
@@ -153,7 +153,7 @@ void elements_seek(const struct elements *elements, uint64_t rank, struct elemen
     enter_leaf(ret_place, depth, node);
     const struct slice bytes = elements_leaf_bytes(elements, ret_place);
     const uint8_t *at = element_skip(bytes.data, rank, elements->has_values);
-    CHECK(at <= bytes.data + bytes.size);
+    CHECK(at <= slice_end(bytes));
     ret_place->index = (uint16_t)rank;
     ret_place->offset = (uint32_t)(at - bytes.data);
 }

@@ -105,7 +105,7 @@ uint64_t run_earliest(struct slice run, bool has_values, bool has_items)
 {
     uint64_t earliest = UINT64_MAX;
     struct element element;
-    for (const uint8_t *at = run.data; at < run.data + run.size;) {
+    for (const uint8_t *at = run.data; at < slice_end(run);) {
         at = element_read(at, has_values, &element);
         const uint64_t expiry = element_expiry(&element, has_items);
         earliest = expiry < earliest ? expiry : earliest;

@@ -467,7 +467,7 @@ static uint64_t remove_from_leaf(struct elements *elements, struct elements_plac
     const struct slice bytes = elements_leaf_bytes(elements, place);
     const uint8_t *end = bytes.data + place->offset;
     uint16_t removed = 0;
-    for (; removed < count && end < bytes.data + bytes.size; removed++) {
+    for (; removed < count && end < slice_end(bytes); removed++) {
         struct element element;
         end = element_read(end, elements->has_values, &element);
     }

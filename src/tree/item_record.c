@@ -137,7 +137,7 @@ void records_share(struct slice leaf)
 {
     struct element element;
     struct item item;
-    for (const uint8_t *at = leaf.data; at < leaf.data + leaf.size;) {
+    for (const uint8_t *at = leaf.data; at < slice_end(leaf);) {
         at = element_read(at, true, &element);
         record_read(&element, &item);
         if (item.outside != NULL) {
@@ -150,7 +150,7 @@ void records_drop(struct slice leaf, struct elements_garbage *garbage)
 {
     struct element element;
     struct item item;
-    for (const uint8_t *at = leaf.data; at < leaf.data + leaf.size;) {
+    for (const uint8_t *at = leaf.data; at < slice_end(leaf);) {
         at = element_read(at, true, &element);
         record_read(&element, &item);
         if (item.outside != NULL) {

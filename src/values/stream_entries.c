@@ -301,7 +301,7 @@ void stream_append(struct stream *stream, struct stream_id id, struct reader fie
 static void cut_block(struct elements *elements, struct elements_place *place,
                       const struct element *block, size_t index, size_t count, struct buf *scratch)
 {
-    const uint8_t *end = block->value.data + block->value.size;
+    const uint8_t *end = slice_end(block->value);
     struct reader reader = reader_of(block->value);
     (void)reader_bytes(&reader, BLOCK_NAMES);
     const uint64_t name_count = read_number(&reader);

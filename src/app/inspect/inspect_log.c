@@ -203,7 +203,7 @@ static void take_batch(struct log_inspection *walk)
     count_batch(walk);
     size_t used = BATCH_HEADER_SIZE + entries.size;
     size_t padding = (size_t)batch_disk_size(batch) - used;
-    size_t wrong = slice_first_nonzero(slice_of(entries.data + entries.size, padding));
+    size_t wrong = slice_first_nonzero(slice_of(slice_end(entries), padding));
     if (wrong < padding) {
         find(walk, VERDICT_UNUSED, walk->log.position + used + wrong,
              "a byte between two batches that should be zero is not");

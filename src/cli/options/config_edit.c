@@ -43,7 +43,7 @@ static void put_changed(struct buf *out, const struct config_line *line, struct 
     }
     buf_append(out, line->whole.data, (size_t)(from - line->whole.data));
     put_value(out, value);
-    buf_append(out, to, (size_t)(line->whole.data + line->whole.size - to));
+    buf_append(out, to, (size_t)(slice_end(line->whole) - to));
 }
 
 /* Appends the options that the file does not have, in lines that end as its others do. */
@@ -80,7 +80,7 @@ void config_edit(struct slice text, const struct config_change *changes, size_t 
             was_there[option - option_table] = true;
             put_changed(out, &line, change->value);
         }
-        const uint8_t *end = line.whole.data + line.whole.size;
+        const uint8_t *end = slice_end(line.whole);
         buf_append(out, end, (size_t)(reader.rest.data - end));
     }
     put_new(out, changes, count, was_there, carriage == NULL ? "\n" : "\r\n");

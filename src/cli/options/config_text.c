@@ -133,7 +133,7 @@ static const char *read_setting(struct slice text, struct config_line *line)
     if (line->name.size == 0) {
         return "there is no name before the \"=\": write \"name = value\"";
     }
-    const uint8_t *end = line->whole.data + line->whole.size;
+    const uint8_t *end = slice_end(line->whole);
     line->raw = slice_of(equals + 1, (size_t)(end - equals) - 1);
     const char *mistake = config_value_read(line->raw, CONFIG_IN_FILE, &line->value);
     const bool is_quoted = mistake == NULL && line->value.data > line->raw.data &&

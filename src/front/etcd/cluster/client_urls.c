@@ -28,7 +28,7 @@ static uint32_t reported_port(struct slice report)
     uint64_t port = 0;
     if (at != NULL) {
         at += strlen(name);
-        const uint8_t *end = memchr(at, ',', (size_t)(report.data + report.size - at));
+        const uint8_t *end = memchr(at, ',', (size_t)(slice_end(report) - at));
         (void)number_parse_digits(slice_of(at, end == NULL ? 0 : (size_t)(end - at)), &port);
     }
     return (uint32_t)port;

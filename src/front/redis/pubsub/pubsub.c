@@ -409,7 +409,7 @@ static void publish_queued(struct front *front)
             break; /* A turn after their next progress continues. */
         }
         publication->channel.data = pubsub->queue.data + pubsub->queue_at + sizeof queued;
-        publication->message.data = publication->channel.data + publication->channel.size;
+        publication->message.data = slice_end(publication->channel);
         pubsub->queue_at += sizeof queued + publication->channel.size + publication->message.size;
         if (queued.source == FROM_SCRIPT) {
             (void)publish_everywhere(front, publication);

@@ -115,7 +115,7 @@ static void pass_on_waiting(struct front *front, uint64_t logged_index)
         const uint8_t *record = messages->waiting.data + messages->waiting_at;
         memcpy(&message, record, sizeof message);
         publication->channel.data = record + sizeof message;
-        publication->message.data = publication->channel.data + publication->channel.size;
+        publication->message.data = slice_end(publication->channel);
         if (!pass_on(front, &message, logged_index)) {
             break;
         }
