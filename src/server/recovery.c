@@ -131,6 +131,7 @@ static void on_loaded(struct kvapp_node *node)
           node->config.client_address, node->config.address);
     replay_start(node);
     step_start(node);
+    server_check_http_port(node);
     peers_update(node);
     join_verify(node);
     front_start(node->front);

@@ -16,7 +16,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 
 import native
 import resp
-from cluster import HOST, HTTP_OFFSET
+from cluster import HOST, HTTP_OFFSET, fill, voters
 from tap import Skip, case, expect, expect_equal, run, wait_until
 
 PLACES = 32  # connections of the HTTP port
@@ -607,6 +607,8 @@ def a_new_member_gets_the_port_that_it_needs(env):
         new.start()
         wait_until(lambda: "serving clients" in new.log(), 10, "the new member serves")
         expect_equal(connection.recv(1), b"", "connections to the old port")
+    wait_until(lambda: voters(env, cluster) == [1, 2], 10, "the new member votes")
+    fill(cluster, 2, 1)  # The server then restarts with a membership that it knows to be committed.
     first.terminate()
     first.start()
     wait_until(lambda: new.status().leader != 0, 10, "a leader")
