@@ -208,6 +208,19 @@ void command_encode(const struct command *command, struct buf *out)
     put_parts(command, parts, out);
 }
 
+size_t command_begin_arguments(const struct command *call, struct buf *out)
+{
+    CHECK((operation_row(call->operation)->required & COMMAND_ARGUMENTS) != 0);
+    CHECK(call->arguments.size == 0 && call->budget.weight_max == 0);
+    command_encode(call, out);
+    return out->size;
+}
+
+void command_end_arguments(struct buf *out, size_t mark)
+{
+    put_u32(out->data + mark - sizeof(uint32_t), (uint32_t)(out->size - mark));
+}
+
 bool command_takes_budget(struct slice bytes)
 {
     const unsigned parts = get_u16(bytes.data + 1);

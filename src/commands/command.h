@@ -249,9 +249,15 @@ void command_encode(const struct command *command, struct buf *out);
  * their size. */
 bool command_takes_budget(struct slice bytes);
 
-/* Appends an encoded write that takes a budget, with this budget. */
+/* Appends an encoded write that takes a budget, with this budget. Only its header changes, and the
+ * budget is its new end. So `bytes` may be the header alone, if the caller inserts the rest. */
+enum { COMMAND_HEADER_SIZE = 4 };
 void command_encode_with_budget(struct slice bytes, const struct memory_budget *budget,
                                 struct buf *out);
+
+/* Encodes a call without a copy of its arguments: the caller appends them between these two. */
+size_t command_begin_arguments(const struct command *call, struct buf *out);
+void command_end_arguments(struct buf *out, size_t mark);
 
 /* Appends a command to the encoded commands of a batch. */
 void command_encode_into_batch(const struct command *command, struct buf *commands);

@@ -76,18 +76,24 @@ enum etcd_call_number etcd_call_for(enum etcd_kind kind, const struct etcd_summa
     return (enum etcd_call_number)calls[first].row.number;
 }
 
-struct command etcd_call_make(enum etcd_call_number number, struct slice request, uint64_t random,
-                              struct buf *arguments)
+struct command etcd_call_head(enum etcd_call_number number, uint64_t random)
 {
     const bool writes = (internal_call_row(number)->flags & ROW_WRITES) != 0;
-    buf_clear(arguments);
-    buf_put_sized(arguments, request);
     return (struct command){
         .operation = writes ? OPERATION_CALL : OPERATION_READ_CALL,
         .number = number,
         .last = number == ETCD_CALL_LEASE_GRANT ? (int64_t)random : 0,
-        .arguments = buf_slice(arguments),
     };
+}
+
+struct command etcd_call_make(enum etcd_call_number number, struct slice request, uint64_t random,
+                              struct buf *arguments)
+{
+    struct command command = etcd_call_head(number, random);
+    buf_clear(arguments);
+    buf_put_sized(arguments, request);
+    command.arguments = buf_slice(arguments);
+    return command;
 }
 
 struct etcd_reply etcd_reply_decode(struct slice data)

@@ -47,6 +47,8 @@ enum etcd_call_number etcd_call_for(enum etcd_kind kind, const struct etcd_summa
  */
 struct command etcd_call_make(enum etcd_call_number number, struct slice request, uint64_t random,
                               struct buf *arguments);
+/* The same without the arguments, for command_begin_arguments. */
+struct command etcd_call_head(enum etcd_call_number number, uint64_t random);
 
 /* Returns the bytes of the values that the puts of a CALL keep (`ignore_value`), and so store once
  * more; 0 for any other call. If `map` is NULL, returns the most that they can have. */

@@ -12,8 +12,8 @@
 #include <stdlib.h>
 
 enum {
-    STEPS_PER_TURN = 8, /* of long reads, which take up to a millisecond each */
-    SCRATCH_KEPT = 64 * 1024,
+    STEPS_PER_TURN = 8,     /* of long reads, which take up to a millisecond each */
+    ENVELOPE_SIZE = 128,    /* what a command usually has besides its request or value */
     REQUEST_WAIT_MS = 5000, /* plus two election timeouts, as in etcd */
     PARTS_PER_SHARE = 4, /* A part of an upload leaves room in the node's queue for other writes. */
 };
@@ -32,8 +32,7 @@ struct pending {
     bool is_stale;   /* a serializable read */
     bool has_rights; /* They were checked for the users with this version: */
     uint64_t rights_version;
-    uint32_t size;
-    uint8_t command[];
+    uint32_t size; /* of the command, which follows */
 };
 
 static struct etcd_submitter *submitter_of(const struct front *front)
@@ -41,15 +40,22 @@ static struct etcd_submitter *submitter_of(const struct front *front)
     return &etcd_services_of(front)->submitter;
 }
 
-static struct pending *pending_new(struct etcd_call *call, etcd_on_reply *on_reply,
-                                   struct slice command)
+/* Returns a buffer with room for a request. The caller appends the command, of about this size. */
+static struct buf pending_begin(size_t size)
 {
-    struct pending *pending = memory_grow(NULL, sizeof *pending + command.size);
-    *pending = (struct pending){.call = call, .on_reply = on_reply, .size = (uint32_t)command.size};
+    const size_t capacity = sizeof(struct pending) + size + ENVELOPE_SIZE;
+    return (struct buf){
+        .data = memory_grow(NULL, capacity), .size = sizeof(struct pending), .capacity = capacity};
+}
+
+/* The buffer becomes the request. */
+static struct pending *pending_end(struct buf bytes, struct etcd_call *call,
+                                   etcd_on_reply *on_reply)
+{
+    struct pending *pending = (void *)bytes.data;
+    *pending = (struct pending){
+        .call = call, .on_reply = on_reply, .size = (uint32_t)(bytes.size - sizeof *pending)};
     list_init(&pending->link);
-    if (command.size > 0) {
-        memcpy(pending->command, command.data, command.size);
-    }
     if (call != NULL) {
         etcd_call_ref(call);
     }
@@ -223,7 +229,7 @@ static void on_result(struct caller *caller, const struct request *request,
 static void send_now(struct front *front, struct pending *pending)
 {
     struct etcd_submitter *submitter = submitter_of(front);
-    const struct slice command = slice_of(pending->command, pending->size);
+    const struct slice command = slice_of(pending + 1, pending->size);
     if (!view_is_serving(front->node)) {
         end_with(pending, KV_ERR_STOPPED);
         return;
@@ -252,11 +258,9 @@ static void send_now(struct front *front, struct pending *pending)
 static struct pending *prepare(struct front *front, struct etcd_call *call,
                                const struct command *command, etcd_on_reply *on_reply)
 {
-    struct buf *bytes = &submitter_of(front)->scratch;
-    command_encode(command, bytes);
-    struct pending *pending = pending_new(call, on_reply, buf_slice(bytes));
-    buf_clear(bytes);
-    buf_shrink(bytes, SCRATCH_KEPT);
+    struct buf bytes = pending_begin(command->value.size + command->arguments.size);
+    command_encode(command, &bytes);
+    struct pending *pending = pending_end(bytes, call, on_reply);
     pending->is_read = !operation_is_write(command->operation);
     set_deadline(front, pending);
     return pending;
@@ -280,18 +284,21 @@ static struct pending *prepare_call(struct front *front, struct etcd_call *call,
                                     struct slice request, const struct slice *upload,
                                     etcd_on_reply *on_reply)
 {
-    struct buf arguments = {0};
     const uint64_t random = number == ETCD_CALL_LEASE_GRANT ? io_random(front->io) : 0;
-    struct command command = etcd_call_make(number, request, random, &arguments);
+    const struct command command = etcd_call_head(number, random);
+    struct buf bytes = pending_begin(request.size);
+    const size_t mark = command_begin_arguments(&command, &bytes);
+    buf_put_sized(&bytes, request);
     if (client != NULL) {
-        etcd_client_put(client, &arguments);
+        etcd_client_put(client, &bytes);
     }
     if (upload != NULL) {
-        buf_put_sized(&arguments, *upload);
+        buf_put_sized(&bytes, *upload);
     }
-    command.arguments = buf_slice(&arguments);
-    struct pending *pending = prepare(front, call, &command, on_reply);
-    buf_done(&arguments);
+    command_end_arguments(&bytes, mark);
+    struct pending *pending = pending_end(bytes, call, on_reply);
+    pending->is_read = !operation_is_write(command.operation);
+    set_deadline(front, pending);
     if (client != NULL) {
         note_rights(pending);
     }
@@ -409,7 +416,7 @@ void etcd_await_present_users(struct etcd_call *call, etcd_on_reply *on_reply)
 
 void etcd_await_turn(struct etcd_call *call, uint64_t delay_ms, etcd_on_reply *on_reply)
 {
-    put_off(call->front, pending_new(call, on_reply, slice_of(NULL, 0)), delay_ms);
+    put_off(call->front, pending_end(pending_begin(0), call, on_reply), delay_ms);
 }
 
 bool etcd_lacks_leader(const struct front *front)
@@ -499,10 +506,11 @@ enum { HEADER_CLUSTER_ID = 1, HEADER_MEMBER_ID, HEADER_REVISION, HEADER_RAFT_TER
 void etcd_put_header(const struct front *front, int64_t revision, struct buf *out)
 {
     const size_t begin = protobuf_begin(out, FIELD_HEADER);
-    protobuf_put_number(out, HEADER_CLUSTER_ID, view_of(front->node).cluster_id);
+    const struct group_view view = view_of(front->node);
+    protobuf_put_number(out, HEADER_CLUSTER_ID, view.cluster_id);
     protobuf_put_number(out, HEADER_MEMBER_ID, front->config->id);
     protobuf_put_number(out, HEADER_REVISION, (uint64_t)revision);
-    protobuf_put_number(out, HEADER_RAFT_TERM, view_of(front->node).term);
+    protobuf_put_number(out, HEADER_RAFT_TERM, view.term);
     protobuf_end(out, begin);
 }
 
