@@ -32,6 +32,19 @@ __attribute__((flatten)) uint64_t hash_chain(const uint8_t first[32], struct sli
     return hash_bytes_seeded(third.data, third.size, seed);
 }
 
+uint64_t hash_parts(const struct slice *parts, size_t count, uint64_t seed)
+{
+    if (uses_avx2(SIZE_MAX)) {
+        return hash_parts_with_avx2(parts, count, seed);
+    }
+    XXH3_state_t state = {0};
+    (void)XXH3_64bits_reset_withSeed(&state, seed);
+    for (size_t i = 0; i < count; i++) {
+        (void)XXH3_64bits_update(&state, parts[i].data, parts[i].size);
+    }
+    return XXH3_64bits_digest(&state);
+}
+
 uint64_t hash_pieces(struct slice (*next)(void *context), void *context)
 {
     XXH3_state_t state = {0};

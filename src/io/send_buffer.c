@@ -11,24 +11,6 @@ enum { IDLE_CAPACITY_MAX = 16 * 1024 };
 
 /* ---- shared bytes ---- */
 
-struct shared_bytes *shared_bytes_new(struct slice bytes)
-{
-    struct shared_bytes *shared = memory_new(1, sizeof *shared + bytes.size);
-    shared->references = 1;
-    shared->size = bytes.size;
-    memcpy(shared->data, bytes.data, bytes.size);
-    return shared;
-}
-
-void shared_bytes_release(struct shared_bytes *bytes)
-{
-    CHECK(bytes->references > 0);
-    bytes->references--;
-    if (bytes->references == 0) {
-        free(bytes);
-    }
-}
-
 static struct send_buffer_insert insert_at(const struct buf *inserts, size_t offset)
 {
     struct send_buffer_insert insert;
@@ -40,9 +22,9 @@ static struct send_buffer_insert insert_at(const struct buf *inserts, size_t off
 static void drop_inserts(struct send_buffer *buffer, struct buf *inserts)
 {
     for (size_t at = 0; at < inserts->size; at += sizeof(struct send_buffer_insert)) {
-        struct shared_bytes *bytes = insert_at(inserts, at).bytes;
-        buffer->shared_size -= bytes->size;
-        shared_bytes_release(bytes);
+        const struct shared_slice shared = insert_at(inserts, at).shared;
+        buffer->shared_size -= shared.bytes.size;
+        shared_bytes_release(shared.owner);
     }
     buf_done(inserts);
 }
@@ -71,8 +53,8 @@ static bool send_parts(struct send_buffer *buffer)
         }
         if (has_insert) {
             parts[count++] = (struct iovec){
-                .iov_base = insert.bytes->data,
-                .iov_len = insert.bytes->size,
+                .iov_base = (void *)(uintptr_t)insert.shared.bytes.data,
+                .iov_len = insert.shared.bytes.size,
             };
         }
     }
@@ -217,17 +199,17 @@ void send_buffer_pass(struct send_buffer *buffer, size_t position)
     }
 }
 
-void send_buffer_share(struct send_buffer *buffer, struct shared_bytes *bytes)
+void send_buffer_share(struct send_buffer *buffer, struct shared_slice shared)
 {
     if (is_delayed(buffer) || buffer->is_holding) {
-        buf_append(send_buffer_begin(buffer), bytes->data, bytes->size);
+        buf_append_slice(send_buffer_begin(buffer), shared.bytes);
         send_buffer_end(buffer);
         return;
     }
-    const struct send_buffer_insert insert = {.bytes = bytes, .at = buffer->ready.size};
+    const struct send_buffer_insert insert = {.shared = shared, .at = buffer->ready.size};
     buf_append(&buffer->ready_inserts, &insert, sizeof insert);
-    buffer->shared_size += bytes->size;
-    bytes->references++;
+    buffer->shared_size += shared.bytes.size;
+    shared.owner->references++;
 }
 
 /* Moves the messages whose delay has passed to `ready`. */
@@ -295,7 +277,7 @@ size_t send_buffer_memory(const struct send_buffer *buffer)
 {
     const struct buf *inserts =
         buffer->in_flight_inserts.size > 0 ? &buffer->in_flight_inserts : &buffer->ready_inserts;
-    const size_t sharers = inserts->size > 0 ? insert_at(inserts, 0).bytes->references : 1;
+    const size_t sharers = inserts->size > 0 ? insert_at(inserts, 0).shared.owner->references : 1;
     return buffer->in_flight.capacity + buffer->ready.capacity + buffer->delayed.capacity +
            buffer->held.capacity + buffer->ready_inserts.capacity +
            buffer->in_flight_inserts.capacity + buffer->shared_size / sharers;

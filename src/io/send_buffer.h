@@ -15,6 +15,7 @@
 #ifndef IO_SEND_BUFFER_H
 #define IO_SEND_BUFFER_H
 
+#include "base/shared_bytes.h"
 #include "io/io.h"
 
 /* The end of a delayed message. */
@@ -23,20 +24,9 @@ struct send_buffer_mark {
     size_t end;          /* offset in `delayed` */
 };
 
-/* Bytes that several connections send. The last one to release them frees them. */
-struct shared_bytes {
-    size_t references;
-    size_t size;
-    uint8_t data[];
-};
-
-/* Copies the bytes. The caller has the first reference. */
-struct shared_bytes *shared_bytes_new(struct slice bytes);
-void shared_bytes_release(struct shared_bytes *bytes);
-
 /* Shared bytes, and the offset of the buffer's own byte that follows them. */
 struct send_buffer_insert {
-    struct shared_bytes *bytes;
+    struct shared_slice shared;
     size_t at;
 };
 
@@ -81,8 +71,8 @@ void send_buffer_clear(struct send_buffer *buffer);
 struct buf *send_buffer_begin(struct send_buffer *buffer);
 void send_buffer_end(struct send_buffer *buffer);
 
-/* Appends one message without copying it, unless messages are delayed. */
-void send_buffer_share(struct send_buffer *buffer, struct shared_bytes *bytes);
+/* Appends a message, or more of the last one, without a copy, unless messages are delayed. */
+void send_buffer_share(struct send_buffer *buffer, struct shared_slice shared);
 
 /* Between send_buffer_begin and send_buffer_end: holds the bytes from offset `at` of that buffer
  * on, unless earlier ones are held. Returns their position, for send_buffer_pass. */

@@ -22,6 +22,10 @@ enum { BATCH_BYTES = 64 * 1024 };
  * script will write. */
 enum { SCRIPT_ROOM = 128 * 1024 };
 
+enum { SCRATCH_KEPT = 4096 };
+
+static const struct memory_budget no_budget;
+
 void submit_here(const struct request *request, struct slice command)
 {
     struct caller *caller = request->caller;
@@ -102,52 +106,40 @@ void propose_stop(struct kvapp_node *node)
     request_queue_tidy(&node->proposer.writes);
 }
 
-static void stage_kind(const struct core *core, uint64_t index, uint64_t time_ms,
-                       enum entry_kind kind, struct slice payload)
+/* Stages a command with its budget, if it has one, and with what other servers need to know of its
+ * request: the tag and the answer of a script if it was forwarded, and the messages that a script
+ * has published. The command is copied only once, into the log cache. */
+static void stage(struct proposer *proposer, struct entry entry, struct slice messages,
+                  const struct request *request, const struct memory_budget *budget)
 {
-    const struct entry entry = {
-        .index = index,
-        .term = raft_term(core->raft),
-        .time_ms = time_ms,
-        .kind = kind,
-        .payload = payload,
-    };
-    storage_append(core->storage, &entry);
-}
-
-static void stage(const struct core *core, uint64_t index, uint64_t time_ms, struct slice command)
-{
-    stage_kind(core, index, time_ms, ENTRY_COMMAND, command);
-}
-
-/* Stages a command with what other servers need to know of its request: the tag and the answer of a
- * script if it was forwarded, and the messages that a script has published. */
-static void stage_request(const struct core *core, uint64_t index, uint64_t time_ms,
-                          struct slice command, struct slice messages,
-                          const struct request *request)
-{
-    struct forwarded_command forwarded = {.tag = request->tag, .command = command};
-    if (request->tag != 0 && request->prepared != NULL &&
-        request->prepared->size <= ANSWER_SIZE_MAX) {
-        forwarded.answer = buf_slice(request->prepared);
+    struct buf *around = &proposer->scratch;
+    struct slice command = entry.payload;
+    entry.term = raft_term(proposer->core->raft);
+    entry.kind = ENTRY_COMMAND;
+    if (request != NULL && (request->tag != 0 || messages.size > 0)) {
+        struct forwarded_command forwarded = {.tag = request->tag};
+        if (request->tag != 0 && request->prepared != NULL &&
+            request->prepared->size <= ANSWER_SIZE_MAX) {
+            forwarded.answer = buf_slice(request->prepared);
+        }
+        if (messages.size > 0) {
+            buf_put_sized(around, messages);
+        }
+        forwarded_command_encode(&forwarded, around);
+        entry.kind = messages.size > 0 ? ENTRY_PUBLISHING : ENTRY_FORWARDED;
     }
-    struct buf payload = {0};
-    if (messages.size > 0) {
-        buf_put_sized(&payload, messages);
+    size_t before = around->size;
+    if (budget->weight_max != 0) {
+        command_encode_with_budget(slice_of(command.data, COMMAND_HEADER_SIZE), budget, around);
+        before += COMMAND_HEADER_SIZE;
+        command = slice_of(command.data + COMMAND_HEADER_SIZE, command.size - COMMAND_HEADER_SIZE);
     }
-    forwarded_command_encode(&forwarded, &payload);
-    stage_kind(core, index, time_ms, messages.size > 0 ? ENTRY_PUBLISHING : ENTRY_FORWARDED,
-               buf_slice(&payload));
-    buf_done(&payload);
-}
-
-/* Stages a command for a cluster in which a member knows only one database. */
-static void stage_for_one_database(const struct core *core, uint64_t index, uint64_t time_ms,
-                                   struct slice command)
-{
-    struct buf scratch = {0};
-    stage(core, index, time_ms, command_for_one_database(command, &scratch));
-    buf_done(&scratch);
+    const struct slice parts[] = {
+        slice_of(around->data, before), command,
+        slice_of(before == 0 ? NULL : around->data + before, around->size - before)};
+    storage_append_parts(proposer->core->storage, entry, parts, sizeof parts / sizeof parts[0]);
+    buf_clear(around);
+    buf_shrink(around, SCRATCH_KEPT);
 }
 
 /*
@@ -174,7 +166,10 @@ static uint64_t stage_purge(struct proposer *proposer, uint64_t first, uint64_t 
     const struct command purge = {.operation = OPERATION_PURGE};
     struct buf bytes = {0};
     command_encode(&purge, &bytes);
-    stage(proposer->core, proposer->purge_index, time_ms, buf_slice(&bytes));
+    stage(proposer,
+          (struct entry){
+              .index = proposer->purge_index, .time_ms = time_ms, .payload = buf_slice(&bytes)},
+          slice_of(NULL, 0), NULL, &no_budget);
     buf_done(&bytes);
     return 1;
 }
@@ -237,18 +232,21 @@ static bool needs_no_entry(struct kvapp_node *node, const struct request *reques
            wait_queue_answers(&node->waits.queue, request, command);
 }
 
-void propose_stage(struct proposer *proposer, uint64_t index, uint64_t time_ms,
-                   struct slice command, struct slice messages, const struct request *request)
+static void stage_request(struct proposer *proposer, struct entry entry, struct slice messages,
+                          const struct request *request, const struct memory_budget *budget)
 {
+    const uint64_t index = entry.index;
+    const size_t size = entry.payload.size + messages.size;
     if (proposer->level->used < LEVEL_DATABASES &&
         level_of(&raft_membership(proposer->core->raft)->membership) < LEVEL_DATABASES) {
-        stage_for_one_database(proposer->core, index, time_ms, command);
-    } else if (request != NULL && (request->tag != 0 || messages.size > 0)) {
-        stage_request(proposer->core, index, time_ms, command, messages, request);
+        struct buf scratch = {0};
+        entry.payload = command_for_one_database(entry.payload, &scratch);
+        stage(proposer, entry, slice_of(NULL, 0), NULL, budget);
+        buf_done(&scratch);
     } else {
-        stage(proposer->core, index, time_ms, command);
+        stage(proposer, entry, messages, request, budget);
     }
-    disk_full_staged(proposer->disk_full, command.size + messages.size);
+    disk_full_staged(proposer->disk_full, size + (budget->weight_max != 0 ? sizeof *budget : 0));
     if (request == NULL) {
         return;
     }
@@ -261,6 +259,13 @@ void propose_stage(struct proposer *proposer, uint64_t index, uint64_t time_ms,
     if (request->started_us < proposer->submitted_us) {
         proposer->submitted_us = request->started_us;
     }
+}
+
+void propose_stage(struct proposer *proposer, uint64_t index, uint64_t time_ms,
+                   struct slice command, struct slice messages, const struct request *request)
+{
+    const struct entry entry = {.index = index, .time_ms = time_ms, .payload = command};
+    stage_request(proposer, entry, messages, request, &no_budget);
 }
 
 /* Nobody knows what scripts will write, so all of them wait while a cache makes room. */
@@ -288,7 +293,6 @@ static uint64_t stage_writes(struct kvapp_node *node, uint64_t room)
     struct request request;
     struct slice command;
     struct buf scratch = {0};
-    struct buf with_budget = {0};
     while (request_queue_peek(&node->proposer.writes, &request, &command) &&
            (!node->eviction.is_active || request.is_read || eviction_admits_write(node, command))) {
         const uint64_t kept_max = request.is_read ? 0 : kv_kept_size(NULL, command);
@@ -303,10 +307,13 @@ static uint64_t stage_writes(struct kvapp_node *node, uint64_t room)
             if (count == room || !disk_full_has_room(&node->disk_full, command.size)) {
                 break;
             }
-            command = held_replies_cut(&node->waits.queue, command, &scratch);
-            command = entry_budget_add(node, command, &with_budget);
-            propose_stage(&node->proposer, first + count, time_ms, command, slice_of(NULL, 0),
-                          &request);
+            const struct entry entry = {
+                .index = first + count,
+                .time_ms = time_ms,
+                .payload = held_replies_cut(&node->waits.queue, command, &scratch),
+            };
+            const struct memory_budget budget = entry_budget_for(node, entry.payload);
+            stage_request(&node->proposer, entry, slice_of(NULL, 0), &request, &budget);
             node->proposer.write_index = first + count;
             node->proposer.kept_size += kept_max;
             count++;
@@ -314,7 +321,6 @@ static uint64_t stage_writes(struct kvapp_node *node, uint64_t room)
         take_first(&node->proposer);
     }
     buf_done(&scratch);
-    buf_done(&with_budget);
     /* Behind the writes, so that the keys which they write stay. */
     count += count < room ? eviction_stage(node, first + count, time_ms) : 0;
     return count < room ? count + stage_purge(&node->proposer, first, count, time_ms) : count;

@@ -35,6 +35,7 @@ struct proposer {
     uint64_t write_index;   /* of the newest entry from `writes` */
     uint64_t kept_size;     /* the most that etcd's puts on their way add beyond their own bytes */
     bool waits_for_sizes;   /* The first write waits until those before it are applied. */
+    struct buf scratch;
     struct write_delay delay;
     uint64_t submitted_us; /* when the oldest write of the batch that is being staged was submitted;
                               UINT64_MAX: the batch has no client's write */

@@ -16,11 +16,14 @@
 
 #include <stdlib.h>
 
-enum { PENDING_MAX = 2 * APPEND_WINDOW };
+enum {
+    PENDING_MAX = 2 * APPEND_WINDOW,
+    SHARED_SIZE_MIN = LIMIT(16 * 1024, 128), /* Fewer bytes are cheaper to copy than to share. */
+};
 
 static void start_read(struct outbound *outbound);
 
-/* Sends the append if all its entries are cached. */
+/* Sends the append if all its entries are cached. Large runs of them are sent from the cache. */
 static bool encode_cached(struct outbound *outbound, const struct raft_message *message)
 {
     struct kvapp_node *node = outbound->node;
@@ -31,10 +34,30 @@ static bool encode_cached(struct outbound *outbound, const struct raft_message *
     }
     struct buf *out = send_buffer_begin(&outbound->out);
     size_t mark = peer_message_begin(message, out);
-    storage_copy(node->core.storage, append->prev_index + 1,
-                 append->prev_index + append->entry_count, out);
-    frame_end(out, mark);
+    struct shared_bytes *owners[FRAME_PARTS_MAX];
+    struct slice runs[FRAME_PARTS_MAX];
+    size_t count = 0;
+    const uint64_t last = append->prev_index + append->entry_count;
+    for (uint64_t index = append->prev_index + 1; index <= last;) {
+        const struct shared_slice run = storage_run(node->core.storage, &index, last);
+        if (count == FRAME_PARTS_MAX) {
+            for (size_t i = 0; i < count; i++) {
+                buf_append_slice(out, runs[i]);
+            }
+            count = 0;
+        }
+        if (count == 0 && run.bytes.size < SHARED_SIZE_MIN) {
+            buf_append_slice(out, run.bytes);
+        } else {
+            owners[count] = run.owner;
+            runs[count++] = run.bytes;
+        }
+    }
+    frame_end_before(out, mark, runs, count);
     send_buffer_end(&outbound->out);
+    for (size_t i = 0; i < count; i++) {
+        send_buffer_share(&outbound->out, (struct shared_slice){owners[i], runs[i]});
+    }
     return true;
 }
 

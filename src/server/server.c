@@ -341,6 +341,7 @@ static void free_parts(struct kvapp_node *node)
     buf_done(&node->membership.received);
     buf_done(&node->proposer.writes.records);
     buf_done(&node->proposer.scripts.records);
+    buf_done(&node->proposer.scratch);
     raft_free(node->core.raft);
     defragment_done(&node->server->defragment);
     snapshot_done(&node->snapshot);

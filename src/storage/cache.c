@@ -30,11 +30,17 @@ void cache_init(struct cache *cache, uint64_t size_max, uint64_t next)
     };
 }
 
+static void block_free(struct cache_block *block)
+{
+    shared_bytes_release(block->bytes);
+    free(block);
+}
+
 static void free_blocks(struct cache_block *block)
 {
     while (block != NULL) {
         struct cache_block *next = block->next;
-        free(block);
+        block_free(block);
         block = next;
     }
 }
@@ -71,10 +77,8 @@ static struct cache_block *block_new(struct cache *cache, size_t size)
         return block;
     }
     size_t capacity = size > cache->block_size ? size : cache->block_size;
-    /* Not zeroed, because the system only provides memory for the part of a block that is filled.
-     */
-    struct cache_block *block = memory_grow(NULL, sizeof *block + capacity);
-    *block = (struct cache_block){.capacity = capacity};
+    struct cache_block *block = memory_new(1, sizeof *block);
+    *block = (struct cache_block){.capacity = capacity, .bytes = shared_bytes_new(capacity)};
     return block;
 }
 
@@ -96,7 +100,7 @@ uint8_t *cache_extend(struct cache *cache, size_t size)
     if (cache->next - cache->first == cache->ring_capacity) {
         ring_grow(cache);
     }
-    uint8_t *at = block->bytes + block->used;
+    uint8_t *at = block->bytes->data + block->used;
     block->used += size;
     *ring_slot(cache, cache->next) = at;
     cache->next++;
@@ -120,26 +124,36 @@ void cache_restart(struct cache *cache, uint64_t next)
 
 static bool block_holds(const struct cache_block *block, const uint8_t *at)
 {
-    return (uintptr_t)at - (uintptr_t)block->bytes < block->used;
+    return (uintptr_t)at - (uintptr_t)block->bytes->data < block->used;
+}
+
+struct shared_slice cache_run(const struct cache *cache, uint64_t *index, uint64_t last)
+{
+    struct slice run = cache_entry(cache, (*index)++);
+    for (; *index <= last && *ring_slot(cache, *index) == run.data + run.size; ++*index) {
+        run.size += cache_entry(cache, *index).size;
+    }
+    const struct cache_block *block =
+        block_holds(cache->newest, run.data) ? cache->newest : cache->oldest;
+    while (!block_holds(block, run.data)) {
+        block = block->next;
+    }
+    return (struct shared_slice){.owner = block->bytes, .bytes = run};
 }
 
 void cache_hold(struct cache *cache, uint64_t index)
 {
-    const uint8_t *at = cache_entry(cache, index).data;
     CHECK(cache->held == NULL);
-    cache->held = cache->oldest;
-    while (!block_holds(cache->held, at)) {
-        cache->held = cache->held->next;
-    }
+    cache->held = cache_run(cache, &index, index).owner;
+    cache->held->references++;
 }
 
 void cache_release(struct cache *cache)
 {
-    if (cache->held_is_old) {
-        free(cache->held);
+    if (cache->held != NULL) {
+        shared_bytes_release(cache->held);
     }
     cache->held = NULL;
-    cache->held_is_old = false;
 }
 
 static void block_drop_oldest(struct cache *cache)
@@ -147,14 +161,13 @@ static void block_drop_oldest(struct cache *cache)
     struct cache_block *block = cache->oldest;
     cache->oldest = block->next;
     cache->bytes -= block->capacity;
-    if (block == cache->held) {
-        cache->held_is_old = true;
-    } else if (block->capacity == cache->block_size && cache->spare_count < SPARE_MAX) {
+    if (block->bytes->references == 1 && block->capacity == cache->block_size &&
+        cache->spare_count < SPARE_MAX) {
         block->next = cache->spare;
         cache->spare = block;
         cache->spare_count++;
     } else {
-        free(block);
+        block_free(block);
     }
 }
 

@@ -16,6 +16,7 @@
 #define STORAGE_CACHE_H
 
 #include "base/assert.h"
+#include "base/shared_bytes.h"
 #include "storage/entry.h"
 
 /* Blocks have an eighth of the cache's size, within these limits. A larger entry gets a block of
@@ -29,14 +30,13 @@ struct cache_block {
     struct cache_block *next;
     size_t capacity;
     size_t used;
-    uint8_t bytes[];
+    struct shared_bytes *bytes; /* They outlive the block while somebody else refers to them. */
 };
 
 struct cache {
     struct cache_block *oldest;
     struct cache_block *newest;
-    struct cache_block *held;  /* NULL, or a block that must not be freed: cache_hold */
-    bool held_is_old;          /* It has left the list, and is freed by cache_release. */
+    struct shared_bytes *held; /* NULL, or the reference of cache_hold */
     struct cache_block *spare; /* freed blocks of block_size, for reuse */
     size_t spare_count;
     const uint8_t **ring; /* the entry with this index is at ring[index % ring_capacity] */
@@ -68,6 +68,10 @@ static inline struct slice cache_entry(const struct cache *cache, uint64_t index
     const uint8_t *at = cache->ring[index & (cache->ring_capacity - 1)];
     return slice_of(at, entry_size_at(at));
 }
+
+/* Returns entry `*index` together with those up to `last` that lie directly behind it, and moves
+ * the index past them. */
+struct shared_slice cache_run(const struct cache *cache, uint64_t *index, uint64_t last);
 
 /* Keeps the bytes of an entry where they are until cache_release, even if the entry leaves the
  * cache. */

@@ -28,7 +28,7 @@ void entry_encode(const struct entry *entry, uint8_t *at)
     put_u32(at + AT_SIZE, (uint32_t)entry->payload.size);
     at[AT_KIND] = (uint8_t)entry->kind;
     memset(at + AT_ZERO, 0, ENTRY_HEADER_SIZE - AT_ZERO);
-    if (entry->payload.size > 0) {
+    if (entry->payload.size > 0 && entry->payload.data != at + ENTRY_HEADER_SIZE) {
         memcpy(at + ENTRY_HEADER_SIZE, entry->payload.data, entry->payload.size);
     }
     size_t covered = entry_encoded_size(entry->payload.size) - AT_INDEX;

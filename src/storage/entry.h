@@ -79,7 +79,8 @@ static inline size_t entry_size_at(const uint8_t *at)
     return ENTRY_HEADER_SIZE + get_u32(at + ENTRY_SIZE_OFFSET);
 }
 
-/* Writes the entry's encoding to `at`, which has room for entry_encoded_size(payload.size). */
+/* Writes the entry's encoding to `at`, which has room for entry_encoded_size(payload.size). The
+ * payload may be in its place already. */
 void entry_encode(const struct entry *entry, uint8_t *at);
 
 /*

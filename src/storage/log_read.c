@@ -229,7 +229,9 @@ static void fill_from_cache(struct read_job *job)
     struct storage *storage = job->storage;
     uint64_t last = storage_fit(storage, job->first, job->last, job->size_max);
     struct buf entries = {0};
-    storage_copy(storage, job->first, last, &entries);
+    for (uint64_t index = job->first; index <= last;) {
+        buf_append_slice(&entries, storage_run(storage, &index, last).bytes);
+    }
     job->bytes = entries.data;
     job->taken = job->size = entries.size;
     job->count = last - job->first + 1;

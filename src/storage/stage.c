@@ -24,12 +24,29 @@ static uint8_t *stage(struct storage *storage, size_t size)
     return at;
 }
 
-void storage_append(struct storage *storage, const struct entry *entry)
+void storage_append_parts(struct storage *storage, struct entry entry, const struct slice *parts,
+                          size_t count)
 {
     CHECK(storage->state == STORAGE_OPEN);
-    CHECK(entry->index == storage->cache.next);
-    CHECK(log_terms_append(&storage->terms, entry->term, 1));
-    entry_encode(entry, stage(storage, entry_encoded_size(entry->payload.size)));
+    CHECK(entry.index == storage->cache.next);
+    CHECK(log_terms_append(&storage->terms, entry.term, 1));
+    size_t size = 0;
+    for (size_t i = 0; i < count; i++) {
+        size += parts[i].size;
+    }
+    uint8_t *at = stage(storage, entry_encoded_size(size));
+    entry.payload = slice_of(at + ENTRY_HEADER_SIZE, 0);
+    for (size_t i = 0; i < count; entry.payload.size += parts[i++].size) {
+        if (parts[i].size > 0) {
+            memcpy(at + entry_encoded_size(entry.payload.size), parts[i].data, parts[i].size);
+        }
+    }
+    entry_encode(&entry, at);
+}
+
+void storage_append(struct storage *storage, const struct entry *entry)
+{
+    storage_append_parts(storage, *entry, &entry->payload, 1);
 }
 
 void storage_append_encoded(struct storage *storage, struct slice encoded)
@@ -138,19 +155,9 @@ int storage_get(const struct storage *storage, uint64_t index, struct slice *ret
     return 0;
 }
 
-void storage_copy(const struct storage *storage, uint64_t first, uint64_t last, struct buf *out)
+struct shared_slice storage_run(const struct storage *storage, uint64_t *index, uint64_t last)
 {
-    struct slice run = {0}; /* entries that lie one behind the other in the cache */
-    for (uint64_t index = first; index <= last; index++) {
-        const struct slice entry = cache_entry(&storage->cache, index);
-        if (run.size > 0 && entry.data == run.data + run.size) {
-            run.size += entry.size;
-        } else {
-            buf_append_slice(out, run);
-            run = entry;
-        }
-    }
-    buf_append_slice(out, run);
+    return cache_run(&storage->cache, index, last);
 }
 
 void storage_hold(struct storage *storage, uint64_t index)

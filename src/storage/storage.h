@@ -16,6 +16,7 @@
 
 #include "base/bytes.h"
 #include "base/log_terms.h"
+#include "base/shared_bytes.h"
 #include "base/trace.h"
 #include "io/io.h"
 #include "kvapp/err.h"
@@ -190,6 +191,9 @@ uint64_t storage_last_index(const struct storage *storage);
  * payload. storage_get returns the entry at once; a flush makes it durable.
  */
 void storage_append(struct storage *storage, const struct entry *entry);
+/* The same, but the payload consists of these parts. */
+void storage_append_parts(struct storage *storage, struct entry entry, const struct slice *parts,
+                          size_t count);
 
 /* Stages an encoded entry from the leader, which the caller has checked with entry_decode. Its
  * index is storage_last_index() + 1. Copies it. */
@@ -235,8 +239,9 @@ bool storage_waits_for_space(const struct storage *storage);
  * io_run. KV_ERR_NOT_CACHED: the entry is only on the disk. KV_ERR_NOT_FOUND: there is none. */
 int storage_get(const struct storage *storage, uint64_t index, struct slice *ret_encoded);
 
-/* Appends the encodings of the entries from `first` to `last`, which are all in the cache. */
-void storage_copy(const struct storage *storage, uint64_t first, uint64_t last, struct buf *out);
+/* Returns the encoding of entry `*index`, which is in the cache, and of those up to `last` that lie
+ * directly behind it. Moves the index past them. A reference to the owner keeps them valid. */
+struct shared_slice storage_run(const struct storage *storage, uint64_t *index, uint64_t last);
 
 /* The encoding of this entry, which is in the cache, stays valid until storage_release. */
 void storage_hold(struct storage *storage, uint64_t index);

@@ -64,16 +64,27 @@ size_t frame_begin(struct buf *out, uint8_t type)
     return position;
 }
 
-void frame_end(struct buf *out, size_t position)
+void frame_end_before(struct buf *out, size_t position, const struct slice *rest, size_t count)
 {
-    CHECK(out->size >= FRAME_HEADER_SIZE);
+    CHECK(out->size >= FRAME_HEADER_SIZE && count <= FRAME_PARTS_MAX);
     CHECK(position <= out->size - FRAME_HEADER_SIZE);
     uint8_t *header = out->data + position;
-    struct slice payload =
-        slice_of(header + FRAME_HEADER_SIZE, out->size - position - FRAME_HEADER_SIZE);
+    struct slice parts[1 + FRAME_PARTS_MAX];
+    parts[0] = slice_of(header + FRAME_HEADER_SIZE, out->size - position - FRAME_HEADER_SIZE);
+    size_t size = parts[0].size;
+    for (size_t i = 0; i < count; i++) {
+        parts[1 + i] = rest[i];
+        size += rest[i].size;
+    }
     CHECK(header[0] == FRAME_MAGIC);
-    CHECK(payload.size <= FRAME_SIZE_MAX);
-    put_u32(header + AT_SIZE, (uint32_t)payload.size);
-    put_u64(header + AT_PAYLOAD_HASH, payload_hash(header, payload));
+    CHECK(size <= FRAME_SIZE_MAX);
+    put_u32(header + AT_SIZE, (uint32_t)size);
+    put_u64(header + AT_PAYLOAD_HASH, count == 0 ? payload_hash(header, parts[0])
+                                                 : hash_parts(parts, 1 + count, get_u64(header)));
     put_u64(header + AT_HEADER_HASH, header_hash(header));
+}
+
+void frame_end(struct buf *out, size_t position)
+{
+    frame_end_before(out, position, NULL, 0);
 }

@@ -100,4 +100,8 @@ int frame_decode(struct slice bytes, struct frame *ret_frame, size_t *ret_size);
 size_t frame_begin(struct buf *out, uint8_t type);
 void frame_end(struct buf *out, size_t position);
 
+/* As frame_end, if the payload continues with these parts, which are sent from where they are. */
+enum { FRAME_PARTS_MAX = 4 };
+void frame_end_before(struct buf *out, size_t position, const struct slice *rest, size_t count);
+
 #endif

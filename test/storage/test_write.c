@@ -4,6 +4,7 @@
 
 #include "base/memory.h"
 #include "kvapp/err.h"
+#include "storage/cache.h"
 #include "storage/layout.h"
 
 #include <errno.h>
@@ -613,6 +614,35 @@ static void any_part_of_a_torn_batch_is_cut_off(void **state)
 
 #define CASE(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
+static void shared_entries_keep_their_bytes_after_they_have_left_the_cache(void **state)
+{
+    (void)state;
+    enum { SIZE = 1000, PER_BLOCK = CACHE_BLOCK_SIZE_MIN / SIZE };
+    struct cache cache;
+    struct shared_slice run = {0};
+    cache_init(&cache, 0, 1);
+    for (uint64_t index = 1; index <= 10 * PER_BLOCK; index++) {
+        uint8_t payload[SIZE - ENTRY_HEADER_SIZE];
+        memset(payload, (int)index, sizeof payload);
+        const struct entry entry = {.index = index, .payload = slice_of(payload, sizeof payload)};
+        entry_encode(&entry, cache_extend(&cache, SIZE));
+        if (index == PER_BLOCK + 1) {
+            uint64_t next = 2;
+            run = cache_run(&cache, &next, index);
+            run.owner->references++;
+            assert_int_equal(next, index); /* The run ends with its block. */
+        }
+        cache_evict(&cache, index > PER_BLOCK ? index : 0);
+    }
+    assert_true(cache.first > 8 * PER_BLOCK);
+    cache_done(&cache);
+    assert_int_equal(run.bytes.size, (PER_BLOCK - 1) * SIZE);
+    for (uint64_t index = 2; index <= PER_BLOCK; index++) {
+        assert_int_equal(run.bytes.data[(index - 1) * SIZE - 1], index);
+    }
+    shared_bytes_release(run.owner);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -638,6 +668,7 @@ int main(void)
         CASE(the_size_of_the_log_from_an_entry_on_is_known),
         CASE(the_next_start_removes_compacted_segments),
         CASE(any_part_of_a_torn_batch_is_cut_off),
+        cmocka_unit_test(shared_entries_keep_their_bytes_after_they_have_left_the_cache),
     };
     return cmocka_run_group_tests_name("storage_write", tests, NULL, NULL);
 }

@@ -119,6 +119,37 @@ static void another_protocol_is_an_error(void **state)
     frame_reader_done(&reader);
 }
 
+static void a_frame_is_the_same_if_its_payload_is_sent_in_parts(void **state)
+{
+    (void)state;
+    struct prng prng;
+    prng_init(&prng, 1);
+    uint8_t payload[6000];
+    for (size_t i = 0; i < sizeof payload; i++) {
+        payload[i] = (uint8_t)prng_next(&prng);
+    }
+    for (int round = 0; round < 1000; round++) {
+        const size_t part_max = round % 2 == 0 ? 70 : sizeof payload / (FRAME_PARTS_MAX + 1);
+        const size_t count = prng_between(&prng, 0, FRAME_PARTS_MAX);
+        struct buf head = {0};
+        struct buf whole = {0};
+        struct slice rest[FRAME_PARTS_MAX];
+        size_t size = prng_between(&prng, 0, part_max);
+        (void)frame_begin(&head, FRAME_CLIENT_REQUEST);
+        buf_append(&head, payload, size);
+        for (size_t i = 0; i < count; size += rest[i++].size) {
+            rest[i] = slice_of(payload + size, prng_between(&prng, 0, part_max));
+        }
+        frame_end_before(&head, 0, rest, count);
+        (void)frame_begin(&whole, FRAME_CLIENT_REQUEST);
+        buf_append(&whole, payload, size);
+        frame_end(&whole, 0);
+        assert_memory_equal(head.data, whole.data, head.size);
+        buf_done(&head);
+        buf_done(&whole);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -126,6 +157,7 @@ int main(void)
         cmocka_unit_test(frames_after_a_pause_wait_for_the_next_push),
         cmocka_unit_test(a_frame_that_the_handler_puts_off_is_passed_again),
         cmocka_unit_test(another_protocol_is_an_error),
+        cmocka_unit_test(a_frame_is_the_same_if_its_payload_is_sent_in_parts),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -22,11 +22,10 @@ struct memory_budget entry_budget_choose(const struct kvapp_node *node)
                                   .evictable = most > growth ? most - growth : 0};
 }
 
-struct slice entry_budget_add(const struct kvapp_node *node, struct slice command,
-                              struct buf *scratch)
+struct memory_budget entry_budget_for(const struct kvapp_node *node, struct slice command)
 {
     if (node->level.used < LEVEL_BUDGETS || !command_takes_budget(command)) {
-        return command;
+        return (struct memory_budget){0};
     }
     struct memory_budget budget = entry_budget_choose(node);
     /* Deleting etcd's keys takes memory before it frees any, so it may use more of the reserve. */
@@ -39,9 +38,7 @@ struct slice entry_budget_add(const struct kvapp_node *node, struct slice comman
             budget.weight_max = kv_weight(node->machine.kv) + 1; /* 0 means no budget */
         }
     }
-    buf_clear(scratch);
-    command_encode_with_budget(command, &budget, scratch);
-    return buf_slice(scratch);
+    return budget;
 }
 
 struct result entry_budget_exceeded(struct kvapp_node *node, const struct reply *reply,

@@ -18,9 +18,8 @@ struct result;
 /* Leader: returns the budget for the next entries. */
 struct memory_budget entry_budget_choose(const struct kvapp_node *node);
 
-/* Leader: returns the write as it is logged, which may be in `scratch`. */
-struct slice entry_budget_add(const struct kvapp_node *node, struct slice command,
-                              struct buf *scratch);
+/* Leader: returns the budget that is logged with a write; zeros: none. */
+struct memory_budget entry_budget_for(const struct kvapp_node *node, struct slice command);
 
 enum { ENTRY_BUDGET_SENTENCE_SIZE = 200 };
 

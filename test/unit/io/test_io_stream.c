@@ -371,14 +371,16 @@ static void a_send_buffer_sends_shared_bytes_between_its_own(void **state)
     local_pair(world, &client, &server);
     end_receive(&server);
     struct counted out = {.sends = 0};
-    struct shared_bytes *shared = shared_bytes_new(slice_of_string("<shared>"));
+    struct shared_bytes *shared = shared_bytes_new(sizeof "no<shared>no");
+    memcpy(shared->data, "no<shared>no", sizeof "no<shared>no");
+    const struct shared_slice part = {shared, slice_of(shared->data + 2, strlen("<shared>"))};
     struct buf expected = {0};
     send_buffer_init(&out.buffer, world->io, 0, count_send);
     out.buffer.stream = client.stream;
     for (unsigned sends = 1; sends <= 3; sends++) {
         for (unsigned i = 0; i < 5 * sends; i++) {
-            send_buffer_share(&out.buffer, shared);
-            buf_append_slice(&expected, slice_of(shared->data, shared->size));
+            send_buffer_share(&out.buffer, part);
+            buf_append_slice(&expected, slice_of_string("<shared>"));
             if (i % sends != 0) {
                 put_message(&out, "own");
                 buf_append_slice(&expected, slice_of_string("own"));
@@ -391,7 +393,7 @@ static void a_send_buffer_sends_shared_bytes_between_its_own(void **state)
     receive_bytes(&server, expected.size);
     assert_memory_equal(server.got.data, expected.data, expected.size);
     assert_int_equal(shared->references, 1);
-    send_buffer_share(&out.buffer, shared); /* It is never sent. */
+    send_buffer_share(&out.buffer, part); /* It is never sent. */
     assert_int_equal(shared->references, 2);
     send_buffer_clear(&out.buffer);
     assert_int_equal(shared->references, 1);

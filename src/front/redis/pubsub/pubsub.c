@@ -196,10 +196,13 @@ static void share_message(const struct redis_connection *redis, struct encoded_m
 {
     struct shared_bytes **shared = &message->shared[redis->version < 3 ? 0 : 1];
     if (*shared == NULL) {
-        *shared = shared_bytes_new(message->bytes);
+        *shared = shared_bytes_new(message->bytes.size);
+        memcpy((*shared)->data, message->bytes.data, message->bytes.size);
         (*shared)->data[0] = first_byte(redis);
     }
-    send_buffer_share(&redis->connection->out, *shared);
+    send_buffer_share(
+        &redis->connection->out,
+        (struct shared_slice){*shared, slice_of((*shared)->data, message->bytes.size)});
 }
 
 /* Whether messages would now stand before a confirmation or within the reply to an EXEC. */

@@ -1,0 +1,40 @@
+/* Bytes with several owners in one thread. The last one to release them frees them. */
+#ifndef BASE_SHARED_BYTES_H
+#define BASE_SHARED_BYTES_H
+
+#include "base/assert.h"
+#include "base/bytes.h"
+#include "base/memory.h"
+
+#include <stdlib.h>
+
+struct shared_bytes {
+    size_t references;
+    uint8_t data[];
+};
+
+/* Some of the bytes of `owner`. It does not hold a reference. */
+struct shared_slice {
+    struct shared_bytes *owner;
+    struct slice bytes;
+};
+
+/* The caller has the first reference. The bytes are not zeroed, so the system only provides memory
+ * for those that are written. */
+static inline struct shared_bytes *shared_bytes_new(size_t size)
+{
+    struct shared_bytes *shared = memory_grow(NULL, sizeof *shared + size);
+    shared->references = 1;
+    return shared;
+}
+
+static inline void shared_bytes_release(struct shared_bytes *bytes)
+{
+    CHECK(bytes->references > 0);
+    bytes->references--;
+    if (bytes->references == 0) {
+        free(bytes);
+    }
+}
+
+#endif
