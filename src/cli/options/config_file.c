@@ -194,11 +194,25 @@ static void take_setting(struct config_parser *parser, const struct config_line 
     read_value(parser, line, option);
 }
 
+/* Whether the line has a value after "=". The lines of a key may only end with that sign. */
+static bool has_value(struct slice line)
+{
+    bool is_behind = false;
+    for (size_t i = 0; i < line.size; i++) {
+        if (is_behind && strchr("= \t\"'", line.data[i]) == NULL) {
+            return true;
+        }
+        is_behind = is_behind || line.data[i] == '=';
+    }
+    return false;
+}
+
 /* Whether the line is inside the text of a key, which a user has pasted where the path of its file
  * belongs. The first line of the key is reported as a mistake. No message may quote the other
- * lines. */
+ * lines. A setting ends the key, since a comment may mention its first line. */
 static bool is_in_key(struct slice line, bool *is_inside)
 {
+    *is_inside = *is_inside && !has_value(line);
     const bool was_inside = *is_inside;
     if (line.size > 0 && memmem(line.data, line.size, "-----BEGIN ", 11) != NULL) {
         *is_inside = true;
