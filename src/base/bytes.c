@@ -85,7 +85,7 @@ uint8_t *buf_reserve(struct buf *buf, size_t size)
     CHECK(size <= SIZE_MAX / 4);
     CHECK(buf->size <= SIZE_MAX / 4);
     size_t needed = buf->size + size;
-    if (needed > buf->capacity) {
+    if (needed > buf->capacity || buf->data == NULL) {
         size_t capacity = buf->capacity == 0 ? 64 : buf->capacity;
         while (capacity < needed) {
             capacity *= 2;

@@ -127,7 +127,7 @@ uint8_t *buf_reserve(struct buf *buf, size_t size);
  * grows. */
 static inline uint8_t *buf_extend(struct buf *buf, size_t size)
 {
-    const bool has_room = size <= buf->capacity - buf->size;
+    const bool has_room = size < buf->capacity - buf->size; /* never if `data` is NULL */
     uint8_t *at = has_room ? buf->data + buf->size : buf_reserve(buf, size);
     buf->size += size;
     return at;
