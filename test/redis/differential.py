@@ -45,6 +45,10 @@ def redis_version():
                           capture_output=True).stdout.decode()
 
 
+# A random GET of a subscriber may return 70 MB, for which Redis would close the connection.
+UNLIMITED = ("--client-output-buffer-limit", "pubsub 0 0 0")
+
+
 class RedisServer:
     """
     A redis-server on loopback, without persistence. It can stand for a cluster in a Comparison.
@@ -361,7 +365,7 @@ def main():
     seed = options.seed if options.seed is not None else int.from_bytes(os.urandom(4), "little")
     print("seed %d" % seed, flush=True)
     env = library.Environment(options)
-    redis = RedisServer(env.ports.take(), env.folder)
+    redis = RedisServer(env.ports.take(), env.folder, *UNLIMITED)
     failed, second = False, None
     if options.successes:
         Pair.successes = Successes()
@@ -370,7 +374,7 @@ def main():
             servers = env.cluster(size=options.servers,
                                   arguments=["--redis-mode", "standalone"])
         else:
-            servers = second = RedisServer(env.ports.take(), env.folder)
+            servers = second = RedisServer(env.ports.take(), env.folder, *UNLIMITED)
         for protocol in [options.protocol] if options.protocol else [2, 3]:
             found = compare(servers, redis.address, seed, options.count, protocol,
                             options.differences, lambda text: print(text, flush=True),

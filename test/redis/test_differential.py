@@ -24,7 +24,7 @@ NEWER_SYNTAX = NEWER_ARITY | {b"client|kill", b"hscan", b"zscan", b"xadd", b"xre
 
 
 def sides(env, size=1):
-    redis = differential.RedisServer(env.ports.take(), env.folder)
+    redis = differential.RedisServer(env.ports.take(), env.folder, *differential.UNLIMITED)
     return env.cluster(size=size, arguments=["--redis-mode", "standalone"]), redis
 
 
@@ -97,7 +97,8 @@ def keys_of_requests_and_their_flags_are_those_of_redis(env):
 @case(timeout=60)
 def two_servers_of_redis_do_not_differ(env):
     """Otherwise the comparison itself is wrong."""
-    one, other = [differential.RedisServer(env.ports.take(), env.folder) for _ in range(2)]
+    one, other = [differential.RedisServer(env.ports.take(), env.folder, *differential.UNLIMITED)
+                  for _ in range(2)]
     seed = random.randrange(2 ** 32)
     print("# requests by seed %d" % seed)
     try:
