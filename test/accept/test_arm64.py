@@ -71,7 +71,8 @@ def run_folder(folder):
         raise Skip("this is such a processor, and ./dev test runs the same")
     tests = tests_of(folder)
     programs = sorted({os.path.relpath(test["cmd"][0], BUILD) for test in tests})
-    subprocess.run(["ninja", "-C", BUILD] + programs, check=True, stdout=subprocess.DEVNULL)
+    built = subprocess.run(["ninja", "-C", BUILD] + programs, check=False, stdout=subprocess.PIPE)
+    expect(built.returncode == 0, "the build fails", built.stdout[-2000:])
     with concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:
         results = list(pool.map(run_test, tests))
     print("# %d cases of %d programs passed" % (sum(count for count, _ in results), len(tests)))
