@@ -481,6 +481,7 @@ static int discard(struct resp_decoder *decoder, int err, struct resp_request *r
     if (err == 0) {
         const bool has_name = decoder->text.size > 0;
         if (has_name) {
+            CHECK(decoder->arguments != NULL);
             decoder->arguments[0] = buf_slice(&decoder->text);
         }
         *ret_request =
@@ -519,6 +520,7 @@ static __attribute__((noinline)) int decode_any(struct resp_decoder *decoder, st
     /* A line with quotes but without text has only empty arguments. Their address does not matter.
      */
     const uint8_t *base = decoder->text.size > 0 ? decoder->text.data : bytes.data;
+    CHECK(decoder->count == 0 || (decoder->arguments != NULL && decoder->offsets != NULL));
     for (size_t i = 0; i < decoder->count; i++) {
         decoder->arguments[i] =
             slice_of(base + decoder->offsets[2 * i], decoder->offsets[2 * i + 1]);

@@ -64,8 +64,7 @@ static void a_value_may_be_written_in_many_forms(void **state)
         "# a comment\rdata-dir = /srv/a\r# another\r",
         "--data-dir = /srv/a",
         "# The file of a key starts with -----BEGIN PRIVATE KEY-----\ndata-dir = /srv/a",
-        "# tls-key = -----BEGIN PRIVATE KEY-----\nMIGH\nAQ==\n-----END PRIVATE KEY-----\n"
-        "data-dir = /srv/a",
+        "# tls-key = -----BEGIN KEY-----\nMIGH\nAQ==\n-----END KEY-----\ndata-dir = /srv/a",
         "export KVAPP_DATA_DIR='/srv/a'",
         "data\u2013dir\u00a0=\u00a0/srv/a\u200b",
         "\u00a0data-dir =\u00a0\"/srv/a\"\u202f# a comment",
