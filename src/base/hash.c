@@ -3,14 +3,18 @@
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
-static bool uses_avx2(size_t size)
+static bool has_avx2(void)
 {
 #ifdef __x86_64__
-    return size > XXH3_MIDSIZE_MAX && __builtin_cpu_supports("avx2");
+    return __builtin_cpu_supports("avx2");
 #else
-    (void)size;
     return false;
 #endif
+}
+
+static bool uses_avx2(size_t size)
+{
+    return size > XXH3_MIDSIZE_MAX && has_avx2();
 }
 
 uint64_t hash_bytes(const void *data, size_t size)
@@ -32,25 +36,36 @@ __attribute__((flatten)) uint64_t hash_chain(const uint8_t first[32], struct sli
     return hash_bytes_seeded(third.data, third.size, seed);
 }
 
-uint64_t hash_parts(const struct slice *parts, size_t count, uint64_t seed)
+uint64_t hash_pieces(struct slice (*next)(void *context), void *context, uint64_t seed)
 {
-    if (uses_avx2(SIZE_MAX)) {
-        return hash_parts_with_avx2(parts, count, seed);
+    if (has_avx2()) {
+        return hash_pieces_with_avx2(next, context, seed);
     }
     XXH3_state_t state = {0};
     (void)XXH3_64bits_reset_withSeed(&state, seed);
-    for (size_t i = 0; i < count; i++) {
-        (void)XXH3_64bits_update(&state, parts[i].data, parts[i].size);
-    }
-    return XXH3_64bits_digest(&state);
-}
-
-uint64_t hash_pieces(struct slice (*next)(void *context), void *context)
-{
-    XXH3_state_t state = {0};
-    (void)XXH3_64bits_reset(&state);
     for (struct slice piece = next(context); piece.size > 0; piece = next(context)) {
         (void)XXH3_64bits_update(&state, piece.data, piece.size);
     }
     return XXH3_64bits_digest(&state);
+}
+
+struct unhashed_parts {
+    const struct slice *next;
+    const struct slice *end;
+};
+
+static struct slice next_part(void *context)
+{
+    struct unhashed_parts *parts = context;
+    struct slice part = {0};
+    while (part.size == 0 && parts->next < parts->end) {
+        part = *parts->next++;
+    }
+    return part;
+}
+
+uint64_t hash_parts(const struct slice *parts, size_t count, uint64_t seed)
+{
+    struct unhashed_parts all = {.next = parts, .end = parts + count};
+    return hash_pieces(next_part, &all, seed);
 }

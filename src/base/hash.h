@@ -14,11 +14,11 @@ uint64_t hash_chain(const uint8_t first[32], struct slice second, struct slice t
 /* As hash_bytes_seeded, for the concatenation of the parts. */
 uint64_t hash_parts(const struct slice *parts, size_t count, uint64_t seed);
 
-/* As hash_bytes, for the pieces that `next` returns before the first empty one. */
-uint64_t hash_pieces(struct slice (*next)(void *context), void *context);
+/* As hash_bytes_seeded, for the pieces that `next` returns before the first empty one. */
+uint64_t hash_pieces(struct slice (*next)(void *context), void *context, uint64_t seed);
 
 /* Only for hash.c. */
 uint64_t hash_bytes_with_avx2(const void *data, size_t size, uint64_t seed);
-uint64_t hash_parts_with_avx2(const struct slice *parts, size_t count, uint64_t seed);
+uint64_t hash_pieces_with_avx2(struct slice (*next)(void *context), void *context, uint64_t seed);
 
 #endif

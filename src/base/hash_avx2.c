@@ -13,12 +13,12 @@ uint64_t hash_bytes_with_avx2(const void *data, size_t size, uint64_t seed)
     return XXH3_64bits_withSeed(data, size, seed);
 }
 
-uint64_t hash_parts_with_avx2(const struct slice *parts, size_t count, uint64_t seed)
+uint64_t hash_pieces_with_avx2(struct slice (*next)(void *context), void *context, uint64_t seed)
 {
     XXH3_state_t state = {0};
     (void)XXH3_64bits_reset_withSeed(&state, seed);
-    for (size_t i = 0; i < count; i++) {
-        (void)XXH3_64bits_update(&state, parts[i].data, parts[i].size);
+    for (struct slice piece = next(context); piece.size > 0; piece = next(context)) {
+        (void)XXH3_64bits_update(&state, piece.data, piece.size);
     }
     return XXH3_64bits_digest(&state);
 }

@@ -143,14 +143,16 @@ static inline __attribute__((always_inline)) void read_parts(struct reader *read
 
 /* ---- plain commands ---- */
 
+/* GET and PUT without options: header u32 │ key's size u32 │ key │ value's size u32 │ value */
 enum {
+    PLAIN_KEY_OFFSET = COMMAND_HEADER_SIZE + sizeof(uint32_t),
     PLAIN_GET = OPERATION_GET | COMMAND_KEY << 8,
     PLAIN_PUT = OPERATION_PUT | (COMMAND_KEY | COMMAND_VALUE) << 8,
 };
 
 static bool is_plain(struct slice key, struct slice value)
 {
-    return key.size - 1 < KEY_SIZE_MAX && value.size <= VALUE_SIZE_MAX;
+    return key.size > 0 && key.size <= KEY_SIZE_MAX && value.size <= VALUE_SIZE_MAX;
 }
 
 bool command_encode_plain(enum operation operation, uint8_t database, struct slice key,
@@ -161,15 +163,18 @@ bool command_encode_plain(enum operation operation, uint8_t database, struct sli
         (is_put && value.size == 0)) {
         return false;
     }
-    const size_t size = 8 + key.size + (is_put ? 4 + value.size : 0);
-    uint8_t *at = buf_extend(commands, 4 + size);
-    put_u32(at, (uint32_t)size);
-    put_u32(at + 4, (is_put ? PLAIN_PUT : PLAIN_GET) | (uint32_t)database << 24);
-    put_u32(at + 8, (uint32_t)key.size);
-    memcpy(at + 12, key.data, key.size);
+    const size_t key_end = PLAIN_KEY_OFFSET + key.size;
+    const size_t value_offset = key_end + sizeof(uint32_t);
+    const size_t size = is_put ? value_offset + value.size : key_end;
+    uint8_t *sized = buf_extend(commands, sizeof(uint32_t) + size);
+    uint8_t *at = sized + sizeof(uint32_t);
+    put_u32(sized, (uint32_t)size);
+    put_u32(at, (is_put ? PLAIN_PUT : PLAIN_GET) | (uint32_t)database << 8 * DATABASE_OFFSET);
+    put_u32(at + COMMAND_HEADER_SIZE, (uint32_t)key.size);
+    memcpy(at + PLAIN_KEY_OFFSET, key.data, key.size);
     if (is_put) {
-        put_u32(at + 12 + key.size, (uint32_t)value.size);
-        memcpy(at + 16 + key.size, value.data, value.size);
+        put_u32(at + key_end, (uint32_t)value.size);
+        memcpy(at + value_offset, value.data, value.size);
     }
     return true;
 }
@@ -177,20 +182,22 @@ bool command_encode_plain(enum operation operation, uint8_t database, struct sli
 /* Returns true if the bytes are a plain command, which needs no other check. */
 static inline bool decode_plain(struct slice bytes, struct slice *ret_key, struct slice *ret_value)
 {
-    if (bytes.size < 8 || bytes.data[DATABASE_OFFSET] >= DATABASES) {
+    if (bytes.size < PLAIN_KEY_OFFSET || bytes.data[DATABASE_OFFSET] >= DATABASES) {
         return false;
     }
-    const uint32_t kind = get_u32(bytes.data) & 0xffffff;
-    const uint64_t key_end = 8 + (uint64_t)get_u32(bytes.data + 4);
+    const uint32_t kind = get_u32(bytes.data) & ((1U << 8 * DATABASE_OFFSET) - 1);
+    const uint64_t key_size = get_u32(bytes.data + COMMAND_HEADER_SIZE);
+    const uint64_t key_end = PLAIN_KEY_OFFSET + key_size;
+    const uint64_t value_offset = key_end + sizeof(uint32_t);
     if (kind == PLAIN_GET && key_end == bytes.size) {
         *ret_value = slice_of(NULL, 0);
-    } else if (kind == PLAIN_PUT && key_end + 4 <= bytes.size &&
-               get_u32(bytes.data + key_end) == bytes.size - key_end - 4) {
-        *ret_value = slice_of(bytes.data + key_end + 4, bytes.size - key_end - 4);
+    } else if (kind == PLAIN_PUT && value_offset <= bytes.size &&
+               get_u32(bytes.data + key_end) == bytes.size - value_offset) {
+        *ret_value = slice_of(bytes.data + value_offset, bytes.size - value_offset);
     } else {
         return false;
     }
-    *ret_key = slice_of(bytes.data + 8, key_end - 8);
+    *ret_key = slice_of(bytes.data + PLAIN_KEY_OFFSET, key_size);
     return is_plain(*ret_key, *ret_value);
 }
 

@@ -209,7 +209,8 @@ static bool has_value(struct slice line)
 
 /* Whether the line is inside the text of a key, which a user has pasted where the path of its file
  * belongs. The first line of the key is reported as a mistake. No message may quote the other
- * lines. A setting ends the key, since a comment may mention its first line. */
+ * lines. The key also ends at the next setting, because "-----BEGIN " may have been in a comment.
+ */
 static bool is_in_key(struct slice line, bool *is_inside)
 {
     *is_inside = *is_inside && !has_value(line);

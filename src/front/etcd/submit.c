@@ -255,15 +255,23 @@ static void send_now(struct front *front, struct pending *pending)
     submit_anywhere(request, command);
 }
 
+/* Makes the request for `command`, whose encoding is in `bytes`. */
+static struct pending *prepare_encoded(struct front *front, struct etcd_call *call,
+                                       const struct command *command, struct buf bytes,
+                                       etcd_on_reply *on_reply)
+{
+    struct pending *pending = pending_end(bytes, call, on_reply);
+    pending->is_read = !operation_is_write(command->operation);
+    set_deadline(front, pending);
+    return pending;
+}
+
 static struct pending *prepare(struct front *front, struct etcd_call *call,
                                const struct command *command, etcd_on_reply *on_reply)
 {
     struct buf bytes = pending_begin(command->value.size + command->arguments.size);
     command_encode(command, &bytes);
-    struct pending *pending = pending_end(bytes, call, on_reply);
-    pending->is_read = !operation_is_write(command->operation);
-    set_deadline(front, pending);
-    return pending;
+    return prepare_encoded(front, call, command, bytes, on_reply);
 }
 
 void etcd_submit(struct etcd_call *call, const struct command *command, etcd_on_reply *on_reply)
@@ -296,9 +304,7 @@ static struct pending *prepare_call(struct front *front, struct etcd_call *call,
         buf_put_sized(&bytes, *upload);
     }
     command_end_arguments(&bytes, mark);
-    struct pending *pending = pending_end(bytes, call, on_reply);
-    pending->is_read = !operation_is_write(command.operation);
-    set_deadline(front, pending);
+    struct pending *pending = prepare_encoded(front, call, &command, bytes, on_reply);
     if (client != NULL) {
         note_rights(pending);
     }
