@@ -6,7 +6,7 @@ sim_lib = static_library(
     'model_sessions.c', 'network_faults.c', 'operator.c', 'quorums.c', 'redis_clients.c',
     'redis_link.c', 'redis_pipeline.c', 'redis_pipeline_check.c', 'redis_replies.c',
     'redis_scripts.c', 'reference_log.c', 'rights_clients.c', 'script_clients.c',
-    'uploads/model_uploads.c', 'uploads/upload_client.c',
+    'uploads/job_client.c', 'unmodelled.c', 'uploads/model_uploads.c', 'uploads/upload_client.c',
     'server_checks.c', 'sim.c', 'subscription_clients.c',
     'change_clients.c', 'generated/arguments.c', 'generated/generated_client.c',
     'generated/requests.c',

@@ -1,7 +1,9 @@
 #include "sim/redis_link.h"
 
 #include "base/assert.h"
+#include "front/redis/connection.h"
 #include "sim/cluster.h"
+#include "sim/redis_replies.h"
 #include "sim/reference_log.h"
 #include "sim/workload.h"
 
@@ -177,6 +179,20 @@ void redis_link_close(struct redis_link *link)
         link->must_close = true;
         sim_host_wake(link->host);
     }
+}
+
+bool redis_link_use_parts(struct redis_link *link, const struct redis_reply *id, size_t part_size)
+{
+    const struct server *server = link->server;
+    if (id->kind != ':' || server == NULL || server->starts != link->server_start ||
+        server->node == NULL) {
+        return false;
+    }
+    struct redis_connection *redis = redis_find_client(server->node->front, (uint64_t)id->number);
+    if (redis != NULL) {
+        redis->part_size = part_size;
+    }
+    return redis != NULL;
 }
 
 /* Whether the process still runs to which the link is connected, as that of a member. */

@@ -10,6 +10,7 @@
 #include "io/io.h"
 #include "sim/run.h"
 
+struct redis_reply;
 struct server;
 enum link_state { LINK_DOWN, LINK_IDLE, LINK_CONNECTING, LINK_OPEN, LINK_CLOSING };
 
@@ -56,6 +57,10 @@ void redis_link_send(struct redis_link *link, struct slice bytes);
 /* Closes the connection in the next turn, and calls `on_lost`. */
 void redis_link_close(struct redis_link *link);
 void redis_link_turn(struct redis_link *link);
+
+/* Makes the server upload this connection's requests in parts of `part_size` bytes. `id` is the
+ * reply to CLIENT ID. Returns false if the server no longer has the connection. */
+bool redis_link_use_parts(struct redis_link *link, const struct redis_reply *id, size_t part_size);
 
 /* The faults have ended. Closes the connection if its server has ended or is no member, and with
  * `may_be_half_open` if it was made before. May be called again. */

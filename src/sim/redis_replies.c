@@ -93,6 +93,27 @@ int redis_reply_decode(struct slice bytes, struct redis_reply *ret_value, size_t
     return err;
 }
 
+int redis_reply_decode_whole(struct slice bytes, struct redis_reply *ret_value, size_t *ret_size)
+{
+    struct redis_reply first = {0};
+    size_t used = 0;
+    for (int64_t left = 1; left > 0; left--) {
+        struct redis_reply value;
+        size_t size = 0;
+        const int err =
+            redis_reply_decode(slice_of(bytes.data + used, bytes.size - used), &value, &size);
+        if (err != 0) {
+            return err;
+        }
+        first = used == 0 ? value : first;
+        left += value.kind == '*' && !value.null ? value.number : 0;
+        used += size;
+    }
+    *ret_value = first;
+    *ret_size = used;
+    return 0;
+}
+
 size_t redis_replies_decode(struct slice bytes, struct redis_reply *ret_values, size_t count)
 {
     size_t used = 0;

@@ -14,6 +14,9 @@ struct redis_reply {
 /* Decodes the first value. Returns 0 and its size, KV_ERR_INCOMPLETE or KV_ERR_MALFORMED. */
 int redis_reply_decode(struct slice bytes, struct redis_reply *ret_value, size_t *ret_size);
 
+/* The same, but the size includes all elements of an array. */
+int redis_reply_decode_whole(struct slice bytes, struct redis_reply *ret_value, size_t *ret_size);
+
 /* Decodes so many values, of which an array and its elements are one each. Returns their size, or 0
  * if they are not complete. */
 size_t redis_replies_decode(struct slice bytes, struct redis_reply *ret_values, size_t count);

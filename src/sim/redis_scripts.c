@@ -8,6 +8,7 @@
 #include "sim/redis_pipeline.h"
 #include "sim/reference_log.h"
 #include "sim/script_clients.h"
+#include "sim/uploads/job_client.h"
 #include "sim/uploads/upload_client.h"
 #include "storage/entry.h"
 
@@ -162,7 +163,7 @@ bool redis_scripts_wrote(const struct workload *workload, struct slice encoded)
     return command_decode(entry_command(entry.kind, entry.payload), &command) == 0 &&
            (command.operation == OPERATION_PURGE || (command.options & OPTION_CONTINUES) != 0 ||
             read_entry(&command, &number) || script_clients_wrote(&command) ||
-            upload_client_scripted(&command) ||
+            upload_client_scripted(&command) || job_client_wrote(workload->job_client, &command) ||
             generated_client_wrote(workload->generated_client, &command));
 }
 

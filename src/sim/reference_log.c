@@ -11,6 +11,7 @@
 #include "sim/generated/generated_client.h"
 #include "sim/scenarios/crash_faults.h"
 #include "sim/server_checks.h"
+#include "sim/uploads/job_client.h"
 #include "sim/uploads/model_uploads.h"
 #include "sim/workload.h"
 #include "storage/entry.h"
@@ -141,6 +142,13 @@ static bool is_purge(struct slice bytes)
            command.operation == OPERATION_PURGE;
 }
 
+static bool is_job(const struct workload *workload, struct slice bytes)
+{
+    struct command command;
+    return workload->job_client != NULL && command_decode(bytes, &command) == 0 &&
+           job_client_wrote(workload->job_client, &command);
+}
+
 /* Checks the keys that have expired with this entry. */
 static void check_expired(const struct reference_log *log, const struct record *record)
 {
@@ -170,13 +178,14 @@ static void apply(struct reference_log *log, struct committed *committed)
     struct generated_client *generated = log->simulation->workload->generated_client;
     if (etcd_clients_applied(log->simulation->workload->etcd_clients, record, command) ||
         lock_clients_wrote(log->simulation->workload->lock_clients, command) ||
-        generated_client_applied(generated, command)) {
+        generated_client_applied(generated, command) ||
+        is_job(log->simulation->workload, command)) {
         /* These clients check their own keys. For the other checks, the entry is empty. */
         command = slice_of(NULL, 0);
         reply = (struct reply){0};
     }
     model_apply(log->model, entry.index, entry.time_ms, command, expected);
-    if (generated != NULL && is_purge(command)) {
+    if ((generated != NULL || log->simulation->workload->job_client != NULL) && is_purge(command)) {
         expected->count = reply.count; /* The model does not know all keys that expire. */
     }
     committed->has_uploads = model_uploads_of(log->model)->count > 0;

@@ -17,6 +17,7 @@
 #include "sim/operator.h"
 #include "sim/reference_log.h"
 #include "sim/scenarios/crash_faults.h"
+#include "sim/uploads/job_client.h"
 #include "sim/workload.h"
 
 #include <stdio.h>
@@ -113,6 +114,7 @@ void simulation_begin(struct simulation *simulation)
     simulation->workload = workload_new(simulation);
     simulation->memory = memory_faults_new(simulation); /* It may add a client. */
     simulation->crashes = crash_faults_new(simulation);
+    simulation->workload->job_client = job_client_new(simulation);
     simulation->workload->generated_client = generated_client_new(simulation);
     simulation->operators = operator_new(simulation);
     simulation->faults = faults_new(simulation);

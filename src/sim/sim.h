@@ -127,6 +127,7 @@ const char *simulation_fault_word(enum simulation_fault fault);
     X(PARTS_DROPPED, "parts that were removed, since their client had left")                       \
     X(PARTS_EXPIRED, "parts that were removed after a minute")                                     \
     X(PARTS_IN_SNAPSHOT, "a snapshot with parts of an unfinished write")                           \
+    X(LARGE_ELEMENT, "a large element that passed through a list, a hash and a stream")            \
     X(SCRIPT, "a script of Redis that was run")                                                    \
     X(FUNCTION, "a function of Redis that was run")                                                \
     X(MESSAGE, "a message published and received")                                                 \

@@ -17,6 +17,7 @@
 #include "sim/rights_clients.h"
 #include "sim/scenarios/login_clients.h"
 #include "sim/script_clients.h"
+#include "sim/uploads/job_client.h"
 #include "sim/uploads/upload_client.h"
 
 #include <inttypes.h>
@@ -534,6 +535,7 @@ void workload_free(struct workload *workload)
     change_clients_free(workload->change_clients);
     rights_clients_free(workload->rights_clients);
     upload_client_free(workload->upload_client);
+    job_client_free(workload->job_client);
     generated_client_free(workload->generated_client);
     etcd_clients_free(workload->etcd_clients);
     lock_clients_free(workload->lock_clients);

@@ -18,7 +18,7 @@
 
 enum {
     ACTORS_MAX = 6,
-    LINKS_MAX = 16,
+    LINKS_MAX = 20,
     WINDOW_MAX = 8,
     KEYS_MAX = 12,
     KEY_COUNTERS = KEYS_MAX + 1, /* keys of Redis clients with numbers */
@@ -84,6 +84,7 @@ struct redis_link;
 struct rights_clients;
 struct upload_client;
 struct generated_client;
+struct job_client;
 struct script_clients;
 struct subscription_clients;
 struct workload {
@@ -99,6 +100,7 @@ struct workload {
     struct change_clients *change_clients;
     struct upload_client *upload_client;
     struct generated_client *generated_client;
+    struct job_client *job_client;
     struct etcd_clients *etcd_clients;   /* NULL: the run has none */
     struct lock_clients *lock_clients;   /* the same */
     struct login_clients *login_clients; /* the same */

@@ -4,12 +4,11 @@
 #include "base/number.h"
 #include "commands/call.h"
 #include "kv/kv.h"
-#include "sim/change_clients.h"
 #include "sim/generated/requests.h"
-#include "sim/memory_faults.h"
 #include "sim/redis_link.h"
 #include "sim/redis_replies.h"
 #include "sim/reference_log.h"
+#include "sim/unmodelled.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -219,35 +218,14 @@ static void take_last_reply(struct generated_client *client, const struct redis_
     end_round(client);
 }
 
-/* Returns the size of the first reply with all of its elements, or 0 if it is incomplete. */
-static size_t decode(struct generated_client *client, struct slice bytes,
-                     struct redis_reply *ret_reply)
-{
-    size_t used = 0;
-    for (int64_t left = 1; left > 0; left--) {
-        struct redis_reply value;
-        size_t size = 0;
-        const int err =
-            redis_reply_decode(slice_of(bytes.data + used, bytes.size - used), &value, &size);
-        if (err == KV_ERR_MALFORMED) {
-            simulation_fail(client->link.simulation, "redis",
-                            "the reply to a generated request is malformed");
-        }
-        if (err != 0) {
-            return 0;
-        }
-        *ret_reply = used == 0 ? value : *ret_reply;
-        left += value.kind == '*' && !value.null ? value.number : 0;
-        used += size;
-    }
-    return used;
-}
-
 static size_t on_received(struct redis_link *link, struct slice bytes)
 {
     struct generated_client *client = CONTAINER_OF(link, struct generated_client, link);
     struct redis_reply reply = {0};
-    const size_t size = decode(client, bytes, &reply);
+    size_t size = 0;
+    if (redis_reply_decode_whole(bytes, &reply, &size) == KV_ERR_MALFORMED) {
+        simulation_fail(link->simulation, "redis", "the reply to a generated request is malformed");
+    }
     if (size == 0 || link->must_close) {
         return size;
     }
@@ -265,12 +243,7 @@ static size_t on_received(struct redis_link *link, struct slice bytes)
 
 bool generated_client_wrote(const struct generated_client *client, const struct command *command)
 {
-    struct command first = *command;
-    struct reader batch = reader_of(command->commands);
-    (void)command_next(&batch, &first);
-    return client != NULL &&
-           (first.database == DATABASE || first.operation == OPERATION_PART ||
-            first.operation == OPERATION_DROP_PARTS || first.operation == OPERATION_JOIN);
+    return client != NULL && unmodelled_command(command, DATABASE);
 }
 
 bool generated_client_applied(struct generated_client *client, struct slice entry)
@@ -288,12 +261,9 @@ bool generated_client_applied(struct generated_client *client, struct slice entr
 
 /* ---- the client ---- */
 
-/* The checks of full memory, uploads and the change stream need a model of all keys. */
 struct generated_client *generated_client_new(struct simulation *simulation)
 {
-    if (!KVAPP_TINY || simulation->options->calm || memory_faults_are_drawn(simulation->memory) ||
-        simulation->workload->upload_client != NULL ||
-        change_clients_are_used(simulation->workload->change_clients)) {
+    if (!KVAPP_TINY || !unmodelled_client_may_run(simulation)) {
         return NULL;
     }
     struct generated_client *client = memory_new(1, sizeof *client);

@@ -2,7 +2,6 @@
 
 #include "base/memory.h"
 #include "commands/call.h"
-#include "front/redis/connection.h"
 #include "sim/cluster.h"
 #include "sim/redis_link.h"
 #include "sim/redis_replies.h"
@@ -159,20 +158,6 @@ static void on_lost(struct redis_link *link)
 
 /* ---- replies ---- */
 
-static void take_id(struct upload_client *client, const struct redis_reply *reply)
-{
-    const struct server *server = client->link.server;
-    struct redis_connection *redis =
-        reply->kind == ':' && server != NULL && server->starts == client->link.server_start &&
-                server->node != NULL
-            ? redis_find_client(server->node->front, (uint64_t)reply->number)
-            : NULL;
-    if (redis != NULL) {
-        redis->part_size = PART_SIZE;
-    }
-    go_to(client, redis != NULL ? NEXT_READ : NEXT_ID);
-}
-
 static void take_read(struct upload_client *client, const struct redis_reply *reply)
 {
     struct simulation *simulation = client->link.simulation;
@@ -212,7 +197,7 @@ static size_t on_received(struct redis_link *link, struct slice bytes)
         return size;
     }
     if (client->step == NEXT_ID) {
-        take_id(client, &replies[0]);
+        go_to(client, redis_link_use_parts(link, &replies[0], PART_SIZE) ? NEXT_READ : NEXT_ID);
     } else if (client->step == NEXT_READ) {
         take_read(client, &replies[0]);
     } else if (client->step == NEXT_LEAVE) {
