@@ -26,7 +26,7 @@ inc = include_directories('include', 'src')
 # Whether the program must need no shared libraries, see `./dev static`.
 is_static = get_option('prefer_static')
 
-# The arrows of DESIGN: each library is linked with what it may include and with nothing else.
+# Each library links only against what it may include. test/tidy/tidy.py has the table.
 xxhash = dependency('libxxhash')
 zstd = dependency('libzstd')
 liburing = dependency('liburing')
