@@ -1,5 +1,5 @@
 # Made from deploy/chart by ./dev manifests. docs/KUBERNETES.md explains both.
-# Checksum of the chart: 5d36e90a9d1ea00cca2a0dd6c4df54a30c96d9f1cb3515165f1d7acff37183c3
+# Checksum of the chart: cceabb2a8bd6afc7042b43692dd85eb1b7dfad8621991ed7e19f45031840efe6
 ---
 # Source: kvapp/templates/servers.yaml
 apiVersion: policy/v1

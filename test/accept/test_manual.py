@@ -1,6 +1,6 @@
 """
-The lines of code in README.md and docs/REDIS.md, with which Redis clients get all three addresses,
-work with the real libraries: while the first server is away, and when the leader is killed.
+The connection examples in README.md and docs/REDIS-CLIENTS.md work with the real libraries: while
+the first server is down, and when the leader is killed.
 
 manual/ has a program for each language, into which the lines are put. For each line of its input
 it adds 1 to a key, and prints "= " with the sum or an error. The lines for
@@ -26,6 +26,7 @@ from cluster import die_with_parent
 from tap import case, expect, expect_equal, run, wait_until
 
 ROOT = os.path.dirname(os.path.dirname(HERE))
+PAGE = os.path.join(ROOT, "docs", "REDIS-CLIENTS.md")
 START_S = 60  # Until a program has started and answers.
 PATIENCE_S = 20  # Until it works again after a kill.
 BUILD_S = 1200
@@ -45,7 +46,7 @@ def blocks(text):
 
 def source(cluster, heading, template):
     """A program with the first block of code below a heading, and with the cluster's ports."""
-    lines = blocks(read(ROOT, "docs", "REDIS.md").split("\n### %s\n" % heading)[1])[0]
+    lines = blocks(read(PAGE).split("\n### %s\n" % heading)[1])[0]
     ports = [address.rpartition(":")[2] for address in cluster.client_addresses]
     lines = re.sub(r"\b908([012])\b", lambda found: ports[int(found[1])], lines)
     text = read(HERE, "manual", template)
@@ -137,7 +138,7 @@ def readme_has_lines_of_the_manual(_env):
     shown = [block for block in blocks(read(ROOT, "README.md")) if "9082" in block]
     expect(shown, "README.md shows a client")
     for block in shown:
-        expect(block in blocks(read(ROOT, "docs", "REDIS.md")), "docs/REDIS.md has", block)
+        expect(block in blocks(read(PAGE)), PAGE, "has", block)
 
 
 @case(timeout=BUILD_S)

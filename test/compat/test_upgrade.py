@@ -157,7 +157,7 @@ class PipelineCounter(RedisCounter):
 
 
 def exchange(cluster, server, binary, load):
-    """As docs/OPERATING.md says: stop it, start the other version, wait until it has caught up."""
+    """As docs/UPGRADING.md says: stop it, start the other version, wait until it has caught up."""
     expect_equal(server.terminate(), 0, "exit status of server %d" % server.id)
     start_version(cluster, server, binary, load)
 

@@ -82,18 +82,35 @@ def servers_print_every_series_that_alerts_and_dashboard_use(env):
     expect_equal(missing, [], "what no server prints")
 
 
+def is_in_manual(link: str) -> bool:
+    """Whether a link such as docs/PAGE.md#section leads to a page, and to a heading on it."""
+    page, _, anchor = link.partition("#")
+    headings = re.findall(r"^#+ (.*)$", text_of(page), re.MULTILINE)
+    return not anchor or anchor in (re.sub(r"[^\w\- ]", "", heading.lower()).replace(" ", "-")
+                                    for heading in headings)
+
+
 @case(timeout=5)
 def the_manual_explains_every_alert(_env):
     rules = text_of("monitoring", "kvapp.rules.yml")
     alerts = re.findall(r"alert: (\w+)", rules)
-    sections = re.findall(r"runbook: docs/(OPERATING\.md|SECURITY\.md)#([\w-]+)", rules)
-    headings = {(page, re.sub(r"[^\w\- ]", "", heading.lower()).replace(" ", "-"))
-                for page in ("OPERATING.md", "SECURITY.md")
-                for heading in re.findall(r"^#+ (.*)$", text_of("docs", page), re.MULTILINE)}
+    links = re.findall(r"runbook: (\S+)", rules)
     table = re.findall(r"^\| `(Kvapp\w+)`", text_of("docs", "MONITORING.md"), re.MULTILINE)
     expect_equal(table, alerts, "the table of alerts")
-    expect_equal(len(sections), len(alerts), "alerts that name a section")
-    expect_equal(sorted(set(sections) - headings), [], "sections that are not there")
+    expect_equal(len(links), len(alerts), "alerts that have a runbook")
+    expect_equal([link for link in links if not is_in_manual(link)], [], "broken links")
+
+
+@case(timeout=5)
+def the_manual_keeps_the_runbooks_of_released_alerts(_env):
+    links = ["docs/OPERATING.md#" + anchor for anchor in (
+        "a-full-disk", "a-server-that-does-not-keep-up", "backups", "changing-the-leader",
+        "elections-without-a-cause", "idle-and-broken-connections", "memory-is-full",
+        "something-is-wrong", "too-few-servers", "two-clusters-by-accident",
+        "when-a-server-stopped")]
+    links += ["docs/SECURITY.md#certificates", "docs/SECURITY.md#who-did-what",
+              "docs/KUBERNETES.md#monitoring"]
+    expect_equal([link for link in links if not is_in_manual(link)], [], "broken links")
 
 
 if __name__ == "__main__":

@@ -120,7 +120,9 @@ DOCUMENTS = """README.md HACKING.md LICENSE docs/CLIENT.md docs/KUBERNETES.md do
     docs/MONITORING.md docs/OPERATING.md docs/PERFORMANCE.md docs/PROTOCOL.md
     docs/architecture/raft.md docs/REDIS.md docs/architecture/decisions.md
     docs/architecture/glossary.md docs/architecture/guarantees.md docs/architecture/lessons.md
-    docs/architecture/simulator.md docs/architecture/tour.md""".split()
+    docs/architecture/simulator.md docs/architecture/tour.md docs/BACKUP.md docs/CACHING.md
+    docs/CONFIGURATION.md docs/DEPLOYING.md docs/GETTING-STARTED.md docs/MIGRATING.md
+    docs/SCALING.md docs/TROUBLESHOOTING.md docs/UPGRADING.md""".split()
 
 KEYWORDS = ("if", "for", "while", "switch", "return", "sizeof", "do", "else")
 

@@ -27,7 +27,7 @@ groups:
           description: >-
             Nothing is written, and only stale reads are answered. Start the servers that are down,
             or repair the network between them: the cluster works again when a majority is up.
-          runbook: docs/OPERATING.md#too-few-servers
+          runbook: docs/TROUBLESHOOTING.md#no-leader
 
       - alert: KvappClusterGone
         # Pods that cannot start have no address, so Prometheus has no targets and no `up` for them.
@@ -44,7 +44,7 @@ groups:
           description: >-
             In Kubernetes, `kubectl describe pod` says why the pods do not start. If the cluster was
             removed or renamed on purpose, silence this alert for a day.
-          runbook: docs/OPERATING.md#too-few-servers
+          runbook: docs/TROUBLESHOOTING.md#no-leader
 
       - alert: KvappDiskFull
         expr: kvapp_problem{problem="disk_full"} == 1
@@ -59,7 +59,7 @@ groups:
             This server stores nothing new. When a majority of the servers is in this state, writes
             are refused. Free some space on the disk, or enlarge it: the server continues by
             itself.
-          runbook: docs/OPERATING.md#a-full-disk
+          runbook: docs/TROUBLESHOOTING.md#disk-full
 
       - alert: KvappMemoryFull
         expr: max by (job, namespace, cluster) (kvapp_problem{problem="memory_full"}) == 1
@@ -71,7 +71,7 @@ groups:
           description: >-
             Reads and deletes go on. `kvapp client health` names the server, what fills its memory,
             and the remedy. Writes then resume within seconds.
-          runbook: docs/OPERATING.md#memory-is-full
+          runbook: docs/MEMORY.md
 
       - alert: KvappServerHeld
         # A cluster that can void the entry by itself does so within seconds.
@@ -84,7 +84,7 @@ groups:
           description: >-
             `kvapp client health` names the entry and the remedy. If a member is down, start it.
             Otherwise see `kvapp client quarantine void --dry-run`.
-          runbook: docs/OPERATING.md#a-request-crashes-servers
+          runbook: docs/RECOVERY.md#a-request-crashes-servers
 
       - alert: KvappRequestQuarantined
         expr: max by (job, namespace, cluster) (kvapp_problem{problem="quarantine"}) == 1
@@ -96,7 +96,7 @@ groups:
           description: >-
             The request is refused for 15 minutes. `kvapp client health` names its command and key.
             Stop the client that sends it, and report the bug.
-          runbook: docs/OPERATING.md#a-request-crashes-servers
+          runbook: docs/RECOVERY.md#a-request-crashes-servers
 
       - alert: KvappMemoryLow
         # Followers still report this when the leader already refuses writes.
@@ -112,7 +112,7 @@ groups:
           description: >-
             Data or clients take nine tenths of what the server with the least memory can hold.
             `kvapp client health` names the server, what fills its memory, and the remedy.
-          runbook: docs/OPERATING.md#memory-is-full
+          runbook: docs/MEMORY.md
 
       - alert: KvappServerDown
         expr: |-
@@ -128,7 +128,7 @@ groups:
             The cluster works as long as a majority of its servers is up. Look at the end of this
             server's log for the reason, and start it again. If its disk is lost, replace the
             server. If it runs, the cluster may have users now, and Prometheus needs a login.
-          runbook: docs/OPERATING.md#when-a-server-stopped
+          runbook: docs/TROUBLESHOOTING.md#a-server-is-down
 
       - alert: KvappMemberAway
         # The leader misses more members than KvappServerDown reports.
@@ -145,7 +145,7 @@ groups:
             {{ $value }} members do not take part. `kvapp client member list` names them. Start
             them, repair the network between them and the leader, or remove members that are gone
             forever.
-          runbook: docs/OPERATING.md#when-a-server-stopped
+          runbook: docs/TROUBLESHOOTING.md#a-server-is-down
 
       - alert: KvappMemberBehind
         expr: max by (job, namespace, cluster) (kvapp_problem{problem="member_behind"}) == 1
@@ -159,7 +159,7 @@ groups:
           description: >-
             `kvapp client health` names it. Until it has caught up, it cannot take the place of a
             server that fails. Unless it is new, its disk, network or processor is too slow.
-          runbook: docs/OPERATING.md#a-server-that-does-not-keep-up
+          runbook: docs/TROUBLESHOOTING.md#a-follower-lags
 
       - alert: KvappServerRestarts
         # A server that a service manager starts again and again is never down for five minutes.
@@ -174,7 +174,7 @@ groups:
           description: >-
             It started {{ $value }} times in 15 minutes. The end of its log before each start says
             why. If there is no reason, the system may have killed it for want of memory.
-          runbook: docs/OPERATING.md#when-a-server-stopped
+          runbook: docs/TROUBLESHOOTING.md#a-server-is-down
 
       - alert: KvappLeaderChanges
         # A rolling restart of five servers changes the leader at most five times.
@@ -186,7 +186,7 @@ groups:
           description: >-
             The leader changed {{ printf "%.0f" $value }} times in 15 minutes, and writes waited
             each time. Usually the processors or the network are too busy for the election timeout.
-          runbook: docs/OPERATING.md#elections-without-a-cause
+          runbook: docs/TROUBLESHOOTING.md#frequent-elections
 
       - alert: KvappSlowDisk
         # Only the leader measures its disk. An SSD needs some milliseconds for a sync, and a hard
@@ -203,7 +203,7 @@ groups:
             One sync in a hundred takes {{ $value | humanizeDuration }} or longer, and each write
             waits for the disks of a majority. Find out what else uses this disk, or let another
             server lead (`kvapp client leader transfer`) and replace the disk.
-          runbook: docs/OPERATING.md#changing-the-leader
+          runbook: docs/MEMBERSHIP.md#changing-the-leader
 
       - alert: KvappRequestsFail
         # Some errors are the clients' own, such as a command for another type of value. When one
@@ -221,7 +221,7 @@ groups:
           description: >-
             {{ $value | humanizePercentage }} of the requests get an error. If no other alert says
             why, `kvapp client health` or the log of the clients does.
-          runbook: docs/OPERATING.md#something-is-wrong
+          runbook: docs/TROUBLESHOOTING.md
 
       - alert: KvappClientsRejected
         # A short rush passes by itself.
@@ -234,7 +234,7 @@ groups:
           description: >-
             As many clients are connected as the server takes. Find out which ones open more
             connections than they need, or let the server open more files.
-          runbook: docs/OPERATING.md#idle-and-broken-connections
+          runbook: docs/TROUBLESHOOTING.md#too-many-connections
 
       - alert: KvappTwoClusters
         expr: kvapp_problem{problem="other_cluster"} == 1
@@ -247,7 +247,7 @@ groups:
           description: >-
             Servers that are meant to be one cluster do not have the same keys, and one of them may
             refuse writes. `kvapp client health` names the server and the cure.
-          runbook: docs/OPERATING.md#two-clusters-by-accident
+          runbook: docs/TROUBLESHOOTING.md#two-clusters-by-accident
 
       - alert: KvappAuditWaits
         expr: kvapp_problem{problem="audit_waits"} == 1
@@ -276,7 +276,7 @@ groups:
           description: >-
             `kvapp client health` says how old the newest good one is, and who took it. Start the
             program that takes backups, or read in its output why it fails.
-          runbook: docs/OPERATING.md#backups
+          runbook: docs/BACKUP.md
 
       - alert: KvappCertificateEnds
         # A certificate for a day always ends soon. The server knows whether it is overdue for
