@@ -400,8 +400,7 @@ int client_call(struct kvapp_client *client, const struct command *command,
     CHECK(!client->loop->in_callback);
     struct buf last = client_take_last_reply(client);
     struct call call = {.client = client};
-    if (admin == NULL && command->value.size > VALUE_SIZE_MAX &&
-        command_check_large(command) == 0) {
+    if (admin == NULL && client_needs_upload(command)) {
         (void)client_upload(client, command, ret_reply);
         buf_done(&last);
         return ret_reply->status;

@@ -106,7 +106,10 @@ void client_explain_loop(struct kvapp_client *client);
 int client_call(struct kvapp_client *client, const struct command *command,
                 const struct admin_request *admin, struct kvapp_reply *ret_reply);
 
-/* Does that for a command whose value is larger than VALUE_SIZE_MAX: upload.c. */
+/* Whether a command has a value or elements that are too large for a log entry: upload.c. */
+bool client_needs_upload(const struct command *command);
+
+/* As client_call, for such a command. */
 int client_upload(struct kvapp_client *client, const struct command *command,
                   struct kvapp_reply *ret_reply);
 

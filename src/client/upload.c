@@ -1,8 +1,13 @@
-/* Writes a value that does not fit one log entry: in parts, as commands/large/uploads.h describes.
+/* Writes values that do not fit one log entry: in parts, as commands/large/uploads.h describes.
  */
 #include "client/client.h"
 
+#include "commands/call.h"
+#include "commands/large/large_elements.h"
 #include "commands/large/uploads.h"
+
+/* Of a call that is too large for a log entry, elements above this size are uploaded. */
+enum { UPLOADED_SIZE_MIN = VALUE_SIZE_MAX / 8 };
 
 static int send_parts(struct kvapp_client *client, const struct upload *upload, struct slice value)
 {
@@ -17,29 +22,93 @@ static int send_parts(struct kvapp_client *client, const struct upload *upload, 
     return status;
 }
 
+/* Uploads a value, and appends the reference to it. Afterwards `upload` has the next number. */
+static int send_value(struct kvapp_client *client, struct upload *upload, struct slice value,
+                      struct buf *references)
+{
+    upload->size = (uint32_t)value.size;
+    upload_encode(upload, references);
+    const int status = send_parts(client, upload, value);
+    upload->number++;
+    return status;
+}
+
+/* Uploads the large elements of a call, and copies its arguments with references in their place. */
+static int send_elements(struct kvapp_client *client, struct upload *upload,
+                         const struct command *call, struct buf *arguments, struct buf *references)
+{
+    struct reader rest = reader_of(call->arguments);
+    struct element_places places =
+        element_places_begin(call_row(call->number), 1 + reader_count_sized(rest));
+    int status = 0;
+    while (status == 0 && rest.left > 0) {
+        struct slice argument = reader_sized(&rest);
+        if (element_places_next(&places, argument) && argument.size > UPLOADED_SIZE_MIN) {
+            const size_t at = references->size;
+            status = send_value(client, upload, argument, references);
+            argument = slice_of(references->data + at, UPLOAD_REFERENCE_SIZE);
+        }
+        buf_put_sized(arguments, argument);
+    }
+    return status;
+}
+
+static bool has_large_elements(const struct command *call)
+{
+    struct command large = *call;
+    large.options |= OPTION_LARGE;
+    if (command_check_large(&large) != 0) {
+        return false;
+    }
+    const bool exceeds_entry = call->arguments.size > COMMAND_SIZE_MAX;
+    struct reader rest = reader_of(call->arguments);
+    struct element_places places =
+        element_places_begin(call_row(call->number), 1 + reader_count_sized(rest));
+    while (rest.left > 0) {
+        const struct slice argument = reader_sized(&rest);
+        if (element_places_next(&places, argument) &&
+            argument.size > (exceeds_entry ? UPLOADED_SIZE_MIN : VALUE_SIZE_MAX)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool client_needs_upload(const struct command *command)
+{
+    if (command->operation == OPERATION_CALL && command->arguments.size > VALUE_SIZE_MAX) {
+        return has_large_elements(command);
+    }
+    return command->value.size > VALUE_SIZE_MAX && command_check_large(command) == 0;
+}
+
 int client_upload(struct kvapp_client *client, const struct command *command,
                   struct kvapp_reply *ret_reply)
 {
-    const struct upload upload = {.id = io_random(client->loop->io),
-                                  .size = (uint32_t)command->value.size};
-    const int status = send_parts(client, &upload, command->value);
+    struct upload upload = {.id = io_random(client->loop->io)};
+    struct buf references = {0};
+    struct buf arguments = {0};
+    const bool is_call = command->operation == OPERATION_CALL;
+    const int status = is_call ? send_elements(client, &upload, command, &arguments, &references)
+                               : send_value(client, &upload, command->value, &references);
     if (status == 0) {
-        struct buf reference = {0};
-        upload_encode(&upload, &reference);
         struct command last = *command;
-        last.value = buf_slice(&reference);
-        last.options |= OPTION_UPLOADED;
+        last.value = buf_slice(&references);
+        last.arguments = buf_slice(&arguments);
+        last.options |= OPTION_UPLOADED | (is_call ? OPTION_LARGE : 0);
         (void)client_call(client, &last, NULL, ret_reply);
-        buf_done(&reference);
     } else {
         /* Whatever became of a part, the write has certainly not happened. */
         *ret_reply = (struct kvapp_reply){
             .status = status == KV_ERR_OUTCOME_UNKNOWN ? KV_ERR_TIMEOUT : status};
     }
+    buf_done(&references);
+    buf_done(&arguments);
     if (status == KV_ERR_COMMAND_UNKNOWN) {
         client_explain(client, "the server is too old for values above 1 MiB: upgrade it");
     }
-    if (ret_reply->status == KV_ERR_FULL) { /* Other clients need the room before it expires. */
+    /* Other clients need the room before the upload expires. */
+    if (ret_reply->status == KV_ERR_FULL || ret_reply->status == KV_ERR_REFUSED) {
         char reason[sizeof client->error];
         const struct command drop = {.operation = OPERATION_DROP_PARTS, .last = (int64_t)upload.id};
         struct kvapp_reply unused;

@@ -1,4 +1,5 @@
 #include "commands/arguments.h"
+#include "commands/large/large_elements.h"
 
 #include "base/memory.h"
 #include "base/number.h"
@@ -62,9 +63,7 @@ void set_field_expiry(struct store *store, struct collection *hash, const struct
         return; /* A request may name a large field many times. */
     }
     work_budget_note(&store->work, field->value.size);
-    buf_clear(&store->value);
-    buf_append_slice(&store->value, field->value);
-    (void)hash_put(hash, name, buf_slice(&store->value), expires_ms);
+    (void)hash_put(hash, name, element_value_keep(store, field_value(field)), expires_ms);
 }
 
 bool check_stored_key(struct slice key, struct reply *reply)

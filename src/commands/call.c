@@ -7,6 +7,7 @@
 #include "commands/dump/load.h"
 #include "commands/executor/executor.h"
 #include "commands/internal_call.h"
+#include "commands/large/large_elements.h"
 #include "commands/large/uploads.h"
 #include "commands/operations.h"
 #include "commands/reply_value.h"
@@ -378,16 +379,21 @@ int call_check(const struct command *call, bool is_large)
     }
     /* A call has a value only to refer to an upload. Older servers would not execute it. */
     const bool is_uploaded = (call->options & OPTION_UPLOADED) != 0;
+    const bool has_option = (call->options & OPTION_LARGE) != 0;
+    const bool has_elements = has_option && row->elements.first != 0;
     if (!command_row_fits_arity(row, count) ||
-        (is_uploaded ? row->value_at == 0 : call->value.size > 0)) {
+        (has_option && !has_elements && !row->elements.are_returned) ||
+        (is_uploaded ? row->value_at == 0 && !has_elements : call->value.size > 0)) {
         return KV_ERR_INVALID;
     }
     if (command_is_internal(call)) {
         return internal_call_is_valid(call) && call->session == 0 ? 0 : KV_ERR_INVALID;
     }
-    const bool has_large_strings = is_large && call->arguments.size > VALUE_SIZE_MAX &&
-                                   has_only_strings(row, reader_of(call->arguments));
-    if (is_large && call->arguments.size > PIECE_SIZE_MAX && !has_large_strings &&
+    const bool has_large_values =
+        is_large && call->arguments.size > VALUE_SIZE_MAX &&
+        (has_only_strings(row, reader_of(call->arguments)) ||
+         (has_elements && large_elements_fit(row, reader_of(call->arguments))));
+    if (is_large && call->arguments.size > PIECE_SIZE_MAX && !has_large_values &&
         !stores_small_pieces(row, reader_of(call->arguments))) {
         return KV_ERR_VALUE_TOO_LARGE;
     }
@@ -405,7 +411,7 @@ int call_check(const struct command *call, bool is_large)
     struct reader arguments = reader_of(call->arguments);
     for (size_t place = 1; arguments.left > 0; place++) {
         const struct slice argument = reader_sized(&arguments);
-        if (argument.size > (has_large_strings ? STRING_SIZE_MAX : VALUE_SIZE_MAX)) {
+        if (argument.size > (has_large_values ? STRING_SIZE_MAX : VALUE_SIZE_MAX)) {
             return KV_ERR_VALUE_TOO_LARGE;
         }
         if ((row->flags & ROW_HAS_RULES) != 0 && place > 2 && user_rule_has_password(argument)) {
@@ -423,6 +429,13 @@ static bool needs_databases(const struct command *command)
            (has_target_database(command) && command->number != 0);
 }
 
+/* Returns the level, or that of a batch's commands if it is higher. */
+static uint32_t with_commands(uint32_t level, const struct command *command)
+{
+    const uint32_t needed = commands_level(command->commands);
+    return needed > level ? needed : level;
+}
+
 uint32_t command_level(const struct command *command)
 {
     if (command->budget.weight_max != 0 || (command->options & OPTION_EFFECTS) != 0) {
@@ -431,11 +444,14 @@ uint32_t command_level(const struct command *command)
     if (command->operation == OPERATION_JOIN && command->number > LEVEL_UPLOADS) {
         return (uint32_t)command->number;
     }
+    if ((command->options & OPTION_LARGE) != 0 && command_is_call(command->operation)) {
+        return LEVEL_LARGE_ELEMENTS;
+    }
     if ((command->options & OPTION_UPLOADED) != 0 || command->operation >= OPERATION_PART) {
-        return LEVEL_UPLOADS;
+        return with_commands(LEVEL_UPLOADS, command);
     }
     if ((command->options & OPTION_LARGE) != 0) {
-        return LEVEL_LARGE_STRINGS;
+        return with_commands(LEVEL_LARGE_STRINGS, command);
     }
     if (command_is_internal(command)) {
         return internal_call_of(command).is_extended ? LEVEL_ETCD_EXTENDED : LEVEL_ETCD;
@@ -448,7 +464,7 @@ uint32_t command_level(const struct command *command)
         return LEVEL_COLLECTIONS;
     }
     if ((command->options & OPTIONS_OF_SERIES) != 0) {
-        return LEVEL_SERIES;
+        return with_commands(LEVEL_SERIES, command);
     }
     return needs_databases(command) ? LEVEL_DATABASES : commands_level(command->commands);
 }
@@ -517,11 +533,19 @@ void call_execute(struct store *store, const struct command *command, struct rep
     store->call_may_lend = command->operation == OPERATION_READ_CALL
                                ? store->reads_may_lend
                                : store->is_newer && command->session == 0;
+    store->has_large_option = (command->options & OPTION_LARGE) != 0;
+    store->elements_may_lend = command->operation == OPERATION_READ_CALL
+                                   ? store->reads_may_lend
+                                   : store->has_large_option && command->session == 0;
+    store->lent_size = 0;
     store->random = (uint64_t)command->last;
     store->wait = (row->flags & ROW_BLOCKING) != 0 ? store->random : 0;
     buf_clear(&store->page);
     event_rename(&store->map, row->event != NULL ? row->event : row->name);
     row->execute(store, &arguments, reply);
+    if (store->held != NULL) {
+        large_values_release(store);
+    }
     if (reply_lacks_memory(reply)) {
         store->wait = 0; /* The client keeps its place in the queue and tries again. */
     }
@@ -533,5 +557,6 @@ void call_execute(struct store *store, const struct command *command, struct rep
         return;
     }
     reply->revision = store->map.applied;
+    reply->has_loans = store->lent_size > 0;
     reply->data = buf_slice(&store->page);
 }

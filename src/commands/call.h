@@ -38,16 +38,17 @@ uint32_t command_level(const struct command *command);
 uint32_t commands_level(struct slice commands);
 
 enum {
-    LEVEL_DATABASES = 3,     /* Servers know more than one database. */
-    LEVEL_COLLECTIONS = 4,   /* Servers know hashes, lists, sets and sorted sets. */
-    LEVEL_SERIES = 4,        /* Several entries can be applied as one: series.c. */
-    LEVEL_USERS = 5,         /* Servers know users: users.c. */
-    LEVEL_SHOWN_USERS = 6,   /* They also show them to native clients: KV.USERS. */
-    LEVEL_FUNCTIONS = 6,     /* Servers know libraries of functions: functions.c. */
-    LEVEL_LARGE_STRINGS = 7, /* Servers know strings in blocks: values/string_value.h. */
-    LEVEL_BACKUPS = 7,       /* Servers remember backups: backups.c. */
-    LEVEL_SETTINGS = 7,      /* Servers know settings of the cluster, and evictions. */
-    LEVEL_UPLOADS = 7,       /* Large writes are logged in parts: uploads.h. */
+    LEVEL_DATABASES = 3,      /* Servers know more than one database. */
+    LEVEL_COLLECTIONS = 4,    /* Servers know hashes, lists, sets and sorted sets. */
+    LEVEL_SERIES = 4,         /* Several entries can be applied as one: series.c. */
+    LEVEL_USERS = 5,          /* Servers know users: users.c. */
+    LEVEL_SHOWN_USERS = 6,    /* They also show them to native clients: KV.USERS. */
+    LEVEL_FUNCTIONS = 6,      /* Servers know libraries of functions: functions.c. */
+    LEVEL_LARGE_STRINGS = 7,  /* Servers know strings in blocks: values/string_value.h. */
+    LEVEL_BACKUPS = 7,        /* Servers remember backups: backups.c. */
+    LEVEL_SETTINGS = 7,       /* Servers know settings of the cluster, and evictions. */
+    LEVEL_UPLOADS = 7,        /* Large writes are logged in parts: uploads.h. */
+    LEVEL_LARGE_ELEMENTS = 8, /* Servers know elements in blocks: values/element_value.h. */
 };
 
 enum { EVICT_NUMBER = 207 }; /* of the row of KV.EVICT */

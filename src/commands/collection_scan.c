@@ -5,6 +5,7 @@
  * collection is always one page: its members may be in another order.
  */
 #include "base/glob.h"
+#include "commands/large/large_elements.h"
 #include "commands/operations.h"
 #include "values/hash_fields.h"
 #include "values/sorted_set.h"
@@ -17,16 +18,26 @@ static struct element member_of(const struct element *element, double *score)
     return (struct element){.key = scored.member, .value = slice_of(score, sizeof *score)};
 }
 
-static size_t entry_size(const struct element *element, bool has_values)
+static size_t entry_size(const struct store *store, const struct element *element, bool has_values)
 {
-    return 4 + element->key.size + (has_values ? 4 + element->value.size : 0);
+    const size_t value_size =
+        element->is_large
+            ? LOAN_SIZE + room_for_large(store, element_value_size(field_value(element)))
+            : element->value.size;
+    return 4 + element->key.size + (has_values ? 4 + value_size : 0);
 }
 
-static void put_entry(struct buf *page, const struct element *element, bool has_values)
+static void put_entry(struct store *store, const struct element *element, bool has_values)
 {
-    buf_put_sized(page, element->key);
-    if (has_values) {
-        buf_put_sized(page, element->value);
+    buf_put_sized(&store->page, element->key);
+    if (element->is_large) {
+        const size_t at = store->page.size;
+        const struct string_value string = element_value_string(field_value(element));
+        if (lend_or_copy(store, &string)) {
+            put_u32(store->page.data + at, SCANNED_LOAN);
+        }
+    } else if (has_values) {
+        buf_put_sized(&store->page, element->value);
     }
 }
 
@@ -57,14 +68,14 @@ static struct slice fill_page(struct store *store, const struct command *command
         const bool matches = glob_fits(glob, element.key) &&
                              slice_compare(element.key, command->key) >= 0 &&
                              hash_has(collection, &element);
-        const size_t size = matches ? entry_size(&element, has_values) : 0;
+        const size_t size = matches ? entry_size(store, &element, has_values) : 0;
         const size_t with_last = store->page.size + size + 4 + element.key.size;
         reply->more = !is_small && (looked == command->limit || with_last > store->room);
         if (reply->more) {
             break;
         }
         if (matches) {
-            put_entry(&store->page, &element, has_values);
+            put_entry(store, &element, has_values);
             reply->count++;
         }
         last = element.key;
@@ -79,6 +90,9 @@ void collection_match(struct store *store, const struct command *command, struct
     const struct item *item = map_read(&store->map, command->target, &room);
     struct slice last = {0};
     reply->revision = store->map.applied;
+    store->row = NULL;
+    store->elements_may_lend = store->reads_may_lend;
+    store->lent_size = 0;
     const unsigned type = item == NULL ? TYPE_STRING : item->type & ITEM_TYPE;
     const bool can_be_scanned = type == TYPE_HASH || type == TYPE_SET || type == TYPE_SORTED_SET;
     if (item != NULL && (!can_be_scanned || command->number != type + 1)) {

@@ -110,10 +110,11 @@ enum command_option {
     OPTIONS_OF_SERIES = OPTION_CONTINUED | OPTION_CONTINUES,
     /* APPEND, SET_RANGE: The value may grow beyond VALUE_SIZE_MAX. With RETURN, and for the reads
      * of a BATCH: The reply may have a loan in place of a large string. Needs LEVEL_LARGE_STRINGS.
-     */
+     * CALL, READ_CALL: arguments and reply may have large elements. Needs LEVEL_LARGE_ELEMENTS. */
     OPTION_LARGE = 1 << 12,
-    /* PUT, APPEND, SET_RANGE, CALL: the value refers to an upload, whose bytes stand for it. BATCH:
-     * nothing is executed unless the uploads of all its commands are complete. */
+    /* PUT, APPEND, SET_RANGE, CALL: the value refers to an upload, whose bytes stand for it. A CALL
+     * with OPTION_LARGE may have several references, each equal to the argument that it stands for.
+     * BATCH: nothing is executed unless the uploads of all its commands are complete. */
     OPTION_UPLOADED = 1 << 13,
     /* PART, JOIN: The upload has commands that may run with full memory, such as deletes. */
     OPTION_MAY_FREE = 1 << 14,
@@ -321,7 +322,7 @@ bool command_needs_parts(struct slice bytes, size_t count);
  *
  *     status i32 │ flags u8 │ zero u8 ×3 │ revision u64 │ count u64 │ size u32, data
  *
- * The flags are 1: more, and 2: is_loan.
+ * The flags are 1: more, 2: is_loan, and 4: has_loans.
  *
  * GET: data = value, revision = modify revision; or status NOT_FOUND.
  * PUT: revision = this write's. DELETE: likewise, count 1; or NOT_FOUND, count 0.
@@ -371,7 +372,8 @@ bool command_needs_parts(struct slice bytes, size_t count);
 struct reply {
     int status; /* 0 or KV_ERR_* */
     bool more;
-    bool is_loan; /* The data stand for a large string: large/loans.h. */
+    bool is_loan;   /* The data stand for a large string: large/loans.h. */
+    bool has_loans; /* The result of a call may have values of the kind VALUE_LOAN. */
     uint64_t revision;
     uint64_t count;
     struct slice data; /* borrowed */

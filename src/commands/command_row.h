@@ -81,6 +81,13 @@ struct fixed_keys {
     int step;
 };
 
+/* Which arguments are elements, from the first place on at which one may stand. */
+enum element_layout {
+    ELEMENTS_ALL,
+    ELEMENTS_IN_PAIRS,     /* the values of the fields with which the command ends */
+    ELEMENTS_AFTER_FIELDS, /* the values in "FIELDS count {field value}..." */
+};
+
 struct command_row {
     char name[40]; /* in lower case; a subcommand has a name like "client|list" */
     int arity;     /* number of arguments, the name included; negative: at least that many */
@@ -91,6 +98,11 @@ struct command_row {
     bool counts_pairs;    /* Each of these keys has a value behind it. */
     uint8_t value_at;     /* place of a string's value, which may be large; 0: there is none. If the
                              keys have the step 2, each has such a value. */
+    struct {
+        uint8_t first;     /* place; 0: no argument is an element that may be large */
+        uint8_t layout;    /* enum element_layout */
+        bool are_returned; /* The command may be logged, and returns or copies stored elements. */
+    } elements;            /* large/large_elements.h */
     uint8_t waits_for; /* ROW_BLOCKING: the type (enum value_type) of the keys that it waits for */
     struct {
         const char *word; /* keys are the first half of the arguments behind this word; or NULL */

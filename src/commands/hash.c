@@ -1,6 +1,7 @@
 /* Hashes: the commands of Redis's group "hash". HSCAN is in scan.c. */
 #include "commands/arguments.h"
 #include "commands/call.h"
+#include "commands/large/large_elements.h"
 #include "values/hash_fields.h"
 
 #include "base/extended.h"
@@ -24,7 +25,8 @@ static bool set_fields(struct store *store, struct reader *arguments, const char
     *ret_new = 0;
     while (arguments->left > 0) {
         const struct slice field = reader_sized(arguments);
-        *ret_new += hash_put(&hash, field, reader_sized(arguments), 0);
+        *ret_new +=
+            hash_put(&hash, field, field_argument(store, field, reader_sized(arguments)), 0);
     }
     collection_close(&store->map, &hash);
     return true;
@@ -59,7 +61,7 @@ static void execute_hsetnx(struct store *store, struct reader *arguments, struct
     const struct slice field = reader_sized(arguments);
     const bool is_new = !hash_get(&hash, field, &before);
     if (is_new) {
-        (void)hash_put(&hash, field, reader_sized(arguments), 0);
+        (void)hash_put(&hash, field, field_argument(store, field, reader_sized(arguments)), 0);
         collection_close(&store->map, &hash);
     }
     reply_put_integer(&store->page, is_new);
@@ -97,7 +99,8 @@ static void execute_hincrby(struct store *store, struct reader *arguments, struc
         !open_collection(store, key, TYPE_HASH, &hash)) {
         return;
     }
-    if (hash_get(&hash, field, &before) && !number_parse(before.value, &value)) {
+    if (hash_get(&hash, field, &before) &&
+        (before.is_large || !number_parse(before.value, &value))) {
         (void)fail(store, "ERR hash value is not an integer");
         return;
     }
@@ -107,7 +110,8 @@ static void execute_hincrby(struct store *store, struct reader *arguments, struc
     }
     buf_clear(&store->value);
     number_format(value, &store->value);
-    (void)hash_put(&hash, field, buf_slice(&store->value), before.expires_ms);
+    (void)hash_put(&hash, field, (struct element_value){.bytes = buf_slice(&store->value)},
+                   before.expires_ms);
     collection_close(&store->map, &hash);
     reply_put_integer(&store->page, value);
 }
@@ -131,7 +135,8 @@ static void execute_hincrbyfloat(struct store *store, struct reader *arguments, 
     if (!open_collection(store, key, TYPE_HASH, &hash)) {
         return;
     }
-    if (hash_get(&hash, field, &before) && !extended_parse(before.value, &value)) {
+    if (hash_get(&hash, field, &before) &&
+        (before.is_large || !extended_parse(before.value, &value))) {
         (void)fail(store, "ERR hash value is not a float");
         return;
     }
@@ -142,7 +147,8 @@ static void execute_hincrbyfloat(struct store *store, struct reader *arguments, 
     }
     reply_put_bytes(&store->page, buf_slice(&store->value));
     if (result_fits(store, reply)) {
-        (void)hash_put(&hash, field, buf_slice(&store->value), before.expires_ms);
+        (void)hash_put(&hash, field, (struct element_value){.bytes = buf_slice(&store->value)},
+                       before.expires_ms);
         collection_close(&store->map, &hash);
     }
 }
@@ -159,7 +165,7 @@ static void put_field(struct store *store, const struct collection *hash, struct
 {
     struct element element;
     if (hash_get(hash, field, &element)) {
-        reply_put_bytes(&store->page, element.value);
+        put_element_value(store, field_value(&element));
     } else {
         reply_put_null(&store->page);
     }
@@ -205,7 +211,8 @@ static void execute_hstrlen(struct store *store, struct reader *arguments, struc
     (void)reply;
     if (read_hash(store, arguments, &hash)) {
         const bool exists = hash_get(&hash, reader_sized(arguments), &element);
-        reply_put_integer(&store->page, exists ? (int64_t)element.value.size : 0);
+        reply_put_integer(&store->page,
+                          exists ? (int64_t)element_value_size(field_value(&element)) : 0);
     }
 }
 
@@ -228,7 +235,7 @@ static void put_field_of(struct store *store, const struct element *element)
 
 static void put_value_of(struct store *store, const struct element *element)
 {
-    reply_put_bytes(&store->page, element->value);
+    put_element_value(store, field_value(element));
 }
 
 static void put_both(struct store *store, const struct element *element)
@@ -391,6 +398,7 @@ static const struct command_row rows[] = {
      .arity = -4,
      .flags = ROW_WRITES | ROW_DENYOOM | ROW_FAST,
      .key_uses = {"RW update"},
+     .elements = {.first = 3, .layout = ELEMENTS_IN_PAIRS},
      .group = "hash",
      .since = "2.0.0",
      .complexity = "O(log n) for each field",
@@ -415,6 +423,7 @@ static const struct command_row rows[] = {
      .arity = -4,
      .flags = ROW_WRITES | ROW_DENYOOM | ROW_FAST,
      .key_uses = {"RW update"},
+     .elements = {.first = 3, .layout = ELEMENTS_IN_PAIRS},
      .group = "hash",
      .since = "2.0.0",
      .complexity = "O(log n) for each field",
@@ -427,6 +436,7 @@ static const struct command_row rows[] = {
      .arity = 4,
      .flags = ROW_WRITES | ROW_DENYOOM | ROW_FAST,
      .key_uses = {"RW insert"},
+     .elements = {.first = 3, .layout = ELEMENTS_IN_PAIRS},
      .group = "hash",
      .since = "2.0.0",
      .complexity = "O(log n)",

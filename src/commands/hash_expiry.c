@@ -7,6 +7,7 @@
  */
 #include "commands/arguments.h"
 #include "commands/call.h"
+#include "commands/large/large_elements.h"
 #include "values/hash_fields.h"
 
 #include "base/number.h"
@@ -191,11 +192,15 @@ static bool values_fit(const struct store *store, const struct collection *hash,
 {
     struct reader fields = request->fields;
     size_t size = VALUE_SIZE_SMALL;
+    uint64_t large_size = 0;
     while (fields.left > 0) {
         struct element field;
         const bool exists = hash_get(hash, reader_sized(&fields), &field);
-        size += VALUE_SIZE_SMALL + (exists ? field.value.size : 0);
+        size += VALUE_SIZE_SMALL +
+                (exists ? field.value.size : 0); /* A handle is larger than a loan. */
+        large_size += exists && field.is_large ? element_value_size(field_value(&field)) : 0;
     }
+    size += large_size > 0 ? room_for_large(store, large_size) : 0;
     reply->status = size <= store->room ? 0 : KV_ERR_REPLY_TOO_LARGE;
     return reply->status == 0;
 }
@@ -299,7 +304,7 @@ static void get_and_change(struct store *store, struct slice key, struct request
             reply_put_null(&store->page);
             continue;
         }
-        reply_put_bytes(&store->page, field.value);
+        put_element_value(store, field_value(&field));
         if (deletes) {
             (void)hash_delete(&hash, name);
             has_changed = true;
@@ -388,7 +393,8 @@ static void execute_hsetex(struct store *store, struct reader *arguments, struct
         if ((request.given & KEEP) != 0) {
             (void)hash_get(&hash, name, &before);
         }
-        (void)hash_put(&hash, name, value, expires ? request.expires_ms : before.expires_ms);
+        (void)hash_put(&hash, name, field_argument(store, name, value),
+                       expires ? request.expires_ms : before.expires_ms);
     }
     if (deletes) {
         note_set_and_deleted(store, &hash, has_changed);
@@ -480,6 +486,7 @@ static const struct command_row rows[] = {
      .arity = -5,
      .flags = ROW_WRITES | ROW_FAST,
      .key_uses = {"RW access delete"},
+     .elements.are_returned = true,
      .group = "hash",
      .since = "8.0.0",
      .complexity = "O(log n) for each field",
@@ -492,6 +499,7 @@ static const struct command_row rows[] = {
      .arity = -5,
      .flags = ROW_WRITES | ROW_FAST,
      .key_uses = {"RW access update"},
+     .elements.are_returned = true,
      .group = "hash",
      .since = "8.0.0",
      .complexity = "O(log n) for each field",
@@ -566,6 +574,7 @@ static const struct command_row rows[] = {
      .arity = -6,
      .flags = ROW_WRITES | ROW_DENYOOM | ROW_FAST,
      .key_uses = {"RW update"},
+     .elements = {.first = 5, .layout = ELEMENTS_AFTER_FIELDS},
      .group = "hash",
      .since = "8.0.0",
      .complexity = "O(log n) for each field",

@@ -81,9 +81,9 @@ const struct operation_row operation_rows[OPERATION_JOIN + 1] = {
                         COMMAND_NUMBER | COMMAND_ARGUMENTS,
                         COMMAND_SESSION | COMMAND_LAST | COMMAND_OPTIONS | COMMAND_VALUE |
                             COMMAND_BUDGET,
-                        OPTION_UPLOADED, NULL},
+                        OPTION_LARGE | OPTION_UPLOADED, NULL},
     [OPERATION_READ_CALL] = {"read-call", call_execute, 0, COMMAND_NUMBER | COMMAND_ARGUMENTS,
-                             COMMAND_LAST, 0, NULL},
+                             COMMAND_LAST | COMMAND_OPTIONS, OPTION_LARGE, NULL},
     [OPERATION_PART] = {"part", upload_add_part, IS_WRITE | NEEDS_SPACE,
                         COMMAND_VALUE | COMMAND_LAST,
                         COMMAND_SESSION | COMMAND_EXPECT | COMMAND_LIMIT | COMMAND_OPTIONS |

@@ -85,11 +85,18 @@ void rendering_many(const struct rendering *rendering, enum reply_value_kind kin
 
 void rendering_string(struct rendering *rendering, const struct reply *reply)
 {
+    if (reply->is_loan) {
+        rendering_loan(rendering, reply->data);
+    } else {
+        rendering_bytes(rendering, reply->data);
+    }
+}
+
+void rendering_loan(struct rendering *rendering, struct slice encoded)
+{
     const struct value_sink *sink = rendering->sink;
     struct loan loan;
-    if (!reply->is_loan) {
-        rendering_bytes(rendering, reply->data);
-    } else if (!loan_decode(reply->data, &loan)) {
+    if (!loan_decode(encoded, &loan)) {
         rendering->status = KV_ERR_MALFORMED;
     } else if (sink->put_loan == NULL || !sink->put_loan(sink, &loan)) {
         rendering->status = KV_ERR_REPLY_TOO_LARGE;

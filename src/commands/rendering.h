@@ -82,7 +82,10 @@ void rendering_many(const struct rendering *rendering, enum reply_value_kind kin
 /* Puts the string that the reply has as its data, or as a loan. */
 void rendering_string(struct rendering *rendering, const struct reply *reply);
 
-/* The same, or null for a status other than 0. */
+/* Puts the string of an encoded loan. */
+void rendering_loan(struct rendering *rendering, struct slice encoded);
+
+/* As rendering_string, or null for a status other than 0. */
 void rendering_data(struct rendering *rendering, const struct reply *reply);
 
 /* What several commands return. */

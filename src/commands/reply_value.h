@@ -3,7 +3,7 @@
  * it once, for all commands. The reply to a CALL has one such value as its data:
  *
  *     kind u8 │ NULL, NULL_ARRAY, OK: nothing │ INTEGER: i64
- *             │ BYTES, ERROR, STATUS: size u32, bytes
+ *             │ BYTES, ERROR, STATUS, LOAN: size u32, bytes
  *             │ DOUBLE, COORDINATE: u64, its bits │ ARRAY, SET: count u32, then so many values
  *             │ MAP, PAIRS: count u32, then twice as many values
  *             │ TABLE: count u32, then so many ROWs │ ROW: two values
@@ -29,6 +29,7 @@ enum reply_value_kind {
     VALUE_TABLE = 12,  /* keys with values that may contain others; in RESP2, an array of arrays */
     VALUE_ROW = 13,    /* a key and its value */
     VALUE_COORDINATE = 14, /* a double as text with up to 17 digits after the decimal point */
+    VALUE_LOAN = 15,       /* stands for the bytes of a large element: large/loans.h */
     VALUE_KINDS,
 };
 
@@ -142,7 +143,7 @@ static inline bool reply_value_next(struct reader *reader, struct reply_value *r
     if (result.kind == VALUE_INTEGER) {
         result.integer = (int64_t)reader_u64(reader);
     } else if (result.kind == VALUE_BYTES || result.kind == VALUE_ERROR ||
-               result.kind == VALUE_STATUS) {
+               result.kind == VALUE_STATUS || result.kind == VALUE_LOAN) {
         result.bytes = reader_sized(reader);
     } else if (result.kind == VALUE_DOUBLE || result.kind == VALUE_COORDINATE) {
         const uint64_t bits = reader_u64(reader);

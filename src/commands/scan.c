@@ -8,6 +8,7 @@
  * collection_scan.c has the operation for the elements of a collection, ranges.c that for keys.
  */
 #include "base/number.h"
+#include "commands/large/large_elements.h"
 #include "commands/operations.h"
 #include "commands/rendering.h"
 #include "values/scan_cursor.h"
@@ -123,13 +124,22 @@ static bool has_values(enum value_type scanned)
     return scanned == TYPE_HASH || scanned == TYPE_SORTED_SET;
 }
 
+/* Reads the value of an entry, or its loan. */
+static struct slice read_value(struct reader *entries, bool *ret_is_loan)
+{
+    const uint32_t size = reader_u32(entries);
+    *ret_is_loan = size == SCANNED_LOAN;
+    return reader_bytes(entries, *ret_is_loan ? LOAN_SIZE : size);
+}
+
 /* Returns how many of the entries, which are in order, are before the end of the page. */
 static uint64_t count_before(enum value_type scanned, struct reader entries, uint64_t count,
                              struct slice end)
 {
     uint64_t before = 0;
     while (before < count && slice_compare(reader_sized(&entries), end) < 0) {
-        (void)(has_values(scanned) ? reader_sized(&entries) : slice_of(NULL, 0));
+        bool is_loan;
+        (void)(has_values(scanned) ? read_value(&entries, &is_loan) : slice_of(NULL, 0));
         before++;
     }
     return before;
@@ -156,10 +166,16 @@ static void put_entries(struct rendering *rendering, struct reader *reader, uint
                    has_values(scanned) && !skips_values ? 2 * count : count);
     for (uint64_t i = 0; i < count && !reader->failed; i++) {
         rendering_bytes(rendering, reader_sized(reader));
+        bool is_loan;
         if (skips_values) {
-            (void)reader_sized(reader);
+            (void)read_value(reader, &is_loan);
         } else if (scanned == TYPE_HASH) {
-            rendering_bytes(rendering, reader_sized(reader));
+            const struct slice value = read_value(reader, &is_loan);
+            if (is_loan) {
+                rendering_loan(rendering, value);
+            } else {
+                rendering_bytes(rendering, value);
+            }
         } else if (scanned == TYPE_SORTED_SET) {
             char text[DOUBLE_TEXT_SIZE_MAX];
             const double score = read_score(reader);

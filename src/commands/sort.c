@@ -32,6 +32,7 @@ struct sort_options {
     bool is_descending;
     struct slice destination; /* that of STORE; no data: none */
     bool has_scores;          /* The source is a sorted set. */
+    bool has_large;           /* Some of the elements that were weighed are large. */
 };
 
 /* ---- options ---- */
@@ -89,22 +90,22 @@ static bool parse_options(struct store *store, struct reader *arguments, bool ma
 /* ---- values of other keys ---- */
 
 static bool find_field(const struct store *store, const struct item *item, struct slice field,
-                       struct slice *ret_value)
+                       struct string_value *ret_value)
 {
     const struct collection hash = collection_of_item(item, store->map.time_ms);
     struct element element;
     const bool exists = hash.type == TYPE_HASH && hash_get(&hash, field, &element);
-    *ret_value = exists ? element.value : slice_of(NULL, 0);
+    *ret_value = exists ? element_value_string(field_value(&element)) : (struct string_value){0};
     return exists;
 }
 
 /* Finds the value that a pattern names for an element: "#" is the element itself, "weight_*" a
  * string, and "object_*->field" the field of a hash. */
-static bool find_value(struct store *store, struct slice pattern, struct slice element,
+static bool find_value(struct store *store, struct slice pattern, struct element_value element,
                        struct string_value *ret_value)
 {
     if (slice_equal(pattern, slice_of("#", 1))) {
-        *ret_value = string_value_of_bytes(element);
+        *ret_value = element_value_string(element);
         return true;
     }
     const uint8_t *star = memchr(pattern.data, '*', pattern.size);
@@ -115,13 +116,13 @@ static bool find_value(struct store *store, struct slice pattern, struct slice e
     const uint8_t *arrow = memmem(star + 1, (size_t)(end - star - 1), "->", 2);
     const bool has_field = arrow != NULL && arrow + 2 < end;
     const uint8_t *key_end = has_field ? arrow : end;
-    const size_t key_size = (size_t)(key_end - pattern.data) - 1 + element.size;
+    const size_t key_size = (size_t)(key_end - pattern.data) - 1 + element_value_size(element);
     if (key_size == 0 || key_size > KEY_SIZE_MAX) {
         return false;
     }
     buf_clear(&store->value);
     buf_append(&store->value, pattern.data, (size_t)(star - pattern.data));
-    buf_append_slice(&store->value, element);
+    buf_append_slice(&store->value, element.bytes);
     buf_append(&store->value, star + 1, (size_t)(key_end - star - 1));
     struct item room;
     const struct item *item = map_find(&store->map, buf_slice(&store->value), &room);
@@ -129,11 +130,7 @@ static bool find_value(struct store *store, struct slice pattern, struct slice e
         return false;
     }
     if (has_field) {
-        struct slice field = {0};
-        const bool exists =
-            find_field(store, item, slice_of(arrow + 2, (size_t)(end - arrow - 2)), &field);
-        *ret_value = string_value_of_bytes(field);
-        return exists;
+        return find_field(store, item, slice_of(arrow + 2, (size_t)(end - arrow - 2)), ret_value);
     }
     *ret_value = string_value_of(item_is_string(item) ? item : NULL);
     return item_is_string(item);
@@ -166,20 +163,32 @@ static size_t entry_size(const struct sort_options *options)
 }
 
 /* Returns the bytes that an element of the source stands for. */
-static struct slice element_bytes(const struct sort_options *options, const struct element *element)
+static struct element_value element_bytes(const struct sort_options *options,
+                                          const struct element *element)
 {
-    return options->has_scores ? sorted_set_decode(element).member : element->key;
+    return options->has_scores ? (struct element_value){.bytes = sorted_set_decode(element).member}
+                               : list_element_value(element);
 }
 
-static struct slice element_of(const struct sort_options *options, const struct sort_entry *entry)
+static struct slice small_element_of(const struct sort_options *options,
+                                     const struct sort_entry *entry)
 {
     const struct element element = {.key = element_key_at(entry->element)};
-    return element_bytes(options, &element);
+    return element_bytes(options, &element).bytes;
+}
+
+static struct element_value element_of(const struct sort_options *options,
+                                       const struct sort_entry *entry)
+{
+    return (struct element_value){.bytes = small_element_of(options, entry),
+                                  .is_large =
+                                      options->has_large && element_is_large_at(entry->element)};
 }
 
 static struct slice text_of(const struct sort_options *options, const struct sort_entry *entry)
 {
-    const uint8_t *text = options->by.data != NULL ? entry->text : element_of(options, entry).data;
+    const uint8_t *text =
+        options->by.data != NULL ? entry->text : small_element_of(options, entry).data;
     return slice_of(text, entry->position_and_size & ((1 << TEXT_SIZE_BITS) - 1));
 }
 
@@ -189,8 +198,12 @@ static int compare_numbers(const void *a, const void *b, void *context)
     const struct sort_entry *left = options->is_descending ? b : a;
     const struct sort_entry *right = options->is_descending ? a : b;
     const int order = (left->number > right->number) - (left->number < right->number);
-    return order != 0 ? order
-                      : slice_compare(element_of(options, left), element_of(options, right));
+    if (order == 0 && options->has_large) {
+        return element_value_compare(element_of(options, left), element_of(options, right), false);
+    }
+    return order != 0
+               ? order
+               : slice_compare(small_element_of(options, left), small_element_of(options, right));
 }
 
 static int compare_texts(const void *a, const void *b, void *context)
@@ -201,7 +214,12 @@ static int compare_texts(const void *a, const void *b, void *context)
     const struct slice left_text = text_of(options, left);
     const struct slice right_text = text_of(options, right);
     int order = (left_text.data != NULL) - (right_text.data != NULL);
-    order = order != 0 ? order : slice_compare(left_text, right_text);
+    if (options->has_large && options->by.data == NULL) {
+        order = element_value_compare(element_of(options, left), element_of(options, right),
+                                      options->destination.data == NULL);
+    } else if (order == 0) {
+        order = slice_compare(left_text, right_text);
+    }
     if (order != 0) {
         return (order < 0) == options->is_descending ? 1 : -1;
     }
@@ -220,17 +238,18 @@ static bool parse_weight(struct store *store, struct slice text, double *ret_num
 }
 
 /* Sets what the element at this position is sorted by. Returns false if it should be a number and
- * is not, or is a large string. */
-static bool weigh(struct store *store, const struct sort_options *options, struct slice element,
-                  uint64_t position, struct sort_entry *entry)
+ * is not, or if BY names a large value. */
+static bool weigh(struct store *store, const struct sort_options *options,
+                  struct element_value element, uint64_t position, struct sort_entry *entry)
 {
-    struct string_value found = string_value_of_bytes(element);
+    struct string_value found =
+        element.is_large ? element_value_string(element) : string_value_of_bytes(element.bytes);
     if (options->is_text) {
         entry->position_and_size = position << TEXT_SIZE_BITS;
     }
     const bool exists = options->by.data == NULL || find_value(store, options->by, element, &found);
     if (!exists || string_value_has_blocks(&found)) {
-        return !exists;
+        return !exists || (options->is_text && options->by.data == NULL);
     }
     const struct slice weight = slice_of(found.bytes, found.size);
     if (!options->is_text) {
@@ -308,7 +327,7 @@ static bool keep_order(struct store *store, const struct collection *source,
 
 /* Weighs and sorts all elements. Returns false after an error, or if that is too much work. */
 static bool sort_all(struct store *store, const struct collection *source,
-                     const struct sort_options *options, struct chosen *chosen, struct reply *reply)
+                     struct sort_options *options, struct chosen *chosen, struct reply *reply)
 {
     struct elements_place place;
     struct element element;
@@ -316,9 +335,11 @@ static bool sort_all(struct store *store, const struct collection *source,
     elements_seek(&source->elements, 0, &place);
     for (uint64_t i = 0; elements_next(&source->elements, &place, &element); i++) {
         struct sort_entry entry = {.element = element_start(&element)};
-        if (!spend_element(store, &element, reply)) {
+        const size_t size = element_value_size(list_element_value(&element));
+        if (!spend_work(store, WORK_ELEMENT + size, reply)) {
             return false;
         }
+        options->has_large = options->has_large || element.is_large;
         is_complete =
             is_complete && weigh(store, options, element_bytes(options, &element), i, &entry);
         if (is_complete) {
@@ -334,7 +355,7 @@ static bool sort_all(struct store *store, const struct collection *source,
                                         : "ERR One or more scores can't be converted into double");
 }
 
-static struct slice next_chosen(const struct sort_options *options, struct chosen *chosen)
+static struct element_value next_chosen(const struct sort_options *options, struct chosen *chosen)
 {
     struct element element;
     if (!options->keeps_order) {
@@ -346,11 +367,35 @@ static struct slice next_chosen(const struct sort_options *options, struct chose
 
 /* ---- the result ---- */
 
+/* As `add`, for a string in blocks, which are shared. */
+static bool add_large(struct store *store, struct collection *list,
+                      const struct string_value *value, struct reply *reply)
+{
+    struct large_element handle;
+    if (!spend_work(store, WORK_ELEMENT, reply)) {
+        return false;
+    }
+    if (list == NULL) {
+        put_large_string(store, value);
+        return !reply_is_too_large(store);
+    }
+    /* The value of a field may be in blocks although it is small enough for a list. */
+    const struct element_value large = element_value_of(value, &handle);
+    push_at(list, RIGHT,
+            value->size > VALUE_SIZE_MAX
+                ? large
+                : (struct element_value){.bytes = element_value_flatten(large, &store->value)});
+    return collection_fits(store, list, reply);
+}
+
 /* Adds a value to the new list, or to the reply if there is none. `value` is NULL if the key of a
  * GET does not exist. Returns false if that is too much. */
 static bool add(struct store *store, struct collection *list, const struct string_value *value,
                 struct reply *reply)
 {
+    if (value != NULL && string_value_has_blocks(value) && store->has_large_option) {
+        return add_large(store, list, value, reply);
+    }
     if (!spend_work(store, WORK_ELEMENT + (value == NULL ? 0 : value->size), reply)) {
         return false;
     }
@@ -361,7 +406,7 @@ static bool add(struct store *store, struct collection *list, const struct strin
     const struct slice bytes =
         value == NULL ? slice_of(NULL, 0) : slice_of(value->bytes, value->size);
     if (list != NULL) {
-        push_at(list, RIGHT, bytes);
+        push_at(list, RIGHT, (struct element_value){.bytes = bytes});
         return collection_fits(store, list, reply);
     }
     if (value != NULL) {
@@ -374,9 +419,10 @@ static bool add(struct store *store, struct collection *list, const struct strin
 
 /* Adds the element, or what GET says. */
 static bool add_element(struct store *store, const struct sort_options *options,
-                        struct collection *list, struct slice element, struct reply *reply)
+                        struct collection *list, struct element_value element, struct reply *reply)
 {
-    struct string_value value = string_value_of_bytes(element);
+    struct string_value value =
+        element.is_large ? element_value_string(element) : string_value_of_bytes(element.bytes);
     if (options->pattern_count == 0) {
         return add(store, list, &value, reply);
     }
@@ -457,7 +503,8 @@ static void sort(struct store *store, const struct collection *source, struct so
     sorter_init(&chosen.sorter, entry_size(options),
                 options->is_text ? compare_texts : compare_numbers, options,
                 chosen.first + chosen.count);
-    if ((options->keeps_order ? keep_order : sort_all)(store, source, options, &chosen, reply)) {
+    if (options->keeps_order ? keep_order(store, source, options, &chosen, reply)
+                             : sort_all(store, source, options, &chosen, reply)) {
         (options->destination.data != NULL ? store_chosen : put)(store, options, &chosen, reply);
     }
     sorter_done(&chosen.sorter);

@@ -12,6 +12,7 @@
 #include "values/string_value.h"
 
 struct command_row;
+struct held_value;
 struct loans;
 
 struct store {
@@ -32,6 +33,10 @@ struct store {
     bool reads_may_lend;           /* The reply to a read may have a loan (large/loans.h), */
     bool call_may_lend;            /* and so may that to the call that is being executed. */
     struct string_value uploaded;  /* with blocks: it stands for the command's value (uploads.h) */
+    struct held_value *held;       /* large elements of the call: large/large_elements.h */
+    bool has_large_option;         /* The call has OPTION_LARGE. */
+    bool elements_may_lend;        /* The reply may have loans in place of large elements, */
+    uint64_t lent_size;            /* and has some for this many bytes. */
     bool is_joined;                /* A JOIN is being executed. */
     struct fork_notes *notes;      /* of a fork; else NULL */
 };

@@ -3,8 +3,8 @@
  * therefore an error even where redis-server looks at the key first and returns null if it does not
  * exist; among today's commands only GETEX does that.
  *
- * The store has limits that Redis does not have: keys are 1 to KEY_SIZE_MAX bytes, elements of
- * collections at most VALUE_SIZE_MAX, patterns at most PATTERN_SIZE_MAX, and a request becomes at
+ * The store has limits that Redis does not have: keys are 1 to KEY_SIZE_MAX bytes, members and
+ * field names at most VALUE_SIZE_MAX, patterns at most PATTERN_SIZE_MAX, and a request becomes at
  * most LARGE_BATCH_COUNT_MAX commands.
  */
 #include "commands/translation.h"
@@ -35,8 +35,8 @@ static bool refuse(struct translation *translation, int err)
     case KV_ERR_VALUE_TOO_LARGE:
         return translation_fail(
             translation,
-            "ERR the value is larger than %d bytes, which kvapp allows only for "
-            "the value of a string, not for an element of a collection or an entry of a stream",
+            "ERR the value is larger than %d bytes, which kvapp allows only for strings, list "
+            "elements and the values of hashes and streams, not for members or field names",
             VALUE_SIZE_MAX);
     case KV_ERR_INVALID: /* The translation has checked everything else. */
         return translation_fail(
@@ -55,14 +55,22 @@ static bool is_reference(const struct translation *translation, struct slice val
 
 bool translation_add(struct translation *translation, const struct command *command)
 {
-    struct command uploaded;
+    struct command changed;
     if (is_reference(translation, command->value)) {
-        uploaded = *command;
-        uploaded.options |= OPTION_UPLOADED;
-        command = &uploaded;
+        changed = *command;
+        changed.options |= OPTION_UPLOADED;
+        command = &changed;
     }
     /* A guard has a meaning only among other commands. They check its key. */
-    const int err = command->operation == OPERATION_GUARD ? 0 : command_check_large(command);
+    int err = command->operation == OPERATION_GUARD ? 0 : command_check_large(command);
+    if (err == KV_ERR_VALUE_TOO_LARGE && command_is_call(command->operation) &&
+        call_row(command->number)->elements.first != 0) {
+        /* Below LEVEL_LARGE_ELEMENTS, the leader refuses this call and names the remedy. */
+        changed = *command;
+        changed.options |= OPTION_LARGE;
+        command = &changed;
+        err = command_check_large(command);
+    }
     if (err != 0) {
         return refuse(translation, err);
     }
@@ -225,7 +233,7 @@ bool translate_call(struct translation *translation)
     }
     const struct slice arguments = slice_of(notes->data + notes_size, notes->size - notes_size);
     const struct slice value = translation->arguments[translation->row->value_at];
-    const struct command call = {
+    struct command call = {
         .operation =
             (translation->row->flags & ROW_WRITES) != 0 ? OPERATION_CALL : OPERATION_READ_CALL,
         .number = call_number(translation->row, reader_of(arguments), translation->context->level),
@@ -235,6 +243,13 @@ bool translate_call(struct translation *translation)
         .arguments = arguments,
         .value = is_reference(translation, value) ? value : slice_of(NULL, 0),
     };
+    const struct translation_context *context = translation->context;
+    if (translation->row->elements.first != 0 && context->references.size > 0) {
+        call.value = context->references;
+        call.options = OPTION_LARGE;
+    } else if (translation->row->elements.are_returned && context->level >= LEVEL_LARGE_ELEMENTS) {
+        call.options = OPTION_LARGE;
+    }
     const bool added = translation_add(translation, &call);
     notes->size = notes_size;
     return added;

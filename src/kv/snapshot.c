@@ -8,6 +8,7 @@
 #include "commands/functions.h"
 #include "kv/state.h"
 #include "values/collection.h"
+#include "values/element_value.h"
 
 #include <stdlib.h>
 
@@ -19,6 +20,7 @@ struct kv_snapshot {
     unsigned database;           /* the one that is being written */
     struct elements_place place; /* the next item */
     uint64_t rank;               /* elements or bytes of this item that have been written */
+    uint64_t block_rank;         /* the same for the blocks of a large element at that rank */
     bool is_at_members;          /* The elements of this stream are written. */
     uint32_t format;             /* See state.h. */
     struct sessions_frozen sessions;
@@ -166,6 +168,49 @@ static void put_item(const struct item *item, unsigned database, unsigned type, 
     buf_append_slice(chunk, item->key);
 }
 
+/* Appends elements from `*rank` on, up to the usual size of a chunk or to a large element. */
+static void put_run(const struct elements *elements, uint64_t *rank, struct buf *chunk)
+{
+    const size_t begin = chunk->size;
+    struct elements_place place;
+    struct element element;
+    elements_seek(elements, *rank, &place);
+    while (elements_next(elements, &place, &element) && !element.is_large) {
+        const size_t size = element_size(&element, elements->has_values);
+        if (chunk->size > begin && chunk->size + size > KV_CHUNK_SIZE) {
+            break;
+        }
+        if (!MUTATION(element_out_of_snapshot) || *rank > 0) {
+            run_append(chunk, &element, elements->has_values);
+        }
+        (*rank)++;
+    }
+}
+
+/* Appends the next blocks of the large element at the snapshot's rank, and returns true. After the
+ * last block, appends the element itself without its handle. */
+static bool put_large_element(struct kv_snapshot *snapshot, const struct elements *elements,
+                              struct buf *chunk)
+{
+    struct elements_place place;
+    struct element element;
+    elements_seek(elements, snapshot->rank, &place);
+    CHECK(elements_at(elements, &place, &element) && element.is_large);
+    struct slice *handle = elements->has_values ? &element.value : &element.key;
+    const struct string_value string =
+        element_value_string((struct element_value){.bytes = *handle, .is_large = true});
+    if (snapshot->block_rank < string.blocks.count) {
+        put_run(&string.blocks, &snapshot->block_rank, chunk);
+        return true;
+    }
+    *handle = slice_of(NULL, 0);
+    element.is_large = false;
+    run_append(chunk, &element, elements->has_values);
+    snapshot->block_rank = 0;
+    snapshot->rank++;
+    return false;
+}
+
 /* Writes the next elements of a large collection as one record, up to the usual size of a chunk.
  * Returns whether these were the last ones. */
 static bool put_elements(struct kv_snapshot *snapshot, const struct item *item, struct buf *chunk)
@@ -182,18 +227,10 @@ static bool put_elements(struct kv_snapshot *snapshot, const struct item *item, 
     const unsigned type = item->type == TYPE_LARGE_STRING ? item->type : collection.type;
     put_item(item, snapshot->database, type | mark, 0, chunk);
     const size_t value = chunk->size;
-    struct elements_place place;
-    struct element element;
-    elements_seek(elements, snapshot->rank, &place);
-    while (elements_next(elements, &place, &element)) {
-        const size_t size = element_size(&element, elements->has_values);
-        if (chunk->size > value && chunk->size + size > KV_CHUNK_SIZE) {
-            break;
-        }
-        if (!MUTATION(element_out_of_snapshot) || snapshot->rank > 0) {
-            run_append(chunk, &element, elements->has_values);
-        }
-        snapshot->rank++;
+    put_run(elements, &snapshot->rank, chunk);
+    if (chunk->size == value && snapshot->rank < elements->count &&
+        put_large_element(snapshot, elements, chunk)) {
+        chunk->data[record + 3] |= RECORD_HAS_BLOCKS;
     }
     put_u32(chunk->data + record + 4, (uint32_t)(chunk->size - value));
     if (snapshot->rank < elements->count) {

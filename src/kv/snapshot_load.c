@@ -23,14 +23,23 @@ struct kv_load {
     struct items_loader loader; /* the last items, which fill no leaf yet */
     /* The collection of the last key, which is stored when all of its records have come. */
     struct collection collection;
-    struct item_facts facts; /* create is 0 if there is no collection */
-    struct buf value;        /* from the records with RECORD_CONTINUES since the last item */
+    struct collection blocks; /* of its next element, if that is large; else without a root */
+    struct item_facts facts;  /* create is 0 if there is no collection */
+    struct buf value;         /* from the records with RECORD_CONTINUES since the last item */
 };
+
+static void drop_blocks(struct kv_load *load)
+{
+    elements_drop(load->blocks.elements.root, &load->kv->store.map.garbage);
+    load->blocks = collection_new(TYPE_STRING);
+    load->blocks.elements.has_digest = true;
+}
 
 struct kv_load *kv_load_begin(const struct kv_options *options)
 {
     struct kv_load *load = memory_new(1, sizeof *load);
     load->kv = kv_new(options);
+    drop_blocks(load);
     return load;
 }
 
@@ -42,6 +51,7 @@ void kv_load_free(struct kv_load *load)
     if (load->facts.create != 0) {
         (void)collection_load_end(NULL, NULL, &load->collection, slice_of(NULL, 0), &load->facts);
     }
+    drop_blocks(load);
     items_load_end(&load->kv->store.map.database->items, &load->loader);
     kv_free(load->kv);
     buf_done(&load->last_key);
@@ -52,7 +62,7 @@ void kv_load_free(struct kv_load *load)
 uint64_t kv_load_memory(const struct kv_load *load)
 {
     return kv_memory(load->kv) + load->collection.elements.memory +
-           load->collection.members.memory + load->value.size;
+           load->collection.members.memory + load->blocks.elements.memory + load->value.size;
 }
 
 static int take_state(struct kv_load *load, struct reader *reader)
@@ -95,7 +105,7 @@ static bool end_collection(struct kv_load *load)
                             buf_slice(&load->last_key), &load->facts);
     load->facts = (struct item_facts){0};
     load->collection = (struct collection){0};
-    return is_sound;
+    return is_sound && load->blocks.elements.root == NULL;
 }
 
 /* Selects the database of the next item. */
@@ -117,14 +127,30 @@ static bool take_database(struct kv_load *load, unsigned database)
     return true;
 }
 
+/* Adds the run of a record to the collection, or to the blocks of its next element. */
+static bool take_run(struct kv_load *load, unsigned record_type, struct slice run)
+{
+    const bool has_members = (record_type & RECORD_HAS_MEMBERS) != 0;
+    if ((record_type & RECORD_HAS_BLOCKS) != 0) {
+        return collection_append_run(&load->blocks, run, false);
+    }
+    if (load->blocks.elements.root == NULL) {
+        return collection_append_run(&load->collection, run, has_members);
+    }
+    const bool is_added =
+        collection_append_large(&load->collection, run, has_members, &load->blocks.elements);
+    drop_blocks(load);
+    return is_added;
+}
+
 /* Adds elements of a collection. The first record of a key begins it. */
 static int take_elements(struct kv_load *load, struct slice key, unsigned record_type,
                          struct slice run, const struct item_facts *facts)
 {
-    const bool has_members = (record_type & RECORD_HAS_MEMBERS) != 0;
-    const enum value_type type = record_type == TYPE_LARGE_STRING
-                                     ? TYPE_STRING
-                                     : record_type & ~(unsigned)RECORD_HAS_MEMBERS;
+    const enum value_type type =
+        record_type == TYPE_LARGE_STRING
+            ? TYPE_STRING
+            : record_type & ~(unsigned)(RECORD_HAS_MEMBERS | RECORD_HAS_BLOCKS);
     if (type >= VALUE_TYPES) {
         return KV_ERR_VERSION;
     }
@@ -139,7 +165,7 @@ static int take_elements(struct kv_load *load, struct slice key, unsigned record
     }
     const bool fits = load->collection.type == type &&
                       memcmp(facts, &load->facts, sizeof *facts) == 0 &&
-                      collection_append_run(&load->collection, run, has_members);
+                      take_run(load, record_type, run);
     return fits ? 0 : KV_ERR_DAMAGED;
 }
 

@@ -64,7 +64,9 @@ uint64_t kv_state_digest(const struct kv *kv, uint64_t databases, uint64_t sessi
  *                 has RECORD_HAS_MEMBERS. A string in blocks is written as a large collection is,
  *                 with TYPE_LARGE_STRING. From feature level 8 on, a value of etcd may be too large
  *                 for a chunk. It becomes several records, of which all but the last one have
- *                 RECORD_CONTINUES.
+ *                 RECORD_CONTINUES. A large element, also from level 8 on, becomes records with
+ *                 RECORD_HAS_BLOCKS, which have the blocks of its string, and then one that has
+ *                 only the element, with an empty last part. Older versions refuse that type.
  *     SESSIONS    see session_snapshot.c
  *
  * The pieces are one STATE, then the items in the order of their databases and keys, then the
@@ -83,7 +85,8 @@ enum {
     PIECE_SESSIONS = 3,
     PIECE_HEADER_SIZE = 8,
     ITEM_HEADER_SIZE = 40,
-    RECORD_HAS_MEMBERS = 0x40, /* in the type of an item's record */
+    RECORD_HAS_BLOCKS = 0x20,  /* in the type of an item's record */
+    RECORD_HAS_MEMBERS = 0x40, /* the same */
     RECORD_CONTINUES = 0x80,   /* added to the type */
     SNAPSHOT_FORMAT_FIRST = 2, /* only what the first release had */
     SNAPSHOT_FORMAT_COLLECTIONS = 3,

@@ -1,20 +1,21 @@
 /*
- * The leader's reply to a forwarded write may have loans in place of large strings
+ * The leader's reply to a forwarded write may have loans in place of large strings or elements
  * (commands/large/loans.h). They would be lost with the leader while the client reads. So the
  * follower waits until it has applied the entry, uses its own reply, and ends the leader's loans.
  */
 #include "peers/forward.h"
 
+#include "commands/reply_value.h"
 #include "node/node.h"
 #include "peers/peers.h"
 #include "wire/forward.h"
 
-/* Reads the next loan from the replies to a batch. Returns false if there is none. */
-static bool next_loan(struct reader *replies, struct loan *ret_loan)
+/* Whether one of the replies to a batch has loans. */
+static bool batch_has_loans(struct reader replies)
 {
     struct reply reply;
-    while (replies->left > 0 && reply_decode(reader_sized(replies), &reply) == 0) {
-        if (reply.is_loan && loan_decode(reply.data, ret_loan)) {
+    while (replies.left > 0 && reply_decode(reader_sized(&replies), &reply) == 0) {
+        if (reply.is_loan || reply.has_loans) {
             return true;
         }
     }
@@ -24,10 +25,9 @@ static bool next_loan(struct reader *replies, struct loan *ret_loan)
 /* May be wrongly true if a single command returns a value that looks like a batch's replies. */
 static bool may_have_loans(const struct reply *reply)
 {
-    struct reader replies = reader_of(reply->data);
-    struct loan loan;
-    return reply->is_loan ||
-           (reply->data.size > reply->count * BATCH_EMPTY_REPLY_SIZE && next_loan(&replies, &loan));
+    return reply->is_loan || reply->has_loans ||
+           (reply->data.size > reply->count * BATCH_EMPTY_REPLY_SIZE &&
+            batch_has_loans(reader_of(reply->data)));
 }
 
 /* Releases a loan by asking for the bytes after its last one. The request has the tag 0, so this
@@ -48,19 +48,35 @@ static void end_loan(struct kvapp_node *node, const struct loan *loan)
     buf_done(&bytes);
 }
 
+static void end_loans_of_one(struct kvapp_node *node, const struct reply *reply)
+{
+    struct loan loan;
+    if (reply->is_loan && loan_decode(reply->data, &loan)) {
+        end_loan(node, &loan);
+    }
+    struct reader values = reader_of(reply->data);
+    struct reply_value value;
+    while (reply->has_loans && values.left > 0 && reply_value_next(&values, &value)) {
+        if (value.kind == VALUE_LOAN && loan_decode(value.bytes, &loan)) {
+            end_loan(node, &loan);
+        }
+    }
+}
+
 static void end_loans(struct kvapp_node *node, const struct reply *of_leader,
                       const struct reply *own)
 {
     if (slice_equal(of_leader->data, own->data)) {
         return; /* A client's value only looks like a list of replies. */
     }
-    struct loan loan;
-    if (of_leader->is_loan && loan_decode(of_leader->data, &loan)) {
-        end_loan(node, &loan);
+    if (of_leader->is_loan || of_leader->has_loans) {
+        end_loans_of_one(node, of_leader);
         return;
     }
-    for (struct reader replies = reader_of(of_leader->data); next_loan(&replies, &loan);) {
-        end_loan(node, &loan);
+    struct reply one;
+    for (struct reader replies = reader_of(of_leader->data);
+         replies.left > 0 && reply_decode(reader_sized(&replies), &one) == 0;) {
+        end_loans_of_one(node, &one);
     }
 }
 

@@ -9,10 +9,11 @@
 #include <endian.h>
 
 enum {
-    COMPRESSED_SIZE_MIN = 21, /* Shorter strings stay as they are. */
-    SAVED_MIN = 4,            /* bytes that compressing must save */
-    NUMBER_TEXT_MAX = 11,     /* of 32 bits */
-    COMPRESS_WORK = 3,        /* for pause_point (base/pause.h), for each byte */
+    COMPRESSED_SIZE_MIN = 21,              /* Shorter strings stay as they are. */
+    COMPRESSED_SIZE_MAX = 4 * 1024 * 1024, /* So do longer ones: compressing cannot pause. */
+    SAVED_MIN = 4,                         /* bytes that compressing must save */
+    NUMBER_TEXT_MAX = 11,                  /* of 32 bits */
+    COMPRESS_WORK = 3,                     /* for pause_point (base/pause.h), for each byte */
     CHECKSUM_WORK = 2,
     CHECKSUM_PIECE = 64 * 1024, /* bytes between two pauses */
 };
@@ -70,7 +71,7 @@ void rdb_put_packed(struct buf *out, struct slice string)
 {
     struct buf compressed = {0};
     pause_point(COMPRESS_WORK * string.size);
-    if (string.size >= COMPRESSED_SIZE_MIN &&
+    if (string.size >= COMPRESSED_SIZE_MIN && string.size <= COMPRESSED_SIZE_MAX &&
         lzf_compress(string, string.size - SAVED_MIN, &compressed)) {
         buf_put_u8(out, 0xc3);
         rdb_put_length(out, compressed.size);

@@ -88,6 +88,7 @@ static void put_value(const struct resp_writer *writer, const struct reply_value
             resp_array(writer, 2);
         }
         break;
+    case VALUE_LOAN: /* put_result puts it. */
     case VALUE_KINDS:
         break;
     }
@@ -159,7 +160,8 @@ static void put_result(struct rendering *rendering, const struct resp_writer *wr
     struct reply_value value;
     for (; left > 0 && reply_value_next(&reader, &value); left--) {
         const bool is_in_pair = left_of_pairs > 0;
-        if (is_in_pair && value.kind >= VALUE_ARRAY && value.kind != VALUE_STATUS) {
+        if (is_in_pair && value.kind >= VALUE_ARRAY && value.kind != VALUE_STATUS &&
+            value.kind != VALUE_LOAN) {
             break; /* No command has written these bytes. */
         }
         if (is_in_pair && left_of_pairs-- % 2 == 0 && writer->version >= 3) {
@@ -174,6 +176,8 @@ static void put_result(struct rendering *rendering, const struct resp_writer *wr
             left += (uint64_t)value.integer;
         } else if (value.kind == VALUE_ROW) {
             left += 2;
+        } else if (value.kind == VALUE_LOAN) {
+            rendering_loan(rendering, value.bytes);
         }
     }
     if (left > 0 && rendering->status == 0) {

@@ -9,6 +9,7 @@
 #include "base/pause.h"
 #include "tree/elements_search.h"
 #include "tree/item_record.h"
+#include "tree/large_element.h"
 
 #include <stdlib.h>
 
@@ -390,15 +391,13 @@ bool elements_as_run(const struct elements *elements, uint8_t room[RUN_SIZE_MAX]
         *ret_run = elements->run;
         return true;
     }
-    if (elements->count > RUN_SIZE_MAX) {
-        return false; /* Each element takes at least a byte. */
+    if (elements->bytes > RUN_SIZE_MAX) {
+        return false; /* That is always so with a large element. */
     }
     for (uint64_t rank = 0; rank < elements->count; rank += place.nodes[place.leaf]->count) {
         elements_seek(elements, rank, &place);
         const struct slice leaf = elements_leaf_bytes(elements, &place);
-        if (size + leaf.size > RUN_SIZE_MAX) {
-            return false;
-        }
+        CHECK(size + leaf.size <= RUN_SIZE_MAX);
         memcpy(room + size, leaf.data, leaf.size);
         size += leaf.size;
     }
@@ -426,6 +425,7 @@ bool run_next(struct reader *run, bool has_values, struct element *ret_element)
     }
     ret_element->key = next_part(run, NULL);
     ret_element->expires_ms = 0;
+    ret_element->is_large = false;
     ret_element->value = has_values ? next_part(run, &ret_element->expires_ms) : slice_of(NULL, 0);
     return !run->failed;
 }
@@ -497,6 +497,8 @@ bool elements_free_step(struct elements_garbage *garbage, size_t *nodes)
         }
         if ((node->holds & HOLDS_OUTSIDE) != 0) {
             records_drop(slice_of(leaf_of(node)->bytes, leaf_of(node)->size), garbage);
+        } else if ((node->holds & HOLDS_LARGE) != 0) {
+            large_elements_drop(slice_of(leaf_of(node)->bytes, leaf_of(node)->size), garbage);
         }
         elements_node_free(node);
         (*nodes)--;

@@ -10,6 +10,9 @@
  *                                                 without values have no second size
  *     that expires size │ key │ 255 │ u32 with its highest bit set │ time u64 │ value
  *
+ * The last part of a large element is a handle (large_element.h). Its size is a u32 with bit 30
+ * set.
+ *
  * Sorted elements have unique keys, in the order of their bytes. Those of a list stay where they
  * were inserted, and `key` is the whole element.
  */
@@ -18,6 +21,7 @@
 
 #include "base/bytes.h"
 
+struct elements_garbage;
 struct elements_node; /* elements_node.h */
 struct relocation;
 
@@ -32,6 +36,13 @@ struct element {
     struct slice value;  /* empty in collections without values */
     uint64_t expires_ms; /* cluster time at which the field of a hash expires; 0: never. Items keep
                             this in their records. */
+    bool is_large;       /* The value, or without values the key, is a handle: large_element.h. */
+};
+
+/* The last part of an element: its value, or without values its key. */
+struct element_value {
+    struct slice bytes;
+    bool is_large; /* The bytes are a handle. */
 };
 
 /* The first elements of a list, and their share in its digest. */
@@ -50,9 +61,10 @@ struct elements {
     struct slice run;           /* borrowed */
     uint64_t count;             /* only with a root; elements_count() also counts a run */
     uint64_t memory;            /* of all nodes, with the overhead of the allocator */
-    uint64_t bytes;             /* of all packed elements; only with a root */
+    uint64_t bytes;             /* of all packed and large elements; only with a root */
     uint64_t digest;
     struct elements_share known_share; /* of a list: those before its last change */
+    struct elements_garbage *garbage; /* for removed large elements; NULL: they are freed at once */
 };
 
 /* The position of an element, or behind the last one. Valid until the next write. */
@@ -145,9 +157,10 @@ void elements_append_leaf(struct elements *elements, struct slice bytes, size_t 
 void elements_set_value(struct elements *elements, struct elements_place *place,
                         struct slice value);
 
-/* As elements_set_value, and the element expires at this time; 0: never. */
+/* As elements_set_value, and the element expires at this time; 0: never. The caller must have its
+ * own reference to a large value. */
 void elements_set_value_until(struct elements *elements, struct elements_place *place,
-                              struct slice value, uint64_t expires_ms);
+                              struct element_value value, uint64_t expires_ms);
 
 /* Removes the element at the place. */
 void elements_remove(struct elements *elements, struct elements_place *place);
@@ -192,6 +205,9 @@ const uint8_t *element_start(const struct element *element);
 
 /* Returns the key of the element that begins there. */
 struct slice element_key_at(const uint8_t *start);
+
+/* Whether that key is the handle of a large element. */
+bool element_is_large_at(const uint8_t *start);
 
 /* Returns how many bytes the element takes in a run. */
 size_t element_size(const struct element *element, bool has_values);

@@ -1,6 +1,7 @@
 /* Checks the invariants of a tree of elements, independently of the code that maintains them. */
 #include "base/assert.h"
 #include "tree/elements_node.h"
+#include "tree/large_element.h"
 
 /* Asserts the invariants of a leaf, whose first key comes after the last one before it. Returns the
  * number of its elements. */
@@ -52,6 +53,13 @@ void elements_check(const struct elements *elements)
         }
         count += check_leaf(elements, leaf_of(place.nodes[place.leaf]), &last, &has_last);
         bytes += leaf_of(place.nodes[place.leaf])->size;
+        struct slice packed = elements_leaf_bytes(elements, &place);
+        for (struct large_element large; large_elements_next(&packed, &large);) {
+            CHECK((place.nodes[place.leaf]->holds & HOLDS_LARGE) != 0);
+            CHECK(large.root->references > 0);
+            memory += large.memory;
+            bytes += large_element_weight(&large);
+        }
         entered = place.leaf;
         while (entered > 0 && place.slots[entered - 1] + 1u == place.nodes[entered - 1]->count) {
             entered--;

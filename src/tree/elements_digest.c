@@ -8,11 +8,13 @@
 #include "base/assert.h"
 #include "base/hash.h"
 #include "tree/elements_node.h"
+#include "tree/large_element.h"
 
 static const uint64_t PRIME = (UINT64_C(1) << 61) - 1;
 static const uint64_t BASE = UINT64_C(0x15d3c5a0f1b7e693);
 static const uint64_t BASE_INVERSE = UINT64_C(0x233bf9019e400c6); /* BASE * BASE_INVERSE = 1 */
 static const uint64_t seed_element = 0x656c656d00000000;
+static const uint64_t seed_large = 0x6c61726700000000;
 
 static uint64_t modulo(uint64_t number)
 {
@@ -36,11 +38,26 @@ static uint64_t power(uint64_t base, uint64_t exponent)
     return result;
 }
 
+/* A large element counts with the digest of its blocks. */
+static __attribute__((noinline)) uint64_t hash_of_large(const struct element *element,
+                                                        bool has_values)
+{
+    uint8_t bytes[8];
+    put_u64(bytes, large_element_read(has_values ? element->value : element->key).digest);
+    const uint64_t hash = hash_bytes_seeded(bytes, sizeof bytes, seed_large);
+    return has_values ? hash_bytes_seeded(element->key.data, element->key.size, hash) : hash;
+}
+
 static uint64_t hash_of(const struct elements *elements, const struct element *element)
 {
-    uint64_t hash = hash_bytes_seeded(element->key.data, element->key.size, seed_element);
-    if (elements->has_values) {
-        hash = hash_bytes_seeded(element->value.data, element->value.size, hash);
+    uint64_t hash;
+    if (element->is_large) {
+        hash = hash_of_large(element, elements->has_values);
+    } else {
+        hash = hash_bytes_seeded(element->key.data, element->key.size, seed_element);
+        if (elements->has_values) {
+            hash = hash_bytes_seeded(element->value.data, element->value.size, hash);
+        }
     }
     if (element->expires_ms != 0) {
         uint8_t bytes[8];

@@ -6,6 +6,7 @@
 #include "base/limits.h"
 #include "tree/elements_search.h"
 #include "tree/item_record.h"
+#include "tree/large_element.h"
 #include "tree/tree_memory.h"
 
 STATIC_CHECK(RUN_SIZE_MAX <= UINT16_MAX, "the elements of a leaf can be counted in its header");
@@ -36,25 +37,31 @@ static uint8_t *write_part(uint8_t *at, struct slice part)
 
 size_t element_last_size(const struct element *element, bool has_values)
 {
+    const size_t size = has_values ? element->value.size : element->key.size;
     if (element->expires_ms != 0) {
-        return 5 + EXPIRY_SIZE + element->value.size;
+        return 5 + EXPIRY_SIZE + size;
     }
-    return part_size(has_values ? element->value.size : element->key.size);
+    return element->is_large ? 5 + size : part_size(size);
 }
 
 uint8_t *element_write_last(uint8_t *at, const struct element *element, bool has_values)
 {
-    if (element->expires_ms == 0) {
-        return write_part(at, has_values ? element->value : element->key);
+    const struct slice last = has_values ? element->value : element->key;
+    if (element->expires_ms == 0 && !element->is_large) {
+        return write_part(at, last);
     }
     *at = LONG_SIZE;
-    put_u32(at + 1, (uint32_t)element->value.size | EXPIRES_MARK);
-    put_u64(at + 5, element->expires_ms);
-    at += 5 + EXPIRY_SIZE;
-    if (element->value.size > 0) {
-        memcpy(at, element->value.data, element->value.size);
+    put_u32(at + 1, (uint32_t)last.size | (element->expires_ms != 0 ? EXPIRES_MARK : 0) |
+                        (element->is_large ? LARGE_MARK : 0));
+    at += 5;
+    if (element->expires_ms != 0) {
+        put_u64(at, element->expires_ms);
+        at += EXPIRY_SIZE;
     }
-    return at + element->value.size;
+    if (last.size > 0) {
+        memcpy(at, last.data, last.size);
+    }
+    return at + last.size;
 }
 
 size_t element_size(const struct element *element, bool has_values)
@@ -69,7 +76,13 @@ uint8_t *element_write(uint8_t *at, const struct element *element, bool has_valu
 
 const uint8_t *element_start(const struct element *element)
 {
-    return element->key.data - (part_size(element->key.size) - element->key.size);
+    const bool has_handle = element->is_large && element->value.data == NULL;
+    return element->key.data - (has_handle || element->key.size >= LONG_SIZE ? 5 : 1);
+}
+
+bool element_is_large_at(const uint8_t *start)
+{
+    return part_is_large(start);
 }
 
 struct slice element_key_at(const uint8_t *start)
@@ -85,7 +98,7 @@ const uint8_t *element_skip(const uint8_t *at, uint64_t count, bool has_values)
         size_t size = *at++;
         if (size == LONG_SIZE) {
             const uint32_t marked = get_u32(at);
-            size = 4 + (size_t)(marked & ~EXPIRES_MARK);
+            size = 4 + (size_t)(marked & ~(EXPIRES_MARK | LARGE_MARK));
             size += (marked & EXPIRES_MARK) != 0 ? EXPIRY_SIZE : 0;
         }
         at += size;
@@ -342,6 +355,8 @@ struct elements_node *elements_node_own(struct elements_node *node)
     }
     if ((copy->holds & HOLDS_OUTSIDE) != 0) {
         records_share(slice_of(leaf_of(copy)->bytes, leaf_of(copy)->size));
+    } else if ((copy->holds & HOLDS_LARGE) != 0) {
+        large_elements_share(slice_of(leaf_of(copy)->bytes, leaf_of(copy)->size));
     }
     return copy;
 }

@@ -35,12 +35,13 @@ struct elements_node {
     uint8_t holds;  /* bits of enum node_holds */
 };
 
-/* What is below a node. The last two stay set when the last element of that kind is gone. */
+/* What is below a node. All but the first stay set when the last element of that kind is gone. */
 enum node_holds {
     HOLDS_ITEMS = 1 << 0,    /* The elements are items (item_record.h). */
     HOLDS_OUTSIDE = 1 << 1,  /* only in leaves: some have a value outside, to which the leaf has a
                                 reference */
     HOLDS_EXPIRIES = 1 << 2, /* some expire; above items, only leaves say that */
+    HOLDS_LARGE = 1 << 3,    /* only in leaves: some are large (large_element.h) */
 };
 
 struct elements_leaf {
@@ -73,12 +74,19 @@ uint8_t *element_write_last(uint8_t *at, const struct element *element, bool has
 enum { LONG_SIZE = 255 /* the size is too large for one byte and follows as a u32 */ };
 
 static const uint32_t EXPIRES_MARK = UINT32_C(1) << 31; /* in this u32 */
+static const uint32_t LARGE_MARK = UINT32_C(1) << 30;
+
+/* Whether the key or value that begins here is a handle. */
+static inline bool part_is_large(const uint8_t *at)
+{
+    return *at == LONG_SIZE && (get_u32(at + 1) & LARGE_MARK) != 0;
+}
 
 static inline const uint8_t *element_read_part(const uint8_t *at, struct slice *ret_part)
 {
     size_t size = *at++;
     if (size == LONG_SIZE) {
-        size = get_u32(at);
+        size = get_u32(at) & ~LARGE_MARK;
         at += 4;
     }
     *ret_part = slice_of(at, size);
@@ -89,18 +97,21 @@ static inline const uint8_t *element_read_part(const uint8_t *at, struct slice *
 static inline const uint8_t *element_read(const uint8_t *at, bool has_values,
                                           struct element *ret_element)
 {
-    at = element_read_part(at, &ret_element->key);
     ret_element->expires_ms = 0;
     if (!has_values) {
+        ret_element->is_large = part_is_large(at);
         ret_element->value = slice_of(NULL, 0);
-        return at;
+        return element_read_part(at, &ret_element->key);
     }
+    ret_element->is_large = false;
+    at = element_read_part(at, &ret_element->key);
     size_t size = *at++;
     if (size == LONG_SIZE) {
-        size = get_u32(at);
+        const uint32_t marked = get_u32(at);
+        size = marked & ~(EXPIRES_MARK | LARGE_MARK);
+        ret_element->is_large = (marked & LARGE_MARK) != 0;
         at += 4;
-        if ((size & EXPIRES_MARK) != 0) {
-            size -= EXPIRES_MARK;
+        if ((marked & EXPIRES_MARK) != 0) {
             ret_element->expires_ms = get_u64(at);
             at += 8;
         }

@@ -16,6 +16,7 @@
 #include "base/pause.h"
 #include "tree/elements_node.h"
 #include "tree/item_record.h"
+#include "tree/large_element.h"
 
 #include <stdlib.h>
 
@@ -73,8 +74,9 @@ static void note_value(const struct elements *elements, struct elements_node *le
 {
     if (elements->has_items) {
         leaf->holds |= record_holds(element->value);
-    } else if (element->expires_ms != 0) {
-        leaf->holds |= HOLDS_EXPIRIES;
+    } else {
+        leaf->holds |=
+            (element->expires_ms != 0 ? HOLDS_EXPIRIES : 0) | (element->is_large ? HOLDS_LARGE : 0);
     }
 }
 
@@ -336,6 +338,9 @@ void elements_insert(struct elements *elements, struct elements_place *place,
         add_earliest(elements, place);
     }
     elements_digest_insert(elements, place, element);
+    if (element->is_large) {
+        large_element_add(elements, elements->has_values ? element->value : element->key);
+    }
     struct elements_node *leaf = place->nodes[place->leaf];
     const size_t size = element_size(element, elements->has_values);
     elements->bytes += size;
@@ -474,6 +479,9 @@ static uint64_t remove_from_leaf(struct elements *elements, struct elements_plac
     CHECK(removed > 0);
     elements_digest_remove(elements, place, removed);
     const size_t size = (size_t)(end - bytes.data) - place->offset;
+    if ((place->nodes[place->leaf]->holds & HOLDS_LARGE) != 0) {
+        large_elements_remove(elements, slice_of(bytes.data + place->offset, size));
+    }
     (void)splice(elements, place, place->offset, size, 0);
     elements->bytes -= size;
     place->nodes[place->leaf]->count = (uint16_t)(place->nodes[place->leaf]->count - removed);
@@ -513,17 +521,18 @@ static void insert_again(struct elements *elements, struct elements_place *place
     elements_insert(elements, place,
                     &(struct element){.key = buf_slice(&key),
                                       .value = element->value,
-                                      .expires_ms = element->expires_ms});
+                                      .expires_ms = element->expires_ms,
+                                      .is_large = element->is_large});
     buf_done(&key);
 }
 
 void elements_set_value(struct elements *elements, struct elements_place *place, struct slice value)
 {
-    elements_set_value_until(elements, place, value, 0);
+    elements_set_value_until(elements, place, (struct element_value){.bytes = value}, 0);
 }
 
 void elements_set_value_until(struct elements *elements, struct elements_place *place,
-                              struct slice value, uint64_t expires_ms)
+                              struct element_value value, uint64_t expires_ms)
 {
     elements_own(elements, place);
     if (expires_ms != 0) {
@@ -533,9 +542,10 @@ void elements_set_value_until(struct elements *elements, struct elements_place *
     const uint8_t *at = bytes.data + place->offset;
     struct element before;
     const size_t old_size = (size_t)(element_read(at, elements->has_values, &before) - at);
-    const struct element after = {.key = elements->has_values ? before.key : value,
-                                  .value = value, /* unused in a list */
-                                  .expires_ms = expires_ms};
+    const struct element after = {.key = elements->has_values ? before.key : value.bytes,
+                                  .value = value.bytes, /* unused in a list */
+                                  .expires_ms = expires_ms,
+                                  .is_large = value.is_large};
     const size_t size = element_size(&after, elements->has_values);
     if (bytes.size - old_size + size > RUN_SIZE_MAX && place->nodes[place->leaf]->count > 1) {
         insert_again(elements, place, &after);
@@ -543,6 +553,12 @@ void elements_set_value_until(struct elements *elements, struct elements_place *
     }
     elements_digest_exchange(elements, place, &before, &after);
     elements->bytes += size - old_size;
+    if (after.is_large) {
+        large_element_add(elements, value.bytes);
+    }
+    if (before.is_large) {
+        large_elements_remove(elements, slice_of(at, old_size));
+    }
     /* Only the last part of the element changes: the value, or in a list the whole element. */
     const size_t last_size = element_last_size(&after, elements->has_values);
     const size_t kept = size - last_size;

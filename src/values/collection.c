@@ -5,6 +5,7 @@
 #include "values/collection.h"
 
 #include "base/assert.h"
+#include "values/element_value.h"
 #include "values/map.h"
 #include "values/sorted_set.h"
 #include "values/stream.h"
@@ -142,7 +143,8 @@ void collection_check(const struct item *item)
         struct slice run;
         elements_check(&collection.elements);
         CHECK(!is_stored_as_run(&collection, room, &run));
-        CHECK(collection.type != TYPE_STRING || string_value_is_sound(&collection.elements));
+        CHECK(collection.type != TYPE_STRING ||
+              string_value_check(&collection.elements) > VALUE_SIZE_MAX);
         CHECK((collection.type == TYPE_SORTED_SET) == (collection.members.root != NULL));
         if (collection.members.root != NULL) {
             elements_check(&collection.members);
@@ -181,7 +183,12 @@ bool collection_open(struct map *map, struct slice key, enum value_type type,
     if (item != NULL && item_has_trees(item) && (item->type & ITEM_TYPE) == type) {
         item = items_own_value(&map->database->items, place, &map->garbage);
     }
-    return open_item(map, item, key, type, ret_collection);
+    if (!open_item(map, item, key, type, ret_collection)) {
+        return false;
+    }
+    ret_collection->elements.garbage = &map->garbage;
+    ret_collection->members.garbage = &map->garbage;
+    return true;
 }
 
 void collection_prefetch(const struct items *items, struct slice key, const struct slice elements[],
@@ -327,6 +334,31 @@ bool collection_append_run(struct collection *collection, struct slice run, bool
     return run.size > 0 && !reader.failed;
 }
 
+bool collection_append_large(struct collection *collection, struct slice run, bool to_members,
+                             const struct elements *blocks)
+{
+    struct elements *elements = to_members ? &collection->members : &collection->elements;
+    const bool may_be_large = to_members
+                                  ? collection->type == TYPE_STREAM
+                                  : collection->type == TYPE_LIST || collection->type == TYPE_HASH;
+    const struct string_value string = {.size = string_value_check(blocks), .blocks = *blocks};
+    struct reader reader = reader_of(run);
+    struct element element;
+    if (!may_be_large || string.size <= (collection->type == TYPE_LIST ? VALUE_SIZE_MAX : 0) ||
+        !run_next(&reader, elements->has_values, &element) || reader.left > 0) {
+        return false;
+    }
+    struct slice *last = elements->has_values ? &element.value : &element.key;
+    if (last->size > 0 || element.key.size > VALUE_SIZE_MAX ||
+        (element.expires_ms != 0 && collection->type != TYPE_HASH)) {
+        return false;
+    }
+    struct large_element handle;
+    *last = element_value_of(&string, &handle).bytes;
+    element.is_large = true;
+    return append(collection, elements, &element);
+}
+
 bool collection_load_end(struct map *map, struct items_loader *loader,
                          struct collection *collection, struct slice key,
                          const struct item_facts *facts)
@@ -334,9 +366,10 @@ bool collection_load_end(struct map *map, struct items_loader *loader,
     struct elements_garbage garbage = {0};
     uint8_t room[RUN_SIZE_MAX];
     struct slice run = {0};
-    const bool is_sound = collection->type == TYPE_STRING
-                              ? map != NULL && string_value_is_sound(&collection->elements)
-                              : collection->type != TYPE_STREAM || stream_is_sound(collection);
+    const bool is_sound =
+        collection->type == TYPE_STRING
+            ? map != NULL && string_value_check(&collection->elements) > VALUE_SIZE_MAX
+            : collection->type != TYPE_STREAM || stream_is_sound(collection);
     if (map != NULL && is_sound && !is_stored_as_run(collection, room, &run)) {
         collection->elements.digest = elements_digest(&collection->elements);
         const struct item_trees trees = trees_of(collection);

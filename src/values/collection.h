@@ -110,6 +110,10 @@ const struct elements *collection_by_key(const struct collection *collection);
  * false if they are damaged or cannot follow those before them. */
 bool collection_append_run(struct collection *collection, struct slice run, bool to_members);
 
+/* The same for one large element, whose last part is empty in the run. Shares its `blocks`. */
+bool collection_append_large(struct collection *collection, struct slice run, bool to_members,
+                             const struct elements *blocks);
+
 /* Stores a collection that was loaded, with these facts, or frees it if `map` is NULL. Returns
  * false if it is damaged; then it has freed it. */
 bool collection_load_end(struct map *map, struct items_loader *loader,

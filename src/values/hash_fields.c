@@ -2,6 +2,7 @@
 
 #include "base/assert.h"
 #include "base/limits.h"
+#include "values/element_value.h"
 #include "values/map.h"
 
 bool hash_get(const struct collection *hash, struct slice field, struct element *ret_field)
@@ -16,12 +17,16 @@ bool hash_get(const struct collection *hash, struct slice field, struct element 
     return true;
 }
 
-bool hash_put(struct collection *hash, struct slice field, struct slice value, uint64_t expires_ms)
+bool hash_put(struct collection *hash, struct slice field, struct element_value value,
+              uint64_t expires_ms)
 {
     struct elements_place place;
     if (!elements_find(&hash->elements, field, &place)) {
         elements_insert(&hash->elements, &place,
-                        &(struct element){.key = field, .value = value, .expires_ms = expires_ms});
+                        &(struct element){.key = field,
+                                          .value = value.bytes,
+                                          .expires_ms = expires_ms,
+                                          .is_large = value.is_large});
         return true;
     }
     struct element before = {.expires_ms = 0};
@@ -68,7 +73,7 @@ struct collection hash_without_expired(const struct collection *hash)
     elements_seek(&hash->elements, 0, &place);
     while (elements_next(&hash->elements, &place, &element)) {
         if (hash_has(hash, &element)) {
-            (void)hash_put(&copy, element.key, element.value, element.expires_ms);
+            (void)hash_put(&copy, element.key, field_value(&element), element.expires_ms);
         }
     }
     return copy;

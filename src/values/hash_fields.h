@@ -24,7 +24,8 @@ static inline bool hash_has(const struct collection *hash, const struct element 
 bool hash_get(const struct collection *hash, struct slice field, struct element *ret_field);
 
 /* Sets a field that expires at this cluster time; 0: never. Returns whether it is new. */
-bool hash_put(struct collection *hash, struct slice field, struct slice value, uint64_t expires_ms);
+bool hash_put(struct collection *hash, struct slice field, struct element_value value,
+              uint64_t expires_ms);
 
 /* Removes a field. Returns false if it does not exist; then the hash has not changed. */
 bool hash_delete(struct collection *hash, struct slice field);

@@ -16,8 +16,26 @@ enum {
 
 /* ---- entries ---- */
 
+/* Whether each large value of an entry has a record of its own. Adds their number to `*count`. */
+static bool count_large_values(const struct stream *stream, struct stream_entry entry,
+                               uint64_t *count)
+{
+    entry.records = &stream->collection.members;
+    for (uint64_t i = 0; i < entry.field_count; i++) {
+        struct slice name;
+        struct slice value;
+        if (!stream_entry_field(&entry, &name, &value)) {
+            if (entry.large_index != i || !stream_entry_large_value(&entry).is_large) {
+                return false;
+            }
+            (*count)++;
+        }
+    }
+    return true;
+}
+
 /* Whether all ids rise, and the entries are as many as the facts say. */
-static bool are_entries_sound(const struct stream *stream)
+static bool are_entries_sound(const struct stream *stream, uint64_t *large_count)
 {
     const struct elements *elements = &stream->collection.elements;
     struct elements_place place;
@@ -32,7 +50,8 @@ static bool are_entries_sound(const struct stream *stream)
             return false;
         }
         for (size_t i = 0; i < count; i++) {
-            if (entries[i].field_count == 0 || stream_id_compare(entries[i].id, last) <= 0) {
+            if (entries[i].field_count == 0 || stream_id_compare(entries[i].id, last) <= 0 ||
+                !count_large_values(stream, entries[i], large_count)) {
                 return false;
             }
             last = entries[i].id;
@@ -142,13 +161,18 @@ static bool read_groups(const struct stream *stream, struct buf *numbers)
     return true;
 }
 
-static bool are_records_sound(const struct stream *stream, const struct buf *numbers)
+static bool are_records_sound(const struct stream *stream, const struct buf *numbers,
+                              uint64_t large_count)
 {
     const struct elements *records = &stream->collection.members;
     struct elements_place place;
     struct element record;
     elements_seek(records, 1, &place); /* behind the facts */
     while (elements_next(records, &place, &record)) {
+        if (record.is_large) {
+            large_count--;
+            continue;
+        }
         if (record.key.data[0] == RECORD_GROUP) {
             if (record.value.size != GROUP_VALUE_SIZE) {
                 return false;
@@ -166,7 +190,7 @@ static bool are_records_sound(const struct stream *stream, const struct buf *num
             return false;
         }
     }
-    return true;
+    return large_count == 0;
 }
 
 bool stream_is_sound(const struct collection *collection)
@@ -174,14 +198,16 @@ bool stream_is_sound(const struct collection *collection)
     struct stream stream = {.collection = *collection};
     struct elements_place place;
     struct element facts;
+    uint64_t large_count = 0;
     elements_seek(&collection->members, 0, &place);
     if (!elements_next(&collection->members, &place, &facts) || facts.key.size != 1 ||
-        facts.key.data[0] != RECORD_FACTS || !stream_facts_read(facts.value, &stream) ||
-        !are_entries_sound(&stream)) {
+        facts.is_large || facts.key.data[0] != RECORD_FACTS ||
+        !stream_facts_read(facts.value, &stream) || !are_entries_sound(&stream, &large_count)) {
         return false;
     }
     struct buf numbers = {0};
-    const bool is_sound = read_groups(&stream, &numbers) && are_records_sound(&stream, &numbers);
+    const bool is_sound =
+        read_groups(&stream, &numbers) && are_records_sound(&stream, &numbers, large_count);
     buf_done(&numbers);
     return is_sound;
 }

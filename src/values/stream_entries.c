@@ -2,9 +2,14 @@
 #include "values/stream.h"
 
 #include "base/assert.h"
+#include "values/element_value.h"
+#include "values/stream_groups.h"
 
 /* A larger distance between ids begins a new block. */
 static const uint64_t BLOCK_MS_MAX = UINT64_C(1) << 48;
+
+/* A size from this one on stands for a large value. */
+static const uint64_t LARGE_VALUE = UINT64_C(1) << 31;
 
 enum { BLOCK_LIVE = 0, BLOCK_REMOVED = 1, BLOCK_NAMES = 2 }; /* offsets in a block */
 
@@ -41,13 +46,66 @@ static void put_text(struct buf *out, struct slice text)
 static struct slice read_text(struct reader *reader)
 {
     const uint64_t size = read_number(reader);
-    return reader_bytes(reader, size);
+    return reader_bytes(reader, size < LARGE_VALUE ? size : 0);
 }
 
-void stream_entry_field(struct stream_entry *entry, struct slice *ret_name, struct slice *ret_value)
+bool stream_entry_field(struct stream_entry *entry, struct slice *ret_name, struct slice *ret_value)
 {
     *ret_name = read_text(entry->has_own_names ? &entry->rest : &entry->names);
-    *ret_value = read_text(&entry->rest);
+    const uint64_t size = read_number(&entry->rest);
+    if (size >= LARGE_VALUE) {
+        entry->large_index = (uint32_t)(size - LARGE_VALUE);
+        *ret_value = slice_of(NULL, 0);
+        return false;
+    }
+    *ret_value = reader_bytes(&entry->rest, size);
+    return true;
+}
+
+/* ---- large values ---- */
+
+enum { LARGE_KEY_SIZE = 1 + STREAM_ID_SIZE + sizeof(uint32_t) };
+
+static struct slice large_key(struct stream_id id, uint32_t index, uint8_t room[LARGE_KEY_SIZE])
+{
+    room[0] = RECORD_LARGE_VALUE;
+    stream_id_encode(id, room + 1);
+    put_u32(room + 1 + STREAM_ID_SIZE, __builtin_bswap32(index));
+    return slice_of(room, LARGE_KEY_SIZE);
+}
+
+struct element_value stream_entry_large_value(const struct stream_entry *entry)
+{
+    uint8_t room[LARGE_KEY_SIZE];
+    struct elements_place place;
+    struct element record = {0};
+    if (elements_find(entry->records, large_key(entry->id, entry->large_index, room), &place)) {
+        (void)elements_at(entry->records, &place, &record);
+    }
+    return field_value(&record);
+}
+
+static uint64_t large_rank(const struct elements *records, struct stream_id id, uint32_t index)
+{
+    uint8_t room[LARGE_KEY_SIZE];
+    struct elements_place place;
+    (void)elements_find(records, large_key(id, index, room), &place);
+    return elements_rank(records, &place);
+}
+
+/* Their records are the last ones, so this needs no search. */
+static bool may_have_large_values(const struct stream *stream)
+{
+    return large_elements_may_end(&stream->collection.members);
+}
+
+/* Removes the large values of the entries from `first` to `last`. */
+static void remove_large_values(struct stream *stream, struct stream_id first,
+                                struct stream_id last)
+{
+    struct elements *records = &stream->collection.members;
+    const uint64_t rank = large_rank(records, first, 0);
+    elements_remove_range(records, rank, large_rank(records, last, UINT32_MAX) - rank);
 }
 
 /* ---- reading blocks ---- */
@@ -141,6 +199,7 @@ void stream_walk_begin(const struct stream *stream, struct stream_id from, bool 
 {
     struct stream_walk *walk = ret_walk;
     walk->elements = &stream->collection.elements;
+    walk->records = &stream->collection.members;
     walk->is_backward = is_backward;
     walk->at = 0;
     walk->end = 0;
@@ -167,6 +226,7 @@ bool stream_walk_next(struct stream_walk *walk, struct stream_entry *ret_entry)
         return false;
     }
     *ret_entry = walk->entries[walk->is_backward ? --walk->end : walk->at++];
+    ret_entry->records = walk->records;
     return true;
 }
 
@@ -230,14 +290,9 @@ static void put_entry(struct buf *out, struct stream_id first, struct stream_id 
     }
 }
 
-/* Begins a new block with the entry. */
-static void add_block(struct elements *elements, struct stream_id id, struct reader fields,
-                      size_t count, struct buf *scratch)
+/* Writes what a new block has before its first entry. */
+static void begin_block(struct reader names, size_t count, struct buf *scratch)
 {
-    uint8_t key[STREAM_ID_SIZE];
-    struct elements_place place;
-    struct reader names = fields;
-    stream_id_encode(id, key);
     buf_clear(scratch);
     buf_put_u8(scratch, 1);
     buf_put_u8(scratch, 0);
@@ -246,7 +301,13 @@ static void add_block(struct elements *elements, struct stream_id id, struct rea
         put_text(scratch, reader_sized(&names));
         (void)reader_sized(&names);
     }
-    put_entry(scratch, id, id, true, fields, count);
+}
+
+static void add_block(struct elements *elements, struct stream_id id, const struct buf *scratch)
+{
+    uint8_t key[STREAM_ID_SIZE];
+    struct elements_place place;
+    stream_id_encode(id, key);
     CHECK(!elements_find(elements, slice_of(key, sizeof key), &place));
     elements_insert(
         elements, &place,
@@ -272,6 +333,13 @@ static bool extend_block(const struct element *block, struct stream_id id, struc
     return true;
 }
 
+static void count_entry(struct stream *stream, struct stream_id id)
+{
+    stream->length++;
+    stream->added++;
+    stream->last = id;
+}
+
 void stream_append(struct stream *stream, struct stream_id id, struct reader fields, size_t count,
                    struct buf *scratch)
 {
@@ -287,11 +355,36 @@ void stream_append(struct stream *stream, struct stream_id id, struct reader fie
     if (is_extended) {
         elements_set_value(elements, &place, buf_slice(scratch));
     } else {
-        add_block(elements, id, fields, count, scratch);
+        begin_block(fields, count, scratch);
+        put_entry(scratch, id, id, true, fields, count);
+        add_block(elements, id, scratch);
     }
-    stream->length++;
-    stream->added++;
-    stream->last = id;
+    count_entry(stream, id);
+}
+
+/* The entry begins a new block. */
+void stream_append_large(struct stream *stream, struct stream_id id, struct reader fields,
+                         const struct element_value values[], size_t count, struct buf *scratch)
+{
+    struct elements *records = &stream->collection.members;
+    CHECK(stream_id_compare(id, stream->last) > 0);
+    begin_block(fields, count, scratch);
+    put_entry(scratch, id, id, true, fields, 0);
+    for (size_t i = 0; i < count; i++) {
+        if (!values[i].is_large) {
+            put_text(scratch, values[i].bytes);
+            continue;
+        }
+        uint8_t room[LARGE_KEY_SIZE];
+        struct elements_place place;
+        const struct element record = {
+            .key = large_key(id, (uint32_t)i, room), .value = values[i].bytes, .is_large = true};
+        put_number(scratch, LARGE_VALUE + i);
+        CHECK(!elements_find(records, record.key, &place));
+        elements_insert(records, &place, &record);
+    }
+    add_block(&stream->collection.elements, id, scratch);
+    count_entry(stream, id);
 }
 
 /* ---- removing ---- */
@@ -346,6 +439,9 @@ bool stream_remove(struct stream *stream, struct stream_id id, struct buf *scrat
         elements_remove(elements, &place);
     } else {
         cut_block(elements, &place, &block, index, 1, scratch);
+    }
+    if (may_have_large_values(stream)) {
+        remove_large_values(stream, id, id);
     }
     stream->length--;
     return true;
@@ -420,5 +516,10 @@ uint64_t stream_trim(struct stream *stream, const struct stream_trim *trim, stru
         cut_block(elements, &place, &block, 0, cut.more, scratch);
     }
     stream->length -= cut.entries + cut.more;
+    if (cut.entries + cut.more > 0 && may_have_large_values(stream)) {
+        struct stream_id last = stream_first(stream);
+        remove_large_values(stream, STREAM_ID_ZERO,
+                            stream_id_previous(&last) ? last : STREAM_ID_MAX);
+    }
     return cut.entries + cut.more;
 }

@@ -24,6 +24,7 @@ enum record_kind {
     RECORD_NAME = 3,
     RECORD_PENDING = 4,
     RECORD_OWNED = 5,
+    RECORD_LARGE_VALUE = 6, /* stream.h */
 };
 
 /* ---- groups ---- */

@@ -213,17 +213,17 @@ size_t string_value_write_key(struct map *map, struct slice key, size_t offset, 
     return size;
 }
 
-bool string_value_is_sound(const struct elements *blocks)
+size_t string_value_check(const struct elements *blocks)
 {
     struct elements_place place;
     struct element element;
     elements_seek(blocks, 0, &place);
     if (!elements_next(blocks, &place, &element) || element.key.size != 0 ||
         element.value.size != 4) {
-        return false;
+        return 0;
     }
     const uint64_t size = get_u32(element.value.data);
-    bool is_sound = size > VALUE_SIZE_MAX && size <= STRING_SIZE_MAX;
+    bool is_sound = size <= STRING_SIZE_MAX;
     while (is_sound && elements_next(blocks, &place, &element)) {
         const struct slice block = element.value;
         is_sound = element.key.size == 4 && block.size > 0 && block.size <= STRING_BLOCK_SIZE &&
@@ -231,5 +231,5 @@ bool string_value_is_sound(const struct elements *blocks)
         const uint64_t number = is_sound ? __builtin_bswap32(get_u32(element.key.data)) : 0;
         is_sound = is_sound && number * STRING_BLOCK_SIZE + block.size <= size;
     }
-    return is_sound;
+    return is_sound ? (size_t)size : 0;
 }

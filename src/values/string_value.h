@@ -82,7 +82,7 @@ void string_value_store(struct map *map, struct item_place *place, struct slice 
  * The key keeps its expiry. Neither slice may belong to the map. Returns the new size. */
 size_t string_value_write_key(struct map *map, struct slice key, size_t offset, struct slice bytes);
 
-/* Whether elements from a snapshot are those of a string in blocks. */
-bool string_value_is_sound(const struct elements *blocks);
+/* Returns the size of the string whose blocks come from a snapshot, or 0 if they are damaged. */
+size_t string_value_check(const struct elements *blocks);
 
 #endif

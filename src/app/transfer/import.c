@@ -174,7 +174,8 @@ static const struct {
     [IMPORT_EXISTS] = {"exists", "exist already; --replace overwrites them"},
     [IMPORT_VALUE_TOO_LARGE] =
         {"has an element of %s bytes",
-         "have an element above 1 MiB, or a string above 512 MiB; split it at the old server"},
+         "have a member or field name above 1 MiB, or a value above 512 MiB; split it at the old "
+         "server"},
     [IMPORT_KEY_TOO_LARGE] = {"has a name of %s bytes",
                               "have a name above 4,096 bytes; rename them at the old server"},
     [IMPORT_KEY_EMPTY] = {"has an empty name", "have an empty name; rename them at the old server"},

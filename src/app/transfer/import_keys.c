@@ -28,6 +28,7 @@ static const uint64_t GRACE_NS = 3ULL * 1000 * 1000 * 1000;
  * renewed: it outlasts one request that takes its whole timeout, and a margin. */
 static const char unfinished[] = ":kvapp-import";
 enum { UNFINISHED_MARGIN_MS = 5000 };
+enum { UPLOADED_BYTES_PER_MS = 1024 }; /* at least; the key is not renewed during an upload */
 static const uint64_t RENEW_NS = 1000ULL * 1000 * 1000;
 
 /* A request in flight. */
@@ -277,18 +278,32 @@ static struct command about_unfinished(const struct importing *importing, enum o
 
 /* A failure is ignored: the next part fails, too, if the cluster is still away or the key is gone.
  */
+static void renew(struct importing *importing, int64_t extra_ms)
+{
+    struct command expire = about_unfinished(importing, OPERATION_EXPIRE);
+    struct kvapp_reply reply;
+    expire.expiry = (struct expiry){EXPIRY_AFTER, unfinished_ms(importing->keys) + extra_ms};
+    importing->renewed_ns = clock_now_ns();
+    (void)call(importing->keys, &expire, &reply);
+}
+
 void import_renew(struct import_keys *keys)
 {
     struct importing *importing = keys->importing;
-    if (importing == NULL || !importing->has_parts ||
-        clock_now_ns() - importing->renewed_ns < RENEW_NS) {
-        return;
+    if (importing != NULL && importing->has_parts &&
+        clock_now_ns() - importing->renewed_ns >= RENEW_NS) {
+        renew(importing, 0);
     }
-    struct command expire = about_unfinished(importing, OPERATION_EXPIRE);
+}
+
+/* Sends the present call, waits for its reply, and sets importing->result. */
+static void send_call(struct importing *importing)
+{
+    const struct command load =
+        call_of(buf_slice(&importing->load.arguments), importing->key->database);
     struct kvapp_reply reply;
-    expire.expiry = (struct expiry){EXPIRY_AFTER, unfinished_ms(keys)};
-    importing->renewed_ns = clock_now_ns();
-    (void)call(keys, &expire, &reply);
+    (void)call(importing->keys, &load, &reply);
+    importing->result = result_of(importing->keys, &reply);
 }
 
 /* Sends the elements so far of a large value. */
@@ -306,11 +321,11 @@ static bool send_part(struct load_arguments *load)
     if (importing->result != IMPORT_DONE || importing->input->skipped > 0) {
         return true;
     }
-    const struct command part = call_of(buf_slice(&load->arguments), importing->key->database);
-    struct kvapp_reply reply;
+    if (importing->has_parts && load->arguments.size > COMMAND_SIZE_MAX) {
+        renew(importing, (int64_t)(load->arguments.size / UPLOADED_BYTES_PER_MS));
+    }
     importing->has_parts = true;
-    (void)call(keys, &part, &reply);
-    importing->result = result_of(keys, &reply);
+    send_call(importing);
     if (!keys->has_failed) {
         import_renew(keys);
     }
@@ -429,6 +444,11 @@ static bool end_value(struct importing *importing)
         if (!put_large_string(importing, string_of(load))) {
             return false;
         }
+    } else if (importing->unfinished.size == 0 && load->arguments.size > VALUE_SIZE_MAX) {
+        send_call(importing); /* It may need an upload. */
+        if (keys->has_failed) {
+            return false;
+        }
     } else if (importing->unfinished.size == 0) {
         return submit(keys, load, importing->key->database);
     } else if (!send_part(load) || (importing->result == IMPORT_DONE && !end_large(importing))) {
@@ -458,7 +478,8 @@ bool import_key(struct import_keys *keys, struct rdb_input *input, const struct 
         .key = key,
     };
     load_arguments_begin(&importing.load);
-    input->string_max = key->kind == RDB_KIND_STRING ? STRING_SIZE_MAX : VALUE_SIZE_MAX;
+    const bool may_be_large = key->kind == RDB_KIND_STRING || load_has_large_elements(key->kind);
+    input->string_max = may_be_large ? STRING_SIZE_MAX : VALUE_SIZE_MAX;
     keys->importing = &importing;
     const bool is_read = rdb_read_value(input, key->type, &importing.load.sink);
     keys->importing = NULL;

@@ -4,6 +4,7 @@
 #include "base/number.h"
 #include "base/pause.h"
 #include "rdb/write.h"
+#include "values/element_value.h"
 #include "values/hash_fields.h"
 #include "values/sorted_set.h"
 #include "values/string_value.h"
@@ -32,7 +33,8 @@ static bool is_small(const struct collection *collection, size_t key_max, uint64
     }
     elements_seek(&collection->elements, 0, &place);
     while (elements_next(&collection->elements, &place, &element)) {
-        if (element.key.size > key_max || element.value.size > PACKED_ELEMENT_MAX) {
+        if (element.key.size > key_max || element.value.size > PACKED_ELEMENT_MAX ||
+            element.is_large) {
             return false;
         }
     }
@@ -96,6 +98,23 @@ enum rdb_type dump_type(const struct item *item, uint64_t time_ms)
 
 /* ---- collections ---- */
 
+/* Puts a string in blocks, which is not compressed. */
+static void put_large(const struct string_value *string, struct buf *out)
+{
+    rdb_put_length(out, string->size);
+    string_value_read(string, 0, string->size, buf_extend(out, string->size));
+}
+
+static void put_value(struct element_value value, struct buf *out)
+{
+    if (value.is_large) {
+        const struct string_value string = element_value_string(value);
+        put_large(&string, out);
+    } else {
+        rdb_put_string(out, value.bytes);
+    }
+}
+
 static void put_listpack(struct buf *listpack, size_t count, struct buf *out)
 {
     listpack_end(listpack, count);
@@ -148,7 +167,7 @@ static void dump_hash(const struct collection *hash, bool has_expiries, struct b
             rdb_put_length(out, field.expires_ms == 0 ? 0 : field.expires_ms - first_ms + 1);
         }
         rdb_put_string(out, field.key);
-        rdb_put_string(out, field.value);
+        put_value(field_value(&field), out);
     }
 }
 
@@ -249,10 +268,10 @@ static void dump_sorted_set(const struct collection *set, struct buf *out)
     free(walk);
 }
 
-/* A list consists of listpacks, each of which has some 8 KiB. */
+/* A list consists of listpacks, each of which has some 8 KiB. A large element stands alone. */
 static void dump_list(const struct collection *list, struct buf *out)
 {
-    enum { CONTAINER_LISTPACK = 2 };
+    enum { CONTAINER_PLAIN = 1, CONTAINER_LISTPACK = 2 };
     struct elements_place place;
     struct element element;
     struct buf listpack = {0};
@@ -265,14 +284,19 @@ static void dump_list(const struct collection *list, struct buf *out)
         pause_point(DUMP_ELEMENT_WORK);
         is_end = !elements_next(&list->elements, &place, &element);
         if (in_node > 0 &&
-            (is_end || listpack.size + element.key.size + 1 + LIST_NODE_SPARE > LIST_NODE_MAX)) {
+            (is_end || element.is_large ||
+             listpack.size + element.key.size + 1 + LIST_NODE_SPARE > LIST_NODE_MAX)) {
             rdb_put_length(&nodes, CONTAINER_LISTPACK);
             put_listpack(&listpack, in_node, &nodes);
             listpack_begin(&listpack);
             node_count++;
             in_node = 0;
         }
-        if (!is_end) {
+        if (!is_end && element.is_large) {
+            rdb_put_length(&nodes, CONTAINER_PLAIN);
+            put_value(list_element_value(&element), &nodes);
+            node_count++;
+        } else if (!is_end) {
             listpack_put(&listpack, element.key);
             in_node++;
         }
@@ -287,8 +311,7 @@ void dump_value(const struct item *item, uint64_t time_ms, enum rdb_type type, s
 {
     if (item->type == TYPE_LARGE_STRING) {
         const struct string_value string = string_value_of(item);
-        rdb_put_length(out, string.size);
-        string_value_read(&string, 0, string.size, buf_extend(out, string.size));
+        put_large(&string, out);
         return;
     }
     if (type == RDB_STRING) {

@@ -11,6 +11,7 @@
 #include "base/memory.h"
 #include "base/pause.h"
 #include "rdb/write.h"
+#include "values/element_value.h"
 #include "values/stream_groups.h"
 
 #include <stdlib.h>
@@ -38,8 +39,8 @@ static bool has_same_names(const struct stream_entry *entry, const struct stream
     for (uint64_t i = 0; i < entry->field_count && is_same; i++) {
         struct slice names[2];
         struct slice value;
-        stream_entry_field(&left, &names[0], &value);
-        stream_entry_field(&right, &names[1], &value);
+        (void)stream_entry_field(&left, &names[0], &value);
+        (void)stream_entry_field(&right, &names[1], &value);
         is_same = slice_equal(names[0], names[1]);
     }
     return is_same;
@@ -58,11 +59,15 @@ static void put_entry(struct node *node, struct stream_entry entry)
     for (uint64_t i = 0; i < entry.field_count; i++) {
         struct slice name;
         struct slice value;
-        stream_entry_field(&entry, &name, &value);
+        struct buf large = {0};
+        if (!stream_entry_field(&entry, &name, &value)) {
+            value = element_value_flatten(stream_entry_large_value(&entry), &large);
+        }
         if (!is_same) {
             listpack_put(out, name);
         }
         listpack_put(out, value);
+        buf_done(&large);
     }
     const uint64_t others = is_same ? entry.field_count : 2 * entry.field_count + 1;
     listpack_put_number(out, (int64_t)(others + ENTRY_NUMBERS));
@@ -86,7 +91,7 @@ static void end_node(struct node *node, struct buf *out)
     for (uint64_t i = 0; i < node->first.field_count; i++) {
         struct slice name;
         struct slice value;
-        stream_entry_field(&first, &name, &value);
+        (void)stream_entry_field(&first, &name, &value);
         listpack_put(&listpack, name);
     }
     listpack_put_number(&listpack, 0);

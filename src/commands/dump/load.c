@@ -1,6 +1,8 @@
 #include "commands/dump/load.h"
 
 #include "base/number.h"
+#include "commands/large/large_elements.h"
+#include "commands/list/list_commands.h"
 #include "values/hash_fields.h"
 #include "values/sorted_set.h"
 #include "values/stream_groups.h"
@@ -68,6 +70,37 @@ bool load_is_string(struct reader arguments)
 }
 
 /* ---- checking the elements ---- */
+
+bool load_entry_fits(struct slice part)
+{
+    struct reader fields = reader_of(part);
+    (void)reader_bytes(&fields, 1 + STREAM_ID_SIZE);
+    return part.size <= VALUE_SIZE_MAX ||
+           (part.size <= STRING_SIZE_MAX && part.data[0] == STREAM_PART_ENTRY &&
+            stream_fields_fit(fields));
+}
+
+bool load_elements_fit(struct reader arguments)
+{
+    enum value_type type;
+    bool has_expiries;
+    (void)reader_sized(&arguments); /* the key */
+    (void)reader_sized(&arguments); /* the mode */
+    if (!parse_value_type(reader_sized(&arguments), &type, &has_expiries)) {
+        return false;
+    }
+    (void)reader_sized(&arguments); /* the expiry */
+    for (size_t i = 0; arguments.left > 0; i++) {
+        const struct slice string = reader_sized(&arguments);
+        const bool may_be_large =
+            type == TYPE_LIST || (type == TYPE_HASH && i % (has_expiries ? 3 : 2) == 1);
+        if (type == TYPE_STREAM ? !load_entry_fits(string)
+                                : string.size > (may_be_large ? STRING_SIZE_MAX : VALUE_SIZE_MAX)) {
+            return false;
+        }
+    }
+    return true;
+}
 
 static double score_of(struct slice bytes)
 {
@@ -144,19 +177,19 @@ static bool parse(struct store *store, struct reader *arguments, struct load *re
 /* ---- adding the elements ---- */
 
 /* Sets fields, but not those that have expired. */
-static void add_expiring_fields(struct collection *hash, uint64_t now_ms, struct reader *reader)
+static void add_expiring_fields(struct store *store, struct collection *hash, struct reader *reader)
 {
     while (reader->left > 0) {
         const struct slice field = reader_sized(reader);
         const struct slice value = reader_sized(reader);
         const uint64_t expires_ms = get_u64(reader_sized(reader).data);
-        if (expires_ms == 0 || expires_ms > now_ms) {
-            (void)hash_put(hash, field, value, expires_ms);
+        if (expires_ms == 0 || expires_ms > store->map.time_ms) {
+            (void)hash_put(hash, field, field_argument(store, field, value), expires_ms);
         }
     }
 }
 
-static void add_elements(struct collection *collection, struct reader *reader)
+static void add_elements(struct store *store, struct collection *collection, struct reader *reader)
 {
     struct elements *elements = &collection->elements;
     while (reader->left > 0) {
@@ -171,22 +204,22 @@ static void add_elements(struct collection *collection, struct reader *reader)
                 sorted_set_add(collection, first, score);
             }
         } else if (collection->type == TYPE_LIST) {
-            elements_seek(elements, elements_count(elements), &place);
-            elements_insert(elements, &place, &(const struct element){.key = first});
+            push_at(collection, RIGHT, element_argument(store, first));
         } else if (collection->type == TYPE_HASH) {
-            (void)elements_put(elements, first, reader_sized(reader));
+            (void)hash_put(collection, first, field_argument(store, first, reader_sized(reader)),
+                           0);
         } else if (!elements_find(elements, first, &place)) {
             elements_insert(elements, &place, &(const struct element){.key = first});
         }
     }
 }
 
-static void add_all(struct collection *collection, struct load *load, uint64_t now_ms)
+static void add_all(struct store *store, struct collection *collection, struct load *load)
 {
     if (load->has_expiries) {
-        add_expiring_fields(collection, now_ms, &load->elements);
+        add_expiring_fields(store, collection, &load->elements);
     } else {
-        add_elements(collection, &load->elements);
+        add_elements(store, collection, &load->elements);
     }
 }
 
@@ -244,23 +277,23 @@ static void add_pending(struct stream_loading *loading, struct reader *reader)
     }
 }
 
-static void add_entry(struct stream *stream, struct reader *reader, struct buf *scratch)
+static void add_entry(struct store *store, struct stream *stream, struct reader *reader)
 {
     const struct stream_id id = read_id(reader);
     if (stream_id_compare(id, stream->last) > 0) {
-        stream_append(stream, id, *reader, reader_count_sized(*reader) / 2, scratch);
+        append_entry(store, stream, id, *reader);
     }
 }
 
 /* Adds the parts of a stream. Those that cannot belong to it are left out. */
-static void add_stream_parts(struct stream_loading *loading, struct reader *parts,
-                             struct buf *scratch)
+static void add_stream_parts(struct store *store, struct stream_loading *loading,
+                             struct reader *parts)
 {
     while (parts->left > 0) {
         struct reader reader = reader_of(reader_sized(parts));
         switch (reader_u8(&reader)) {
         case STREAM_PART_ENTRY:
-            add_entry(&loading->stream, &reader, scratch);
+            add_entry(store, &loading->stream, &reader);
             break;
         case STREAM_PART_FACTS:
             add_facts(&loading->stream, &reader);
@@ -291,12 +324,12 @@ static void create(struct store *store, struct load *load)
     }
     if (load->type == TYPE_STREAM) {
         struct stream_loading loading = {.stream = stream_new(load->key)};
-        add_stream_parts(&loading, &load->elements, &store->value);
+        add_stream_parts(store, &loading, &load->elements);
         stream_create(map, &loading.stream, load->expires_ms);
     } else {
         struct collection collection = collection_new(load->type);
         collection.key = load->key;
-        add_all(&collection, load, map->time_ms);
+        add_all(store, &collection, load);
         collection_create(map, &collection, load->expires_ms);
     }
 }
@@ -315,7 +348,7 @@ static bool extend(struct store *store, struct load *load)
         if (!fits_type(store, stream_open(&store->map, load->key, &loading.stream))) {
             return false;
         }
-        add_stream_parts(&loading, &load->elements, &store->value);
+        add_stream_parts(store, &loading, &load->elements);
         stream_close(&store->map, &loading.stream);
         return true;
     }
@@ -323,7 +356,7 @@ static bool extend(struct store *store, struct load *load)
     if (!open_collection(store, load->key, load->type, &collection)) {
         return false;
     }
-    add_all(&collection, load, store->map.time_ms);
+    add_all(store, &collection, load);
     collection_close(&store->map, &collection);
     return true;
 }

@@ -27,6 +27,12 @@ void execute_load(struct store *store, struct reader *arguments, struct reply *r
 /* Whether a call with these arguments creates a string. */
 bool load_is_string(struct reader arguments);
 
+/* As large_elements_fit, for a call with these arguments. */
+bool load_elements_fit(struct reader arguments);
+
+/* The same for one part of a stream, which is an entry. */
+bool load_entry_fits(struct slice part);
+
 /* Returns the call's `last` that gives a cache the key's idle seconds or its frequency; -1: not
  * this one. Uses are no part of the state, so older servers may ignore them. */
 static inline int64_t load_use(int64_t idle_s, int64_t frequency)
@@ -39,7 +45,10 @@ extern const char load_busy_error[];
 
 /* ---- load_arguments.c: the arguments of such calls, from a serialised value ---- */
 
-/* Bytes of the arguments of one call. A single element may have as many, too. */
+/* Whether the elements of this kind of value may be large. */
+bool load_has_large_elements(enum rdb_kind kind);
+
+/* Bytes of the arguments of one call, unless it has a single element. */
 enum { LOAD_PART_SIZE = LIMIT(1152 * 1024, 6 * 1024) };
 
 /* The first words of a call. */

@@ -56,20 +56,38 @@ static void note_part(struct load_arguments *load, struct slice part)
     }
 }
 
+bool load_has_large_elements(enum rdb_kind kind)
+{
+    return kind == RDB_KIND_LIST || kind == RDB_KIND_HASH || kind == RDB_KIND_HASH_EXPIRING ||
+           kind == RDB_KIND_STREAM;
+}
+
+/* Whether a call can have the element that consists of these strings. */
+static bool fits_call(enum rdb_kind kind, const struct slice *strings)
+{
+    switch (kind) {
+    case RDB_KIND_STRING:
+    case RDB_KIND_LIST:
+        return strings[0].size <= STRING_SIZE_MAX;
+    case RDB_KIND_HASH:
+    case RDB_KIND_HASH_EXPIRING:
+        return strings[0].size <= VALUE_SIZE_MAX && strings[1].size <= STRING_SIZE_MAX;
+    case RDB_KIND_STREAM:
+        return strings[0].data[0] == STREAM_PART_ENTRY ? load_entry_fits(strings[0])
+                                                       : strings[0].size <= GROUP_SIZE_MAX;
+    default:
+        return strings[0].size <= VALUE_SIZE_MAX;
+    }
+}
+
 /* Returns the size of an element with that of each string, and notes if it is too large. */
 static size_t measure(struct load_arguments *load, const struct slice *strings, size_t count)
 {
-    const bool is_name =
-        load->kind == RDB_KIND_STREAM &&
-        (strings[0].data[0] == STREAM_PART_GROUP || strings[0].data[0] == STREAM_PART_CONSUMER);
     size_t size = 0;
-    size_t largest = 0;
     for (size_t i = 0; i < count; i++) {
         size += sizeof(uint32_t) + strings[i].size;
-        largest = strings[i].size > largest ? strings[i].size : largest;
     }
-    if (load->kind != RDB_KIND_STRING &&
-        (size > LOAD_PART_SIZE || largest > (is_name ? GROUP_SIZE_MAX : VALUE_SIZE_MAX))) {
+    if (!fits_call(load->kind, strings)) {
         load->too_large = size > load->too_large ? size : load->too_large;
     }
     return size;

@@ -4,6 +4,7 @@
  */
 #include "commands/dump/dump.h"
 #include "commands/dump/load.h"
+#include "commands/large/large_elements.h"
 #include "commands/operations.h"
 #include "commands/rendering.h"
 #include "commands/translation.h"
@@ -22,6 +23,45 @@ enum {
 
 /* ---- DUMP ---- */
 
+static void put_dump(const struct item *item, uint64_t time_ms, struct buf *out)
+{
+    const size_t begin = out->size;
+    const enum rdb_type type = dump_type(item, time_ms);
+    buf_put_u8(out, (uint8_t)type);
+    dump_value(item, time_ms, type, out);
+    rdb_put_footer(out, begin, type == RDB_HASH_EXPIRING ? RDB_VERSION_FIELDS : RDB_VERSION_USUAL);
+}
+
+/* Returns the bytes of all large elements of an item. */
+static uint64_t large_size_of(const struct item *item)
+{
+    if (!item_has_trees(item) || item_is_string(item)) {
+        return 0;
+    }
+    const struct collection collection = collection_of_item(item, 0);
+    return large_elements_size(&collection.elements) + large_elements_size(&collection.members);
+}
+
+/* Lends the dump of a collection with large elements, which may be larger than any reply. */
+static void lend_dump(struct store *store, const struct item *item, uint64_t size,
+                      struct reply *reply)
+{
+    enum { COPIES = 3 }; /* of the value, while it is serialised */
+    struct buf dump = {0};
+    if (size <= STRING_SIZE_MAX && scratch_fits(store, COPIES * size)) {
+        put_dump(item, store->map.time_ms, &dump);
+    }
+    if (dump.size == 0 || dump.size > STRING_SIZE_MAX) {
+        reply->status = KV_ERR_REPLY_TOO_LARGE;
+    } else {
+        struct string_value string = {0};
+        string_value_write(&string, 0, buf_slice(&dump));
+        put_large_string(store, &string);
+        string_value_drop(&string, &store->map.garbage);
+    }
+    buf_done(&dump);
+}
+
 static void execute_dump(struct store *store, struct reader *arguments, struct reply *reply)
 {
     struct item room;
@@ -38,18 +78,22 @@ static void execute_dump(struct store *store, struct reader *arguments, struct r
     }
     /* Compressed strings may be much smaller, but nobody can send such a value back. */
     const uint64_t weight = item_has_trees(item) ? item_weight(item) : item->value.size;
-    if ((is_large ? string_value_of(item).size : weight / 4) > store->room) {
+    const uint64_t large_size = weight / 2 > STRING_SIZE_MAX ? 0 : large_size_of(item);
+    const uint64_t size = weight > large_size ? weight : large_size;
+    /* Only a read outside of the log has a limit for its scratch memory. */
+    if (large_size > 0 && can_lend_elements(store, size) && store->scratch_max != 0) {
+        lend_dump(store, item, size, reply);
+        return;
+    }
+    if ((is_large ? string_value_of(item).size : weight / 4) > store->room ||
+        large_size > store->room) {
         reply->status = KV_ERR_REPLY_TOO_LARGE;
         return;
     }
     buf_put_u8(page, VALUE_BYTES);
     buf_put_u32(page, 0);
     const size_t begin = page->size;
-    const uint64_t time_ms = store->map.time_ms;
-    const enum rdb_type type = dump_type(item, time_ms);
-    buf_put_u8(page, (uint8_t)type);
-    dump_value(item, time_ms, type, page);
-    rdb_put_footer(page, begin, type == RDB_HASH_EXPIRING ? RDB_VERSION_FIELDS : RDB_VERSION_USUAL);
+    put_dump(item, store->map.time_ms, page);
     put_u32(page->data + begin - sizeof(uint32_t), (uint32_t)(page->size - begin));
 }
 
@@ -121,7 +165,7 @@ static bool decode(struct translation *translation, struct restoring *restoring)
     input.packed_max = restoring->size_max;
     struct load_arguments *load = &restoring->load;
     load->kind = rdb_kind_of(&input, type);
-    if (load->kind == RDB_KIND_STRING) {
+    if (load->kind == RDB_KIND_STRING || load_has_large_elements(load->kind)) {
         input.string_max = restoring->size_max;
     }
     if (!input.has_error && load->kind == RDB_KIND_MODULE) {
@@ -136,9 +180,11 @@ static bool decode(struct translation *translation, struct restoring *restoring)
     load->strict = &input;
     load_arguments_begin(load);
     const bool is_whole = rdb_read_value(&input, type, &load->sink);
-    if (load->kind != RDB_KIND_STRING && (input.skipped > 0 || load->too_large > 0)) {
+    if (load->too_large > 0 || (input.skipped > 0 && input.string_max == VALUE_SIZE_MAX)) {
         return translation_fail(
-            translation, "ERR the value has an element of %llu bytes; kvapp allows %d",
+            translation,
+            "ERR the value has an element of %llu bytes; kvapp allows %d for members and field "
+            "names",
             (unsigned long long)(load->too_large > 0 ? load->too_large : input.skipped),
             VALUE_SIZE_MAX);
     }
@@ -365,6 +411,7 @@ static const struct command_row rows[] = {
      .flags = ROW_WRITES | ROW_DENYOOM,
      .keys = {1, 1, 1},
      .key_uses = {"OW update"},
+     .elements.first = 5,
      .group = "generic",
      .since = "0.4",
      .complexity = "O(N*log(N)), N elements",

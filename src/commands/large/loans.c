@@ -35,7 +35,7 @@ bool loan_decode(struct slice bytes, struct loan *ret_loan)
     loan.number = reader_u64(&reader);
     loan.size = reader_u32(&reader);
     const unsigned form = reader_u8(&reader);
-    if (!reader_finished(&reader) || loan.size <= VALUE_SIZE_MAX || loan.size > STRING_SIZE_MAX ||
+    if (!reader_finished(&reader) || loan.size == 0 || loan.size > STRING_SIZE_MAX ||
         form > LOAN_DUMP) {
         return false;
     }

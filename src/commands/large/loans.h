@@ -1,8 +1,8 @@
 /*
- * A reply does not contain a large string. It has a *loan* in its place: the number of a frozen
- * copy, which shares its blocks with the key's value and stays on the server that has executed the
- * command. The client's connection then reads the copy piece by piece, as fast as its client takes
- * them. So replies stay small wherever they are kept or sent.
+ * A reply does not contain a large string or element. It has a *loan* in its place: the number of a
+ * frozen copy, which shares its blocks with the key's value and stays on the server that has
+ * executed the command. The client's connection then reads the copy piece by piece, as fast as its
+ * client takes them. So replies stay small wherever they are kept or sent.
  *
  *     loan    server u64 │ number u64 │ size u32 │ form u8
  *

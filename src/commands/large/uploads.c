@@ -1,7 +1,11 @@
 /* The key of an upload is its id (u64) and its number (u32). */
 #include "commands/large/uploads.h"
 
+#include "base/amounts.h"
 #include "base/mutation.h"
+#include "commands/call.h"
+#include "commands/dump/load.h"
+#include "commands/large/large_elements.h"
 
 enum { UPLOAD_KEY_SIZE = 12 };
 
@@ -20,6 +24,11 @@ struct upload upload_decode(struct slice reference)
     return (struct upload){.id = get_u64(reference.data),
                            .number = get_u32(reference.data + 8),
                            .size = get_u32(reference.data + 12)};
+}
+
+static struct upload upload_next(struct reader *references)
+{
+    return upload_decode(reader_bytes(references, UPLOAD_REFERENCE_SIZE));
 }
 
 struct command upload_part(const struct upload *upload, size_t offset, struct slice bytes)
@@ -83,8 +92,9 @@ bool uploads_are_complete(struct map *map, struct slice commands)
 {
     struct reader reader = reader_of(commands);
     for (struct command command; command_next(&reader, &command);) {
-        if ((command.options & OPTION_UPLOADED) != 0) {
-            const struct upload upload = upload_decode(command.value);
+        struct reader references = reader_of(command.value);
+        while ((command.options & OPTION_UPLOADED) != 0 && references.left > 0) {
+            const struct upload upload = upload_next(&references);
             struct stored_upload stored;
             if (!find_complete(map, &upload, &stored)) {
                 return false;
@@ -205,8 +215,97 @@ static void overlay(struct store *store, const struct command *command, struct r
     map_count_shared(&store->map, string_value_weight(&before));
 }
 
+/* ---- elements ---- */
+
+/* An argument that stands for an upload in blocks. */
+struct uploaded_element {
+    size_t offset; /* in the call's arguments */
+    struct string_value string;
+};
+
+/*
+ * Copies the arguments of a call, and finds the uploads for those that are its references. An
+ * upload in blocks goes to `elements`. Any other takes the place of its reference, as do all those
+ * of KV.LOAD, which looks into them. Returns a status.
+ */
+static int resolve_references(struct map *map, const struct command *call, struct buf *arguments,
+                              struct buf *elements)
+{
+    const struct command_row *row = call_row(call->number);
+    struct reader rest = reader_of(call->arguments);
+    struct reader references = reader_of(call->value);
+    struct element_places places = element_places_begin(row, 1 + reader_count_sized(rest));
+    uint64_t copied = 0;
+    while (rest.left > 0) {
+        const struct slice argument = reader_sized(&rest);
+        if (!element_places_next(&places, argument) || references.left == 0 ||
+            !slice_equal(argument, slice_of(references.at, UPLOAD_REFERENCE_SIZE))) {
+            buf_put_sized(arguments, argument);
+            continue;
+        }
+        const struct upload upload = upload_next(&references);
+        struct stored_upload stored;
+        if (!find_complete(map, &upload, &stored)) {
+            return KV_ERR_UPLOAD_GONE;
+        }
+        const struct string_value string = string_value_of(stored.item);
+        if (string_value_has_blocks(&string) && row->number != LOAD_NUMBER) {
+            const struct uploaded_element element = {arguments->size + sizeof(uint32_t),
+                                                     string_value_copy(&string)};
+            buf_append(elements, &element, sizeof element);
+            buf_put_sized(arguments, argument);
+        } else if ((copied += string.size) <= STRING_SIZE_MAX) {
+            buf_put_u32(arguments, upload.size);
+            string_value_read(&string, 0, string.size, buf_extend(arguments, string.size));
+        } else {
+            return KV_ERR_VALUE_TOO_LARGE;
+        }
+        map_delete(map, stored.item);
+    }
+    return references.left == 0 ? 0 : KV_ERR_VALUE_TOO_LARGE; /* Only elements may be large. */
+}
+
+static void execute_with_elements(struct store *store, const struct command *command,
+                                  struct reply *reply)
+{
+    struct buf arguments = {0};
+    struct buf elements = {0};
+    reply->status = resolve_references(&store->map, command, &arguments, &elements);
+    for (struct reader references = reader_of(command->value);
+         reply->status != 0 && references.left > 0;) {
+        const struct upload upload = upload_next(&references);
+        (void)upload_remove(&store->map, &upload);
+    }
+    uint64_t weight = 0;
+    for (size_t at = 0; at < elements.size; at += sizeof(struct uploaded_element)) {
+        struct uploaded_element element;
+        memcpy(&element, elements.data + at, sizeof element);
+        weight += string_value_weight(&element.string);
+        (void)large_value_hold(store, &element.string,
+                               slice_of(arguments.data + element.offset, UPLOAD_REFERENCE_SIZE));
+    }
+    struct command call = *command;
+    call.arguments = buf_slice(&arguments);
+    if (reply->status == 0) {
+        reply->status = call_check(&call, true);
+    }
+    if (reply->status == 0) {
+        const uint64_t allocated = store->map.allocated;
+        map_select(&store->map, command->database);
+        call_execute(store, &call, reply);
+        map_count_shared(&store->map, least(weight, minus(store->map.allocated, allocated)));
+    }
+    large_values_release(store);
+    buf_done(&elements);
+    buf_done(&arguments);
+}
+
 void upload_execute(struct store *store, const struct command *command, struct reply *reply)
 {
+    if (upload_has_elements(command)) {
+        execute_with_elements(store, command, reply);
+        return;
+    }
     const struct upload upload = upload_decode(command->value);
     struct stored_upload stored;
     if (!find_complete(&store->map, &upload, &stored)) {

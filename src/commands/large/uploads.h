@@ -3,6 +3,7 @@
  * entries may stand, and a last entry refers to them:
  *
  *     PART │ PART │ ... │ PUT, APPEND or SET_RANGE with OPTION_UPLOADED   the bytes are its value
+ *     PART │ PART │ ... │ CALL with OPTION_UPLOADED and OPTION_LARGE      the bytes are an element
  *     PART │ PART │ ... │ JOIN                                            the bytes are commands
  *
  * An upload is a string in a database that clients cannot select. So it is in the digest and in
@@ -45,6 +46,12 @@ struct upload {
 void upload_encode(const struct upload *upload, struct buf *out);
 struct upload upload_decode(struct slice reference);
 
+/* Whether the uploads of a command with OPTION_UPLOADED are elements. */
+static inline bool upload_has_elements(const struct command *command)
+{
+    return command->operation == OPERATION_CALL && (command->options & OPTION_LARGE) != 0;
+}
+
 /* Returns the PART with the bytes from `offset` on, which are at most VALUE_SIZE_MAX. */
 struct command upload_part(const struct upload *upload, size_t offset, struct slice bytes);
 
@@ -59,7 +66,7 @@ void upload_encode_join(const struct upload *upload, uint32_t count, uint32_t le
 void upload_add_part(struct store *store, const struct command *command, struct reply *reply);
 void upload_drop_parts(struct store *store, const struct command *command, struct reply *reply);
 
-/* Executes a write with OPTION_UPLOADED. Its upload is gone afterwards, whatever the reply is. */
+/* Executes a write with OPTION_UPLOADED. Its uploads are gone afterwards, whatever the reply is. */
 void upload_execute(struct store *store, const struct command *command, struct reply *reply);
 
 /* Whether all uploads are complete to which the commands of a batch refer. */

@@ -30,7 +30,7 @@ static void push_all(struct store *store, struct reader *arguments, enum list_en
     }
     if (may_create || elements_count(&list.elements) > 0) {
         while (arguments->left > 0) {
-            push_at(&list, end, reader_sized(arguments));
+            push_at(&list, end, element_argument(store, reader_sized(arguments)));
         }
         reply_put_integer(&store->page, (int64_t)elements_count(&list.elements));
         collection_close(&store->map, &list);
@@ -77,7 +77,7 @@ static void pop(struct store *store, struct collection *list, enum list_end end,
     walk_from(list, end, &walk);
     for (uint64_t i = 0; i < count && !reply_is_too_large(store); i++) {
         CHECK(elements_walk_next(&walk, &element));
-        reply_put_bytes(&store->page, element.key);
+        put_element_value(store, list_element_value(&element));
     }
     if (count > 0 && result_fits(store, reply)) {
         const uint64_t first = end == LEFT ? 0 : elements_count(&list->elements) - count;
@@ -182,20 +182,23 @@ static void move(struct store *store, struct slice source_key, struct slice targ
     if (!is_same && !open_collection(store, target_key, TYPE_LIST, &other)) {
         return;
     }
-    reply_put_bytes(&store->page, element.key);
+    put_element_value(store, list_element_value(&element));
     if (!spend_work(store, WORK_ELEMENT + element.key.size, reply) || !result_fits(store, reply)) {
         return;
     }
-    buf_clear(&store->value);
-    buf_append_slice(&store->value, element.key);
+    const struct element_value value = element_value_keep(store, list_element_value(&element));
     elements_remove_range(&source.elements, from == LEFT ? 0 : elements_count(&source.elements) - 1,
                           1);
-    push_at(is_same ? &source : &other, to, buf_slice(&store->value));
+    push_at(is_same ? &source : &other, to, value);
     event_rename(&store->map, to == LEFT ? "lpush" : "rpush");
     if (is_same) {
         event_note(&store->map, EVENT_LIST, store->map.event.written, source_key);
     } else {
         collection_close(&store->map, &other);
+        if (value.is_large) {
+            const struct string_value moved = element_value_string(value);
+            map_count_shared(&store->map, string_value_weight(&moved));
+        }
     }
     event_rename(&store->map, from == LEFT ? "lpop" : "rpop");
     collection_close(&store->map, &source);
@@ -237,6 +240,7 @@ static const struct command_row rows[] = {
      .arity = 5,
      .flags = ROW_WRITES | ROW_DENYOOM,
      .key_uses = {"RW insert"},
+     .elements.first = 3,
      .group = "list",
      .since = "2.2.0",
      .complexity = "O(n)",
@@ -262,6 +266,7 @@ static const struct command_row rows[] = {
      .flags = ROW_WRITES | ROW_DENYOOM,
      .keys = {.first = 1, .last = 2, .step = 1},
      .key_uses = {"RW access delete", "RW insert"},
+     .elements.are_returned = true,
      .group = "list",
      .since = "6.2.0",
      .complexity = "O(log n)",
@@ -275,6 +280,7 @@ static const struct command_row rows[] = {
      .flags = ROW_WRITES | ROW_MOVABLE_KEYS,
      .key_count_at = 1,
      .key_uses = {"RW access delete"},
+     .elements.are_returned = true,
      .group = "list",
      .since = "7.0.0",
      .complexity = "O(k + m) for k keys and m elements",
@@ -287,6 +293,7 @@ static const struct command_row rows[] = {
      .arity = -2,
      .flags = ROW_WRITES | ROW_FAST,
      .key_uses = {"RW access delete"},
+     .elements.are_returned = true,
      .group = "list",
      .since = "1.0.0",
      .complexity = "O(m) for m elements",
@@ -298,6 +305,7 @@ static const struct command_row rows[] = {
      .level = LEVEL_COLLECTIONS,
      .arity = -3,
      .flags = ROW_READS,
+     .elements.first = 2,
      .group = "list",
      .since = "6.0.6",
      .complexity = "O(n)",
@@ -310,6 +318,7 @@ static const struct command_row rows[] = {
      .arity = -3,
      .flags = ROW_WRITES | ROW_DENYOOM | ROW_FAST,
      .key_uses = {"RW insert"},
+     .elements.first = 2,
      .group = "list",
      .since = "1.0.0",
      .complexity = "O(log n) for each element",
@@ -322,6 +331,7 @@ static const struct command_row rows[] = {
      .arity = -3,
      .flags = ROW_WRITES | ROW_DENYOOM | ROW_FAST,
      .key_uses = {"RW insert"},
+     .elements.first = 2,
      .group = "list",
      .since = "2.2.0",
      .complexity = "O(log n) for each element",
@@ -346,6 +356,7 @@ static const struct command_row rows[] = {
      .arity = 4,
      .flags = ROW_WRITES,
      .key_uses = {"RW delete"},
+     .elements.first = 3,
      .group = "list",
      .since = "1.0.0",
      .complexity = "O(n)",
@@ -358,6 +369,7 @@ static const struct command_row rows[] = {
      .arity = 4,
      .flags = ROW_WRITES | ROW_DENYOOM,
      .key_uses = {"RW update"},
+     .elements.first = 3,
      .group = "list",
      .since = "1.0.0",
      .complexity = "O(log n)",
@@ -382,6 +394,7 @@ static const struct command_row rows[] = {
      .arity = -2,
      .flags = ROW_WRITES | ROW_FAST,
      .key_uses = {"RW access delete"},
+     .elements.are_returned = true,
      .group = "list",
      .since = "1.0.0",
      .complexity = "O(m) for m elements",
@@ -395,6 +408,7 @@ static const struct command_row rows[] = {
      .flags = ROW_WRITES | ROW_DENYOOM,
      .keys = {.first = 1, .last = 2, .step = 1},
      .key_uses = {"RW access delete", "RW insert"},
+     .elements.are_returned = true,
      .group = "list",
      .since = "1.2.0",
      .complexity = "O(log n)",
@@ -407,6 +421,7 @@ static const struct command_row rows[] = {
      .arity = -3,
      .flags = ROW_WRITES | ROW_DENYOOM | ROW_FAST,
      .key_uses = {"RW insert"},
+     .elements.first = 2,
      .group = "list",
      .since = "1.0.0",
      .complexity = "O(log n) for each element",
@@ -419,6 +434,7 @@ static const struct command_row rows[] = {
      .arity = -3,
      .flags = ROW_WRITES | ROW_DENYOOM | ROW_FAST,
      .key_uses = {"RW insert"},
+     .elements.first = 2,
      .group = "list",
      .since = "2.2.0",
      .complexity = "O(log n) for each element",

@@ -4,20 +4,22 @@
 #define COMMANDS_LIST_LIST_COMMANDS_H
 
 #include "commands/command_row.h"
+#include "commands/large/large_elements.h"
 #include "values/collection.h"
 
 enum list_end { LEFT, RIGHT };
 
-static inline void insert_at(struct collection *list, uint64_t rank, struct slice bytes)
+static inline void insert_at(struct collection *list, uint64_t rank, struct element_value value)
 {
     struct elements_place place;
     elements_seek(&list->elements, rank, &place);
-    elements_insert(&list->elements, &place, &(struct element){.key = bytes});
+    elements_insert(&list->elements, &place,
+                    &(struct element){.key = value.bytes, .is_large = value.is_large});
 }
 
-static inline void push_at(struct collection *list, enum list_end end, struct slice bytes)
+static inline void push_at(struct collection *list, enum list_end end, struct element_value value)
 {
-    insert_at(list, end == LEFT ? 0 : elements_count(&list->elements), bytes);
+    insert_at(list, end == LEFT ? 0 : elements_count(&list->elements), value);
 }
 
 /* Begins a walk that starts at one end of the list. */

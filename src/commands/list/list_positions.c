@@ -42,7 +42,7 @@ void execute_lindex(struct store *store, struct reader *arguments, struct reply 
     struct element element;
     elements_seek(&list.elements, rank, &place);
     CHECK(elements_next(&list.elements, &place, &element));
-    reply_put_bytes(&store->page, element.key);
+    put_element_value(store, list_element_value(&element));
 }
 
 void execute_lset(struct store *store, struct reader *arguments, struct reply *reply)
@@ -66,7 +66,8 @@ void execute_lset(struct store *store, struct reader *arguments, struct reply *r
     }
     struct elements_place place;
     elements_seek(&list.elements, rank, &place);
-    elements_set_value(&list.elements, &place, reader_sized(arguments));
+    elements_set_value_until(&list.elements, &place,
+                             element_argument(store, reader_sized(arguments)), 0);
     collection_close(&store->map, &list);
     reply_put_ok(&store->page);
 }
@@ -92,7 +93,7 @@ void execute_lrange(struct store *store, struct reader *arguments, struct reply 
     elements_seek(&list.elements, first, &place);
     for (uint64_t i = first; i < end && !reply_is_too_large(store); i++) {
         CHECK(elements_next(&list.elements, &place, &element));
-        reply_put_bytes(&store->page, element.key);
+        put_element_value(store, list_element_value(&element));
     }
 }
 
@@ -108,7 +109,7 @@ static void copy_range(struct store *store, struct collection *list, uint64_t fi
     elements_seek(&list->elements, first, &place);
     for (uint64_t i = 0; i < count; i++) {
         CHECK(elements_next(&list->elements, &place, &element));
-        push_at(&kept, RIGHT, element.key);
+        push_at(&kept, RIGHT, list_element_value(&element));
     }
     collection_discard(&store->map, list);
     *list = kept;
@@ -153,17 +154,17 @@ void execute_ltrim(struct store *store, struct reader *arguments, struct reply *
 struct search {
     struct elements_walk walk;
     enum list_end from;
-    struct slice wanted;
+    struct element_value wanted;
     uint64_t rank;     /* of the element that was looked at last */
     uint64_t left_max; /* so many elements may still be looked at */
 };
 
-static void search_begin(const struct collection *list, enum list_end from, struct slice wanted,
-                         struct search *ret_search)
+static void search_begin(struct store *store, const struct collection *list, enum list_end from,
+                         struct slice wanted, struct search *ret_search)
 {
     walk_from(list, from, &ret_search->walk);
     ret_search->from = from;
-    ret_search->wanted = wanted;
+    ret_search->wanted = element_argument(store, wanted);
     ret_search->rank = from == LEFT ? UINT64_MAX : elements_count(&list->elements);
     ret_search->left_max = UINT64_MAX;
 }
@@ -175,6 +176,22 @@ static bool search_look(struct search *search, struct element *ret_element)
     return elements_walk_next(&search->walk, ret_element);
 }
 
+/* Whether the bytes of a large element must be compared. */
+static bool may_be_wanted(const struct search *search, const struct element *large)
+{
+    return search->wanted.is_large &&
+           large_values_may_be_equal(list_element_value(large), search->wanted);
+}
+
+static inline bool is_wanted(const struct search *search, const struct element *element)
+{
+    if (element->is_large) {
+        return may_be_wanted(search, element) &&
+               element_value_compare(list_element_value(element), search->wanted, false) == 0;
+    }
+    return slice_equal(element->key, search->wanted.bytes) && !search->wanted.is_large;
+}
+
 /* Finds the next equal element. Returns false if there is none, or if that is too much work, which
  * the reply then says. */
 static bool search_next(struct store *store, struct search *search, struct reply *reply)
@@ -183,10 +200,13 @@ static bool search_next(struct store *store, struct search *search, struct reply
     while (search->left_max > 0 && search_look(search, &element)) {
         search->left_max--;
         /* The bytes count since a change at this place may need their hash. */
-        if (!spend_work(store, WORK_ELEMENT_READ + element.key.size, reply)) {
+        const size_t size = element.is_large && may_be_wanted(search, &element)
+                                ? element_value_size(search->wanted)
+                                : element.key.size;
+        if (!spend_work(store, WORK_ELEMENT_READ + size, reply)) {
             return false;
         }
-        if (slice_equal(element.key, search->wanted)) {
+        if (is_wanted(search, &element)) {
             return true;
         }
     }
@@ -207,9 +227,9 @@ void execute_linsert(struct store *store, struct reader *arguments, struct reply
     if (!open_collection(store, key, TYPE_LIST, &list)) {
         return;
     }
-    search_begin(&list, LEFT, reader_sized(arguments), &search);
+    search_begin(store, &list, LEFT, reader_sized(arguments), &search);
     if (search_next(store, &search, reply)) {
-        insert_at(&list, search.rank + is_after, reader_sized(arguments));
+        insert_at(&list, search.rank + is_after, element_argument(store, reader_sized(arguments)));
         reply_put_integer(&store->page, (int64_t)elements_count(&list.elements));
         collection_close(&store->map, &list);
     } else {
@@ -248,7 +268,7 @@ static void remove_found(struct collection *list, struct search *search, struct 
         buf_clear(ranks);
         while (ranks->size < RANKS_SIZE && ranks->size / 8 < count) {
             CHECK(search_look(search, &element));
-            if (slice_equal(element.key, search->wanted)) {
+            if (is_wanted(search, &element)) {
                 buf_put_u64(ranks, search->rank);
             }
         }
@@ -268,7 +288,7 @@ void execute_lrem(struct store *store, struct reader *arguments, struct reply *r
     const uint64_t limit = number < 0 ? -(uint64_t)number : (uint64_t)number;
     struct buf ranks = {0};
     uint64_t count = 0;
-    search_begin(&list, number < 0 ? RIGHT : LEFT, reader_sized(arguments), &search);
+    search_begin(store, &list, number < 0 ? RIGHT : LEFT, reader_sized(arguments), &search);
     for (; (limit == 0 || count < limit) && search_next(store, &search, reply); count++) {
         if (ranks.size < RANKS_SIZE) {
             buf_put_u64(&ranks, search.rank);
@@ -341,7 +361,7 @@ void execute_lpos(struct store *store, struct reader *arguments, struct reply *r
         !read_collection(store, key, TYPE_LIST, &list)) {
         return;
     }
-    search_begin(&list, options.rank < 0 ? RIGHT : LEFT, wanted, &search);
+    search_begin(store, &list, options.rank < 0 ? RIGHT : LEFT, wanted, &search);
     if (options.compared_max > 0) {
         search.left_max = (uint64_t)options.compared_max;
     }

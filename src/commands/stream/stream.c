@@ -3,6 +3,7 @@
  * stream_group_commands.c, removing is in stream_delete.c, and reading from several streams is in
  * stream_read.c.
  */
+#include "commands/large/large_elements.h"
 #include "commands/stream/stream_commands.h"
 
 /* The ids of the stream of changes are revisions, so clients may not choose any. */
@@ -96,8 +97,7 @@ void execute_xadd(struct store *store, struct reader *arguments, struct reply *r
     }
     put_id(store, entry.id);
     if (result_fits(store, reply) && spend_work(store, trim_work(&stream, &entry.options), reply)) {
-        stream_append(&stream, entry.id, *arguments, reader_count_sized(*arguments) / 2,
-                      &store->value);
+        append_entry(store, &stream, entry.id, *arguments);
         const uint64_t trimmed = trim_entries(store, &stream, &entry.options);
         stream_close(&store->map, &stream);
         if (trimmed > 0) {

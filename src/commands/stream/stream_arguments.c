@@ -1,4 +1,5 @@
 /* Reads the arguments that several commands of streams have, and writes what several return. */
+#include "commands/large/large_elements.h"
 #include "commands/stream/stream_commands.h"
 
 #include "base/number.h"
@@ -277,9 +278,13 @@ void put_entry_with(struct store *store, const struct stream_entry *entry, size_
     for (uint64_t i = 0; i < entry->field_count; i++) {
         struct slice name;
         struct slice value;
-        stream_entry_field(&rest, &name, &value);
+        const bool is_small = stream_entry_field(&rest, &name, &value);
         reply_put_bytes(&store->page, name);
-        reply_put_bytes(&store->page, value);
+        if (is_small) {
+            reply_put_bytes(&store->page, value);
+        } else {
+            put_element_value(store, stream_entry_large_value(&rest));
+        }
     }
 }
 

@@ -398,7 +398,7 @@ static bool read_key(struct stream_waits *waits, struct stream_wait *wait, size_
     struct kvapp_node *node = wait->request.caller->node;
     const size_t room = least(client_memory_reply_room(&node->clients), LOCAL_REPLY_SIZE_MAX);
     char sentence[160];
-    kv_query(waits->machine->kv, &command, room, &result.reply);
+    kv_query_lending(waits->machine->kv, &command, room, wait->request.takes_loans, &result.reply);
     if (result.reply.status == KV_ERR_REPLY_TOO_LARGE && room < LOCAL_REPLY_SIZE_MAX) {
         result = starved_reads_error(node, room, sentence, sizeof sentence);
     }

@@ -3,6 +3,7 @@
 
 #include "base/memory.h"
 #include "commands/call.h"
+#include "commands/large/large_elements.h"
 #include "commands/large/uploads.h"
 #include "redis/translate.h"
 
@@ -35,7 +36,8 @@ static void upload_value(struct run *run, struct slice *value, struct buf *refer
     if (value->size > VALUE_SIZE_MAX && !generate_one_in(&run->generator, 4) &&
         upload_bytes(run, *value, &upload)) {
         upload_encode(&upload, reference);
-        *value = buf_slice(reference);
+        *value = slice_of(reference->data + reference->size - UPLOAD_REFERENCE_SIZE,
+                          UPLOAD_REFERENCE_SIZE);
         run_reached(run, EVENT_UPLOADED);
     }
 }
@@ -73,6 +75,20 @@ static void translate(struct run *run, struct batch *batch, const struct kv *kv,
     buf_done(&translation->error);
 }
 
+/* The same for the elements among the arguments of a write. */
+static void upload_elements(struct run *run, const struct command_row *row, struct slice *arguments,
+                            size_t count, struct buf *references)
+{
+    struct element_places places = element_places_begin(row, count);
+    (void)buf_extend(references, UPLOADS_MAX * UPLOAD_REFERENCE_SIZE); /* So they do not move. */
+    buf_clear(references);
+    for (size_t i = 1; i < count && references->size < UPLOADS_MAX * UPLOAD_REFERENCE_SIZE; i++) {
+        if (element_places_next(&places, arguments[i])) {
+            upload_value(run, &arguments[i], references);
+        }
+    }
+}
+
 static void add(struct run *run, struct batch *batch, const struct kv *kv, enum origin origin,
                 const struct command_row *row, const char *syntax)
 {
@@ -88,6 +104,8 @@ static void add(struct run *run, struct batch *batch, const struct kv *kv, enum 
     if (command_row_fits_arity(row, count)) {
         if (origin == FROM_CLIENT && row->value_at != 0) {
             upload_value(run, &arguments[row->value_at], &reference);
+        } else if (origin == FROM_CLIENT && (row->flags & ROW_WRITES) != 0) {
+            upload_elements(run, row, arguments, count, &reference);
         }
         struct translation translation = {.row = row, .arguments = arguments, .count = count};
         translate(run, batch, kv, &translation, buf_slice(&reference));

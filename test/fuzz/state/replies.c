@@ -7,12 +7,14 @@
 #include "etcd/calls.h"
 
 /* The reply to a call is exactly one value, which may contain others. */
-static void check_value(struct slice data)
+static void check_value(const struct reply *reply)
 {
-    struct reader reader = reader_of(data);
+    struct reader reader = reader_of(reply->data);
     for (uint64_t left = 1; left > 0; left--) {
         struct reply_value value;
         CHECK(reply_value_next(&reader, &value));
+        struct loan loan;
+        CHECK(value.kind != VALUE_LOAN || (reply->has_loans && loan_decode(value.bytes, &loan)));
         const uint64_t count = (uint64_t)value.integer;
         if (value.kind == VALUE_MAP || value.kind == VALUE_PAIRS) {
             left += 2 * count;
@@ -45,7 +47,7 @@ static void note_status(struct run *run, const struct reply *reply)
 
 static bool check_etcd(struct run *run, const struct command *call, const struct reply *reply)
 {
-    check_value(reply->data);
+    check_value(reply);
     const enum etcd_error error = etcd_reply_decode(reply->data).error;
     if (error == ETCD_OK) {
         run_succeeded(run, call_row(call->number)->name);
@@ -73,7 +75,7 @@ static bool check_one(struct run *run, const struct command *command, const stru
     } else if (command_is_internal(command)) {
         return check_etcd(run, command, reply);
     } else if (command_is_call(command->operation)) {
-        check_value(reply->data);
+        check_value(reply);
         return reply->data.data[0] != VALUE_ERROR;
     }
     return true;

@@ -208,9 +208,9 @@ def nothing_is_logged_for_a_request_that_will_be_refused(env):
         before = server.status().last_index
         expect_error(connection.ask("SET", "other", TWO), "NOPERM", "keys")
         expect_error(connection.ask("SET", "mine" * 2000, TWO), "ERR", "key is larger")
-        for words in (("RPUSH", "mine", ONE), ("HSET", "mine", ONE[1:], ONE[1:]),
-                      ("XADD", "mine", "*", "a", ONE[1:], "b", ONE[1:])):
-            expect_error(connection.ask(*words), "ERR", "only for the value of a string")
+        for words in (("SADD", "mine", ONE), ("HSET", "mine", ONE, "value"),
+                      ("XADD", "mine", "*", ONE[1:], "a", ONE[1:], "b")):
+            expect_error(connection.ask(*words), "ERR", "not for members or field names")
         expect_error(connection.ask("PUBLISH", "channel", TWO), "ERR", "larger than 2097152")
         expect_equal(server.status().last_index, before, "the log")
         expect_equal(connection.ask("SET", "mine", TWO), b"OK", "its own key")

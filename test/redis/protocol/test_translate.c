@@ -316,10 +316,11 @@ static void arguments_beyond_the_limits_of_the_store_are_errors(void **state)
     words[2] = slice_of(large.data, VALUE_SIZE_MAX + 1);
     assert_taken(&scene, words, 3, 1);
     words[0] = slice_of_string("sadd");
-    assert_refused(&scene, words, 3,
-                   "-ERR the value is larger than 1048576 bytes, which kvapp allows only for the "
-                   "value of a string, not for an element of a collection or an entry of a "
-                   "stream\r\n");
+    assert_refused(
+        &scene, words, 3,
+        "-ERR the value is larger than 1048576 bytes, which kvapp allows only for strings, "
+        "list elements and the values of hashes and streams, not for members or field "
+        "names\r\n");
     words[2].size--;
     assert_taken(&scene, words, 3, 1);
     words[0] = slice_of_string("keys");

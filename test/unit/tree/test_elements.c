@@ -160,9 +160,10 @@ static void change(struct test *test, bool grows, bool may_expire)
         model_remove(model, at);
     } else if (found ||
                (!elements->is_sorted && at < model->count && prng_chance(&test->prng, 1, 4))) {
-        elements_set_value_until(elements, &place,
-                                 elements->has_values ? element.value : element.key,
-                                 element.expires_ms);
+        elements_set_value_until(
+            elements, &place,
+            (struct element_value){.bytes = elements->has_values ? element.value : element.key},
+            element.expires_ms);
         model_remove(model, at);
         model_insert(model, at, &element);
     } else if (model->count < ELEMENTS_MAX) {

@@ -2,7 +2,7 @@
  * Requests that do not fit one log entry. Their bytes go to the store as uploads, in parts
  * (commands/large/uploads.h). There are two cases:
  *
- *     large_value.c     The value of a string is uploaded while it arrives, and is never here as a
+ *     large_value.c     A string or an element is uploaded while it arrives, and is never here as a
  *                       whole. The request then has a short stand-in in its place.
  *     large_command.c   Any other request, or a transaction, is received and translated as usual.
  *                       Its command is uploaded, and a JOIN is sent in its place.

@@ -1,5 +1,5 @@
 /*
- * Uploads the large value of a string while it arrives:
+ * Uploads the large value of a string, or a large element, while it arrives:
  *
  *     SET key $67108864 ...bytes... EX 60      as it is received
  *     SET key $89 stand-in EX 60               as it is decoded afterwards
@@ -14,6 +14,7 @@
 
 #include "base/amounts.h"
 #include "base/memory.h"
+#include "commands/large/large_elements.h"
 #include "front/front.h"
 #include "front/redis/execute.h"
 #include "front/users/login.h"
@@ -109,6 +110,21 @@ static bool is_value(const struct command_row *row, size_t place)
            (place == row->value_at || (row->keys.step == 2 && place % 2 == 0));
 }
 
+/* Whether the argument after those of `before` is a large element. Only a write can refer to an
+ * upload. */
+static bool is_element(const struct command_row *row, const struct resp_request *before,
+                       const struct resp_decoder *decoder)
+{
+    if (row == NULL || (row->flags & ROW_WRITES) == 0 || decoder->argument_size <= VALUE_SIZE_MAX) {
+        return false;
+    }
+    struct element_places places = element_places_begin(row, decoder->expected);
+    for (size_t i = 1; i < before->count; i++) {
+        (void)element_places_next(&places, before->arguments[i]);
+    }
+    return element_places_next(&places, slice_of(NULL, 0));
+}
+
 /* Appends an error if the request will be refused whatever follows, so that nothing is logged for
  * it. Its last argument stands for the value. The usual checks come later, and give their own
  * errors. */
@@ -132,7 +148,7 @@ static void check_beginning(struct client_connection *connection, const struct c
     } else if (redis_of(connection)->uploads->count >= UPLOADS_MAX) { /* A JOIN may need one. */
         resp_error(writer, "ERR a request or transaction can have at most %d values above 1 MiB",
                    UPLOADS_MAX - 1);
-    } else if (!redis_redirect_write(connection, row, request, writer)) {
+    } else if (!redis_redirect_write(connection, row, request, writer) && row->value_at != 0) {
         (void)redis_translate(row, request, &context, writer, &unused, &unused, &form);
     }
     buf_done(&unused);
@@ -168,7 +184,7 @@ size_t large_value_begin(struct client_connection *connection, const struct resp
     struct resp_decoder *decoder = &redis_of(connection)->decoder;
     const struct command_row *row =
         request->count == 0 ? NULL : redis_find(redis_index_of(connection->front), request);
-    if (!is_value(row, request->count)) {
+    if (!is_value(row, request->count) && !is_element(row, request, decoder)) {
         decoder->keeps_large = true;
         return 0;
     }
