@@ -20,6 +20,7 @@
 #include "node/memory/entry_budget.h"
 #include "node/node.h"
 
+#include "base/amounts.h"
 #include "base/memory.h"
 #include "base/mutation.h"
 #include "base/pause.h"
@@ -207,6 +208,16 @@ static bool read_script(struct script_runner *runner, const struct request *requ
     return false;
 }
 
+/* Returns the limit on a script's changes. A cache has made room for a script's arguments, so the
+ * script may store them. */
+static size_t changes_size_max(const struct script_runner *runner)
+{
+    const size_t size = client_memory_request_max(runner->node);
+    const size_t of_arguments = runner->script.size + runner->script.size / 4;
+    return least(size > of_arguments ? size : of_arguments,
+                 client_memory_request_limit(runner->node));
+}
+
 /* Runs the first script of the queue and stages its entries, unless the disk is full. False: the
  * state must not be used for another script. */
 static bool run(struct script_runner *runner, struct request request)
@@ -224,7 +235,7 @@ static bool run(struct script_runner *runner, struct request request)
     runner->state.is_full = memory_limit_is_reached(&node->memory);
     runner->state.is_exhausted = runner->state.is_full && memory_limit_is_exhausted(&node->memory);
     runner->state.answer_must_fit_frame = !request.has_large_reply;
-    runner->state.upload_size_max = client_memory_request_max(node);
+    runner->state.upload_size_max = changes_size_max(runner);
     const uint64_t room = client_memory_request_room(&node->clients);
     runner->host.interpreter->memory_max = room > MEMORY_MIN ? room : MEMORY_MIN;
     request.prepared = memory_new(1, sizeof *request.prepared);

@@ -543,6 +543,21 @@ int resp_decode(struct resp_decoder *decoder, struct slice bytes, struct resp_re
     return *ret_size > 0 ? 0 : decode_any(decoder, bytes, ret_request, ret_size);
 }
 
+struct slice resp_decoder_name(const struct resp_decoder *decoder, struct slice bytes)
+{
+    const bool has_name = decoder->expected > 0 && decoder->count > 0 && !decoder->discards;
+    return has_name ? slice_of(bytes.data + decoder->offsets[0], decoder->offsets[1])
+                    : slice_of(NULL, 0);
+}
+
+void resp_decoder_discard(struct resp_decoder *decoder, struct slice bytes)
+{
+    if (decoder->expected > 0 && !decoder->discards) {
+        decoder->keeps_large = false;
+        begin_discarding(decoder, bytes);
+    }
+}
+
 size_t resp_decoder_leave(struct resp_decoder *decoder)
 {
     const size_t size = decoder->at + 2;

@@ -91,6 +91,13 @@ void resp_decoder_shrink(struct resp_decoder *decoder);
 int resp_decode(struct resp_decoder *decoder, struct slice bytes, struct resp_request *ret_request,
                 size_t *ret_size);
 
+/* Returns the first argument of the array that has begun, or an empty slice if it has not arrived.
+ * `bytes` are those of the last call. */
+struct slice resp_decoder_name(const struct resp_decoder *decoder, struct slice bytes);
+
+/* Treats the array that has begun, if any, as too large. `bytes` are those of the last call. */
+void resp_decoder_discard(struct resp_decoder *decoder, struct slice bytes);
+
 /* Gives up the request whose large argument was reported, and is ready for a new one. Returns where
  * the bytes of that argument begin. */
 size_t resp_decoder_leave(struct resp_decoder *decoder);

@@ -13,6 +13,7 @@
  * was deleted. So a comparison of revisions notices every change. The only exception is a key that
  * did not exist at WATCH, and was created and deleted since: it is again as it was.
  */
+#include "base/amounts.h"
 #include "front/front.h"
 #include "front/redis/execute.h"
 #include "front/redis/large/large.h"
@@ -20,10 +21,13 @@
 enum {
     WATCHED_KEYS_MAX = 1024,
     /* Limits for queued requests that the connection executes itself. Their replies may be long. */
-    QUEUED_BYTES_MAX = 1024 * 1024,
+    QUEUED_BYTES_MAX = 1024 * 1024 + RESP_REQUEST_SIZE_MAX,
     QUEUED_LOCAL_MAX = 64,
     GUARD_SIZE_MAX = 32, /* bytes that a guard has more than its record in `watched` */
+    GRANTED_AHEAD = 64 * 1024,
 };
+
+#define TOO_LARGE "ERR the transaction is too large: it may have "
 
 static struct redis_transaction *transaction_of(const struct client_connection *connection)
 {
@@ -37,6 +41,7 @@ static void end_transaction(struct redis_connection *redis)
         redis->mode = REDIS_MODE_NORMAL;
         pubsub_update_mode(redis);
     }
+    redis->lacks_room = false;
     buf_done(&redis->transaction.watched);
     redis->transaction = (struct redis_transaction){.queued = redis->transaction.queued};
 }
@@ -52,6 +57,79 @@ void transaction_put_aborted(struct slice error, const struct resp_writer *write
     /* Without "-" and the end of the line. */
     resp_error(writer, "EXECABORT Transaction discarded because of: %.*s", (int)error.size - 3,
                (const char *)error.data + 1);
+}
+
+/* ---- the queue ---- */
+
+/* Returns the most bytes that the commands of the transaction can have, with its guards. */
+static size_t commands_size(const struct redis_transaction *transaction)
+{
+    return pipeline_batch_commands_size(&transaction->queued) + transaction->watched.size +
+           (size_t)transaction->watched_count * GUARD_SIZE_MAX;
+}
+
+/* Whether EXEC would find no memory to copy the queue. Each check grants a little more than that:
+ * otherwise a small request would get the error for memory that the one before it has used up. */
+static bool lacks_memory(struct redis_connection *redis)
+{
+    struct redis_transaction *transaction = &redis->transaction;
+    const size_t size = transaction_memory(transaction);
+    if (size <= CLIENT_MEMORY_MIN || size <= transaction->granted) {
+        return redis->lacks_room;
+    }
+    transaction->granted = size + GRANTED_AHEAD;
+    const uint64_t room = client_memory_request_room(redis->connection->front->memory);
+    return redis->lacks_room || size > room + redis->request_text.size; /* The text is freed. */
+}
+
+/* Checks the limits of a queue to which a request was just added. False: an error was appended. */
+static bool check_queue(struct redis_connection *redis, const struct resp_writer *writer)
+{
+    struct redis_transaction *transaction = &redis->transaction;
+    const struct pipeline_batch *queued = &transaction->queued;
+    /* The limit follows the free memory, which the queue itself uses up. */
+    if (redis->decoder.size_max > transaction->size_max) {
+        transaction->size_max = least(redis->decoder.size_max, LARGE_COMMANDS_SIZE_MAX);
+    }
+    if (pipeline_batch_commands_size(queued) > transaction->size_max ||
+        commands_size(transaction) > LARGE_COMMANDS_SIZE_MAX) {
+        resp_error(writer, TOO_LARGE "%zu bytes of keys and values on this server: split it",
+                   transaction->size_max);
+    } else if (pipeline_batch_count(queued) > LARGE_BATCH_COUNT_MAX ||
+               queued->command_count + transaction->watched_count > LARGE_BATCH_COUNT_MAX) {
+        resp_error(writer, TOO_LARGE "%d commands or keys, including watched keys: split it",
+                   LARGE_BATCH_COUNT_MAX);
+    } else if (transaction->local_count > QUEUED_LOCAL_MAX) {
+        resp_error(writer, TOO_LARGE "%d commands that use no keys: split it", QUEUED_LOCAL_MAX);
+    } else if (queued->bytes.size > QUEUED_BYTES_MAX + 2 * queued->commands.size) {
+        resp_error(writer, TOO_LARGE "%d bytes of commands that use no keys: split it",
+                   QUEUED_BYTES_MAX);
+    } else if (lacks_memory(redis)) {
+        large_room_put_error(writer);
+    } else {
+        return true;
+    }
+    return false;
+}
+
+/* Moves the newest request into the queue, with what the writer has for it. The client gets QUEUED,
+ * or an error if this request exceeds a limit. An aborted transaction keeps no requests. */
+static enum redis_taken enqueue(struct redis_connection *redis, const struct resp_writer *writer)
+{
+    const bool is_kept = !redis->transaction.is_aborted;
+    if (is_kept) {
+        pipeline_batch_add(&redis->transaction.queued, &redis->request, redis->request_text,
+                           buf_slice(writer->out));
+    }
+    redis->request = (struct redis_request){.form.row = redis->request.form.row};
+    buf_clear(writer->out);
+    if (is_kept && !check_queue(redis, writer)) {
+        return REDIS_REJECTED;
+    }
+    redis->request.is_uncounted = true;
+    redis->request_text = slice_of(NULL, 0);
+    resp_status(writer, "QUEUED");
+    return REDIS_TAKEN;
 }
 
 /* ---- WATCH, KV.FENCE ---- */
@@ -131,19 +209,6 @@ static enum redis_taken take_watch(struct client_connection *connection,
     return REDIS_TAKEN;
 }
 
-/* Moves the newest request into the queue, with what the writer has for it. The client gets QUEUED.
- */
-static void enqueue(struct redis_connection *redis, const struct resp_writer *writer)
-{
-    pipeline_batch_add(&redis->transaction.queued, &redis->request, redis->request_text,
-                       buf_slice(writer->out));
-    redis->request =
-        (struct redis_request){.form.row = redis->request.form.row, .is_uncounted = true};
-    redis->request_text = slice_of(NULL, 0);
-    buf_clear(writer->out);
-    resp_status(writer, "QUEUED");
-}
-
 /* Reads a KV.FENCE. False: an error was appended. */
 static bool read_fence(const struct redis_connection *redis, const struct resp_request *request,
                        const struct resp_writer *writer, uint64_t *ret_revision)
@@ -161,19 +226,19 @@ static bool read_fence(const struct redis_connection *redis, const struct resp_r
     return false;
 }
 
-static void take_fence(struct redis_connection *redis, const struct resp_request *request,
-                       const struct resp_writer *writer)
+static enum redis_taken take_fence(struct redis_connection *redis,
+                                   const struct resp_request *request,
+                                   const struct resp_writer *writer)
 {
     uint64_t revision = 0;
     if (!read_fence(redis, request, writer, &revision)) {
         redis->transaction.has_failed_watch = true;
-        return;
+        return REDIS_TAKEN;
     }
     watch(redis, request->arguments[1], revision);
     resp_status(writer, "OK");
-    if (redis->mode == REDIS_MODE_MULTI) {
-        enqueue(redis, writer); /* OK becomes part of EXEC's reply. */
-    }
+    /* In a transaction, OK becomes part of EXEC's reply. */
+    return redis->mode == REDIS_MODE_MULTI ? enqueue(redis, writer) : REDIS_TAKEN;
 }
 
 static void cmd_unwatch(struct client_connection *connection, const struct resp_request *request,
@@ -212,28 +277,13 @@ static bool lacks_space(const struct front *front)
     return view_is_leader(front->node) && view_is_full(front->node);
 }
 
-/* Whether the queue must not grow. EXEC copies it, and the store copies its commands once more. */
-static bool lacks_memory(const struct redis_connection *redis)
-{
-    const struct pipeline_batch *queued = &redis->transaction.queued;
-    const size_t size = queued->requests.size + queued->bytes.size + 2 * queued->commands.size;
-    return size > CLIENT_MEMORY_MIN &&
-           size > client_memory_request_room(redis->connection->front->memory);
-}
-
 static enum redis_taken queue_request(struct client_connection *connection,
                                       const struct resp_request *request,
                                       const struct resp_writer *writer)
 {
     struct redis_connection *redis = redis_of(connection);
-    struct pipeline_batch *queued = &redis->transaction.queued;
     const struct command_row *row = redis->request.form.row;
     const bool needs_store = redis_needs_store(row);
-    /* PUBLISH has a short reply, and some clients send many in one transaction. */
-    const bool is_limited = !needs_store && (row->flags & ROW_PUBSUB) == 0;
-    bool is_too_large = queued->bytes.size > QUEUED_BYTES_MAX + 2 * queued->commands.size ||
-                        pipeline_batch_count(queued) > LARGE_BATCH_COUNT_MAX ||
-                        (is_limited && redis->transaction.local_count == QUEUED_LOCAL_MAX);
     if ((row->flags & ROW_NO_MULTI) != 0) {
         resp_error(writer, "ERR Command not allowed inside a transaction");
         return REDIS_REJECTED;
@@ -242,34 +292,20 @@ static enum redis_taken queue_request(struct client_connection *connection,
         resp_error(writer, "OOM command not allowed when used memory > 'maxmemory'.");
         return REDIS_REJECTED;
     }
-    if (lacks_memory(redis)) {
-        resp_error(writer,
-                   "OOM command not allowed when used memory > 'maxmemory'. This server has "
-                   "no memory left for the transaction: split it, or add memory");
-        return REDIS_REJECTED;
-    }
     if (redis_redirect_write(connection, row, request, writer)) {
         return REDIS_REJECTED;
     }
     if (!needs_store) {
         redis->request.kind = REPLY_LOCAL;
         redis->request.traits = (row->flags & ROW_PUBSUB) != 0 ? TRAIT_MESSAGE : 0;
-        redis->transaction.local_count += is_limited && !is_too_large;
+        /* PUBLISH has a short reply, and some clients send many in one transaction. */
+        redis->transaction.local_count += (row->flags & ROW_PUBSUB) == 0;
         note_queued_select(redis, row, request);
-    } else if (redis_translate_into(connection, queued, request, writer)) {
+    } else if (!redis->transaction.is_aborted) {
         /* If the arguments are wrong, the error becomes part of EXEC's reply, as in Redis. */
-        is_too_large = is_too_large ||
-                       pipeline_batch_commands_size(queued) >
-                           client_memory_request_max(connection->front->node) ||
-                       queued->command_count + redis->request.form.count > LARGE_BATCH_COUNT_MAX;
+        (void)redis_translate_into(connection, &redis->transaction.queued, request, writer);
     }
-    if (is_too_large) {
-        redis_untranslate(redis, queued, writer);
-        resp_error(writer, "ERR the transaction is too large");
-        return REDIS_REJECTED;
-    }
-    enqueue(redis, writer);
-    return REDIS_TAKEN;
+    return enqueue(redis, writer);
 }
 
 /* ---- EXEC ---- */
@@ -307,13 +343,6 @@ static const struct command_row *find_unsuited(const struct pipeline_batch *queu
     return NULL;
 }
 
-/* Returns the most bytes that the commands of the transaction can have, with its guards. */
-static size_t commands_size(const struct redis_transaction *transaction)
-{
-    return pipeline_batch_commands_size(&transaction->queued) + transaction->watched.size +
-           (size_t)transaction->watched_count * GUARD_SIZE_MAX;
-}
-
 /* Checks whether EXEC can execute the queued requests. False: an error was appended. */
 static bool check_exec(const struct redis_connection *redis, const struct resp_writer *writer)
 {
@@ -326,12 +355,6 @@ static bool check_exec(const struct redis_connection *redis, const struct resp_w
     } else if (redis->transaction.has_new_rules && redis->connection->limits != NULL) {
         resp_error(writer, "EXECABORT Transaction discarded because of: NOPERM ACLs rules changed "
                            "between the moment the transaction was accumulated and the EXEC call.");
-    } else if (commands_size(&redis->transaction) > LARGE_COMMANDS_SIZE_MAX ||
-               queued->command_count + redis->transaction.watched_count > LARGE_BATCH_COUNT_MAX) {
-        resp_error(writer,
-                   "EXECABORT Transaction discarded because it is too large: with what is watched "
-                   "it may have %d keys, and %d bytes of keys and values",
-                   LARGE_BATCH_COUNT_MAX, LARGE_COMMANDS_SIZE_MAX);
     } else if (unsuited != NULL) {
         resp_error(writer,
                    "EXECABORT Transaction discarded because '%s' cannot stand in one with a "
@@ -437,8 +460,7 @@ static enum redis_taken before(struct client_connection *connection, struct resp
     case REDIS_WATCH:
         return take_watch(connection, request, writer);
     case REDIS_KV_FENCE:
-        take_fence(redis, request, writer);
-        return REDIS_TAKEN;
+        return take_fence(redis, request, writer);
     case REDIS_QUIT:
     case REDIS_RESET:
         return REDIS_NOT_HANDLED;
@@ -463,7 +485,11 @@ static void taken(struct client_connection *connection, const struct resp_reques
     if (id == REDIS_EXEC) {
         reset(connection);
     }
-    redis->transaction.is_aborted |= redis->mode == REDIS_MODE_MULTI;
+    if (redis->mode == REDIS_MODE_MULTI) {
+        redis->transaction.is_aborted = true;
+        redis->lacks_room = false;
+        pipeline_batch_clear(&redis->transaction.queued);
+    }
     /* The next transaction must not run without the protection that the client asked for. */
     redis->transaction.has_failed_watch |= id == REDIS_KV_FENCE || id == REDIS_WATCH;
 }

@@ -240,6 +240,13 @@ static void drop_decoded(struct redis_connection *redis)
     if (!is_executing || redis->decoded_size >= redis->received.size - redis->decoded_size) {
         buf_consume(&redis->received, redis->decoded_size);
         buf_shrink(&redis->received, IDLE_CAPACITY);
+        if (redis->decoded_size > RESP_REQUEST_SIZE_MAX + redis->received.size) {
+            /* The requests after a large one must not keep its memory while it is executed. */
+            struct buf rest = {0};
+            buf_append_slice(&rest, buf_slice(&redis->received));
+            buf_done(&redis->received);
+            redis->received = rest;
+        }
         redis->decoded_size = 0;
     }
 }

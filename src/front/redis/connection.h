@@ -38,7 +38,7 @@ struct redis_wait {
                       const struct result *result);
     bool is_blocked;   /* CLIENT LIST and INFO call the client blocked. */
     bool delays_stop;  /* A server that stops gives the connection a moment. */
-    bool is_uploading; /* The connection sends a large request in parts: large/large.h. */
+    bool is_uploading; /* The connection is busy with a large request: large/large.h. */
 };
 
 /* Which requests are executed at once. */
@@ -63,10 +63,19 @@ struct redis_transaction {
     uint8_t database;     /* that of the next queued request, which follows those in the queue */
     struct buf watched;   /* records: revision u64, database u8, key (size u32, bytes) */
     uint32_t watched_count;
+    size_t size_max;       /* of its commands: the highest limit on requests since MULTI */
+    size_t granted;        /* transaction_memory for which there was room */
     bool is_aborted;       /* A queued request was wrong, so EXEC fails. */
     bool has_failed_watch; /* WATCH or KV.FENCE failed, so the next EXEC fails. */
     bool has_new_rules;    /* The rules of the user have changed since MULTI. */
 };
+
+/* Returns the bytes of the queue, which has each request as text and as commands. */
+static inline size_t transaction_memory(const struct redis_transaction *transaction)
+{
+    const struct pipeline_batch *queued = &transaction->queued;
+    return queued->requests.size + queued->bytes.size + queued->commands.size;
+}
 
 /* WAIT, WAITAOF: cmd_wait.c. */
 struct replicas_wait {
@@ -83,9 +92,11 @@ struct redis_connection {
     struct hash_node by_address; /* in redis_server.addresses */
     struct list ready;           /* in redis_server.ready, while received bytes can be processed */
     struct resp_decoder decoder;
-    struct buf received; /* bytes that are not decoded yet, from `decoded_size` on */
-    size_t decoded_size; /* 0 unless a batch is executed: see drop_decoded */
-    bool is_ending;      /* after QUIT or malformed bytes: takes no more requests */
+    struct buf received;  /* bytes that are not decoded yet, from `decoded_size` on */
+    size_t decoded_size;  /* 0 unless a batch is executed: see drop_decoded */
+    bool is_ending;       /* after QUIT or malformed bytes: takes no more requests */
+    bool is_script_large; /* The request for which it waits for memory runs a script. */
+    bool lacks_room;      /* The request or transaction has waited for memory in vain. */
 
     const struct redis_wait *wait; /* NULL: it takes requests */
     struct list waiting;           /* in redis_server.waiting, if the wait has `is_over` */

@@ -12,13 +12,7 @@
 #include "front/redis/large/large.h"
 #include "scripts/script.h"
 
-enum {
-    STRANGER_BATCH_BYTES_MAX = 4096, /* in a batch of a client that must log in */
-    /* An argument takes up to 128 bytes beside its own: in the decoder, as a command, and as a
-     * reply. All arguments of a request may take half of the free memory. */
-    ARGUMENT_COST = 2 * 128,
-    ARGUMENTS_MIN = 8192,
-};
+enum { STRANGER_BATCH_BYTES_MAX = 4096 }; /* in a batch of a client that must log in */
 
 /* ---- requests for the store ---- */
 
@@ -347,7 +341,9 @@ static void refuse_request(struct client_connection *connection, const struct re
     begin_request(redis,
                   is_too_large ? redis_find(redis_index_of(connection->front), request) : NULL,
                   slice_of(NULL, 0));
-    if (is_too_large && request->count == 0) {
+    if (is_too_large && redis->lacks_room) {
+        large_room_put_error(&writer);
+    } else if (is_too_large && request->count == 0) {
         resp_error(&writer,
                    "ERR the request is larger than %zu bytes or %zu arguments, which is the most "
                    "that this server holds with its free memory: split it",
@@ -361,6 +357,7 @@ static void refuse_request(struct client_connection *connection, const struct re
         resp_error(&writer, "ERR %s", redis->decoder.error);
         redis->is_ending = true;
     }
+    redis->lacks_room = false;
     redis->request.is_rejected = true;
     end_request(connection, redis_features, &(struct resp_request){0}, &writer);
 }
@@ -382,10 +379,13 @@ size_t redis_fill_batch(struct client_connection *connection, struct slice bytes
     watchers.are_known = false;
     redis->active_us = io_now_us(connection->front->io);
     timeline_begin(&redis->timeline, redis->active_us);
-    redis->decoder.size_max = client_memory_request_max(connection->front->node);
+    large_room_set_limits(connection->front, &redis->decoder);
     redis->decoder.bulk_max = connection->front->redis->kept.bulk_max;
-    redis->decoder.count_max = connection->front->memory->available / ARGUMENT_COST + ARGUMENTS_MIN;
     redis->decoder.usual_max = redis->part_size != 0 ? redis->part_size : VALUE_SIZE_MAX;
+    if ((redis->decoder.expected > 0 || redis->mode == REDIS_MODE_MULTI) &&
+        large_room_waits(connection, bytes)) {
+        return 0;
+    }
     while (used < bytes.size && !is_batch_complete(redis)) {
         const struct slice rest = slice_of(bytes.data + used, bytes.size - used);
         struct resp_request request;
@@ -404,6 +404,9 @@ size_t redis_fill_batch(struct client_connection *connection, struct slice bytes
         }
         if (err == RESP_LARGE_ARGUMENT) {
             used += large_value_begin(connection, &request, rest);
+            if (redis->decoder.keeps_large && large_room_waits(connection, rest)) {
+                break;
+            }
         } else if (err != 0) {
             refuse_request(connection, &request, err);
         }

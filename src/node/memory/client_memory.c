@@ -24,7 +24,8 @@ enum {
     TRIMMED_MAX = 1024 * MIB,
     TRIM_PAUSE_FACTOR = 10,          /* times the duration of memory_trim */
     FORWARDED_HOLD_US = 1000 * 1000, /* while a follower has not read its responses */
-    HOLD_US = 100 * 1000,            /* less than an election timeout */
+    NEEDED_US = 1000 * 1000,
+    HOLD_US = 100 * 1000, /* less than an election timeout */
 };
 
 /* More than any machine has, and safe to add to. */
@@ -80,6 +81,9 @@ void client_memory_read(struct client_memory *memory)
     if (!reads_wait && now_us >= node->reads.starved.retry_us) {
         memory->wanted = 0;
     }
+    if (memory->needed != 0 && now_us >= memory->needed_until_us) {
+        client_memory_end_wait(memory);
+    }
     /* Freed buffers and evicted keys stay with the C library, where the kernel counts them. */
     const bool lacks = memory->available < memory->kept + memory->kept / 2 || reads_wait ||
                        memory->pressure != PRESSURE_NONE;
@@ -96,8 +100,8 @@ void client_memory_read(struct client_memory *memory)
     const bool is_pressed = memory->pressure != PRESSURE_NONE;
     memory->waits_for_snapshot = node->memory.held > CLIENT_MEMORY_MIN &&
                                  memory->available < memory->kept + memory->kept / 4;
-    const bool is_watched =
-        is_pressed || reads_wait || memory->waits_for_snapshot || totals.forwarded > 0;
+    const bool is_watched = is_pressed || reads_wait || memory->needed != 0 ||
+                            memory->waits_for_snapshot || totals.forwarded > 0;
     memory->read_us = now_us + (is_watched ? PRESSED_INTERVAL_US : INTERVAL_US);
     if (is_pressed && !was_pressed) {
         memory->pressed_us = now_us;
@@ -187,15 +191,53 @@ bool client_memory_holds_writes(struct client_memory *memory)
            (memory->totals.forwarded > 0 && memory->available < 4 * memory->kept);
 }
 
-size_t client_memory_request_max(const struct kvapp_node *node)
+/* Returns the limit on requests while so many bytes are free. */
+static size_t request_max_of(const struct kvapp_node *node, uint64_t available)
 {
-    const uint64_t held_copies = 8; /* A request that is held whole is in several buffers. */
     /* Even a server whose memory is full has its reserve. */
     const uint64_t reserve = 2 * memory_limit_share(&node->memory, STRING_SIZE_MAX / 2);
-    const uint64_t of_free = node->memory.available / held_copies;
+    const uint64_t of_free = available / REQUEST_PARTS;
     const uint64_t size = of_free > reserve ? of_free : reserve;
     const uint64_t at_least_usual = size > RESP_REQUEST_SIZE_MAX ? size : RESP_REQUEST_SIZE_MAX;
     return at_least_usual < STRING_SIZE_MAX ? at_least_usual : STRING_SIZE_MAX;
+}
+
+size_t client_memory_request_limit(const struct kvapp_node *node)
+{
+    return request_max_of(node, node->memory.available_if_empty);
+}
+
+size_t client_memory_request_max(const struct kvapp_node *node)
+{
+    return request_max_of(node,
+                          least(node->memory.available_if_empty, node->memory.system_available));
+}
+
+bool client_memory_make_room(struct client_memory *memory, uint64_t needed)
+{
+    struct kvapp_node *node = memory->node;
+    memory->needed_until_us = io_now_us(node->io) + NEEDED_US;
+    if (!node->memory.is_cache || needed <= client_memory_request_room(memory)) {
+        return true;
+    }
+    if (needed > memory->needed) {
+        memory->needed = needed;
+        memory->read_us = 0;
+        node->memory.read_us = 0;
+        node->shared.more_work = true;
+    }
+    return false;
+}
+
+void client_memory_end_wait(struct client_memory *memory)
+{
+    memory->needed = 0; /* Other requests that wait set it again. */
+    memory->node->memory.read_us = 0;
+}
+
+uint64_t client_memory_shortfall(const struct client_memory *memory, uint64_t available)
+{
+    return memory->needed == 0 ? 0 : minus(memory->needed + critical_line(memory), available);
 }
 
 bool client_memory_is_needed(const struct kvapp_node *node)

@@ -13,7 +13,8 @@
  * bytes that the main thread allocates, and asks the kernel again when they reach half of the spare
  * memory. Each such reading also adds up the buffers of all clients. Half of that sum counts as
  * used once more, because buffers grow by doubling and the kernel does not see untouched pages.
- * This also caps what clients can take from a full cache: about twice the reserve.
+ * This also caps what clients can take from a full cache: about twice the reserve. Beyond that, the
+ * cache evicts keys for one large reply (`wanted`) or one large request (`needed`).
  *
  * Clients may always hold CLIENT_MEMORY_MIN, so a server still answers when other programs have
  * taken all memory. Only the system's limits count here: exceeding `maxmemory` kills nothing.
@@ -30,6 +31,8 @@ enum {
     CLIENT_MEMORY_MIN = 2 * 1024 * 1024,
     /* A reply is in the state machine's page, in the reply to its batch, and in the send buffer. */
     REPLY_COPIES = 3,
+    REQUEST_PARTS =
+        8, /* A request that is held as a whole may have one such part of free memory. */
     REPLY_ROOM_MIN = 1280 * 1024, /* without memory pressure, every single value fits */
     LARGE_REPLY_SIZE = 32 * 1024, /* see client_memory_note_reply */
 };
@@ -57,6 +60,8 @@ struct client_memory {
     uint64_t large_reply_us; /* client_memory_note_reply; 0: that was long ago */
     bool waits_for_snapshot; /* see client_memory_delays_apply */
     uint64_t wanted; /* bytes that a cache should free beyond the reserve, for a waiting read */
+    uint64_t needed; /* the client_memory_request_room for which a request waits; 0: none does */
+    uint64_t needed_until_us; /* a second after a large request last asked; then `needed` lapses */
 
     /* At the last reading: */
     struct client_totals totals;
@@ -103,8 +108,20 @@ void client_memory_release_reply(struct kvapp_node *node);
 /* Returns how many bytes one request may allocate before memory is critical. */
 uint64_t client_memory_request_room(struct client_memory *memory);
 
-/* Returns the bytes that a request or transaction may have which this server holds as a whole. */
+/* Returns the bytes that a request or transaction may have which this server holds as a whole. For
+ * a cache it does not matter how full it is, so the request must call client_memory_make_room. */
+size_t client_memory_request_limit(const struct kvapp_node *node);
+
+/* The same for bytes that cannot wait for evictions, such as the changes of a script. */
 size_t client_memory_request_max(const struct kvapp_node *node);
+
+/* Returns true if a request may allocate so many more bytes. Otherwise this cache evicts keys for
+ * it. Ask again soon, and finally call client_memory_end_wait. */
+bool client_memory_make_room(struct client_memory *memory, uint64_t needed);
+void client_memory_end_wait(struct client_memory *memory);
+
+/* Returns the bytes that a waiting request lacks while `available` bytes are free. */
+uint64_t client_memory_shortfall(const struct client_memory *memory, uint64_t available);
 
 /* Whether so little memory is spare that connections should not read ahead (io_receive). */
 bool client_memory_is_tight(const struct client_memory *memory);

@@ -13,6 +13,7 @@ enum {
     PAUSE_BYTES = 10 * 1024 * 1024,
     SHARE_PARTS = 80, /* A request is in several buffers at once, and all of them must fit into the
                          reserve. */
+    EVICTED_SHARES = 3, /* that a cache must shrink before it returns the memory */
     SHARE_MIN = 256 * 1024,
     SPARED_PARTS = 40, /* of a full member's limit are for uploads that may free memory, */
     SPARED_MIN = 4 * 1024 * 1024, /* or at least so many bytes */
@@ -30,6 +31,9 @@ void memory_limit_init(struct memory_limit *limit)
 {
     limit->share = UINT64_MAX;
     limit->available = UINT64_MAX;
+    limit->system_available = UINT64_MAX;
+    limit->available_if_empty = UINT64_MAX;
+    limit->used_idle = UINT64_MAX;
     limit->nearest = (struct memory_report){.memory = {.state_max = UINT64_MAX}};
 }
 
@@ -174,12 +178,12 @@ bool memory_limit_judge(struct memory_limit *limit, const struct io_memory *memo
     }
     if (memory_max != 0) {
         const uint64_t used = minus(memory->used, freed);
+        const uint64_t most = minus(state + memory_max, used);
         const struct peer_memory report = {
             .kind = PEER_MEMORY_OPTION,
             .size = memory_max,
             .available = minus(memory_max, used),
-            .state_max =
-                used > memory_max ? minus(state, used - memory_max) : state + (memory_max - used),
+            .state_max = most > limit->state_min ? most : limit->state_min,
         };
         nearest = report.state_max < nearest.state_max ? report : nearest;
     }
@@ -338,23 +342,97 @@ static void consider_disk(const struct small_disk *disk, struct peer_memory *rep
     }
 }
 
+/* Finds out how much memory would be free if a cache had evicted all keys, and its clients were
+ * idle. That does not change while the cache fills, unlike the sum of free memory and keys. */
+static void look_at_empty_cache(struct memory_limit *limit, const struct io_memory *memory,
+                                uint64_t state)
+{
+    limit->system_available = UINT64_MAX;
+    for (size_t i = 0; i < memory->limit_count; i++) {
+        limit->system_available = least(limit->system_available, memory->limits[i].available);
+    }
+    limit->used_idle = least(limit->used_idle, minus(memory->used, state));
+    const uint64_t keys = memory_limit_can_evict(limit) ? limit->usage.bytes[MEMORY_KEYS] : 0;
+    const uint64_t used_if_empty = limit->used_idle + minus(kv_memory(limit->machine->kv), keys);
+    limit->freeable = limit->is_cache ? minus(memory->used, used_if_empty) : 0;
+    limit->available_if_empty =
+        limit->max_read == 0 ? UINT64_MAX : minus(limit->max_read, used_if_empty);
+    if (memory->limit_count > 0) {
+        limit->available_if_empty =
+            least(limit->available_if_empty, limit->system_available + limit->freeable);
+    }
+}
+
+/*
+ * A large request needs its memory in one block, on every member, and cannot use the holes that
+ * evicted keys leave. So a cache that shrinks returns them to the system, unless the largest
+ * request fits anyway.
+ */
+static void return_evicted(struct memory_limit *limit, uint64_t state)
+{
+    const uint64_t needed_max =
+        least(limit->available_if_empty, (uint64_t)REQUEST_PARTS * STRING_SIZE_MAX);
+    if (limit->is_cache && limit->system_available < needed_max &&
+        minus(limit->state_kept, state) / EVICTED_SHARES >= limit->share) {
+        limit->state_kept = state;
+        memory_trim();
+    }
+}
+
+/* The buffers of a large request are gone in a moment, and exceeding `maxmemory` kills nothing. So
+ * they cost a cache at most half of its keys. Otherwise it might evict what the request stores. */
+static void tolerate_large_request(struct memory_limit *limit, uint64_t now_us)
+{
+    const struct map *map = kv_map(limit->machine->kv);
+    if (limit->is_cache && map != NULL && uploads_memory(map) > 0) {
+        limit->upload_us = now_us;
+    }
+    const bool is_recent = (limit->upload_us != 0 && now_us - limit->upload_us < INTERVAL_US) ||
+                           now_us < limit->clients->needed_until_us;
+    limit->state_min = limit->is_cache && is_recent ? limit->available_if_empty / 2 : 0;
+}
+
+/* Lowers the report of a cache in which a request waits for memory. What a snapshot holds will be
+ * free without evictions. The state keeps room for the requests that clients have sent already, or
+ * the leader would refuse them as larger than the cache. */
+static void consider_request(const struct memory_limit *limit, struct peer_memory *report)
+{
+    const uint64_t shortfall =
+        minus(client_memory_shortfall(limit->clients, limit->system_available), limit->held);
+    if (shortfall == 0 || !memory_limit_can_evict(limit)) {
+        return;
+    }
+    const uint64_t sent =
+        least(limit->clients->totals.buffers, limit->available_if_empty / REQUEST_PARTS);
+    const uint64_t kept = sent + sent / 4;
+    const uint64_t rest = minus(state_size(limit), shortfall);
+    report->state_max = least(report->state_max, rest > kept ? rest : kept);
+}
+
 static void read_memory(struct memory_limit *limit, uint64_t now_us, uint64_t state)
 {
     struct io_memory memory;
     struct peer_memory report;
     limit->read_us = now_us + INTERVAL_US;
     limit->max_read = memory_limit_max(limit);
+    return_evicted(limit, state);
     io_memory(limit->shared->io, &memory);
     expect_full_cache(limit, &memory);
     expect_unshared_copies(limit, &memory);
-    expect_reply(limit, &memory);
     memory_usage_measure(&limit->usage, limit->machine->kv);
+    look_at_empty_cache(limit, &memory, state);
+    tolerate_large_request(limit, now_us);
+    expect_reply(limit, &memory);
     if (memory_limit_judge(limit, &memory, limit->max_read, state, &report)) {
         /* What does not pass soon, such as a large answer to a slow client, costs keys. */
         report.state_max = minus(report.state_max, limit->beside_state - limit->held);
+        consider_request(limit, &report);
         limit->own = report;
         consider_disk(limit->small_disk, &report);
         memory_limit_hear(limit, now_us, limit->shared->config->id, &report);
+    }
+    if (!limit->is_cache) {
+        limit->available_if_empty = limit->available;
     }
     compare(limit);
 }
@@ -369,8 +447,8 @@ void memory_limit_step(struct kvapp_node *node)
         look_beside_state(limit);
     }
     const uint64_t state = state_size(limit) + limit->beside_state;
-    const bool is_due =
-        memory_limit_is_due(limit, now_us, state) || limit->max_read != memory_limit_max(limit);
+    const bool is_due = memory_limit_is_due(limit, now_us, state) ||
+                        limit->max_read != memory_limit_max(limit) || limit->is_cache != was_cache;
     if (is_due) {
         read_memory(limit, now_us, state);
     }

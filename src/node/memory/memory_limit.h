@@ -81,6 +81,9 @@ struct memory_limit {
     uint64_t share;      /* see memory_limit_share */
     bool is_exhausted;   /* A limit of the system is nearly reached: memory_limit_is_exhausted. */
     uint64_t available;  /* bytes of free memory on this server, UINT64_MAX: no limit */
+    uint64_t system_available;   /* the same without regard to memory_limit_max */
+    uint64_t available_if_empty; /* `available` if the process gave back what is `freeable` */
+    uint64_t used_idle;          /* the least that the process has used beside its state */
     struct memory_report reports[MEMBERS_MAX];
     struct memory_report nearest; /* the report with the smallest limit for the state */
     uint64_t refused_us;          /* leader: when the last put was rejected, 0: puts are accepted */
@@ -89,6 +92,9 @@ struct memory_limit {
     /* Of a cache; otherwise 0: */
     bool is_cache;
     bool makes_room;       /* leader: Puts wait for evictions, and are not rejected. */
+    uint64_t freeable;     /* bytes of keys that may be evicted, and of buffers */
+    uint64_t upload_us;    /* when a reading last found an upload in the state */
+    uint64_t state_min;    /* the size of the state that memory_limit_max always allows now */
     uint64_t beside_state; /* bytes of trees that the state does not have */
     uint64_t held;         /* the same, while a snapshot or a lazy free is going to return them */
     uint64_t room;         /* how large the state may be beside what members hold */

@@ -133,7 +133,7 @@ def unfinished_requests(cache: Cache) -> None:
 
 
 def requests_with_many_arguments(cache: Cache) -> None:
-    request = resp.encode("MGET", *["k"] * 400000)
+    request = resp.encode("MGET", *["k"] * 600000)
     replies = cache.together(10, lambda redis: (redis.send(request), redis.receive())[1])
     expect(all(b"split it" in reply for reply in replies), "they are refused")
     cache.flood(100, resp.encode("MGET", *["k"] * 60000) * 3)

@@ -169,6 +169,31 @@ def full_memory_refuses_a_value_in_the_middle_and_is_free_again(env):
 
 
 @case(timeout=90)
+def the_command_that_exceeds_a_limit_of_a_transaction_gets_the_error(env):
+    server = env.cluster(size=1, arguments=["--memory-max", "64M"],
+                         binary=release_of(env)).wait_leader()
+    page, keys = ONE[:MIB // 2], ["k"] * 600000
+    with connect(server) as connection:
+        def expect_at_fault(fitting, culprit, text):
+            small = [("SET", "k", 1), ("KV.FENCE", "k", 0)]
+            replies = connection.pipeline(
+                [("MULTI",), *fitting, *small, culprit, *small, ("PING",), ("EXEC",)])
+            expect_error(replies.pop(len(fitting) + 3), "ERR", text)
+            expect_error(replies.pop(), "EXECABORT", "previous errors")
+            expect_equal(set(replies[1:]), {b"QUEUED"}, "the replies to the other commands")
+
+        expect_at_fault([("PING",)] * 64, ("PING",), "64 commands that use no keys")
+        expect_at_fault([("ECHO", page * 3)], ("ECHO", page * 3), "bytes of commands")
+        count = int(connection.ask("CONFIG", "GET", "client-query-buffer-limit")[1]) // len(page)
+        most = ("RPUSH", "list", *[page] * (count * 3 // 4))
+        expect_at_fault([most], ("RPUSH", "list", *[page] * (count // 2)), "keys and values")
+        expect_at_fault([], ("RPUSH", "list", *[page] * count * 2), "free memory")
+        connection.ask("CONFIG", "SET", "maxmemory", "2gb")
+        expect_at_fault([("MGET", *keys)], ("MGET", *keys), "1048576 commands or keys")
+        expect_equal(connection.ask("DBSIZE"), 0, "keys")
+
+
+@case(timeout=90)
 def a_large_delete_works_with_full_memory(env):
     cluster = env.cluster()
     leader = cluster.wait_settled()

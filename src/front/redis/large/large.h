@@ -90,4 +90,16 @@ bool large_command_needs_upload(const struct client_connection *connection);
  * what is sent in place of the command. */
 struct slice large_command_upload(struct client_connection *connection);
 
+/* ---- large_room.c ---- */
+
+/* Sets the decoder's limits on the size and the arguments of a request. */
+void large_room_set_limits(const struct front *front, struct resp_decoder *decoder);
+
+/* Call it before more of a request is decoded; `request` begins with its first byte. Returns true
+ * if the connection now waits for memory. If that was in vain, the decoder discards the request. */
+bool large_room_waits(struct client_connection *connection, struct slice request);
+
+/* Appends the error for a request or transaction that has found no memory. */
+void large_room_put_error(const struct resp_writer *writer);
+
 #endif

@@ -177,7 +177,7 @@ static void format_notify(const struct front *front, char ret_value[PARAMETER_SI
 
 static void format_request_size(const struct front *front, char ret_value[PARAMETER_SIZE_MAX])
 {
-    (void)snprintf(ret_value, PARAMETER_SIZE_MAX, "%zu", client_memory_request_max(front->node));
+    (void)snprintf(ret_value, PARAMETER_SIZE_MAX, "%zu", client_memory_request_limit(front->node));
 }
 
 /* Only the hash of a password is known. */

@@ -1,0 +1,111 @@
+/*
+ * Limits the size of requests that are received as a whole. A full cache has the same limit as an
+ * empty one, so the memory for a request may first have to be freed:
+ *
+ *     receiving ──the request outgrows the free memory──► waiting ──keys are evicted──► receiving
+ *                                                            └──ten seconds──► OOM
+ *
+ * The queue of a transaction counts as part of the request.
+ */
+#include "front/redis/large/large.h"
+
+#include "base/amounts.h"
+#include "front/front.h"
+#include "front/redis/execute.h"
+
+enum {
+    /* An argument takes up to 128 bytes beside its own: in the decoder, as a command, and as a
+     * reply. All arguments of a request may take half of the free memory. */
+    ARGUMENT_COST = 2 * 128,
+    ARGUMENTS_MIN = 8192,
+    /* A request is in the receive buffer, in its batch as text and as commands, in the state as an
+     * upload, and in the command that joins the upload. */
+    REQUEST_COPIES = 5,
+    SCRIPT_COPIES = 10, /* Its arguments are also in Lua and in its changes. */
+    WAIT_MS_MAX = 10 * 1000,
+};
+
+/* Returns the size of the request as far as it is known, or an equivalent for its arguments. */
+static size_t request_size(const struct redis_connection *redis)
+{
+    const struct resp_decoder *decoder = &redis->decoder;
+    const bool is_announced = decoder->in_argument || decoder->keeps_large;
+    const size_t size = decoder->from + (is_announced ? decoder->argument_size : 0);
+    const size_t of_count = decoder->expected * (ARGUMENT_COST / REQUEST_PARTS);
+    const size_t queued = transaction_memory(&redis->transaction) / 2; /* text and commands */
+    /* The decoder is about to discard a request that is too large, so no key must go for it. */
+    if (decoder->discards || size > decoder->size_max) {
+        return 0;
+    }
+    return least(queued + (size > of_count ? size : of_count), decoder->size_max);
+}
+
+static bool runs_script(const struct client_connection *connection, struct slice request)
+{
+    const struct redis_connection *redis = redis_of(connection);
+    const struct slice name = resp_decoder_name(&redis->decoder, request);
+    const struct resp_request beginning = {.arguments = &name, .count = 1};
+    const struct command_row *row =
+        name.size == 0 ? NULL : redis_find(redis_index_of(connection->front), &beginning);
+    return (row != NULL && redis_runs_script(row)) ||
+           (redis->transaction.queued.traits & TRAIT_SCRIPT) != 0;
+}
+
+/* Returns false if the request lacks memory, and then lets the cache evict keys. If it is empty,
+ * a script may try with less memory, since the leader stops it in time. */
+static bool has_room(struct client_connection *connection)
+{
+    const struct redis_connection *redis = redis_of(connection);
+    const struct memory_limit *limit = connection->front->limit;
+    const bool wants_more =
+        redis->is_script_large && (memory_limit_can_evict(limit) || limit->held > 0);
+    const uint64_t all = request_size(redis) * (wants_more ? SCRIPT_COPIES : REQUEST_COPIES);
+    const size_t held = redis->received.size + transaction_memory(&redis->transaction);
+    return client_memory_make_room(connection->front->memory, minus(all, held));
+}
+
+static bool is_over(struct client_connection *connection)
+{
+    return has_room(connection) || redis_wait_is_due(connection);
+}
+
+static void end_wait(struct client_connection *connection)
+{
+    redis_of(connection)->lacks_room = !has_room(connection);
+    client_memory_end_wait(connection->front->memory);
+    redis_mark_ready(connection);
+    node_wake(connection->front->node);
+}
+
+bool large_room_waits(struct client_connection *connection, struct slice request)
+{
+    static const struct redis_wait wait = {
+        .is_over = is_over, .end = end_wait, .is_uploading = true};
+    struct redis_connection *redis = redis_of(connection);
+    if (redis->lacks_room) {
+        resp_decoder_discard(&redis->decoder, request);
+        return false;
+    }
+    if (request_size(redis) <= RESP_REQUEST_SIZE_MAX || !pipeline_batch_is_empty(&redis->batch)) {
+        return false;
+    }
+    redis->is_script_large = runs_script(connection, request);
+    if (has_room(connection)) {
+        return false;
+    }
+    redis_wait(connection, &wait, front_now_ms(connection->front) + WAIT_MS_MAX);
+    return true;
+}
+
+void large_room_set_limits(const struct front *front, struct resp_decoder *decoder)
+{
+    const uint64_t available = front->memory->available + front->limit->freeable;
+    decoder->size_max = client_memory_request_limit(front->node);
+    decoder->count_max = available / ARGUMENT_COST + ARGUMENTS_MIN;
+}
+
+void large_room_put_error(const struct resp_writer *writer)
+{
+    resp_error(writer, "OOM command not allowed when used memory > 'maxmemory'. This server has no "
+                       "memory left for the request or transaction: split it, or add memory");
+}

@@ -1,0 +1,101 @@
+"""A full cache takes the same large requests as an empty one: it evicts keys for them."""
+
+import os
+import sys
+from typing import Any
+
+HERE = os.path.dirname(os.path.abspath(__file__))
+sys.path[:0] = [os.path.join(HERE, ".."), os.path.join(HERE, "..", "..", "lib")]
+
+import resp
+from cluster import Cluster, Environment, Server
+from control_group import containers
+from tap import case, expect, expect_equal, release_of, run, wait_until
+
+MIB = 1024 * 1024
+PAGE = os.urandom(20000)
+STORE = "return redis.call('SET', KEYS[1], ARGV[1])"
+
+Requests = list[tuple[Any, ...]]
+
+
+def info(redis: resp.Connection, name: str) -> int:
+    return int(redis.ask("INFO").split(b"\n%s:" % name.encode())[1].split()[0])
+
+
+def connect(server: Server) -> resp.Connection:
+    return resp.Connection(server.client_address, timeout=30)
+
+
+def request_limit(redis: resp.Connection) -> int:
+    return int(redis.ask("CONFIG", "GET", "client-query-buffer-limit")[1])
+
+
+def fill(redis: resp.Connection) -> None:
+    """Ends when keys are evicted."""
+    evicted = info(redis, "evicted_keys")
+    while info(redis, "evicted_keys") == evicted:
+        replies = redis.pipeline([("SET", os.urandom(8), PAGE * 5) for _ in range(20)])
+        expect_equal(set(replies), {b"OK"}, "the replies to SET")
+
+
+def large_requests(size: int, dump: bytes) -> list[tuple[str, Requests, Any]]:
+    """Requests of about `size` bytes, each with a name and the last reply."""
+    pages = [("page:%d" % number, PAGE) for number in range(size // len(PAGE))]
+    mset = ("MSET", *[word for page in pages for word in page])
+    argument = PAGE * (len(pages) * 2 // 3)  # The leader has many copies of it.
+    return [
+        ("MSET", [mset, ("EXISTS", "page:0")], 1),
+        ("MSET in a transaction", [("MULTI",), mset, ("PING",), ("EXEC",)], [b"OK", b"PONG"]),
+        ("a long transaction", [("MULTI",), *[("SET", *page) for page in pages], ("EXEC",)],
+         [b"OK"] * len(pages)),
+        ("a script", [("EVAL", STORE, 1, "file", argument), ("STRLEN", "file")], len(argument)),
+        ("RESTORE", [("RESTORE", "file", 0, dump, "REPLACE")], b"OK"),
+        ("many arguments", [("DEL", "set"), ("SADD", "set", *["member"] * (size // 40))], 1)]
+
+
+def check_full_cache(cluster: Cluster, servers: list[Server]) -> None:
+    with connect(servers[0]) as redis:
+        size = request_limit(redis) * 9 // 10
+        redis.ask("SET", "file", os.urandom(size))
+        dump = redis.ask("DUMP", "file")
+    expect(size > 4 * MIB, "an empty cache takes large requests", size)
+    for server in servers:
+        with connect(server) as redis:
+            for name, requests, wanted in large_requests(size, dump):
+                fill(redis)
+                replies = redis.pipeline(requests)
+                errors = [reply for reply in replies if isinstance(reply, resp.Error)]
+                expect(not errors and replies[-1] == wanted, name, errors[:2])
+            fill(redis)
+            evicted = info(redis, "evicted_keys")
+            reply = redis.ask("EVAL", STORE, 1, "file", b"v" * 2 * size)
+            expect(b"split it" in reply, "a request above the limit is refused", reply)
+            expect(info(redis, "evicted_keys") - evicted < 100, "hardly a key is evicted for it")
+    expect_equal(len(cluster.running), 3, "servers that run")
+    cluster.wait_equal()
+
+
+@case(timeout=90)
+def maxmemory_does_not_limit_a_full_cache_more_than_an_empty_one(env: Environment) -> None:
+    limit = 56 * MIB
+    cluster = env.cluster(binary=release_of(env), arguments=(
+        "--cache-size", "1M", "--memory-max", str(limit), "--maxmemory-policy", "allkeys-lru"))
+    check_full_cache(cluster, [cluster.wait_settled(), cluster.followers()[0]])
+    for server in cluster.servers:
+        with connect(server) as redis:
+            wait_until(lambda r=redis: info(r, "used_memory") <= limit, 10, "the limit holds")
+
+
+@case(timeout=180)
+def nor_does_a_container_and_no_server_is_killed(env: Environment) -> None:
+    cluster = env.cluster(binary=release_of(env), start=False,
+                          arguments=("--maxmemory-policy", "allkeys-lru"))
+    with containers(cluster, 128):
+        cluster.start()
+        cluster.wait_settled()
+        check_full_cache(cluster, cluster.followers()[:1])
+
+
+if __name__ == "__main__":
+    run()
