@@ -1,7 +1,7 @@
 """
-A string of 64 MiB is written and read at the leader and at a follower, while 50 clients write
-small values. These never wait long, no election happens, and no server needs much more memory than
-the string. The times hold for a release build on a quiet machine.
+A string or list element of 64 MiB is written and read at the leader and at a follower, while 50
+clients write small values. These never wait long, no election happens, and no server needs much
+more memory than the string. The times hold for a release build on a quiet machine.
 """
 
 import multiprocessing
@@ -16,6 +16,7 @@ ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)
 sys.path.insert(0, os.path.join(ROOT, "test", "lib"))
 
 import resp
+from cluster import Environment
 from tap import case, expect, expect_equal, run, wait_until
 
 MIB = 1024 * 1024
@@ -112,6 +113,39 @@ def a_large_value_at_the_leader_disturbs_nobody(env):
 @case(timeout=120)
 def a_large_value_at_a_follower_disturbs_nobody(env):
     write_and_read(env, "follower")
+
+
+def push_and_pop(env: Environment, place: str) -> None:
+    cluster = env.cluster()
+    leader = cluster.wait_settled()
+    server = leader if place == "leader" else cluster.followers()[0]
+    term = leader.status().term
+    element = random.randbytes(SIZE)
+    with SmallWriters(cluster.client_addresses) as writers, \
+            resp.Connection(server.client_address, timeout=60) as producer, \
+            resp.Connection(server.client_address, timeout=60) as consumer:
+        begun = time.monotonic()
+        expect_equal(producer.ask("LPUSH", "queue", element), 1, "LPUSH")
+        pushed = time.monotonic()
+        expect(consumer.ask("RPOP", "queue") == element, "RPOP returns the element")
+        popped = time.monotonic()
+        consumer.send(resp.encode("BRPOP", "queue", 0))
+        expect_equal(producer.ask("LPUSH", "queue", element), 1, "LPUSH")
+        expect(consumer.receive() == [b"queue", element], "BRPOP returns the element")
+    print("# at the %s: LPUSH %.2f s, RPOP %.2f s; the longest of %d small writes %.0f ms" % (
+        place, pushed - begun, popped - pushed, writers.count.value, 1000 * writers.longest.value))
+    expect_equal([one.status().term for one in cluster.servers], [term] * 3, "terms")
+    expect(writers.longest.value < WAIT_MAX, "the longest wait", writers.longest.value)
+
+
+@case(timeout=120)
+def a_large_element_at_the_leader_disturbs_nobody(env: Environment) -> None:
+    push_and_pop(env, "leader")
+
+
+@case(timeout=120)
+def a_large_element_at_a_follower_disturbs_nobody(env: Environment) -> None:
+    push_and_pop(env, "follower")
 
 
 @case(timeout=120)

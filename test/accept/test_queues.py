@@ -10,9 +10,7 @@ handles errors: there are none.
 
 import collections
 import os
-import subprocess
 import sys
-import threading
 import time
 
 HERE = os.path.dirname(os.path.abspath(__file__))
@@ -21,45 +19,14 @@ sys.path.insert(0, os.path.join(HERE, "..", "lib"))
 import libraries
 import native
 import npm
-from cluster import die_with_parent
+from queue_program import QUEUES, Program
 from tap import case, expect, expect_equal, run, wait_until
 
-QUEUES = os.path.join(HERE, "queues")
 PYTHON = "/usr/bin/python3"
 KILLS = 3
 BETWEEN_KILLS_S = 10
 DEAD_S = 3
 PATIENCE_S = 60  # Until the last job is done.
-
-
-class Program:
-    """One of queues/, and what it has printed so far."""
-
-    def __init__(self, env, words, environment):
-        self.numbers = {"added": [], "done": []}
-        self.others = collections.deque(maxlen=20)  # Lines, for whoever looks into a failure.
-        self.process = subprocess.Popen(
-            words, cwd=QUEUES, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
-            stderr=subprocess.STDOUT, env=environment, preexec_fn=die_with_parent)
-        env.load.append(self)
-        self.reader = threading.Thread(target=self.read, daemon=True)
-        self.reader.start()
-
-    def read(self):
-        for line in self.process.stdout:
-            what, _, number = line.decode("utf-8", "replace").strip().partition(" ")
-            if what in self.numbers and number.isdigit():
-                self.numbers[what].append(int(number))
-            else:
-                self.others.append(line)
-
-    def add(self, numbers):
-        self.process.stdin.write(b"".join(b"%d\n" % number for number in numbers))
-        self.process.stdin.flush()
-
-    def stop_quietly(self):
-        self.process.kill()
-        self.process.wait()
 
 
 def start_learner(env, cluster):

@@ -36,7 +36,7 @@ RESOURCES = {
     "build-fuzz": r"fuzz_.*",
     "build-static": r"static|accept_(arm64|image|processors)",
     "build-kubernetes": r"accept_(etcd_)?kubernetes",
-    "npm and Maven": r"accept_(cache|etcd_clients|manual|queues)",
+    "npm and Maven": r"accept_(cache|etcd_clients|large_jobs|manual|queues)",
 }
 UNITS_S = {"": 1, "s": 1, "m": 60, "h": 3600}
 
