@@ -1,5 +1,6 @@
 #include "io/send_buffer.h"
 
+#include "base/amounts.h"
 #include "base/assert.h"
 #include "base/memory.h"
 
@@ -8,6 +9,8 @@
 /* An empty buffer that is larger than this is freed, so that idle connections need little memory.
  */
 enum { IDLE_CAPACITY_MAX = 16 * 1024 };
+
+enum { CHUNK_SIZE_MAX = 1024 * 1024 }; /* bytes of one insert in one send */
 
 /* ---- shared bytes ---- */
 
@@ -18,15 +21,38 @@ static struct send_buffer_insert insert_at(const struct buf *inserts, size_t off
     return insert;
 }
 
-/* Releases all shared bytes of a list, and frees the list. */
-static void drop_inserts(struct send_buffer *buffer, struct buf *inserts)
+/* Releases the shared bytes of the inserts between two offsets of a list. */
+static void release_inserts(struct send_buffer *buffer, const struct buf *inserts, size_t from,
+                            size_t to)
 {
-    for (size_t at = 0; at < inserts->size; at += sizeof(struct send_buffer_insert)) {
+    for (size_t at = from; at < to; at += sizeof(struct send_buffer_insert)) {
         const struct shared_slice shared = insert_at(inserts, at).shared;
         buffer->shared_size -= shared.bytes.size;
         shared_bytes_release(shared.owner);
     }
+}
+
+/* Releases the inserts from offset `from` on, and frees the list. */
+static void drop_inserts(struct send_buffer *buffer, struct buf *inserts, size_t from)
+{
+    release_inserts(buffer, inserts, from, inserts->size);
     buf_done(inserts);
+}
+
+/* Takes the next chunk of the current insert. Returns whether it is the last one. */
+static bool take_chunk(struct send_buffer *buffer, struct slice bytes, struct iovec *ret_chunk)
+{
+    *ret_chunk = (struct iovec){
+        .iov_base = (void *)(uintptr_t)(bytes.data + buffer->sent_shared),
+        .iov_len = least(bytes.size - buffer->sent_shared, CHUNK_SIZE_MAX),
+    };
+    buffer->sent_shared += ret_chunk->iov_len;
+    if (buffer->sent_shared < bytes.size) {
+        return false;
+    }
+    buffer->sent_shared = 0;
+    buffer->sent_inserts += sizeof(struct send_buffer_insert);
+    return true;
 }
 
 /* Sends the next parts of `in_flight` and of the shared bytes between them. Returns false if
@@ -42,7 +68,6 @@ static bool send_parts(struct send_buffer *buffer)
         struct send_buffer_insert insert = {.at = buffer->in_flight.size};
         if (has_insert) {
             insert = insert_at(&buffer->in_flight_inserts, buffer->sent_inserts);
-            buffer->sent_inserts += sizeof insert;
         }
         if (insert.at > buffer->sent_own) {
             parts[count++] = (struct iovec){
@@ -51,17 +76,15 @@ static bool send_parts(struct send_buffer *buffer)
             };
             buffer->sent_own = insert.at;
         }
-        if (has_insert) {
-            parts[count++] = (struct iovec){
-                .iov_base = (void *)(uintptr_t)insert.shared.bytes.data,
-                .iov_len = insert.shared.bytes.size,
-            };
+        if (has_insert && !take_chunk(buffer, insert.shared.bytes, &parts[count++])) {
+            break;
         }
     }
     if (count == 0) {
         return false;
     }
     buffer->is_sending = true;
+    buffer->send_began_us = io_now_us(buffer->io);
     buffer->send.part_count = count;
     io_send_start(buffer->io, buffer->stream, &buffer->send);
     return true;
@@ -76,10 +99,14 @@ static void on_send_done(struct io_send *send, int64_t result)
     buffer->is_sending = false;
     buffer->sent_bytes += result < 0 ? 0 : (uint64_t)result;
     if (buffer->in_flight_inserts.size > 0) {
+        release_inserts(buffer, &buffer->in_flight_inserts, buffer->released_inserts,
+                        buffer->sent_inserts);
+        buffer->released_inserts = buffer->sent_inserts;
         if (result >= 0 && send_parts(buffer)) {
             return;
         }
-        drop_inserts(buffer, &buffer->in_flight_inserts);
+        drop_inserts(buffer, &buffer->in_flight_inserts, buffer->released_inserts);
+        buffer->released_inserts = 0;
     }
     buf_clear(&buffer->in_flight);
     buf_shrink(&buffer->in_flight, IDLE_CAPACITY_MAX);
@@ -100,7 +127,7 @@ void send_buffer_done(struct send_buffer *buffer)
     buf_done(&buffer->ready);
     buf_done(&buffer->delayed);
     buf_done(&buffer->held);
-    drop_inserts(buffer, &buffer->ready_inserts);
+    drop_inserts(buffer, &buffer->ready_inserts, 0);
     free(buffer->marks);
     buffer->marks = NULL;
 }
@@ -121,7 +148,7 @@ void send_buffer_clear(struct send_buffer *buffer)
     buf_shrink(&buffer->delayed, IDLE_CAPACITY_MAX);
     buffer->mark_first = 0;
     buffer->mark_count = 0;
-    drop_inserts(buffer, &buffer->ready_inserts);
+    drop_inserts(buffer, &buffer->ready_inserts, 0);
     /* No further parts are sent after those in flight. */
     buffer->sent_own = buffer->in_flight.size;
     buffer->sent_inserts = buffer->in_flight_inserts.size;
@@ -251,6 +278,7 @@ void send_buffer_flush(struct send_buffer *buffer)
         buffer->ready_inserts = (struct buf){0};
         buffer->sent_own = 0;
         buffer->sent_inserts = 0;
+        buffer->sent_shared = 0;
         (void)send_parts(buffer);
         return;
     }
@@ -277,7 +305,9 @@ size_t send_buffer_memory(const struct send_buffer *buffer)
 {
     const struct buf *inserts =
         buffer->in_flight_inserts.size > 0 ? &buffer->in_flight_inserts : &buffer->ready_inserts;
-    const size_t sharers = inserts->size > 0 ? insert_at(inserts, 0).shared.owner->references : 1;
+    const size_t first = buffer->released_inserts;
+    const size_t sharers =
+        first < inserts->size ? insert_at(inserts, first).shared.owner->references : 1;
     return buffer->in_flight.capacity + buffer->ready.capacity + buffer->delayed.capacity +
            buffer->held.capacity + buffer->ready_inserts.capacity +
            buffer->in_flight_inserts.capacity + buffer->shared_size / sharers;

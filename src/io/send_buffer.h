@@ -6,6 +6,7 @@
  * of its own until its delay has passed. Without a delay that buffer stays empty.
  *
  * A large message for many connections is stored once, and each of their buffers refers to it.
+ * It is sent in chunks, so `send_began_us` shows whether the receiver still reads.
  *
  * A message may have a gap that its owner fills piece by piece. Then all bytes behind the gap, and
  * all later messages, are held:
@@ -51,6 +52,8 @@ struct send_buffer {
     size_t shared_size;           /* size of all these shared bytes */
     size_t sent_own;              /* with in_flight_inserts: bytes of `in_flight`, */
     size_t sent_inserts;          /* and bytes of in_flight_inserts, that the send has reached */
+    size_t sent_shared;           /* bytes of the next insert that it has reached */
+    size_t released_inserts;      /* bytes of in_flight_inserts that were sent and released */
     bool is_holding;
     struct buf held;
     size_t held_passed; /* bytes at the beginning of `held` that are not held any more */

@@ -363,6 +363,37 @@ static void a_quiet_send_completes_without_ending_the_wait(void **state)
     end_close(&server);
 }
 
+static void a_send_buffer_sends_large_shared_bytes_completely(void **state)
+{
+    enum { SIZE = 2500 * 1000 };
+    struct world *world = *state;
+    struct end client;
+    struct end server;
+    local_pair(world, &client, &server);
+    end_receive(&server);
+    struct counted out = {.sends = 0};
+    struct shared_bytes *shared = shared_bytes_new(SIZE);
+    for (size_t i = 0; i < SIZE; i++) {
+        shared->data[i] = (uint8_t)(i % 251);
+    }
+    send_buffer_init(&out.buffer, world->io, 0, count_send);
+    out.buffer.stream = client.stream;
+    for (size_t i = 0; i < 2; i++) {
+        send_buffer_share(&out.buffer, (struct shared_slice){shared, slice_of(shared->data, SIZE)});
+        put_message(&out, ".");
+    }
+    send_buffer_flush(&out.buffer);
+    wait_for_sends(world, &out, 1);
+    receive_bytes(&server, 2 * (SIZE + 1));
+    assert_memory_equal(server.got.data, shared->data, SIZE);
+    assert_memory_equal(server.got.data + SIZE + 1, shared->data, SIZE);
+    assert_int_equal(shared->references, 1);
+    shared_bytes_release(shared);
+    send_buffer_done(&out.buffer);
+    end_close(&client);
+    end_close(&server);
+}
+
 static void a_send_buffer_sends_shared_bytes_between_its_own(void **state)
 {
     struct world *world = *state;
@@ -691,6 +722,7 @@ int main(void)
         cmocka_unit_test(a_send_buffer_sends_all_messages_of_a_turn_together),
         cmocka_unit_test(a_quiet_send_completes_without_ending_the_wait),
         cmocka_unit_test(a_send_buffer_sends_shared_bytes_between_its_own),
+        cmocka_unit_test(a_send_buffer_sends_large_shared_bytes_completely),
         cmocka_unit_test(a_send_buffer_delays_each_message),
         kernel_unit_test(lost_packets_are_sent_again_soon_if_requested),
         kernel_unit_test(a_peer_that_acknowledges_a_moment_later_is_not_cut_off),
