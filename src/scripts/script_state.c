@@ -6,6 +6,7 @@
 #include "commands/stream/stream_commands.h"
 #include "kv/kv.h"
 #include "redis/command_table.h"
+#include "redis/message_limit.h"
 
 /* Work is counted as in commands/executor/work_budget.h. */
 enum {
@@ -142,10 +143,7 @@ static bool check_message(const struct script_state *state, enum channel_kind ki
 {
     const size_t all_max =
         state->upload_size_max > FRAME_SIZE_MAX ? state->upload_size_max : FRAME_SIZE_MAX;
-    if (size > LOCAL_REPLY_SIZE_MAX) {
-        resp_error(writer, "ERR a message with its channel can have at most %d bytes",
-                   LOCAL_REPLY_SIZE_MAX);
-    } else if (state->messages.size + size > all_max) {
+    if (state->messages.size + size > all_max) {
         resp_error(writer,
                    "ERR the messages of a script can have at most %zu bytes with the memory that "
                    "is free: publish less at once",
@@ -170,7 +168,8 @@ static void publish(struct script_state *state, const struct resp_request *reque
     const enum channel_kind kind = redis_id(row) == REDIS_PUBLISH ? CHANNEL_PLAIN : CHANNEL_SHARD;
     const struct slice channel = request->arguments[1];
     const struct slice message = request->arguments[2];
-    if (!check_message(state, kind, channel, channel.size + message.size, writer)) {
+    if (!message_limit_check(channel, message, writer) ||
+        !check_message(state, kind, channel, channel.size + message.size, writer)) {
         return;
     }
     buf_put_u32(&state->messages, kind);

@@ -494,6 +494,12 @@ def a_message_that_an_old_server_cannot_receive_is_refused(env):
         subscriber.ask("SUBSCRIBE", "c")
         refused = ask(leader, *publish)
     expect("upgrade finish" in str(refused), "the error names the remedy", refused)
+    refused = ask(leader, "PUBLISH", "c", b"x" * 5000000)
+    expect("upgrade finish" in str(refused), "the error of a client's PUBLISH", refused)
+    with resp.Connection(follower.client_address) as subscriber:
+        subscriber.ask("SUBSCRIBE", "d")
+        expect_equal(ask(leader, "PUBLISH", "d", b"x" * 2000000), 1, "receivers")
+        expect(subscriber.receive()[-1] == b"x" * 2000000, "a message that fits a frame arrives")
 
 
 # ---- each version with the other ----

@@ -8,6 +8,7 @@ endif
 foreach file : [
     'clients/test_budgets.py', 'clients/test_cache.py', 'clients/test_change_stream.py',
     'clients/test_clients.py', 'clients/test_containers.py', 'clients/test_large_requests.py',
+    'clients/test_large_messages.py',
     'clients/test_large_strings.py', 'clients/test_newer.py', 'clients/test_pipelines.py',
     'clients/test_reclaim.py', 'clients/test_scaling.py', 'clients/test_sentinel.py',
     'test_admin.py', 'test_connections.py', 'test_databases.py', 'test_differential.py',

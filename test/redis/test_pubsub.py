@@ -11,44 +11,10 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 import differential
 import resp
 from cluster import HOST
+from subscribers import Subscriber, connected, publish, wait_connected
 from tap import case, expect, expect_equal, run, wait_until
 
 import redis
-
-
-class Subscriber(resp.Connection):
-    """A connection that has subscribed."""
-
-    def __init__(self, server, *names, command="SUBSCRIBE", protocol=2):
-        super().__init__(server.client_address, 10.0, protocol)
-        self.send(resp.encode(command, *names))
-        for _ in names:
-            expect_equal(self.receive()[0], command.lower().encode(), "confirmation")
-
-    def messages(self, count):
-        return [self.receive()[-1] for _ in range(count)]
-
-
-def publish(server, *words):
-    """Returns the count, or None if the server does not answer."""
-    try:
-        return resp.ask(server.client_address, "PUBLISH", *words)
-    except (OSError, resp.Closed):
-        return None
-
-
-def connected(env, size=3):
-    """Returns a cluster whose servers know each other's subscriptions."""
-    cluster = env.cluster(size=size)
-    wait_connected(cluster)
-    return cluster
-
-
-def wait_connected(cluster):
-    def all_know():
-        with Subscriber(cluster.servers[0], "probe"), Subscriber(cluster.servers[-1], "probe"):
-            return all(publish(server, "probe", "x") == 2 for server in cluster.servers)
-    wait_until(all_know, 15, "every server reaches every other one")
 
 
 @case(timeout=30)

@@ -78,7 +78,8 @@ unit_tests = {
         'dependencies': node,
     },
     'pages': {'tests': ['pages'], 'dependencies': pages},
-    'front': {'tests': ['framing', 'gateway_json', 'metrics_text'], 'dependencies': [front, front_etcd]},
+    'front': {'tests': ['framing', 'gateway_json', 'message_queue', 'metrics_text'],
+              'dependencies': [front, front_etcd, front_redis]},
     'server': {
         'tests': [
             'client_idle', 'embed', 'node_log', 'node_parts', 'node_stall', 'node_tls', 'replace_lost',

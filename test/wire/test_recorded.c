@@ -554,6 +554,11 @@ static void record_pubsub(struct buf *out)
     message.publication = (struct publication){
         .position = 73, .channel = slice_of_string("news"), .message = slice_of_string("hello")};
     record(out, "publication", "a message for them", &message);
+    message.publication = (struct publication){.position = 141,
+                                               .message = slice_of_string("part"),
+                                               .is_continued = true,
+                                               .continues = true};
+    record(out, "publication_part", "from the middle of a large message", &message);
     message = (struct message){.kind = MESSAGE_PUBSUB_PROGRESS};
     message.progress = (struct pubsub_progress){.tag = 17, .position = 73};
     record(out, "pubsub_progress", "both were received", &message);

@@ -16,6 +16,7 @@
 #include "front/front.h"
 #include "front/redis/execute.h"
 #include "front/redis/large/large.h"
+#include "redis/message_limit.h"
 
 enum {
     WATCHED_KEYS_MAX = 1024,
@@ -231,9 +232,11 @@ static enum redis_taken queue_request(struct client_connection *connection,
     const bool needs_store = redis_needs_store(row);
     /* PUBLISH has a short reply, and some clients send many in one transaction. */
     const bool is_limited = !needs_store && (row->flags & ROW_PUBSUB) == 0;
-    bool is_too_large = queued->bytes.size > QUEUED_BYTES_MAX + 2 * queued->commands.size ||
-                        pipeline_batch_count(queued) > LARGE_BATCH_COUNT_MAX ||
-                        (is_limited && redis->transaction.local_count == QUEUED_LOCAL_MAX);
+    const size_t messages_size = redis->transaction.messages_size;
+    bool is_too_large =
+        queued->bytes.size > QUEUED_BYTES_MAX + 2 * queued->commands.size + messages_size ||
+        pipeline_batch_count(queued) > LARGE_BATCH_COUNT_MAX ||
+        (is_limited && redis->transaction.local_count == QUEUED_LOCAL_MAX);
     if ((row->flags & ROW_NO_MULTI) != 0) {
         resp_error(writer, "ERR Command not allowed inside a transaction");
         return REDIS_REJECTED;
@@ -256,6 +259,11 @@ static enum redis_taken queue_request(struct client_connection *connection,
         redis->request.traits = (row->flags & ROW_PUBSUB) != 0 ? TRAIT_MESSAGE : 0;
         redis->transaction.local_count += is_limited && !is_too_large;
         note_queued_select(redis, row, request);
+        if (redis_publishes(row)) {
+            redis->transaction.messages_size += redis->request_text.size;
+            is_too_large = is_too_large || redis->transaction.messages_size >
+                                               client_memory_request_max(connection->front->node);
+        }
     } else if (redis_translate_into(connection, queued, request, writer)) {
         /* If the arguments are wrong, the error becomes part of EXEC's reply, as in Redis. */
         is_too_large = is_too_large ||

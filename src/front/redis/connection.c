@@ -16,6 +16,7 @@
  */
 #include "front/redis/connection.h"
 
+#include "base/amounts.h"
 #include "base/hash.h"
 #include "base/memory.h"
 #include "front/front.h"
@@ -307,11 +308,13 @@ void redis_update_size(struct redis_connection *redis)
     /* A large request has its own limit. It must not keep others waiting, nor its own parts. Nor
      * must a client that is blocked, which may last forever. */
     const struct pipeline_batch *batch = &redis->batch;
-    const bool is_large = batch->commands.size > COMMAND_SIZE_MAX;
+    const bool is_large =
+        batch->commands.size > COMMAND_SIZE_MAX || batch->bytes.size > RESP_REQUEST_SIZE_MAX;
     const bool counts = redis->wait != NULL && !redis->wait->is_uploading &&
                         !redis->wait->is_blocked && !caller->is_parked;
     const size_t batch_size = is_large ? 0 : batch->commands.size + batch->bytes.size;
-    caller_count(caller, counts ? redis->received.size + batch_size : 0);
+    caller_count(caller,
+                 counts ? least(redis->received.size, RESP_REQUEST_SIZE_MAX) + batch_size : 0);
 }
 
 /* ---- the protocol, for src/front ---- */

@@ -59,6 +59,7 @@ struct sent_batch {
 /* MULTI and WATCH: cmd_transactions.c. */
 struct redis_transaction {
     struct pipeline_batch queued;
+    size_t messages_size; /* bytes of the queued PUBLISH and SPUBLISH requests */
     uint32_t local_count; /* queued requests that the connection executes itself */
     uint8_t database;     /* that of the next queued request, which follows those in the queue */
     struct buf watched;   /* records: revision u64, database u8, key (size u32, bytes) */

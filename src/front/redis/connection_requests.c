@@ -10,6 +10,7 @@
 
 #include "front/redis/execute.h"
 #include "front/redis/large/large.h"
+#include "redis/message_limit.h"
 #include "scripts/script.h"
 
 enum {
@@ -189,7 +190,7 @@ static bool must_wait(struct client_connection *connection, const struct command
            !pipeline_batch_is_empty(&redis_of(connection)->batch);
 }
 
-/* Other requests must fit a message between servers, or have no use for so many bytes. */
+/* Apart from PUBLISH, other requests have no use for so many bytes. */
 static bool may_be_large(const struct command_row *row)
 {
     return redis_needs_store(row) && (row->flags & (ROW_HAS_RULES | ROW_HAS_LIBRARY)) == 0;
@@ -219,8 +220,12 @@ static enum redis_taken handle(struct client_connection *connection,
         return REDIS_REJECTED;
     }
     CHECK(form->row != NULL); /* redis_check rejects unknown commands. */
-    if (redis_of(connection)->request_text.size > RESP_REQUEST_SIZE_MAX &&
-        !may_be_large(form->row)) {
+    if (redis_publishes(form->row)) {
+        if (!pubsub_check_request(connection->front, &request, writer)) {
+            return REDIS_REJECTED;
+        }
+    } else if (redis_of(connection)->request_text.size > RESP_REQUEST_SIZE_MAX &&
+               !may_be_large(form->row)) {
         resp_error(writer, "ERR the request is larger than %d bytes", RESP_REQUEST_SIZE_MAX);
         return REDIS_REJECTED;
     }

@@ -35,7 +35,7 @@ static void publish(struct front *front, const char *channel, const struct buf *
 {
     const struct publication publication = {
         .kind = CHANNEL_PLAIN, .channel = slice_of_string(channel), .message = buf_slice(text)};
-    pubsub_queue(front, FROM_HERE, 0, &publication);
+    pubsub_queue(front, FROM_HERE, &publication);
 }
 
 static void tell(struct front *front, const char *name, const struct member_address *before,

@@ -211,7 +211,7 @@ def nothing_is_logged_for_a_request_that_will_be_refused(env):
         for words in (("RPUSH", "mine", ONE), ("HSET", "mine", ONE[1:], ONE[1:]),
                       ("XADD", "mine", "*", "a", ONE[1:], "b", ONE[1:])):
             expect_error(connection.ask(*words), "ERR", "only for the value of a string")
-        expect_error(connection.ask("PUBLISH", "channel", TWO), "ERR", "larger than 2097152")
+        expect_error(connection.ask("ECHO", TWO), "ERR", "larger than 2097152")
         expect_equal(server.status().last_index, before, "the log")
         expect_equal(connection.ask("SET", "mine", TWO), b"OK", "its own key")
         connection.send(b"*3\r\n$3\r\nSET\r\n$4\r\nmine\r\n$536870913\r\n")

@@ -10,6 +10,7 @@
 #include "base/glob.h"
 #include "front/front.h"
 #include "front/redis/execute.h"
+#include "redis/message_limit.h"
 
 enum { CONFIRMATION_MS = 1000 };
 
@@ -101,9 +102,8 @@ static void confirm(struct client_connection *connection)
     struct pubsub_client *client = redis_of(connection)->pubsub;
     pubsub_confirm(client);
     client->is_waiting = false;
-    buf_append_slice(&connection->front->redis->text, buf_slice(&client->held));
-    buf_done(&client->held);
-    redis_answer_late(connection);
+    redis_answer_late(connection); /* with no text, since the confirmation is held */
+    pubsub_send_held(client);
 }
 
 /* The other servers store the channels, too, so the limit does not depend on free memory. */
@@ -307,16 +307,19 @@ static enum redis_taken before(struct client_connection *connection, struct resp
                    row->name);
         return REDIS_REJECTED;
     }
-    return id == REDIS_PUBLISH || id == REDIS_SPUBLISH ? take_publish(connection)
-                                                       : REDIS_NOT_HANDLED;
+    return redis_publishes(row) ? take_publish(connection) : REDIS_NOT_HANDLED;
 }
 
-/* A client gets confirmations even if it has turned replies off. */
 static void taken(struct client_connection *connection, const struct resp_request *request,
                   const struct resp_writer *writer)
 {
     struct redis_request *record = &redis_of(connection)->request;
-    (void)request;
+    if (redis_of(connection)->request_text.size > RESP_REQUEST_SIZE_MAX &&
+        record->kind == REPLY_READY && record->form.row != NULL &&
+        redis_publishes(record->form.row)) {
+        pubsub_shorten_request(redis_of(connection), request);
+    }
+    /* A client gets confirmations even if it has turned replies off. */
     if (record->is_silent && !record->is_rejected && !record->is_uncounted &&
         changes_subscriptions(record->form.row)) {
         record->is_silent = writer->out->size > 0 && writer->out->data[0] == '-';

@@ -12,6 +12,8 @@
 struct client_connection;
 struct front;
 struct redis_connection;
+struct resp_request;
+struct resp_writer;
 
 /* What a connection has that has subscribed to something: redis_connection.pubsub. */
 struct pubsub_client {
@@ -21,9 +23,13 @@ struct pubsub_client {
     struct list behind;       /* in pubsub.behind, while the client has much to read */
     uint64_t behind_since_ms; /* for output_limit_is_broken */
     size_t sent_size;         /* bytes of messages since the client had last read everything */
+    size_t large_size;        /* upper bound for the bytes of its unread large messages, */
+    size_t largest_size;      /* and of the largest one */
     bool is_cut;              /* The connection is about to be closed. */
-    struct buf held;  /* confirmations and messages that cannot be sent yet, since the client waits
-                         for a confirmation or gets the reply to an EXEC */
+    struct buf held; /* confirmations and messages that cannot be sent yet, since the client waits
+                        for a confirmation or gets the reply to an EXEC */
+    struct buf held_inserts; /* struct send_buffer_insert: shared bytes between those in `held`, */
+    size_t held_shared_size; /* and their size */
     uint64_t version; /* The client waits until other servers know the subscriptions up to here, */
     bool is_waiting;  /* and has no confirmation yet. */
 };
@@ -40,6 +46,8 @@ struct pubsub_peer {
     uint64_t known_position; /* and how many of these it has handed to its clients */
     uint64_t full_since_ms;  /* when too many messages were on their way and there was no progress;
                                 0: there are not too many */
+    struct message_queue backlog; /* a large message that is sent in parts, and later messages */
+    size_t backlog_sent;          /* bytes of the oldest one that were sent */
 };
 
 /* What another server has said on its connection to this one. */
@@ -51,8 +59,7 @@ struct pubsub_remote {
     bool owes_progress;
     struct pubsub_progress progress;
     /* The parts of a large message that have arrived so far, and the position of the last one. */
-    struct buf channel;
-    struct buf message;
+    struct message_parts parts;
     uint64_t part_position;
 };
 
@@ -61,16 +68,16 @@ struct pubsub {
     struct list unsent; /* struct pubsub_client */
     struct list behind; /* struct pubsub_client */
     size_t behind_count;
-    uint64_t check_ms;     /* when to look at `behind` next */
-    uint64_t work;         /* handing messages to clients in this turn: WORK_MAX in pubsub.c */
-    struct buf queue;      /* messages of scripts and of other servers, as records */
-    size_t queue_at;       /* the first record that was not published yet */
-    size_t queued_scripts; /* records of scripts in the queue */
-    struct buf text;       /* scratch space: a message as clients get it */
+    uint64_t check_ms;          /* when to look at `behind` next */
+    uint64_t work;              /* handing messages to clients in this turn: WORK_MAX in pubsub.c */
+    struct message_queue queue; /* messages of scripts and of other servers */
+    size_t queued_scripts;      /* messages of scripts in the queue */
+    struct buf text;            /* scratch space: a message as clients get it */
     struct script_messages scripts;
     uint64_t applied_elsewhere; /* the highest applied index that another server has told */
     struct pubsub_peer peers[OUTBOUNDS_MAX];
     size_t peer_count; /* places that are or were in use */
+    size_t part_size;  /* bytes of a large message in one frame; the simulator lowers it */
     struct list remotes;
     struct list lost; /* remotes whose channels are being forgotten */
 };
@@ -81,27 +88,18 @@ void pubsub_done(struct front *front);
 /* Does what is due, once a turn. */
 void pubsub_step(struct front *front);
 
-/* Returns the state of a connection, which has none before it first subscribes. */
-struct pubsub_client *pubsub_client_of(struct redis_connection *redis);
-void pubsub_client_free(struct client_connection *connection);
-
-/* Whether the connection has subscribed to anything. */
-bool pubsub_has_subscriptions(const struct redis_connection *redis);
-
-/* Sends bytes to a client that has to read them as it reads the messages of subscriptions. */
-void pubsub_send(struct pubsub_client *client, struct slice bytes);
-
 /* Publishes a message, or queues it while other servers lag. Returns how many clients of all
  * servers get it. */
 uint64_t pubsub_publish(struct front *front, enum channel_kind kind, struct slice channel,
                         struct slice message);
 
-/* Queues a message. `sender`: the server that has sent it, and waits for progress; 0: none. */
-void pubsub_queue(struct front *front, enum message_source source, uint64_t sender,
+/* Queue a message, which pubsub_step publishes. */
+void pubsub_queue(struct front *front, enum message_source source,
                   const struct publication *publication);
+void pubsub_queue_message(struct front *front, const struct pubsub_message *message);
 
-/* The client gets the confirmation of its new subscriptions now. */
-void pubsub_confirm(struct pubsub_client *client);
+/* Returns the bytes of the messages that are not yet in the buffers of subscribers. */
+size_t pubsub_memory(const struct front *front);
 
 /* Whether a client should wait until the messages so far are on their way. */
 bool pubsub_is_busy(struct front *front);
@@ -109,12 +107,49 @@ bool pubsub_is_busy(struct front *front);
 /* Whether a new message would have to wait behind earlier ones. */
 bool pubsub_is_congested(struct front *front);
 
+/* ---- cmd_pubsub.c ---- */
+
+/* Whether the connection has subscribed to anything. */
+bool pubsub_has_subscriptions(const struct redis_connection *redis);
+
+/* ---- large_publish.c ---- */
+
+/* Checks the size of a PUBLISH or SPUBLISH. Returns false if it has appended an error. */
+bool pubsub_check_request(const struct front *front, const struct resp_request *request,
+                          const struct resp_writer *writer);
+
+/* Replaces the text of an executed request with a short one. The batch keeps a copy of the text,
+ * which only SLOWLOG needs. */
+void pubsub_shorten_request(struct redis_connection *redis, const struct resp_request *request);
+
+/* ---- pubsub_clients.c: the output of subscribers ---- */
+
+/* Returns the state of a connection, which has none before it first subscribes. */
+struct pubsub_client *pubsub_client_of(struct redis_connection *redis);
+void pubsub_client_free(struct client_connection *connection);
+
+/* The client gets the confirmation of its new subscriptions now. */
+void pubsub_confirm(struct pubsub_client *client);
+
+/* Moves the client's held confirmations and messages to its send buffer. */
+void pubsub_send_held(struct pubsub_client *client);
+
+/* Sends bytes to a client that has to read them as it reads the messages of subscriptions. */
+void pubsub_send(struct pubsub_client *client, struct slice bytes);
+
+/* Hands a message to this server's subscribers of one channel or pattern. */
+void pubsub_deliver(struct front *front, const struct channel *receiver,
+                    const struct pubsub_message *message);
+
+/* Sends messages to subscribers, and disconnects those that do not read them. */
+void pubsub_clients_step(struct front *front);
+
 /* ---- pubsub_peers.c: the other servers ---- */
 
 extern const struct peer_events pubsub_peer_events;
 
 /* Sends a message to a server. Returns false if the server is not connected or does not keep up. */
-bool pubsub_peers_send(struct front *front, uint64_t id, struct publication publication);
+bool pubsub_peers_send(struct front *front, uint64_t id, const struct pubsub_message *message);
 
 /* Whether all connected servers know the subscriptions up to this version. */
 bool pubsub_peers_know(const struct front *front, uint64_t version);
@@ -124,6 +159,10 @@ bool pubsub_peers_are_full(struct front *front);
 
 /* Tells the other servers what has changed, and what was received. */
 void pubsub_peers_step(struct front *front);
+void pubsub_peers_init(struct front *front);
 void pubsub_peers_done(struct front *front);
+
+/* Returns the bytes of the messages that are being sent or received in parts. */
+size_t pubsub_peers_memory(const struct front *front);
 
 #endif

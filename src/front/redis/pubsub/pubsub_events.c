@@ -19,7 +19,7 @@ static void queue(struct front *front, const char *kind, unsigned database, stru
     buf_append_slice(&channel, name);
     const struct publication publication = {
         .kind = CHANNEL_PLAIN, .channel = buf_slice(&channel), .message = message};
-    pubsub_queue(front, FROM_HERE, 0, &publication);
+    pubsub_queue(front, FROM_HERE, &publication);
     buf_done(&channel);
 }
 

@@ -9,13 +9,19 @@
  *
  * When the connection from a server closes, its subscriptions are forgotten. The next connection
  * begins with all of them.
+ *
+ * A large message shares the connection with Raft's messages, which must not wait for it. So it
+ * stays in the peer's backlog and is sent in parts, WINDOW_PARTS ahead of the receiver's progress.
+ * Later messages queue up after it, which keeps their order.
  */
 #include "front/redis/pubsub/pubsub.h"
 
 #include "base/memory.h"
 #include "front/front.h"
 #include "front/redis/connection.h"
+#include "redis/message_limit.h"
 
+#include <inttypes.h>
 #include <stdlib.h>
 
 enum {
@@ -26,11 +32,27 @@ enum {
     STALLED_MS = 1000,                /* how long clients wait for a server without progress */
     SETTLED_MAX = 10 * 1000,          /* channels in one turn */
     PUBLICATION_COST = 64,            /* bytes for which a message counts besides its own */
+    PART_SIZE = LIMIT(128 * 1024, 2048),
+    WINDOW_PARTS = 6,
 };
+
+STATIC_CHECK((WINDOW_PARTS + 1) * (PART_SIZE + PUBLICATION_COST) < ON_WAY_FULL,
+             "one large message does not make other publishers wait");
 
 static struct pubsub *pubsub_of(const struct front *front)
 {
     return &front->redis->pubsub;
+}
+
+static struct pubsub_remote *find_remote(struct pubsub *pubsub, uint64_t id)
+{
+    for (struct list *at = pubsub->remotes.next; at != &pubsub->remotes; at = at->next) {
+        struct pubsub_remote *remote = CONTAINER_OF(at, struct pubsub_remote, link);
+        if (remote->id == id) {
+            return remote;
+        }
+    }
+    return NULL;
 }
 
 /* ---- connections to other servers ---- */
@@ -55,6 +77,7 @@ static void on_disconnected(struct front *front, uint64_t id)
     struct pubsub_peer *peer = id == 0 ? NULL : find_peer(pubsub_of(front), id);
     if (peer != NULL) {
         subscriptions_end_changes(&peer->cursor);
+        message_queue_done(&peer->backlog);
         *peer = (struct pubsub_peer){0};
     }
 }
@@ -64,6 +87,10 @@ static void on_connected(struct front *front, uint64_t id)
     struct pubsub *pubsub = pubsub_of(front);
     struct subscriptions *subscriptions = &pubsub->subscriptions;
     on_disconnected(front, id);
+    struct pubsub_remote *remote = find_remote(pubsub, id);
+    if (remote != NULL && remote->progress.position != 0) {
+        remote->owes_progress = true; /* The last report may have been lost. */
+    }
     struct pubsub_peer *peer = find_peer(pubsub, 0);
     if (peer == NULL || !view_speaks(front->node, id, LEVEL_PUBSUB)) {
         return;
@@ -140,27 +167,70 @@ static void send_one(struct pubsub_peer *peer, struct publication publication,
     send_buffer_end(out);
 }
 
-bool pubsub_peers_send(struct front *front, uint64_t id, struct publication publication)
+/* Returns the bytes that a new message would wait for. The oldest message of the backlog does not
+ * count, so that other publishers continue while one large message is being sent. */
+static uint64_t load_of(const struct pubsub_peer *peer)
+{
+    struct pubsub_message oldest;
+    return message_queue_peek(&peer->backlog, &oldest)
+               ? on_way(peer) + peer->backlog.size - pubsub_message_size(&oldest)
+               : on_way(peer);
+}
+
+/* Logged messages are small enough for one frame, and only that has their index. */
+static bool needs_parts(const struct front *front, uint64_t id,
+                        const struct pubsub_message *message)
+{
+    return pubsub_message_size(message) > pubsub_of(front)->part_size &&
+           message->publication.index == 0 && view_speaks(front->node, id, LEVEL_MESSAGE_PARTS);
+}
+
+/* Sends as much of the backlog as the window allows. A turn after the next progress continues. */
+static void send_backlog(struct front *front, struct pubsub_peer *peer)
+{
+    const size_t part_size = pubsub_of(front)->part_size;
+    struct pubsub_message message;
+    while (message_queue_peek(&peer->backlog, &message) && !peer->is_new &&
+           on_way(peer) < WINDOW_PARTS * part_size) {
+        struct send_buffer *out = peers_send_buffer(front->peers, peer->id);
+        if (out == NULL) {
+            return;
+        }
+        struct publication part = message.publication;
+        if (peer->backlog_sent > 0) {
+            (void)publication_split(&message.publication, peer->backlog_sent);
+        }
+        if (peer->backlog_sent > 0 || needs_parts(front, peer->id, &message)) {
+            part = publication_split(&message.publication, part_size);
+        }
+        send_one(peer, part, out);
+        peer->backlog_sent += part.channel.size + part.message.size;
+        if (!part.is_continued) {
+            peer->backlog_sent = 0;
+            message_queue_pop(&peer->backlog);
+        }
+    }
+}
+
+bool pubsub_peers_send(struct front *front, uint64_t id, const struct pubsub_message *message)
 {
     struct pubsub_peer *peer = find_peer(pubsub_of(front), id);
-    struct send_buffer *out = peer == NULL ? NULL : peers_send_buffer(front->peers, id);
-    if (out == NULL || on_way(peer) > ON_WAY_MAX) {
+    if (peer == NULL || load_of(peer) > ON_WAY_MAX) {
         return false;
     }
-    if (publication.channel.size + publication.message.size <= PUBLICATION_SIZE_MAX) {
-        send_one(peer, publication, out);
+    const bool has_parts = needs_parts(front, id, message);
+    if (!has_parts && pubsub_message_size(message) > PUBLICATION_SIZE_MAX) {
+        return false; /* An old server, whose client subscribed after the script had run. */
+    }
+    if (has_parts || peer->backlog.size > 0) {
+        message_queue_push(&peer->backlog, *message);
         return true;
     }
-    if (!view_speaks(front->node, id, LEVEL_MESSAGE_PARTS)) {
-        return false; /* Its client subscribed after the script had run. */
+    struct send_buffer *out = peers_send_buffer(front->peers, id);
+    if (out != NULL) {
+        send_one(peer, message->publication, out);
     }
-    if (peer->is_new) { /* The receiver keeps the parts with the subscriptions of this server. */
-        (void)tell_changes(&pubsub_of(front)->subscriptions, peer, out);
-    }
-    while (publication.channel.size + publication.message.size > 0) {
-        send_one(peer, publication_split(&publication, VALUE_SIZE_MAX), out);
-    }
-    return true;
+    return out != NULL;
 }
 
 bool pubsub_peers_know(const struct front *front, uint64_t version)
@@ -180,7 +250,7 @@ bool pubsub_peers_are_full(struct front *front)
     bool are_full = false;
     for (size_t i = 0; i < pubsub->peer_count; i++) {
         struct pubsub_peer *peer = &pubsub->peers[i];
-        if (peer->id == 0 || on_way(peer) <= ON_WAY_FULL) {
+        if (peer->id == 0 || load_of(peer) <= ON_WAY_FULL) {
             peer->full_since_ms = 0;
             continue;
         }
@@ -217,21 +287,9 @@ static int take_progress(struct front *front, uint64_t from, struct slice payloa
 
 /* ---- connections from other servers ---- */
 
-static struct pubsub_remote *find_remote(struct pubsub *pubsub, uint64_t id)
-{
-    for (struct list *at = pubsub->remotes.next; at != &pubsub->remotes; at = at->next) {
-        struct pubsub_remote *remote = CONTAINER_OF(at, struct pubsub_remote, link);
-        if (remote->id == id) {
-            return remote;
-        }
-    }
-    return NULL;
-}
-
 static void drop_parts(struct pubsub_remote *remote)
 {
-    buf_done(&remote->channel);
-    buf_done(&remote->message);
+    message_parts_done(&remote->parts);
     remote->part_position = 0;
 }
 
@@ -284,37 +342,50 @@ static int take_subscriptions(struct front *front, uint64_t from, struct slice p
     return 0;
 }
 
-/* Appends a part to those before it. Returns false if they were lost with a connection. */
-static bool add_part(struct pubsub_remote *remote, const struct publication *part)
+/* Appends a part to those before it. Returns false if they were lost with a connection, or if
+ * there is no memory for the message. */
+static bool add_part(struct front *front, struct pubsub_remote *remote,
+                     const struct publication *part)
 {
     if (!part->continues) {
         drop_parts(remote);
     } else if (remote->part_position == 0 ||
-               remote->part_position + cost_of(part) != part->position ||
-               remote->channel.size + remote->message.size > LOCAL_REPLY_SIZE_MAX) {
-        drop_parts(remote);
+               remote->part_position + cost_of(part) != part->position) {
         return false;
     }
-    buf_append_slice(&remote->channel, part->channel);
-    buf_append_slice(&remote->message, part->message);
+    if (remote->parts.bytes.size > PUBLICATION_SIZE_MAX &&
+        client_memory_request_room(front->memory) < cost_of(part)) {
+        TRACE(front->trace, TRACE_WARN,
+              "subscribers miss a large message from node %" PRIu64
+              ", since this server has no memory for it: publish smaller messages, or add memory",
+              remote->id);
+        return false;
+    }
     remote->part_position = part->position;
-    return true;
+    return message_parts_add(&remote->parts, part, PUBLISHED_SIZE_MAX);
 }
 
-/* Each part counts as progress, or the sender of a long message would consider this server stalled.
- */
+/* Each part counts as progress, since the sender waits for that before it sends more. */
 static void take_part(struct front *front, uint64_t from, const struct publication *part)
 {
     struct pubsub_remote *remote = find_remote(pubsub_of(front), from);
-    struct publication whole = {.position = part->position, .kind = part->kind};
-    if (remote == NULL || !add_part(remote, part) || part->is_continued) {
-        script_messages_receive(front, FROM_NOWHERE, from, &whole);
-        return;
+    struct pubsub_message message = {
+        .publication = {.position = part->position, .kind = part->kind},
+        .source = FROM_NOWHERE,
+        .sender = from,
+    };
+    if (remote != NULL && !add_part(front, remote, part)) {
+        drop_parts(remote);
+    } else if (remote != NULL && !part->is_continued) {
+        message_parts_finish(&remote->parts, &message);
+        message.source = FROM_HERE;
+        drop_parts(remote);
     }
-    whole.channel = buf_slice(&remote->channel);
-    whole.message = buf_slice(&remote->message);
-    script_messages_receive(front, FROM_HERE, from, &whole);
-    drop_parts(remote);
+    if (from == view_leader(front->node)) {
+        script_messages_defer(front);
+    }
+    script_messages_receive(front, message);
+    pubsub_message_unref(&message);
 }
 
 static int take_publication(struct front *front, uint64_t from, struct slice payload)
@@ -324,7 +395,9 @@ static int take_publication(struct front *front, uint64_t from, struct slice pay
     if (err == 0 && (publication.is_continued || publication.continues)) {
         take_part(front, from, &publication);
     } else if (err == 0) {
-        script_messages_receive(front, FROM_HERE, from, &publication);
+        script_messages_receive(front, (struct pubsub_message){.publication = publication,
+                                                               .source = FROM_HERE,
+                                                               .sender = from});
     }
     return err;
 }
@@ -377,6 +450,7 @@ void pubsub_peers_step(struct front *front)
     for (size_t i = 0; i < pubsub->peer_count; i++) {
         if (pubsub->peers[i].id != 0) {
             tell_peer(front, &pubsub->peers[i]);
+            send_backlog(front, &pubsub->peers[i]);
         }
     }
     for (struct list *at = pubsub->remotes.next; at != &pubsub->remotes; at = at->next) {
@@ -385,6 +459,27 @@ void pubsub_peers_step(struct front *front)
     if (!forget_lost(pubsub) || !subscriptions_settle(&pubsub->subscriptions, SETTLED_MAX)) {
         node_wake(front->node);
     }
+}
+
+size_t pubsub_peers_memory(const struct front *front)
+{
+    const struct pubsub *pubsub = pubsub_of(front);
+    size_t size = 0;
+    for (size_t i = 0; i < pubsub->peer_count; i++) { /* Backlogs share their large messages. */
+        size = pubsub->peers[i].backlog.size > size ? pubsub->peers[i].backlog.size : size;
+    }
+    for (const struct list *at = pubsub->remotes.next; at != &pubsub->remotes; at = at->next) {
+        size += CONTAINER_OF(at, struct pubsub_remote, link)->parts.bytes.size;
+    }
+    return size;
+}
+
+void pubsub_peers_init(struct front *front)
+{
+    struct pubsub *pubsub = pubsub_of(front);
+    list_init(&pubsub->remotes);
+    list_init(&pubsub->lost);
+    pubsub->part_size = PART_SIZE;
 }
 
 void pubsub_peers_done(struct front *front)

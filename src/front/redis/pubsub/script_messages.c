@@ -1,5 +1,6 @@
 #include "front/redis/pubsub/script_messages.h"
 
+#include "base/amounts.h"
 #include "base/memory.h"
 #include "base/mutation.h"
 #include "front/front.h"
@@ -8,16 +9,9 @@
 #include <stdlib.h>
 
 enum {
-    WAIT_MS = 500, /* After this time, a Publication is left to the log, and others go on. */
-    KEPT_SIZE = 16 * 1024, /* bytes that the empty buffer of Publications may keep */
-};
-
-/* A Publication that waits. Its channel and its text follow. */
-struct waiting_message {
-    enum message_source source;
-    uint64_t sender;
-    uint64_t received_ms;
-    struct publication publication; /* Only the sizes of its slices are valid. */
+    WAIT_MS = 500,   /* After this time, a Publication is left to the log, and others go on. */
+    DEFER_MS = 1000, /* After a part, the next one is expected within this time. */
+    DEFERRED_MS_MAX = 30 * 1000, /* A message from the log waits no longer for its Publication. */
 };
 
 static struct script_messages *messages_of(const struct front *front)
@@ -49,7 +43,7 @@ static void on_script_done(struct caller *caller, const struct request *request,
     struct reader reader = reader_of(buf_slice(&script->messages));
     struct publication publication = {0};
     while (result->reply.status == 0 && next_message(&reader, &publication)) {
-        pubsub_queue(front_of(caller->node), FROM_SCRIPT, 0, &publication);
+        pubsub_queue(front_of(caller->node), FROM_SCRIPT, &publication);
     }
     script->request.term = request->term;
     script->request.caller->on_done(script->request.caller, &script->request, result);
@@ -76,75 +70,95 @@ struct slice script_messages_stage(struct kvapp_node *node, struct buf *messages
 
 /* ---- each logged message once, and in order ---- */
 
+static bool is_after(const struct publication *publication, struct message_id id)
+{
+    return publication->index > id.index ||
+           (publication->index == id.index && publication->number > id.number);
+}
+
 /* Returns whether a logged message is newer than all before it, and makes it the newest. */
 static bool take_if_new(struct script_messages *messages, const struct publication *publication)
 {
-    const struct message_id newest = messages->newest;
-    if (publication->index < newest.index ||
-        (publication->index == newest.index && publication->number <= newest.number)) {
+    if (!is_after(publication, messages->newest)) {
         return false;
     }
     messages->newest = (struct message_id){publication->index, publication->number};
     return true;
 }
 
+/* Queues the deferred messages up to `last`, and those that need not wait any longer. */
+static void pass_on_deferred(struct front *front, struct message_id last)
+{
+    struct script_messages *messages = messages_of(front);
+    struct pubsub_message message;
+    while (message_queue_peek(&messages->deferred, &message) &&
+           (!is_after(&message.publication, last) ||
+            front_now_ms(front) >=
+                least(messages->defer_until_ms, message.received_ms + DEFERRED_MS_MAX))) {
+        pubsub_queue_message(front, &message);
+        message_queue_pop(&messages->deferred);
+    }
+}
+
 /* Queues a Publication, or returns false if it has to wait. The log has brought its messages up to
  * the entry `logged_index`. */
-static bool pass_on(struct front *front, const struct waiting_message *message,
-                    uint64_t logged_index)
+static bool pass_on(struct front *front, struct pubsub_message message, uint64_t logged_index)
 {
-    const struct publication *publication = &message->publication;
+    const struct publication *publication = &message.publication;
     const bool is_left_to_log = publication->index > logged_index &&
                                 view_of(front->node).follows_log && !MUTATION(messages_overtake);
-    if (is_left_to_log && front_now_ms(front) < message->received_ms + WAIT_MS) {
+    if (is_left_to_log && front_now_ms(front) < message.received_ms + WAIT_MS) {
         return false;
     }
+    pass_on_deferred(front, (struct message_id){publication->index, publication->number});
     const bool is_new = publication->index == 0 ||
                         (!is_left_to_log && take_if_new(messages_of(front), publication));
     messages_of(front)->early_count += is_new && publication->index > logged_index;
-    pubsub_queue(front, is_new ? message->source : FROM_NOWHERE, message->sender, publication);
+    message.source = is_new ? message.source : FROM_NOWHERE;
+    pubsub_queue_message(front, &message);
     return true;
 }
 
 static void pass_on_waiting(struct front *front, uint64_t logged_index)
 {
-    struct script_messages *messages = messages_of(front);
-    while (messages->waiting_at < messages->waiting.size) {
-        struct waiting_message message;
-        struct publication *publication = &message.publication;
-        const uint8_t *record = messages->waiting.data + messages->waiting_at;
-        memcpy(&message, record, sizeof message);
-        publication->channel.data = record + sizeof message;
-        publication->message.data = slice_end(publication->channel);
-        if (!pass_on(front, &message, logged_index)) {
-            break;
-        }
-        messages->waiting_at +=
-            sizeof message + publication->channel.size + publication->message.size;
-    }
-    if (messages->waiting_at > 0 && messages->waiting_at >= messages->waiting.size / 2) {
-        buf_consume(&messages->waiting, messages->waiting_at);
-        buf_shrink(&messages->waiting, KEPT_SIZE);
-        messages->waiting_at = 0;
+    struct message_queue *waiting = &messages_of(front)->waiting;
+    struct pubsub_message message;
+    while (message_queue_peek(waiting, &message) && pass_on(front, message, logged_index)) {
+        message_queue_pop(waiting);
     }
 }
 
 /* The sender gets no progress for what waits, so it limits the size of `waiting`. */
-void script_messages_receive(struct front *front, enum message_source source, uint64_t sender,
-                             const struct publication *publication)
+void script_messages_receive(struct front *front, struct pubsub_message message)
 {
-    struct buf *waiting = &messages_of(front)->waiting;
-    const struct waiting_message message = {source, sender, front_now_ms(front), *publication};
-    if (waiting->size > 0 || !pass_on(front, &message, kv_applied_index(view_keys(front->node)))) {
-        buf_append(waiting, &message, sizeof message);
-        buf_append_slice(waiting, publication->channel);
-        buf_append_slice(waiting, publication->message);
+    struct message_queue *waiting = &messages_of(front)->waiting;
+    message.received_ms = front_now_ms(front);
+    if (waiting->size > 0 || !pass_on(front, message, kv_applied_index(view_keys(front->node)))) {
+        message_queue_push(waiting, message);
     }
+}
+
+void script_messages_defer(struct front *front)
+{
+    messages_of(front)->defer_until_ms = front_now_ms(front) + DEFER_MS;
 }
 
 void script_messages_step(struct front *front)
 {
     pass_on_waiting(front, kv_applied_index(view_keys(front->node)));
+    pass_on_deferred(front, (struct message_id){0});
+}
+
+static void take_from_log(struct front *front, const struct publication *publication)
+{
+    struct script_messages *messages = messages_of(front);
+    const struct pubsub_message message = {
+        .publication = *publication, .source = FROM_LOG, .received_ms = front_now_ms(front)};
+    if (messages->deferred.size > 0 || message.received_ms < messages->defer_until_ms) {
+        message_queue_push(&messages->deferred, message);
+    } else {
+        pubsub_queue_message(front, &message);
+    }
 }
 
 static void on_applied(struct kvapp_node *node, const struct applied_entry *entry)
@@ -160,9 +174,10 @@ static void on_applied(struct kvapp_node *node, const struct applied_entry *entr
     for (; next_message(&reader, &publication); publication.number++) {
         const bool is_new = take_if_new(messages_of(front), &publication);
         if (entry->is_own) {
-            pubsub_queue(front, FROM_SCRIPT, 0, &publication);
+            pass_on_deferred(front, messages_of(front)->newest);
+            pubsub_queue(front, FROM_SCRIPT, &publication);
         } else if (is_new && has_audience) {
-            pubsub_queue(front, FROM_LOG, 0, &publication);
+            take_from_log(front, &publication);
         }
     }
 }
@@ -178,5 +193,6 @@ void script_messages_init(struct front *front)
 void script_messages_done(struct front *front)
 {
     caller_done(&messages_of(front)->caller);
-    buf_done(&messages_of(front)->waiting);
+    message_queue_done(&messages_of(front)->waiting);
+    message_queue_done(&messages_of(front)->deferred);
 }

@@ -14,23 +14,18 @@
  *
  * Messages are not logged if a member is too old for that, or if those of one request have more
  * than LOGGED_MESSAGES_SIZE_MAX bytes. Then there is only the first way.
+ *
+ * A large message takes that way in parts, so the log could overtake it. While parts arrive,
+ * messages from the log are therefore deferred until their own Publication has arrived, too.
  */
 #ifndef FRONT_REDIS_PUBSUB_SCRIPT_MESSAGES_H
 #define FRONT_REDIS_PUBSUB_SCRIPT_MESSAGES_H
 
+#include "front/redis/pubsub/message_queue.h"
 #include "node/request.h"
-#include "wire/pubsub.h"
 
 struct front;
 struct kvapp_node;
-
-/* Where a queued message comes from. That decides who gets it. */
-enum message_source {
-    FROM_SCRIPT,  /* or a PUBLISH of this server: for the subscribers of all servers */
-    FROM_HERE,    /* for those of this server */
-    FROM_LOG,     /* for those of this server that had subscribed before the message's entry */
-    FROM_NOWHERE, /* for nobody, since subscribers have the message from the log */
-};
 
 struct message_id {
     uint64_t index;
@@ -38,11 +33,12 @@ struct message_id {
 };
 
 struct script_messages {
-    struct caller caller;     /* of scripts whose messages are not logged */
-    struct message_id newest; /* the last logged message that was delivered or skipped */
-    uint64_t early_count;     /* messages that were delivered before their entry was applied */
-    struct buf waiting;       /* Publications of other servers, as records */
-    size_t waiting_at;        /* the oldest record */
+    struct caller caller;          /* of scripts whose messages are not logged */
+    struct message_id newest;      /* the last logged message that was delivered or skipped */
+    uint64_t early_count;          /* messages that were delivered before their entry was applied */
+    struct message_queue waiting;  /* Publications of other servers */
+    struct message_queue deferred; /* messages from the log */
+    uint64_t defer_until_ms;
 };
 
 void script_messages_init(struct front *front);
@@ -57,8 +53,10 @@ struct slice script_messages_stage(struct kvapp_node *node, struct buf *messages
                                    struct request *request);
 
 /* Queues a Publication of another server, behind those that wait. */
-void script_messages_receive(struct front *front, enum message_source source, uint64_t sender,
-                             const struct publication *publication);
+void script_messages_receive(struct front *front, struct pubsub_message message);
+
+/* Notes that a part of a large message has arrived from the leader. */
+void script_messages_defer(struct front *front);
 
 /* Queues the Publications that need not wait any longer. */
 void script_messages_step(struct front *front);
