@@ -317,7 +317,8 @@ static void listener_next(struct sim_event *event)
         return;
     }
     const bool knows_all = clients->subscription != 0 && node != NULL && node->machine.kv != NULL &&
-                           gaps_of(node) == clients->gaps;
+                           gaps_of(node) == clients->gaps &&
+                           node->front->redis->pubsub.scripts.deferred.size == 0;
     clients->applied = knows_all ? kv_applied_index(node->machine.kv) : 0;
     clients->is_asking = true;
     send_text(&clients->listener,

@@ -130,6 +130,7 @@ const char *simulation_fault_word(enum simulation_fault fault);
     X(SCRIPT, "a script of Redis that was run")                                                    \
     X(FUNCTION, "a function of Redis that was run")                                                \
     X(MESSAGE, "a message published and received")                                                 \
+    X(LARGE_MESSAGE, "a large message received at another server")                                 \
     X(MIXED, "a script between other commands in a pipeline")                                      \
     X(SCRIPT_MESSAGE, "a message of a script received at a follower")                              \
     X(COPY, "a copy that a follower called outdated")                                              \

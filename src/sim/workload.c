@@ -15,6 +15,7 @@
 #include "sim/redis_pipeline.h"
 #include "sim/reference_log.h"
 #include "sim/rights_clients.h"
+#include "sim/scenarios/large_messages.h"
 #include "sim/scenarios/login_clients.h"
 #include "sim/script_clients.h"
 #include "sim/uploads/upload_client.h"
@@ -492,6 +493,7 @@ struct workload *workload_new(struct simulation *simulation)
     workload->etcd_clients = etcd_clients_new(workload);
     workload->lock_clients = lock_clients_new(workload);
     workload->login_clients = login_clients_new(workload);
+    workload->large_messages = large_messages_new(workload);
     return workload;
 }
 
@@ -515,6 +517,7 @@ void workload_begin(struct workload *workload)
     etcd_clients_begin(workload->etcd_clients);
     lock_clients_begin(workload->lock_clients);
     login_clients_begin(workload->login_clients);
+    large_messages_begin(workload->large_messages);
     for (size_t i = 0; i < workload->actor_count; i++) {
         start(workload->actors[i]);
         plan(workload->actors[i]);
@@ -538,6 +541,7 @@ void workload_free(struct workload *workload)
     etcd_clients_free(workload->etcd_clients);
     lock_clients_free(workload->lock_clients);
     login_clients_free(workload->login_clients);
+    large_messages_free(workload->large_messages);
     buf_done(&workload->redis_scripts.answered);
     for (size_t i = 0; i < workload->actor_count; i++) {
         struct actor *actor = workload->actors[i];

@@ -83,6 +83,7 @@ struct redis_clients;
 struct redis_link;
 struct rights_clients;
 struct upload_client;
+struct large_messages;
 struct generated_client;
 struct script_clients;
 struct subscription_clients;
@@ -98,6 +99,7 @@ struct workload {
     struct rights_clients *rights_clients;
     struct change_clients *change_clients;
     struct upload_client *upload_client;
+    struct large_messages *large_messages;
     struct generated_client *generated_client;
     struct etcd_clients *etcd_clients;   /* NULL: the run has none */
     struct lock_clients *lock_clients;   /* the same */
