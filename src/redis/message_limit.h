@@ -18,15 +18,15 @@ static inline bool redis_publishes(const struct command_row *row)
 }
 
 /* Returns whether a message is within the limits. If not, appends an error. */
-static inline bool message_limit_check(struct slice channel, struct slice text,
+static inline bool message_limit_check(size_t channel_size, size_t text_size,
                                        const struct resp_writer *writer)
 {
-    if (text.size > PUBLISHED_TEXT_MAX) {
+    if (text_size > PUBLISHED_TEXT_MAX) {
         resp_error(writer,
                    "ERR a message can have at most %d bytes: store the data in a key, and publish "
                    "the name of the key",
                    PUBLISHED_TEXT_MAX);
-    } else if (channel.size + text.size > PUBLISHED_SIZE_MAX) {
+    } else if (channel_size + text_size > PUBLISHED_SIZE_MAX) {
         resp_error(writer,
                    "ERR a message with its channel can have at most %d bytes: use a shorter "
                    "channel name",

@@ -1,6 +1,8 @@
 #include "scripts/script_state.h"
 
+#include "base/amounts.h"
 #include "base/limits.h"
+#include "base/pause.h"
 #include "commands/large/loans.h"
 #include "commands/store.h"
 #include "commands/stream/stream_commands.h"
@@ -161,6 +163,19 @@ static bool check_message(const struct script_state *state, enum channel_kind ki
     return false;
 }
 
+/* As buf_put_sized, but the script can pause between chunks, so that heartbeats continue. */
+static void put_pausing(struct buf *out, struct slice bytes)
+{
+    enum { CHUNK_SIZE = 256 * 1024 };
+    buf_put_u32(out, (uint32_t)bytes.size);
+    (void)buf_reserve(out, bytes.size);
+    for (struct reader reader = reader_of(bytes); reader.left > 0;) {
+        const struct slice chunk = reader_bytes(&reader, least(reader.left, CHUNK_SIZE));
+        buf_append_slice(out, chunk);
+        pause_point(chunk.size / PAUSE_COPIED_BYTES);
+    }
+}
+
 /* Notes a message, and returns how many clients would get it now. */
 static void publish(struct script_state *state, const struct resp_request *request,
                     const struct command_row *row, const struct resp_writer *writer)
@@ -168,13 +183,13 @@ static void publish(struct script_state *state, const struct resp_request *reque
     const enum channel_kind kind = redis_id(row) == REDIS_PUBLISH ? CHANNEL_PLAIN : CHANNEL_SHARD;
     const struct slice channel = request->arguments[1];
     const struct slice message = request->arguments[2];
-    if (!message_limit_check(channel, message, writer) ||
+    if (!message_limit_check(channel.size, message.size, writer) ||
         !check_message(state, kind, channel, channel.size + message.size, writer)) {
         return;
     }
     buf_put_u32(&state->messages, kind);
     buf_put_sized(&state->messages, channel);
-    buf_put_sized(&state->messages, message);
+    put_pausing(&state->messages, message);
     state->work += WORK_PER_REQUEST + channel.size + message.size;
     resp_integer(writer, state->subscriptions == NULL ? 0
                                                       : (int64_t)subscriptions_receivers(

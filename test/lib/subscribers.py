@@ -7,8 +7,8 @@ from tap import expect_equal, wait_until
 class Subscriber(resp.Connection):
     """A connection that has subscribed."""
 
-    def __init__(self, server, *names, command="SUBSCRIBE", protocol=2):
-        super().__init__(server.client_address, 10.0, protocol)
+    def __init__(self, server, *names, command="SUBSCRIBE", protocol=2, tls=None):
+        super().__init__(server.client_address, 10.0, protocol, tls=tls)
         self.send(resp.encode(command, *names))
         for _ in names:
             expect_equal(self.receive()[0], command.lower().encode(), "confirmation")

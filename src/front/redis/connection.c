@@ -16,12 +16,12 @@
  */
 #include "front/redis/connection.h"
 
-#include "base/amounts.h"
 #include "base/hash.h"
 #include "base/memory.h"
 #include "front/front.h"
 #include "front/redis/execute.h"
 #include "front/redis/large/large.h"
+#include "front/redis/pubsub/large_publish.h"
 #include "wire/frame_reader.h"
 
 #include <stdlib.h>
@@ -237,7 +237,8 @@ static size_t execute_bytes(struct client_connection *connection, struct slice b
  * batches are executed: moving it for each batch of a long pipeline would take quadratic time. */
 static void drop_decoded(struct redis_connection *redis)
 {
-    const bool is_executing = redis->wait != NULL && redis->uploads == NULL;
+    const bool is_executing =
+        redis->wait != NULL && !redis->wait->is_uploading && redis->uploads == NULL;
     if (!is_executing || redis->decoded_size >= redis->received.size - redis->decoded_size) {
         buf_consume(&redis->received, redis->decoded_size);
         buf_shrink(&redis->received, IDLE_CAPACITY);
@@ -313,8 +314,7 @@ void redis_update_size(struct redis_connection *redis)
     const bool counts = redis->wait != NULL && !redis->wait->is_uploading &&
                         !redis->wait->is_blocked && !caller->is_parked;
     const size_t batch_size = is_large ? 0 : batch->commands.size + batch->bytes.size;
-    caller_count(caller,
-                 counts ? least(redis->received.size, RESP_REQUEST_SIZE_MAX) + batch_size : 0);
+    caller_count(caller, counts ? redis->received.size + batch_size : 0);
 }
 
 /* ---- the protocol, for src/front ---- */
@@ -361,7 +361,9 @@ static bool is_done(const struct client_connection *connection)
 static size_t partial_size(const struct client_connection *connection)
 {
     const struct redis_connection *redis = redis_of(connection);
-    return redis->wait == NULL || redis->wait->is_uploading ? redis->received.size : 0;
+    return redis->wait == NULL || redis->wait->is_uploading
+               ? redis->received.size + large_publish_partial_size(redis)
+               : 0;
 }
 
 static size_t memory(const struct client_connection *connection)
@@ -374,7 +376,7 @@ static size_t memory(const struct client_connection *connection)
            redis->name.capacity + redis->library.capacity + redis->library_version.capacity +
            (uploads == NULL ? 0 : uploads->part.capacity + uploads->head.capacity) +
            (redis->pubsub == NULL ? 0 : redis->pubsub->held.capacity) +
-           large_replies_memory(connection);
+           large_publish_memory(redis) + large_replies_memory(connection);
 }
 
 static void shrink(struct client_connection *connection)

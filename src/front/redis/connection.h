@@ -103,6 +103,7 @@ struct redis_connection {
     uint64_t active_us;       /* when the batch began, or when its replies were written */
     uint64_t write_index;     /* of the newest write that was answered */
     bool is_executing_local;  /* A queued request is executed within EXEC. */
+    int64_t local_number;     /* `form.number` of that request */
     uint64_t sleep_us;        /* of such a DEBUG SLEEP, which counts for the batch's duration */
 
     /* What the client has set, and what CLIENT LIST tells. */
@@ -122,8 +123,9 @@ struct redis_connection {
     /* What features keep of the connection. */
     struct redis_transaction transaction;
     struct replicas_wait replicas;
-    struct large_reply *large_reply; /* NULL: no reply waits for a large string */
-    struct redis_uploads *uploads;   /* NULL: it has no large request */
+    struct large_reply *large_reply;     /* NULL: no reply waits for a large string */
+    struct redis_uploads *uploads;       /* NULL: it has no large request */
+    struct large_publish *large_publish; /* NULL: it has never published a large message */
     size_t part_size;    /* The simulator sets it, to have small requests uploaded; else 0. */
     struct list monitor; /* in redis_server.monitors, after MONITOR */
     struct pubsub_client *pubsub;     /* NULL: it has never subscribed, nor got other messages */

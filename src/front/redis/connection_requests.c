@@ -10,6 +10,7 @@
 
 #include "front/redis/execute.h"
 #include "front/redis/large/large.h"
+#include "front/redis/pubsub/large_publish.h"
 #include "redis/message_limit.h"
 #include "scripts/script.h"
 
@@ -221,7 +222,7 @@ static enum redis_taken handle(struct client_connection *connection,
     }
     CHECK(form->row != NULL); /* redis_check rejects unknown commands. */
     if (redis_publishes(form->row)) {
-        if (!pubsub_check_request(connection->front, &request, writer)) {
+        if (!large_publish_check(connection, &request, writer)) {
             return REDIS_REJECTED;
         }
     } else if (redis_of(connection)->request_text.size > RESP_REQUEST_SIZE_MAX &&
@@ -407,7 +408,9 @@ size_t redis_fill_batch(struct client_connection *connection, struct slice bytes
             (err == RESP_LARGE_ARGUMENT && !pipeline_batch_is_empty(&redis->batch))) {
             break;
         }
-        if (err == RESP_LARGE_ARGUMENT) {
+        if (err == RESP_LARGE_ARGUMENT && large_publish_is_next(connection, &request)) {
+            used += large_publish_begin(connection, &request, rest);
+        } else if (err == RESP_LARGE_ARGUMENT) {
             used += large_value_begin(connection, &request, rest);
         } else if (err != 0) {
             refuse_request(connection, &request, err);

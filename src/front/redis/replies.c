@@ -83,6 +83,7 @@ static void put_local(struct writing *writing, const struct redis_request *reque
             (void)store_replies_next(&writing->replies);
         }
         redis->is_executing_local = request->form.count == 0;
+        redis->local_number = request->form.number;
         redis_execute(redis->connection, request->form.row, &arguments, writer);
         redis->is_executing_local = false;
         writing->answered.duration_us += redis->sleep_us;

@@ -2,13 +2,15 @@
 
 import os
 import random
+import ssl
 import sys
 from concurrent.futures import ThreadPoolExecutor
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "lib"))
 
 import resp
-from subscribers import Subscriber, connected
+from certificates import Authority
+from subscribers import Subscriber, connected, wait_connected
 from tap import case, expect, expect_equal, run, wait_until
 
 MIB = 1024 * 1024
@@ -100,6 +102,39 @@ def subscribers_share_one_copy_which_counts_as_client_memory(env):
         for subscriber in subscribers:
             subscriber.close()
         wait_until(lambda: client_memory(client) < MIB, 10, "the message is freed")
+
+
+@case(timeout=60)
+def a_message_that_is_not_published_is_freed_and_leaves_the_connection_usable(env):
+    server = env.cluster(size=1, arguments=["--memory-max", "200M"]).wait_leader()
+    first, second = text_of(3 * MIB), text_of(3 * MIB)
+    with resp.Connection(server.client_address, 30.0) as client, \
+            Subscriber(server, "c") as subscriber:
+        replies = client.pipeline([
+            ("PUBLISH", "c", b"x" * (40 * MIB)),
+            ("MULTI",), ("PUBLISH", "c", first), ("DISCARD",),
+            ("WATCH", "k"), ("SET", "k", 1), ("MULTI",), ("PUBLISH", "c", first), ("EXEC",),
+            ("MULTI",), ("PUBLISH", "c", second), ("PUBLISH", "c", first), ("EXEC",)])
+        expect(b"publish less at once" in replies[0], "the error", replies[0])
+        expect_equal([replies[8], replies[-1]], [None, [1, 1]], "the transactions")
+        expect(subscriber.messages(2) == [second, first], "only the last one publishes")
+        with resp.Connection(server.client_address) as leaving:
+            leaving.send(resp.encode("PUBLISH", "c", first)[:-100])
+        wait_until(lambda: client_memory(client) < MIB, 10, "all messages are freed")
+
+
+@case(timeout=60)
+def a_large_message_is_delivered_over_tls(env):
+    authority = Authority(env.folder)
+    cluster = env.cluster(size=2, arguments=[
+        "--tls=allow", "--tls-ca", authority.path, "--tls-cert", authority.sign("server")])
+    wait_connected(cluster)
+    tls = ssl.create_default_context(cafile=authority.path)
+    text = text_of(10 * MIB)
+    with Subscriber(cluster.servers[0], "c", tls=tls) as subscriber, \
+            resp.Connection(cluster.servers[1].client_address, tls=tls) as client:
+        expect_equal(client.ask("PUBLISH", "c", text), 1, "receivers")
+        expect(subscriber.messages(1) == [text], "the message")
 
 
 if __name__ == "__main__":

@@ -10,6 +10,7 @@
 #include "base/glob.h"
 #include "front/front.h"
 #include "front/redis/execute.h"
+#include "front/redis/pubsub/large_publish.h"
 #include "redis/message_limit.h"
 
 enum { CONFIRMATION_MS = 1000 };
@@ -231,18 +232,29 @@ static void cmd_sunsubscribe(struct client_connection *connection,
 
 /* ---- publishing ---- */
 
+static void publish(struct client_connection *connection, enum channel_kind kind,
+                    const struct resp_request *request, const struct resp_writer *writer)
+{
+    struct pubsub_message message = {
+        .publication = {.kind = kind,
+                        .channel = request->arguments[1],
+                        .message = request->arguments[2]},
+        .source = FROM_SCRIPT,
+    };
+    large_publish_resolve(redis_of(connection), &message);
+    resp_integer(writer, (int64_t)pubsub_publish(connection->front, message));
+}
+
 static void cmd_publish(struct client_connection *connection, const struct resp_request *request,
                         const struct resp_writer *writer)
 {
-    resp_integer(writer, (int64_t)pubsub_publish(connection->front, CHANNEL_PLAIN,
-                                                 request->arguments[1], request->arguments[2]));
+    publish(connection, CHANNEL_PLAIN, request, writer);
 }
 
 static void cmd_spublish(struct client_connection *connection, const struct resp_request *request,
                          const struct resp_writer *writer)
 {
-    resp_integer(writer, (int64_t)pubsub_publish(connection->front, CHANNEL_SHARD,
-                                                 request->arguments[1], request->arguments[2]));
+    publish(connection, CHANNEL_SHARD, request, writer);
 }
 
 /* ---- taking requests ---- */
@@ -314,11 +326,8 @@ static void taken(struct client_connection *connection, const struct resp_reques
                   const struct resp_writer *writer)
 {
     struct redis_request *record = &redis_of(connection)->request;
-    if (redis_of(connection)->request_text.size > RESP_REQUEST_SIZE_MAX &&
-        record->kind == REPLY_READY && record->form.row != NULL &&
-        redis_publishes(record->form.row)) {
-        pubsub_shorten_request(redis_of(connection), request);
-    }
+    (void)request;
+    large_publish_taken(redis_of(connection));
     /* A client gets confirmations even if it has turned replies off. */
     if (record->is_silent && !record->is_rejected && !record->is_uncounted &&
         changes_subscriptions(record->form.row)) {
@@ -331,18 +340,25 @@ static bool is_subscribed(const struct redis_connection *redis)
     return redis->mode == REDIS_MODE_SUBSCRIBED;
 }
 
+static void closed(struct client_connection *connection)
+{
+    pubsub_client_free(connection);
+    large_publish_free(redis_of(connection));
+}
+
 const struct redis_feature pubsub_feature = {
     .init = pubsub_init,
     .step = pubsub_step,
     .done = pubsub_done,
     .reset = reset,
-    .closed = pubsub_client_free,
+    .closed = closed,
     .listens = listens,
     .may_listen = may_listen,
     .watches = is_subscribed,
     .before = before,
     .taken = taken,
     .may_use_batch = may_use_batch,
+    .after_replies = large_publish_answered,
 };
 
 /* ---- PUBSUB ---- */

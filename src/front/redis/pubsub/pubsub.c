@@ -110,26 +110,18 @@ static void publish_queued(struct front *front)
     }
 }
 
-uint64_t pubsub_publish(struct front *front, enum channel_kind kind, struct slice channel,
-                        struct slice message)
+uint64_t pubsub_publish(struct front *front, struct pubsub_message message)
 {
-    struct subscriptions *subscriptions = &pubsub_of(front)->subscriptions;
-    struct pubsub_message published = {
-        .publication = {.kind = kind, .channel = channel, .message = message},
-        .source = FROM_SCRIPT};
     publish_queued(front); /* A script before the request may have published something. */
     if (pubsub_is_congested(front) && queue_has_room(front)) {
         /* Only a request in a transaction or after a write gets here, since it cannot wait. */
-        pubsub_queue_message(front, &published);
-        return subscriptions_receivers(subscriptions, kind, channel);
+        pubsub_queue_message(front, &message);
+        return subscriptions_receivers(&pubsub_of(front)->subscriptions, message.publication.kind,
+                                       message.publication.channel);
     }
-    if (pubsub_message_size(&published) > MESSAGE_COPIED_MAX &&
-        subscriptions_receivers(subscriptions, kind, channel) == 0) {
-        return 0; /* This saves the copy. */
-    }
-    pubsub_message_ref(&published);
-    const uint64_t count = publish_everywhere(front, &published);
-    pubsub_message_unref(&published);
+    pubsub_message_ref(&message);
+    const uint64_t count = publish_everywhere(front, &message);
+    pubsub_message_unref(&message);
     return count;
 }
 

@@ -12,8 +12,6 @@
 struct client_connection;
 struct front;
 struct redis_connection;
-struct resp_request;
-struct resp_writer;
 
 /* What a connection has that has subscribed to something: redis_connection.pubsub. */
 struct pubsub_client {
@@ -90,8 +88,7 @@ void pubsub_step(struct front *front);
 
 /* Publishes a message, or queues it while other servers lag. Returns how many clients of all
  * servers get it. */
-uint64_t pubsub_publish(struct front *front, enum channel_kind kind, struct slice channel,
-                        struct slice message);
+uint64_t pubsub_publish(struct front *front, struct pubsub_message message);
 
 /* Queue a message, which pubsub_step publishes. */
 void pubsub_queue(struct front *front, enum message_source source,
@@ -111,16 +108,6 @@ bool pubsub_is_congested(struct front *front);
 
 /* Whether the connection has subscribed to anything. */
 bool pubsub_has_subscriptions(const struct redis_connection *redis);
-
-/* ---- large_publish.c ---- */
-
-/* Checks the size of a PUBLISH or SPUBLISH. Returns false if it has appended an error. */
-bool pubsub_check_request(const struct front *front, const struct resp_request *request,
-                          const struct resp_writer *writer);
-
-/* Replaces the text of an executed request with a short one. The batch keeps a copy of the text,
- * which only SLOWLOG needs. */
-void pubsub_shorten_request(struct redis_connection *redis, const struct resp_request *request);
 
 /* ---- pubsub_clients.c: the output of subscribers ---- */
 

@@ -2,8 +2,9 @@
  * Hands messages to subscribers, and disconnects those that do not read them.
  *
  * `client-output-buffer-limit` must not disconnect a subscriber only because a message is large. So
- * large messages do not count while the subscriber reads, up to LARGE_UNREAD_MAX. Once it has
- * stalled, everything counts, except that the largest message cannot break the hard limit.
+ * large messages do not count while the subscriber reads, up to EXEMPT_MESSAGES times the size of
+ * the largest one. Once it has stalled, everything counts, except that the largest message cannot
+ * break the hard limit.
  */
 #include "front/redis/pubsub/pubsub.h"
 
@@ -11,7 +12,6 @@
 #include "base/memory.h"
 #include "front/front.h"
 #include "front/redis/connection.h"
-#include "redis/message_limit.h"
 
 #include <stdlib.h>
 
@@ -22,7 +22,7 @@ enum {
     COPIED_MAX = 1024,            /* Larger messages are stored once for all subscribers. */
     TEXT_CAPACITY = 16 * 1024,    /* bytes that buffers keep when they are empty */
     LARGE_SIZE = 2 * 1024 * 1024, /* A message above this, or above an output limit, is large. */
-    LARGE_UNREAD_MAX = 3 * PUBLISHED_SIZE_MAX,
+    EXEMPT_MESSAGES = 3,
     STALLED_US = 3 * 1000 * 1000, /* without progress of a send */
     /* Limits for one turn, so that other clients do not wait for long. */
     WORK_BYTES = 256,                 /* count like another message in pubsub.work */
@@ -168,9 +168,8 @@ static bool has_stalled(const struct pubsub_client *client)
  * even if the client has stalled. */
 static size_t counted_size(const struct pubsub_client *client, size_t stalled_exempt)
 {
-    const bool is_exempt = client->large_size > 0 && !has_stalled(client);
-    return minus(unread_size(client),
-                 is_exempt ? least(client->large_size, LARGE_UNREAD_MAX) : stalled_exempt);
+    const size_t exempt = least(client->large_size, EXEMPT_MESSAGES * client->largest_size);
+    return minus(unread_size(client), exempt > 0 && has_stalled(client) ? stalled_exempt : exempt);
 }
 
 static bool breaks_hard_limit(const struct pubsub_client *client)

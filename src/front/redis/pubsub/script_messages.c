@@ -36,14 +36,30 @@ struct publishing_script {
     struct buf messages;
 };
 
+/* Queues the messages, and frees their buffer. Large ones are not copied: the buffer becomes their
+ * owner, whose header overwrites the kind and the channel size of the first message. */
+static void queue_unlogged(struct front *front, struct buf *messages)
+{
+    STATIC_CHECK(sizeof(struct shared_bytes) <= 2 * sizeof(uint32_t), "the header fits");
+    struct reader reader = reader_of(buf_slice(messages));
+    struct pubsub_message message = {.source = FROM_SCRIPT};
+    CHECK(next_message(&reader, &message.publication));
+    struct shared_bytes *owner = (void *)messages->data;
+    owner->references = 1;
+    *messages = (struct buf){0};
+    do {
+        message.owner = pubsub_message_size(&message) > MESSAGE_COPIED_MAX ? owner : NULL;
+        pubsub_queue_message(front, &message);
+    } while (next_message(&reader, &message.publication));
+    shared_bytes_release(owner);
+}
+
 static void on_script_done(struct caller *caller, const struct request *request,
                            const struct result *result)
 {
     struct publishing_script *script = (struct publishing_script *)(uintptr_t)request->id;
-    struct reader reader = reader_of(buf_slice(&script->messages));
-    struct publication publication = {0};
-    while (result->reply.status == 0 && next_message(&reader, &publication)) {
-        pubsub_queue(front_of(caller->node), FROM_SCRIPT, &publication);
+    if (result->reply.status == 0) {
+        queue_unlogged(front_of(caller->node), &script->messages);
     }
     script->request.term = request->term;
     script->request.caller->on_done(script->request.caller, &script->request, result);
