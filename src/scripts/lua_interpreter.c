@@ -277,18 +277,27 @@ bool lua_interpreter_check(struct lua_interpreter *interpreter, struct slice tex
     return writer->out->size == before;
 }
 
+static size_t answer_size_max(const struct script_state *state)
+{
+    return state->answer_must_fit_frame ? REPLY_SIZE_MAX : LOCAL_REPLY_SIZE_MAX;
+}
+
+size_t lua_interpreter_answer_room(const struct lua_interpreter *interpreter,
+                                   const struct script_state *state)
+{
+    return run_answer_room(interpreter, answer_size_max(state));
+}
+
 bool lua_interpreter_run(struct lua_interpreter *interpreter, const struct lua_script *script,
                          struct script_state *state, const struct resp_writer *writer)
 {
     size_t before = writer->out->size;
-    const size_t answer_size_max =
-        state->answer_must_fit_frame ? REPLY_SIZE_MAX : LOCAL_REPLY_SIZE_MAX;
     struct run run = {
         .interpreter = interpreter,
         .script = script,
         .state = state,
         .writer = writer,
-        .answer_end = before + run_answer_room(interpreter, answer_size_max),
+        .answer_end = before + lua_interpreter_answer_room(interpreter, state),
     };
     state->lacks_memory = false;
     for (size_t i = 0; i < script->argument_count; i++) {
@@ -299,8 +308,9 @@ bool lua_interpreter_run(struct lua_interpreter *interpreter, const struct lua_s
     if (done) {
         return true;
     }
-    const bool lacks_memory = state->lacks_memory || (writer->out->size > run.answer_end &&
-                                                      run.answer_end < before + answer_size_max);
+    const bool lacks_memory =
+        state->lacks_memory ||
+        (writer->out->size > run.answer_end && run.answer_end < before + answer_size_max(state));
     writer->out->size = before;
     if (lacks_memory && !state->is_killed) {
         resp_error(
@@ -320,6 +330,6 @@ bool lua_interpreter_run(struct lua_interpreter *interpreter, const struct lua_s
                "ERR the script was stopped and its changes were discarded: it took more than %d "
                "steps, held more than %d MiB, or its reply is larger than %d MiB",
                (int)run_steps_max(&run), HELD_MAX / 1024 / 1024,
-               (int)(answer_size_max / 1024 / 1024));
+               (int)(answer_size_max(state) / 1024 / 1024));
     return false;
 }

@@ -48,6 +48,10 @@ bool lua_interpreter_load(struct lua_interpreter *interpreter, struct slice text
                           uint64_t *steps_left, struct buf *functions,
                           const struct resp_writer *writer);
 
+/* Returns how many bytes the reply to a script may have with the memory that is free. */
+size_t lua_interpreter_answer_room(const struct lua_interpreter *interpreter,
+                                   const struct script_state *state);
+
 /*
  * Runs a script on the state and appends its reply or its error. What the script changed before an
  * error remains, as in Redis. Returns false if a limit of time or memory ended the script. Then the

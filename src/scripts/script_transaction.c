@@ -179,6 +179,9 @@ static bool run_transaction(struct execution *execution, struct slice request)
     struct buf *replies = execution->replies;
     const size_t before = replies->size;
     const uint64_t steps_max = state->steps + STEPS_MAX;
+    /* All replies together may be as large as that of a single script. */
+    const size_t room = lua_interpreter_answer_room(execution->interpreter, state);
+    const size_t replies_size_max = room > REPLY_SIZE_MAX ? room : REPLY_SIZE_MAX;
     struct reader parts = parts_of(request);
     struct buf stopped = {0};
     size_t number = 0;
@@ -195,7 +198,7 @@ static bool run_transaction(struct execution *execution, struct slice request)
             status = KV_ERR_FULL;
         } else if (!script_state_pause(state, 0) || state->steps > steps_max) {
             status = KV_ERR_TOO_MUCH_WORK;
-        } else if (replies->size - before > REPLY_SIZE_MAX) {
+        } else if (replies->size - before > replies_size_max) {
             status = KV_ERR_REPLY_TOO_LARGE;
         }
     }

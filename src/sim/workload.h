@@ -83,6 +83,7 @@ struct redis_clients;
 struct redis_link;
 struct rights_clients;
 struct upload_client;
+struct large_messages;
 struct generated_client;
 struct job_client;
 struct script_clients;
@@ -99,6 +100,7 @@ struct workload {
     struct rights_clients *rights_clients;
     struct change_clients *change_clients;
     struct upload_client *upload_client;
+    struct large_messages *large_messages;
     struct generated_client *generated_client;
     struct job_client *job_client;
     struct etcd_clients *etcd_clients;   /* NULL: the run has none */

@@ -17,6 +17,7 @@
 #include "front/front.h"
 #include "front/redis/execute.h"
 #include "front/redis/large/large.h"
+#include "redis/message_limit.h"
 
 enum {
     WATCHED_KEYS_MAX = 1024,
@@ -101,7 +102,11 @@ static bool check_queue(struct redis_connection *redis, const struct resp_writer
                    LARGE_BATCH_COUNT_MAX);
     } else if (transaction->local_count > QUEUED_LOCAL_MAX) {
         resp_error(writer, TOO_LARGE "%d commands that use no keys: split it", QUEUED_LOCAL_MAX);
-    } else if (queued->bytes.size > QUEUED_BYTES_MAX + 2 * queued->commands.size) {
+    } else if (transaction->messages_size > transaction->size_max) {
+        resp_error(writer, TOO_LARGE "%zu bytes of messages on this server: split it",
+                   transaction->size_max);
+    } else if (queued->bytes.size >
+               QUEUED_BYTES_MAX + 2 * queued->commands.size + transaction->messages_size) {
         resp_error(writer, TOO_LARGE "%d bytes of commands that use no keys: split it",
                    QUEUED_BYTES_MAX);
     } else if (lacks_memory(redis)) {
@@ -301,6 +306,7 @@ static enum redis_taken queue_request(struct client_connection *connection,
         /* PUBLISH has a short reply, and some clients send many in one transaction. */
         redis->transaction.local_count += (row->flags & ROW_PUBSUB) == 0;
         note_queued_select(redis, row, request);
+        redis->transaction.messages_size += redis_publishes(row) ? redis->request_text.size : 0;
     } else if (!redis->transaction.is_aborted) {
         /* If the arguments are wrong, the error becomes part of EXEC's reply, as in Redis. */
         (void)redis_translate_into(connection, &redis->transaction.queued, request, writer);

@@ -10,6 +10,8 @@
 
 #include "front/redis/execute.h"
 #include "front/redis/large/large.h"
+#include "front/redis/pubsub/large_publish.h"
+#include "redis/message_limit.h"
 #include "scripts/script.h"
 
 enum { STRANGER_BATCH_BYTES_MAX = 4096 }; /* in a batch of a client that must log in */
@@ -183,7 +185,7 @@ static bool must_wait(struct client_connection *connection, const struct command
            !pipeline_batch_is_empty(&redis_of(connection)->batch);
 }
 
-/* Other requests must fit a message between servers, or have no use for so many bytes. */
+/* Apart from PUBLISH, other requests have no use for so many bytes. */
 static bool may_be_large(const struct command_row *row)
 {
     return redis_needs_store(row) && (row->flags & (ROW_HAS_RULES | ROW_HAS_LIBRARY)) == 0;
@@ -213,8 +215,12 @@ static enum redis_taken handle(struct client_connection *connection,
         return REDIS_REJECTED;
     }
     CHECK(form->row != NULL); /* redis_check rejects unknown commands. */
-    if (redis_of(connection)->request_text.size > RESP_REQUEST_SIZE_MAX &&
-        !may_be_large(form->row)) {
+    if (redis_publishes(form->row)) {
+        if (!large_publish_check(connection, &request, writer)) {
+            return REDIS_REJECTED;
+        }
+    } else if (redis_of(connection)->request_text.size > RESP_REQUEST_SIZE_MAX &&
+               !may_be_large(form->row)) {
         resp_error(writer, "ERR the request is larger than %d bytes", RESP_REQUEST_SIZE_MAX);
         return REDIS_REJECTED;
     }
@@ -402,7 +408,9 @@ size_t redis_fill_batch(struct client_connection *connection, struct slice bytes
             (err == RESP_LARGE_ARGUMENT && !pipeline_batch_is_empty(&redis->batch))) {
             break;
         }
-        if (err == RESP_LARGE_ARGUMENT) {
+        if (err == RESP_LARGE_ARGUMENT && large_publish_is_next(connection, &request)) {
+            used += large_publish_begin(connection, &request, rest);
+        } else if (err == RESP_LARGE_ARGUMENT) {
             used += large_value_begin(connection, &request, rest);
             if (redis->decoder.keeps_large && large_room_waits(connection, rest)) {
                 break;
