@@ -8,9 +8,9 @@ endif
 foreach file : [
     'clients/test_budgets.py', 'clients/test_cache.py', 'clients/test_change_stream.py',
     'clients/test_clients.py', 'clients/test_containers.py', 'clients/test_large_requests.py',
-    'clients/test_large_messages.py',
-    'clients/test_large_strings.py', 'clients/test_newer.py', 'clients/test_pipelines.py',
-    'clients/test_reclaim.py', 'clients/test_scaling.py', 'clients/test_sentinel.py',
+    'clients/test_large_messages.py', 'clients/test_large_strings.py', 'clients/test_newer.py',
+    'clients/test_pipelines.py', 'clients/test_reclaim.py', 'clients/test_scaling.py',
+    'clients/test_sentinel.py',
     'test_admin.py', 'test_connections.py', 'test_databases.py', 'test_differential.py',
     'test_events.py', 'test_functions.py', 'test_pubsub.py', 'test_redis.py', 'test_restarts.py',
     'test_scripts.py', 'test_server.py', 'test_tracking.py', 'test_users.py', 'test_waits.py',
