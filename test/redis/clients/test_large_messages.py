@@ -31,7 +31,7 @@ def client_memory(client: resp.Connection) -> int:
     return next(int(line.split(":")[1]) for line in lines if line.startswith("mem_clients_normal"))
 
 
-@case(timeout=90)
+@case(timeout=90, alone=True)
 def the_largest_message_reaches_every_server_and_a_larger_one_is_refused(env):
     cluster = connected(env)
     text = text_of(64 * MIB)
