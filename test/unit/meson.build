@@ -42,7 +42,8 @@ unit_tests = {
     'rdb': {'tests': ['rdb_values'], 'dependencies': rdb},
     'values': {'tests': ['sorted_set', 'string_value'], 'dependencies': values},
     'commands': {
-        'tests': ['executor', 'geo', 'kv_command', 'kv_pure', 'kv_reply'], 'dependencies': kv,
+        'tests': ['executor', 'geo', 'kv_command', 'kv_pure', 'kv_reply', 'large_elements'],
+        'dependencies': kv,
     },
     'etcd': {'tests': ['etcd_keyspace', 'etcd_model', 'etcd_sizes'], 'dependencies': kv},
     'kv': {
@@ -50,7 +51,7 @@ unit_tests = {
             'kv', 'kv_batch', 'kv_call', 'kv_collections', 'kv_compare', 'kv_databases', 'kv_expiry',
             'kv_forget', 'kv_fork', 'kv_functions', 'kv_hash_expiry', 'kv_hash_model', 'kv_largest', 'kv_load', 'kv_operations', 'kv_pauses', 'kv_replicas', 'kv_session',
             'kv_session_data', 'kv_sharing', 'kv_snapshot', 'kv_snapshot_load', 'kv_users', 'kv_work',
-            'kv_backups', 'kv_changes', 'kv_large_elements', 'kv_large_strings',
+            'kv_backups', 'kv_changes', 'kv_large_strings',
             'kv_uploads',
             'scan_cursor', 'sorted_set_algebra',
         ],

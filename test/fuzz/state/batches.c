@@ -75,7 +75,23 @@ static void translate(struct run *run, struct batch *batch, const struct kv *kv,
     buf_done(&translation->error);
 }
 
-/* The same for the elements among the arguments of a write. */
+/* Makes some of the elements large. There are few different ones, so that searches find them. */
+static void enlarge_elements(struct run *run, const struct command_row *row,
+                             struct slice *arguments, size_t count, struct buf *bytes)
+{
+    static const size_t sizes[] = {VALUE_SIZE_MAX, VALUE_SIZE_MAX + 1, 2 * REPLY_SIZE_MAX};
+    struct element_places places = element_places_begin(row, count);
+    memset(buf_extend(bytes, 2 * REPLY_SIZE_MAX), 'e', 2 * REPLY_SIZE_MAX);
+    memset(bytes->data + STRING_BLOCK_SIZE, 0, 2 * STRING_BLOCK_SIZE); /* a gap */
+    for (size_t i = 1; i < count; i++) {
+        if (element_places_next(&places, arguments[i]) &&
+            generate_one_in(&run->generator, 1 + count / 4)) {
+            arguments[i] = slice_of(bytes->data, sizes[generate_below(&run->generator, 3)]);
+        }
+    }
+}
+
+/* As upload_value, for the elements among the arguments of a write. */
 static void upload_elements(struct run *run, const struct command_row *row, struct slice *arguments,
                             size_t count, struct buf *references)
 {
@@ -94,6 +110,7 @@ static void add(struct run *run, struct batch *batch, const struct kv *kv, enum 
 {
     struct buf request = {0};
     struct buf reference = {0};
+    struct buf large = {0};
     generate_request(&run->generator, row, syntax, &request);
     struct reader reader = reader_of(buf_slice(&request));
     const size_t count = reader_count_sized(reader);
@@ -102,6 +119,9 @@ static void add(struct run *run, struct batch *batch, const struct kv *kv, enum 
         arguments[i] = reader_sized(&reader);
     }
     if (command_row_fits_arity(row, count)) {
+        if (row->elements.first != 0 && generate_one_in(&run->generator, 6)) {
+            enlarge_elements(run, row, arguments, count, &large);
+        }
         if (origin == FROM_CLIENT && row->value_at != 0) {
             upload_value(run, &arguments[row->value_at], &reference);
         } else if (origin == FROM_CLIENT && (row->flags & ROW_WRITES) != 0) {
@@ -111,6 +131,7 @@ static void add(struct run *run, struct batch *batch, const struct kv *kv, enum 
         translate(run, batch, kv, &translation, buf_slice(&reference));
     }
     free(arguments);
+    buf_done(&large);
     buf_done(&reference);
     buf_done(&request);
 }

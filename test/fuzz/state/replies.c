@@ -68,6 +68,9 @@ static bool check_one(struct run *run, const struct command *command, const stru
     if (reply->more && !operation_is_write(command->operation)) {
         run_reached(run, EVENT_PAGE_FULL);
     }
+    if (reply->has_loans) {
+        run_reached(run, EVENT_ELEMENT_LOAN);
+    }
     if (reply->is_loan) {
         struct loan loan;
         CHECK(loan_decode(reply->data, &loan) || command->operation == OPERATION_JOIN);
@@ -135,7 +138,8 @@ static void check_same_one(const struct reply *a, const struct reply *b)
 {
     CHECK(a->status == b->status && a->revision == b->revision && a->more == b->more);
     CHECK(a->count == b->count || a->data.size == KEY_STAT_SIZE);
-    CHECK(a->is_loan == b->is_loan && slice_equal(a->data, b->data));
+    CHECK(a->is_loan == b->is_loan && a->has_loans == b->has_loans &&
+          slice_equal(a->data, b->data));
 }
 
 void check_same_reply(const struct command *command, const struct reply *a, const struct reply *b)

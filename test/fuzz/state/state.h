@@ -22,6 +22,7 @@
     X(ENDED_EARLY, "a pipeline that ends early")                                                   \
     X(PAGE_FULL, "a page of keys that is continued")                                               \
     X(LOAN, "a reply with a loan")                                                                 \
+    X(ELEMENT_LOAN, "a reply with a loan for an element")                                          \
     X(UPLOADED, "a value that is logged in parts")                                                 \
     X(JOINED, "commands that are logged in parts")                                                 \
     X(SCRIPT_SERIES, "a script whose effects are a series")                                        \

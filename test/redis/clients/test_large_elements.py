@@ -34,17 +34,18 @@ LISTS = [
 HASHES = [
     ("HSET", "h", "a", BIG, "b", "small", "c", ONE), ("HSETNX", "h", "a", ONE), ("HGET", "h", "a"),
     ("HSTRLEN", "h", "a"), ("HINCRBY", "h", "a", 1), ("HINCRBYFLOAT", "h", "a", 1),
-    ("HMSET", "h", "b", TWIN, "c", "small"), ("HMGET", "h", "b", "no", "c"), ("HDEL", "h", "b", "c"),
-    ("HGETALL", "h"), ("HSCAN", "h", 0), ("HRANDFIELD", "h", -2, "WITHVALUES"),
+    ("HMSET", "h", "b", TWIN, "c", "small"), ("HMGET", "h", "b", "no", "c"),
+    ("HDEL", "h", "b", "c"), ("HGETALL", "h"), ("HSCAN", "h", 0),
+    ("HRANDFIELD", "h", -2, "WITHVALUES"),
     ("RPUSH", "names", "h"), ("SORT", "names", "BY", "no", "GET", "*->a"),
     ("HSET", "wide", MOST, MOST), ("HGETALL", "wide")]
 STREAMS = [
     ("XADD", "x", "1-1", "a", BIG, "b", "", "c", ONE), ("XADD", "x", "1-2", "a", 1, "b", 2, "c", 3),
     ("XADD", "x", "2-1", *["f", MOST] * 5), ("XADD", "x", "1-1", "late", ONE),
     ("XGROUP", "CREATE", "x", "g", 0), ("XREADGROUP", "GROUP", "g", "c", "STREAMS", "x", ">"),
-    ("XCLAIM", "x", "g", "d", 0, "1-1"), ("XAUTOCLAIM", "x", "g", "e", 0, "2"), ("XDEL", "x", "1-1"),
-    ("XADD", "x", "MAXLEN", 2, "3-1", "last", ONE), ("XREVRANGE", "x", "+", "-"),
-    ("XTRIM", "x", "MINID", 3), ("XREAD", "STREAMS", "x", 0)]
+    ("XCLAIM", "x", "g", "d", 0, "1-1"), ("XAUTOCLAIM", "x", "g", "e", 0, "2"),
+    ("XDEL", "x", "1-1"), ("XADD", "x", "MAXLEN", 2, "3-1", "last", ONE),
+    ("XREVRANGE", "x", "+", "-"), ("XTRIM", "x", "MINID", 3), ("XREAD", "STREAMS", "x", 0)]
 ATOMIC = [
     ("MULTI",), ("RPUSH", "l", BIG, ONE), ("HSET", "h", "f", ONE), ("LPOS", "l", ONE),
     ("LPOP", "l"), ("HGET", "h", "f"), ("EXEC",),

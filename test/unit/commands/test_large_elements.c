@@ -1,12 +1,14 @@
 /* Elements above 1 MiB in the state machine: levels, uploads, snapshots, loans and memory. */
+#include "../kv/kv_snapshots.h"
+#include "../kv/kv_words.h"
 #include "base/amounts.h"
 #include "commands/large/large_elements.h"
 #include "commands/large/uploads.h"
-#include "kv_snapshots.h"
-#include "kv_words.h"
 #include "tree/tree_memory.h"
 
 enum { LARGE = 5 * VALUE_SIZE_MAX };
+
+static uint64_t tree_bytes;
 
 /* A call that is being written, with the references to its uploads. */
 struct upload_call {
@@ -141,13 +143,13 @@ static void moving_and_copying_share_the_blocks(void **state)
 {
     (void)state;
     struct driver driver = driver_with_elements();
-    const uint64_t before = tree_memory_used();
+    const uint64_t before = tree_bytes;
     struct upload_call call = call_begin("lmove l other right left");
     assert_int_equal(value_of(call_end(&driver, &call, OPTION_LARGE)).kind, VALUE_LOAN);
     call = call_begin("sort other by nothing store copy");
     assert_int_equal(value_of(call_end(&driver, &call, OPTION_LARGE)).integer, 1);
     assert_int_equal(execute_line(&driver, "hexpire h 1000 fields 1 f").status, 0);
-    assert_true(tree_memory_used() < before + STRING_BLOCK_SIZE);
+    assert_true(tree_bytes < before + STRING_BLOCK_SIZE);
     driver_done(&driver);
 }
 
@@ -192,7 +194,7 @@ static void a_snapshot_has_the_elements_that_were_removed_after_it_began(void **
     buf_done(&chunks);
     driver_done(&loaded);
     driver_done(&driver);
-    assert_int_equal(tree_memory_used(), 0);
+    assert_int_equal(tree_bytes, 0);
 }
 
 int main(void)
@@ -205,6 +207,7 @@ int main(void)
         cmocka_unit_test(a_client_that_takes_no_loans_gets_an_error_and_loses_nothing),
         cmocka_unit_test(a_snapshot_has_the_elements_that_were_removed_after_it_began),
     };
+    tree_memory_count(&tree_bytes);
     cmocka_set_message_output(CM_OUTPUT_TAP);
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
