@@ -95,13 +95,24 @@ static bool is_growth_limited(const struct run *run, const struct command *comma
            (!command_is_internal(command) || command_needs_space(command));
 }
 
+/* A large element that moves may weigh a quarter more in a collection with many elements. */
+static size_t moved_size(const struct command *command)
+{
+    size_t count = upload_has_elements(command);
+    for (struct reader rest = reader_of(command->commands); rest.left > 0 && !rest.failed;) {
+        struct command one;
+        count += command_decode(reader_sized(&rest), &one) == 0 && upload_has_elements(&one);
+    }
+    return count * STRING_SIZE_MAX / 4 / GROWTH_PER_BYTE;
+}
+
 /* Returns the size of the request that an entry executes. */
 static size_t request_size(const struct command *command, struct slice entry)
 {
     const bool is_join = command->operation == OPERATION_JOIN;
     return is_join && command->value.size == UPLOAD_REFERENCE_SIZE
                ? upload_decode(command->value).size
-               : entry.size;
+               : entry.size + moved_size(command);
 }
 
 /* XREADGROUP stores what it returns, and must work when memory is full. */
