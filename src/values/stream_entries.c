@@ -23,7 +23,7 @@ static void put_number(struct buf *out, uint64_t number)
     buf_put_u8(out, (uint8_t)number);
 }
 
-static uint64_t read_number(struct reader *reader)
+static __attribute__((noinline)) uint64_t read_long_number(struct reader *reader)
 {
     uint64_t number = 0;
     for (unsigned shift = 0; shift < 64; shift += 7) {
@@ -37,13 +37,19 @@ static uint64_t read_number(struct reader *reader)
     return 0;
 }
 
+static inline uint64_t read_number(struct reader *reader)
+{
+    const bool is_one_byte = reader->left > 0 && *reader->at < 0x80;
+    return is_one_byte ? reader_u8(reader) : read_long_number(reader);
+}
+
 static void put_text(struct buf *out, struct slice text)
 {
     put_number(out, text.size);
     buf_append_slice(out, text);
 }
 
-static struct slice read_text(struct reader *reader)
+static inline struct slice read_text(struct reader *reader)
 {
     const uint64_t size = read_number(reader);
     return reader_bytes(reader, size < LARGE_VALUE ? size : 0);

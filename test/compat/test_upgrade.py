@@ -20,7 +20,7 @@ from released import case_for_each
 import native
 import resp
 from surface import check_holds, use_client
-from cluster import check_all_there, die_with_parent, environment_of, fill, members
+from cluster import Environment, check_all_there, die_with_parent, environment_of, fill, members
 from regular_backups import RegularBackups
 from tap import Skip, case, expect, expect_equal, run, wait_until
 
@@ -656,6 +656,25 @@ def regular_backups_of_an_older_cluster_work_and_leave_the_way_back_open(env, re
             regular.wait_for_more(2)
             exchange(cluster, cluster.servers[0], binary, [])
         regular.wait_for_more()
+
+
+@case(timeout=60)
+def large_elements_are_refused_until_the_upgrade_is_finished(env: Environment) -> None:
+    cluster = env.cluster(binary=old_binary(env, "732657f8"))
+    large = b"e" * (2 << 20)
+    writes = [("RPUSH", "l", large),
+              ("EVAL", "return redis.call('HSET', 'h', 1, ARGV[1])", 0, large)]
+    for server in cluster.servers:
+        exchange(cluster, server, env.binary, [])
+    for server in (cluster.wait_leader(), cluster.followers()[0]):
+        with resp.Connection(server.client_address) as connection:
+            replies = connection.pipeline([*writes, ("MULTI",), ("INCR", "n"), writes[0],
+                                           ("EXEC",)])
+            for reply in (*replies[:2], replies[-1]):
+                expect(isinstance(reply, resp.Error) and b"upgrade finish" in reply, reply)
+            expect_equal(connection.ask("DBSIZE"), 0, "keys")
+    expect_equal(finish(env, cluster).returncode, 0, "exit status")
+    expect_equal([ask(cluster.wait_leader(), *words) for words in writes], [1, 1], "replies")
 
 
 run()

@@ -13,7 +13,7 @@ sys.path.insert(0, os.path.join(HERE, ".."))
 import resp
 from cluster import Environment, Server
 from differential import RedisServer
-from tap import case, expect, expect_equal, run, wait_until
+from tap import case, expect, expect_equal, release_of, run, wait_until
 
 Request = tuple[Any, ...]
 
@@ -183,6 +183,18 @@ def dump_restore_export_and_import_keep_large_elements(env: Environment) -> None
             done = env.run(command, "--cluster", cluster.text, file)
             expect_equal(done.returncode, 0, done)
             expect_replies(ours, READS, wanted)
+
+
+@case(timeout=60)
+def full_memory_refuses_an_element_and_still_allows_pops(env: Environment) -> None:
+    cluster = env.cluster(size=1, arguments=["--memory-max", "60M"], binary=release_of(env))
+    with connect(cluster.wait_leader()) as connection:
+        expect_equal(connection.ask("RPUSH", "l", BIG), 1, "the length")
+        expect_equal(connection.ask("RPUSH", "l", BIG * 20).code, "OOM", "the error")
+        connection.ask("CONFIG", "SET", "maxmemory", "1mb")
+        wait_until(lambda: connection.ask("SET", "small", 1) != b"OK", 10, "writes are refused")
+        expect(connection.ask("LPOP", "l", 2) == [BIG], "the element")
+        wait_until(lambda: used_memory(connection) < MIB // 4, 20, "the blocks are freed")
 
 
 run()
