@@ -13,7 +13,7 @@ sys.path.insert(0, os.path.join(HERE, ".."))
 import resp
 from cluster import Environment, Server
 from differential import RedisServer
-from tap import case, expect, expect_equal, run, wait_until
+from tap import case, expect, expect_equal, release_of, run, wait_until
 
 Request = tuple[Any, ...]
 
@@ -34,17 +34,18 @@ LISTS = [
 HASHES = [
     ("HSET", "h", "a", BIG, "b", "small", "c", ONE), ("HSETNX", "h", "a", ONE), ("HGET", "h", "a"),
     ("HSTRLEN", "h", "a"), ("HINCRBY", "h", "a", 1), ("HINCRBYFLOAT", "h", "a", 1),
-    ("HMSET", "h", "b", TWIN, "c", "small"), ("HMGET", "h", "b", "no", "c"), ("HDEL", "h", "b", "c"),
-    ("HGETALL", "h"), ("HSCAN", "h", 0), ("HRANDFIELD", "h", -2, "WITHVALUES"),
+    ("HMSET", "h", "b", TWIN, "c", "small"), ("HMGET", "h", "b", "no", "c"),
+    ("HDEL", "h", "b", "c"), ("HGETALL", "h"), ("HSCAN", "h", 0),
+    ("HRANDFIELD", "h", -2, "WITHVALUES"),
     ("RPUSH", "names", "h"), ("SORT", "names", "BY", "no", "GET", "*->a"),
     ("HSET", "wide", MOST, MOST), ("HGETALL", "wide")]
 STREAMS = [
     ("XADD", "x", "1-1", "a", BIG, "b", "", "c", ONE), ("XADD", "x", "1-2", "a", 1, "b", 2, "c", 3),
     ("XADD", "x", "2-1", *["f", MOST] * 5), ("XADD", "x", "1-1", "late", ONE),
     ("XGROUP", "CREATE", "x", "g", 0), ("XREADGROUP", "GROUP", "g", "c", "STREAMS", "x", ">"),
-    ("XCLAIM", "x", "g", "d", 0, "1-1"), ("XAUTOCLAIM", "x", "g", "e", 0, "2"), ("XDEL", "x", "1-1"),
-    ("XADD", "x", "MAXLEN", 2, "3-1", "last", ONE), ("XREVRANGE", "x", "+", "-"),
-    ("XTRIM", "x", "MINID", 3), ("XREAD", "STREAMS", "x", 0)]
+    ("XCLAIM", "x", "g", "d", 0, "1-1"), ("XAUTOCLAIM", "x", "g", "e", 0, "2"),
+    ("XDEL", "x", "1-1"), ("XADD", "x", "MAXLEN", 2, "3-1", "last", ONE),
+    ("XREVRANGE", "x", "+", "-"), ("XTRIM", "x", "MINID", 3), ("XREAD", "STREAMS", "x", 0)]
 ATOMIC = [
     ("MULTI",), ("RPUSH", "l", BIG, ONE), ("HSET", "h", "f", ONE), ("LPOS", "l", ONE),
     ("LPOP", "l"), ("HGET", "h", "f"), ("EXEC",),
@@ -182,6 +183,18 @@ def dump_restore_export_and_import_keep_large_elements(env: Environment) -> None
             done = env.run(command, "--cluster", cluster.text, file)
             expect_equal(done.returncode, 0, done)
             expect_replies(ours, READS, wanted)
+
+
+@case(timeout=60)
+def full_memory_refuses_an_element_and_still_allows_pops(env: Environment) -> None:
+    cluster = env.cluster(size=1, arguments=["--memory-max", "60M"], binary=release_of(env))
+    with connect(cluster.wait_leader()) as connection:
+        expect_equal(connection.ask("RPUSH", "l", BIG), 1, "the length")
+        expect_equal(connection.ask("RPUSH", "l", BIG * 20).code, "OOM", "the error")
+        connection.ask("CONFIG", "SET", "maxmemory", "1mb")
+        wait_until(lambda: connection.ask("SET", "small", 1) != b"OK", 10, "writes are refused")
+        expect(connection.ask("LPOP", "l", 2) == [BIG], "the element")
+        wait_until(lambda: used_memory(connection) < MIB // 4, 20, "the blocks are freed")
 
 
 run()
