@@ -1,10 +1,10 @@
 #include "commands/arguments.h"
-#include "commands/large/large_elements.h"
 
 #include "base/memory.h"
 #include "base/number.h"
 #include "base/pause.h"
 #include "base/prng.h"
+#include "commands/large/large_elements.h"
 #include "commands/translation.h"
 #include "values/hash_fields.h"
 

@@ -14,6 +14,7 @@
 #include "commands/internal_call.h"
 #include "commands/large/uploads.h"
 #include "commands/operations.h"
+#include "commands/plain_command.h"
 
 /* ---- parts ---- */
 
@@ -141,66 +142,6 @@ static inline __attribute__((always_inline)) void read_parts(struct reader *read
     }
 }
 
-/* ---- plain commands ---- */
-
-/* GET and PUT without options: header u32 │ key's size u32 │ key │ value's size u32 │ value */
-enum {
-    PLAIN_KEY_OFFSET = COMMAND_HEADER_SIZE + sizeof(uint32_t),
-    PLAIN_GET = OPERATION_GET | COMMAND_KEY << 8,
-    PLAIN_PUT = OPERATION_PUT | (COMMAND_KEY | COMMAND_VALUE) << 8,
-};
-
-static bool is_plain(struct slice key, struct slice value)
-{
-    return key.size > 0 && key.size <= KEY_SIZE_MAX && value.size <= VALUE_SIZE_MAX;
-}
-
-bool command_encode_plain(enum operation operation, uint8_t database, struct slice key,
-                          struct slice value, struct buf *commands)
-{
-    const bool is_put = operation == OPERATION_PUT;
-    if ((!is_put && operation != OPERATION_GET) || !is_plain(key, value) ||
-        (is_put && value.size == 0)) {
-        return false;
-    }
-    const size_t key_end = PLAIN_KEY_OFFSET + key.size;
-    const size_t value_offset = key_end + sizeof(uint32_t);
-    const size_t size = is_put ? value_offset + value.size : key_end;
-    uint8_t *sized = buf_extend(commands, sizeof(uint32_t) + size);
-    uint8_t *at = sized + sizeof(uint32_t);
-    put_u32(sized, (uint32_t)size);
-    put_u32(at, (is_put ? PLAIN_PUT : PLAIN_GET) | (uint32_t)database << 8 * DATABASE_OFFSET);
-    put_u32(at + COMMAND_HEADER_SIZE, (uint32_t)key.size);
-    memcpy(at + PLAIN_KEY_OFFSET, key.data, key.size);
-    if (is_put) {
-        put_u32(at + key_end, (uint32_t)value.size);
-        memcpy(at + value_offset, value.data, value.size);
-    }
-    return true;
-}
-
-/* Returns true if the bytes are a plain command, which needs no other check. */
-static inline bool decode_plain(struct slice bytes, struct slice *ret_key, struct slice *ret_value)
-{
-    if (bytes.size < PLAIN_KEY_OFFSET || bytes.data[DATABASE_OFFSET] >= DATABASES) {
-        return false;
-    }
-    const uint32_t kind = get_u32(bytes.data) & ((1U << 8 * DATABASE_OFFSET) - 1);
-    const uint64_t key_size = get_u32(bytes.data + COMMAND_HEADER_SIZE);
-    const uint64_t key_end = PLAIN_KEY_OFFSET + key_size;
-    const uint64_t value_offset = key_end + sizeof(uint32_t);
-    if (kind == PLAIN_GET && key_end == bytes.size) {
-        *ret_value = slice_of(NULL, 0);
-    } else if (kind == PLAIN_PUT && value_offset <= bytes.size &&
-               get_u32(bytes.data + key_end) == bytes.size - value_offset) {
-        *ret_value = slice_of(bytes.data + value_offset, bytes.size - value_offset);
-    } else {
-        return false;
-    }
-    *ret_key = slice_of(bytes.data + PLAIN_KEY_OFFSET, key_size);
-    return is_plain(*ret_key, *ret_value);
-}
-
 /* ---- commands ---- */
 
 void command_encode(const struct command *command, struct buf *out)
@@ -298,7 +239,7 @@ struct slice command_key(struct slice bytes, struct slice *ret_element)
     const unsigned until_key = COMMAND_SESSION | COMMAND_EXPECT | COMMAND_LIMIT | COMMAND_KEY;
     struct reader reader = reader_of(bytes);
     struct command command;
-    if (decode_plain(bytes, &command.key, &command.value)) {
+    if (command_decode_plain(bytes, &command.key, &command.value)) {
         *ret_element = slice_of(NULL, 0);
         return command.key;
     }
@@ -498,7 +439,8 @@ static int check_commands(const struct command *batch, bool is_large)
         struct slice key;
         struct slice value;
         const struct slice bytes = reader_sized(&reader);
-        if (!decode_plain(bytes, &key, &value) || (!may_write && bytes.data[0] != OPERATION_GET)) {
+        if (!command_decode_plain(bytes, &key, &value) ||
+            (!may_write && bytes.data[0] != OPERATION_GET)) {
             const int err = check_batched(bytes, may_write, is_large);
             if (err != 0) {
                 return err;
@@ -593,7 +535,7 @@ bool command_next(struct reader *commands, struct command *ret_command)
     struct slice key;
     struct slice value;
     const struct slice bytes = reader_sized(commands);
-    if (decode_plain(bytes, &key, &value)) {
+    if (command_decode_plain(bytes, &key, &value)) {
         *ret_command = (struct command){.operation = (enum operation)bytes.data[0],
                                         .database = bytes.data[DATABASE_OFFSET],
                                         .key = key,

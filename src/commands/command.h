@@ -263,11 +263,6 @@ void command_end_arguments(struct buf *out, size_t mark);
 /* Appends a command to the encoded commands of a batch. */
 void command_encode_into_batch(const struct command *command, struct buf *commands);
 
-/* The same for a plain command: a GET or PUT with nothing but a key and a value within the limits.
- * Most commands are plain, and they take a short path. Returns false for any other command. */
-bool command_encode_plain(enum operation operation, uint8_t database, struct slice key,
-                          struct slice value, struct buf *commands);
-
 /* Makes one command of encoded commands, which are not copied: writes what stands before them in a
  * BATCH or READ_BATCH to the BATCH_HEADER_MAX bytes in front of them. */
 enum { BATCH_HEADER_MAX = 12 };

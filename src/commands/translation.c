@@ -13,6 +13,7 @@
 #include "base/limits.h"
 #include "base/number.h"
 #include "commands/call.h"
+#include "commands/plain_command.h"
 #include "tree/item.h"
 
 #include <stdarg.h>
