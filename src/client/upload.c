@@ -8,6 +8,7 @@
 
 /* Of a call that is too large for a log entry, elements above this size are uploaded. */
 enum { UPLOADED_SIZE_MIN = VALUE_SIZE_MAX / 8 };
+enum { CALL_HEADER_MAX = 48 }; /* bytes of a call in a session, besides its arguments */
 
 static int send_parts(struct kvapp_client *client, const struct upload *upload, struct slice value)
 {
@@ -60,7 +61,7 @@ static bool has_large_elements(const struct command *call)
     if (command_check_large(&large) != 0) {
         return false;
     }
-    const bool exceeds_entry = call->arguments.size > COMMAND_SIZE_MAX;
+    const bool exceeds_entry = call->arguments.size > COMMAND_SIZE_MAX - CALL_HEADER_MAX;
     struct reader rest = reader_of(call->arguments);
     struct element_places places =
         element_places_begin(call_row(call->number), 1 + reader_count_sized(rest));

@@ -389,6 +389,9 @@ static int check_options(const struct operation_row *row, const struct command *
                          unsigned parts)
 {
     const uint32_t options = command->options;
+    if (options == OPTION_LARGE && (parts & COMMAND_EXPIRY) == 0) { /* as every pop has */
+        return (row->options & OPTION_LARGE) != 0 ? 0 : KV_ERR_INVALID;
+    }
     if ((parts & COMMAND_OPTIONS) != 0 && ((options & ~(uint32_t)row->options) != 0 ||
                                            is_contradictory(options, command->session != 0))) {
         return KV_ERR_INVALID;

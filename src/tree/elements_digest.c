@@ -48,7 +48,7 @@ static __attribute__((noinline)) uint64_t hash_of_large(const struct element *el
     return has_values ? hash_bytes_seeded(element->key.data, element->key.size, hash) : hash;
 }
 
-static uint64_t hash_of(const struct elements *elements, const struct element *element)
+static inline uint64_t hash_of(const struct elements *elements, const struct element *element)
 {
     uint64_t hash;
     if (element->is_large) {

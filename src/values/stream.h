@@ -16,8 +16,8 @@
  *                │ others: number of fields │ name │ value │ …
  *
  * Numbers have seven bits in a byte, the lowest first. A name or value is its size and its bytes.
- * A large value (element_value.h) is only a number, 2^31 plus the index of its field. Its handle is
- * a record with the entry's id and this index (u32, big-endian) as its key.
+ * A large value (element_value.h) is empty here, with its size written in two bytes. Its handle is
+ * a record whose key has the entry's id and the field's index (u32, big-endian).
  *
  * All servers have the same blocks, since only commands decide where one ends. A stream exists
  * until its key is deleted, also without entries.
@@ -93,10 +93,9 @@ struct stream_entry {
     struct stream_id id;
     uint64_t field_count;
     bool has_own_names;
-    struct reader names;            /* unless it has its own */
-    struct reader rest;             /* values, or names and values in turn */
-    const struct elements *records; /* of its stream */
-    uint32_t large_index;           /* of the last field that had a large value */
+    uint32_t fields_read;
+    struct reader names; /* unless it has its own */
+    struct reader rest;  /* values, or names and values in turn */
 };
 
 /* Reads the next field. Call it field_count times. Returns false if the value is large: then it is
@@ -105,7 +104,8 @@ bool stream_entry_field(struct stream_entry *entry, struct slice *ret_name,
                         struct slice *ret_value);
 
 /* Returns that value, which is valid until the next write. In a damaged stream it is not large. */
-struct element_value stream_entry_large_value(const struct stream_entry *entry);
+struct element_value stream_entry_large_value(const struct stream *stream,
+                                              const struct stream_entry *entry);
 
 /* Adds an entry behind all others. `fields` has `count` names and values in turn, each as
  * reader_sized reads it. `scratch` is overwritten. */
@@ -129,7 +129,6 @@ struct stream_id stream_top(const struct stream *stream);
 /* A walk through the entries from an id on, in either direction, until the next write. */
 struct stream_walk {
     const struct elements *elements;
-    const struct elements *records;
     bool is_backward;
     uint64_t block; /* rank of the next block; backward, how many are left */
     struct stream_entry entries[BLOCK_ENTRIES_MAX];

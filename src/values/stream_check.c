@@ -20,12 +20,11 @@ enum {
 static bool count_large_values(const struct stream *stream, struct stream_entry entry,
                                uint64_t *count)
 {
-    entry.records = &stream->collection.members;
     for (uint64_t i = 0; i < entry.field_count; i++) {
         struct slice name;
         struct slice value;
         if (!stream_entry_field(&entry, &name, &value)) {
-            if (entry.large_index != i || !stream_entry_large_value(&entry).is_large) {
+            if (!stream_entry_large_value(stream, &entry).is_large) {
                 return false;
             }
             (*count)++;

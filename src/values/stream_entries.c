@@ -8,8 +8,8 @@
 /* A larger distance between ids begins a new block. */
 static const uint64_t BLOCK_MS_MAX = UINT64_C(1) << 48;
 
-/* A size from this one on stands for a large value. */
-static const uint64_t LARGE_VALUE = UINT64_C(1) << 31;
+/* What a block has in place of a large value: the size 0 in two bytes. */
+static const uint8_t LARGE_VALUE[] = {0x80, 0};
 
 enum { BLOCK_LIVE = 0, BLOCK_REMOVED = 1, BLOCK_NAMES = 2 }; /* offsets in a block */
 
@@ -23,7 +23,7 @@ static void put_number(struct buf *out, uint64_t number)
     buf_put_u8(out, (uint8_t)number);
 }
 
-static __attribute__((noinline)) uint64_t read_long_number(struct reader *reader)
+static uint64_t read_number(struct reader *reader)
 {
     uint64_t number = 0;
     for (unsigned shift = 0; shift < 64; shift += 7) {
@@ -37,35 +37,25 @@ static __attribute__((noinline)) uint64_t read_long_number(struct reader *reader
     return 0;
 }
 
-static inline uint64_t read_number(struct reader *reader)
-{
-    const bool is_one_byte = reader->left > 0 && *reader->at < 0x80;
-    return is_one_byte ? reader_u8(reader) : read_long_number(reader);
-}
-
 static void put_text(struct buf *out, struct slice text)
 {
     put_number(out, text.size);
     buf_append_slice(out, text);
 }
 
-static inline struct slice read_text(struct reader *reader)
+static struct slice read_text(struct reader *reader)
 {
     const uint64_t size = read_number(reader);
-    return reader_bytes(reader, size < LARGE_VALUE ? size : 0);
+    return reader_bytes(reader, size);
 }
 
 bool stream_entry_field(struct stream_entry *entry, struct slice *ret_name, struct slice *ret_value)
 {
     *ret_name = read_text(entry->has_own_names ? &entry->rest : &entry->names);
-    const uint64_t size = read_number(&entry->rest);
-    if (size >= LARGE_VALUE) {
-        entry->large_index = (uint32_t)(size - LARGE_VALUE);
-        *ret_value = slice_of(NULL, 0);
-        return false;
-    }
-    *ret_value = reader_bytes(&entry->rest, size);
-    return true;
+    const size_t left = entry->rest.left;
+    *ret_value = read_text(&entry->rest);
+    entry->fields_read++;
+    return ret_value->size > 0 || left - entry->rest.left != sizeof LARGE_VALUE;
 }
 
 /* ---- large values ---- */
@@ -80,13 +70,15 @@ static struct slice large_key(struct stream_id id, uint32_t index, uint8_t room[
     return slice_of(room, LARGE_KEY_SIZE);
 }
 
-struct element_value stream_entry_large_value(const struct stream_entry *entry)
+struct element_value stream_entry_large_value(const struct stream *stream,
+                                              const struct stream_entry *entry)
 {
+    const struct elements *records = &stream->collection.members;
     uint8_t room[LARGE_KEY_SIZE];
     struct elements_place place;
     struct element record = {0};
-    if (elements_find(entry->records, large_key(entry->id, entry->large_index, room), &place)) {
-        (void)elements_at(entry->records, &place, &record);
+    if (elements_find(records, large_key(entry->id, entry->fields_read - 1, room), &place)) {
+        (void)elements_at(records, &place, &record);
     }
     return field_value(&record);
 }
@@ -205,7 +197,6 @@ void stream_walk_begin(const struct stream *stream, struct stream_id from, bool 
 {
     struct stream_walk *walk = ret_walk;
     walk->elements = &stream->collection.elements;
-    walk->records = &stream->collection.members;
     walk->is_backward = is_backward;
     walk->at = 0;
     walk->end = 0;
@@ -232,7 +223,6 @@ bool stream_walk_next(struct stream_walk *walk, struct stream_entry *ret_entry)
         return false;
     }
     *ret_entry = walk->entries[walk->is_backward ? --walk->end : walk->at++];
-    ret_entry->records = walk->records;
     return true;
 }
 
@@ -385,7 +375,7 @@ void stream_append_large(struct stream *stream, struct stream_id id, struct read
         struct elements_place place;
         const struct element record = {
             .key = large_key(id, (uint32_t)i, room), .value = values[i].bytes, .is_large = true};
-        put_number(scratch, LARGE_VALUE + i);
+        buf_append(scratch, LARGE_VALUE, sizeof LARGE_VALUE);
         CHECK(!elements_find(records, record.key, &place));
         elements_insert(records, &place, &record);
     }

@@ -245,11 +245,11 @@ def an_import_that_fails_counts_what_was_in_flight(env):
     expect(b"copy the file again" in done.stderr, "advice", done.stderr)
 
 
-def large_hash(name, count, last=b"x"):
-    """The record of a hash with so many fields of 50 KB, and a last one."""
+def large_hash(name, count, last=b"last"):
+    """The record of a hash with so many fields of 50 KB, and a last one with this name."""
     return b"\x04" + string_of(name) + b"\x80" + (count + 1).to_bytes(4, "big") + b"".join(
         string_of(b"%d" % number) + string_of(b"v" * 50000) for number in range(count)
-    ) + string_of(b"last") + string_of(last)
+    ) + string_of(last) + string_of(b"x")
 
 
 def library_of(name, function, more=b""):

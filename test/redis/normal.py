@@ -317,7 +317,7 @@ TABLE = [
 #   WATCH of a missing key that is created and deleted    kvapp compares revisions, which are equal.
 #                           Redis counts that as a change
 #   WATCH of a stream       In Redis, some commands of groups do not count as a change
-#   elements beyond 1 MiB   kvapp answers an error
+#   members beyond 1 MiB    kvapp answers an error
 #   requests with more than 32776 arguments or 2 MiB    kvapp's limits
 #   CLIENT SETINFO          new in Redis 7.2; today's clients expect it
 #   SORT after a number out of range    Redis refuses valid numbers, until it reads another one.

@@ -46,7 +46,7 @@ static bool has_same_names(const struct stream_entry *entry, const struct stream
     return is_same;
 }
 
-static void put_entry(struct node *node, struct stream_entry entry)
+static void put_entry(const struct stream *stream, struct node *node, struct stream_entry entry)
 {
     struct buf *out = &node->entries;
     const bool is_same = has_same_names(&entry, &node->first);
@@ -61,7 +61,7 @@ static void put_entry(struct node *node, struct stream_entry entry)
         struct slice value;
         struct buf large = {0};
         if (!stream_entry_field(&entry, &name, &value)) {
-            value = element_value_flatten(stream_entry_large_value(&entry), &large);
+            value = element_value_flatten(stream_entry_large_value(stream, &entry), &large);
         }
         if (!is_same) {
             listpack_put(out, name);
@@ -124,7 +124,7 @@ static void put_nodes(const struct stream *stream, struct buf *out)
             node.id = entry.id;
             count++;
         }
-        put_entry(&node, entry);
+        put_entry(stream, &node, entry);
     }
     if (node.entry_count > 0) {
         end_node(&node, &nodes);

@@ -123,16 +123,11 @@ struct element_value large_argument_value(struct store *store, struct slice argu
     return large_value_hold(store, &string, slice_of(NULL, 0));
 }
 
-struct element_value element_value_keep(struct store *store, struct element_value value)
+struct element_value large_value_keep(struct store *store, struct element_value value)
 {
-    if (value.is_large) {
-        const struct string_value string = element_value_string(value);
-        struct string_value copy = string_value_copy(&string);
-        return large_value_hold(store, &copy, slice_of(NULL, 0));
-    }
-    buf_clear(&store->value);
-    buf_append_slice(&store->value, value.bytes);
-    return (struct element_value){.bytes = buf_slice(&store->value)};
+    const struct string_value string = element_value_string(value);
+    struct string_value copy = string_value_copy(&string);
+    return large_value_hold(store, &copy, slice_of(NULL, 0));
 }
 
 void large_values_release(struct store *store)

@@ -72,8 +72,20 @@ void append_entry(struct store *store, struct stream *stream, struct stream_id i
 struct element_value large_value_hold(struct store *store, struct string_value *string,
                                       struct slice argument);
 
+/* For the function below. */
+struct element_value large_value_keep(struct store *store, struct element_value value);
+
 /* Returns a copy that stays valid while the value's collection changes. Overwrites store->value. */
-struct element_value element_value_keep(struct store *store, struct element_value value);
+static inline struct element_value element_value_keep(struct store *store,
+                                                      struct element_value value)
+{
+    if (value.is_large) {
+        return large_value_keep(store, value);
+    }
+    buf_clear(&store->value);
+    buf_append_slice(&store->value, value.bytes);
+    return (struct element_value){.bytes = buf_slice(&store->value)};
+}
 
 /* Drops the values that the call holds. */
 void large_values_release(struct store *store);

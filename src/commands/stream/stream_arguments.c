@@ -264,12 +264,14 @@ void put_id(struct store *store, struct stream_id id)
     reply_put_bytes(&store->page, slice_of(text, (size_t)size));
 }
 
-void put_entry_reply(struct store *store, const struct stream_entry *entry)
+void put_entry_reply(struct store *store, const struct stream *stream,
+                     const struct stream_entry *entry)
 {
-    put_entry_with(store, entry, 0);
+    put_entry_with(store, stream, entry, 0);
 }
 
-void put_entry_with(struct store *store, const struct stream_entry *entry, size_t more)
+void put_entry_with(struct store *store, const struct stream *stream,
+                    const struct stream_entry *entry, size_t more)
 {
     struct stream_entry rest = *entry;
     (void)reply_put_many(&store->page, VALUE_ARRAY, 2 + more);
@@ -283,7 +285,7 @@ void put_entry_with(struct store *store, const struct stream_entry *entry, size_
         if (is_small) {
             reply_put_bytes(&store->page, value);
         } else {
-            put_element_value(store, stream_entry_large_value(&rest));
+            put_element_value(store, stream_entry_large_value(stream, &rest));
         }
     }
 }
@@ -299,7 +301,7 @@ uint64_t put_entries(struct store *store, const struct stream *stream, struct st
     while ((count == 0 || put < count) && !reply_is_too_large(store) &&
            stream_walk_next(&walk, &entry) && stream_id_compare(entry.id, from) >= 0 &&
            stream_id_compare(entry.id, to) <= 0) {
-        put_entry_reply(store, &entry);
+        put_entry_reply(store, stream, &entry);
         put++;
     }
     reply_set_count(&store->page, at, put);

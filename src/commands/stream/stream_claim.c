@@ -75,7 +75,7 @@ static void take(struct store *store, struct claims *claims, const struct stream
     if (claims->has_only_ids) {
         put_id(store, pending->id);
     } else {
-        put_entry_reply(store, entry);
+        put_entry_reply(store, &claims->stream, entry);
     }
     if (!has_room(store, claims, size)) {
         return;

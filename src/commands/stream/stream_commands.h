@@ -70,10 +70,12 @@ bool require_group(struct store *store, const struct stream *stream, struct slic
 void put_id(struct store *store, struct stream_id id);
 
 /* Puts the id and the fields. */
-void put_entry_reply(struct store *store, const struct stream_entry *entry);
+void put_entry_reply(struct store *store, const struct stream *stream,
+                     const struct stream_entry *entry);
 
 /* The same in an array of `more` further values, which the caller puts. */
-void put_entry_with(struct store *store, const struct stream_entry *entry, size_t more);
+void put_entry_with(struct store *store, const struct stream *stream,
+                    const struct stream_entry *entry, size_t more);
 
 /* Puts an array of the entries from one id to another; at most `count`, or all if that is 0. */
 uint64_t put_entries(struct store *store, const struct stream *stream, struct stream_id from,

@@ -42,7 +42,7 @@ static void put_edge(struct store *store, const struct stream *stream, const cha
         reply_put_null(&store->page);
     } else {
         CHECK(stream_find(stream, is_last ? stream_top(stream) : stream_first(stream), &entry));
-        put_entry_reply(store, &entry);
+        put_entry_reply(store, stream, &entry);
     }
 }
 

@@ -137,11 +137,11 @@ static void note(struct buf *deliveries, struct stream_id id, bool is_new)
 /* Puts an entry. With CLAIM, it says for how long it was idle, and how often it was delivered.
  * Returns false if the reply is full. */
 static bool put_delivery(struct store *store, const struct read_request *request,
-                         const struct stream_entry *entry, const struct stream_pending *pending,
-                         struct buf *deliveries)
+                         const struct stream *stream, const struct stream_entry *entry,
+                         const struct stream_pending *pending, struct buf *deliveries)
 {
     const size_t before = store->page.size;
-    put_entry_with(store, entry, request->claims ? 2 : 0);
+    put_entry_with(store, stream, entry, request->claims ? 2 : 0);
     if (request->claims) {
         const uint64_t ms = pending == NULL ? 0 : idle_ms(request->now_ms, pending->delivered_ms);
         reply_put_integer(&store->page, (int64_t)ms);
@@ -170,7 +170,7 @@ static bool put_claimed(struct store *store, const struct read_request *request,
     bool has_room = true;
     for (size_t i = 0; i < count && has_room && wants_more(request, deliveries); i++) {
         has_room = !stream_find(&wanted->stream, idle[i].id, &entry) ||
-                   put_delivery(store, request, &entry, &idle[i], deliveries);
+                   put_delivery(store, request, &wanted->stream, &entry, &idle[i], deliveries);
     }
     free(idle);
     return has_room;
@@ -188,7 +188,7 @@ static void put_new(struct store *store, const struct read_request *request,
                    stream_id_next(&from);
     stream_walk_begin(&wanted->stream, from, false, &walk);
     while (goes_on && wants_more(request, deliveries) && stream_walk_next(&walk, &entry)) {
-        goes_on = put_delivery(store, request, &entry, NULL, deliveries);
+        goes_on = put_delivery(store, request, &wanted->stream, &entry, NULL, deliveries);
     }
     reply_set_count(&store->page, at, deliveries->size / sizeof(struct delivery));
 }
@@ -213,7 +213,7 @@ static void put_history(struct store *store, const struct read_request *request,
         const size_t before = store->page.size;
         const bool exists = stream_find(&wanted->stream, pending.id, &entry);
         if (exists) {
-            put_entry_reply(store, &entry);
+            put_entry_reply(store, &wanted->stream, &entry);
         } else {
             (void)reply_put_many(&store->page, VALUE_ARRAY, 2);
             put_id(store, pending.id);

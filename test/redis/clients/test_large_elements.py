@@ -3,6 +3,7 @@
 import contextlib
 import os
 import random
+import select
 import sys
 from typing import Any, Iterator
 
@@ -140,6 +141,21 @@ def waiting_clients_get_large_elements_after_a_failover(env: Environment) -> Non
         expect_equal(writer.ask("XADD", "x", "2-1", "b", BIG), b"2-1", "the id")
         entries = [[b"x", [[b"2-1", [b"b", BIG]]]]]
         expect([one.receive() for one in waiters] == [[b"l", BIG], entries, entries], "replies")
+
+
+@case(timeout=90)
+def a_follower_completes_the_reply_to_a_pop_when_the_leader_dies(env: Environment) -> None:
+    cluster = env.cluster()
+    leader, follower = cluster.wait_leader(), cluster.followers()[0]
+    job = BIG * 4  # more than the sockets buffer
+    with connect(follower) as waiter, connect(follower) as popper, connect(leader) as other:
+        waiter.send(resp.encode("BRPOP", "l", 0))
+        other.ask("RPUSH", "l", job, job)
+        popper.send(resp.encode("LPOP", "l", 1))
+        wait_until(lambda: len(select.select([waiter.socket, popper.socket], [], [], 0)[0]) == 2,
+                   20, "both replies have begun")
+        leader.kill()
+        expect([waiter.receive(), popper.receive()] == [[b"l", job], [job]], "the replies")
 
 
 @case(timeout=90)
