@@ -31,8 +31,8 @@ enum {
     CLIENT_MEMORY_MIN = 2 * 1024 * 1024,
     /* A reply is in the state machine's page, in the reply to its batch, and in the send buffer. */
     REPLY_COPIES = 3,
-    REQUEST_PARTS =
-        8, /* A request that is held as a whole may have one such part of free memory. */
+    /* A request that is held as a whole may have one such part of the free memory. */
+    REQUEST_PARTS = 8,
     REPLY_ROOM_MIN = 1280 * 1024, /* without memory pressure, every single value fits */
     LARGE_REPLY_SIZE = 32 * 1024, /* see client_memory_note_reply */
 };

@@ -97,5 +97,20 @@ def nor_does_a_container_and_no_server_is_killed(env: Environment) -> None:
         check_full_cache(cluster, cluster.followers()[:1])
 
 
+@case(timeout=90)
+def a_request_is_refused_if_the_policy_spares_the_keys_in_its_way(env: Environment) -> None:
+    cluster = env.cluster(size=1, binary=release_of(env), start=False,
+                          arguments=("--maxmemory-policy", "volatile-lru"))
+    with containers(cluster, 128):
+        cluster.start()
+        with connect(cluster.wait_settled()) as redis:
+            value = os.urandom(request_limit(redis) * 9 // 10)
+            redis.ask("SET", "expiring", PAGE, "EX", 5000)
+            redis.pipeline([("SET", number, PAGE * 5) for number in range(600)])
+            reply = redis.ask("EVAL", STORE, 1, "file", value)
+            expect(b"split it" in reply, "the error", reply)
+            expect_equal(redis.ask("DBSIZE"), 600, "the keys without an expiry")
+
+
 if __name__ == "__main__":
     run()

@@ -37,7 +37,7 @@ static size_t request_size(const struct redis_connection *redis)
     if (decoder->discards || size > decoder->size_max) {
         return 0;
     }
-    return least(queued + (size > of_count ? size : of_count), decoder->size_max);
+    return least(queued, decoder->size_max - size) + (size > of_count ? size : of_count);
 }
 
 static bool runs_script(const struct client_connection *connection, struct slice request)
@@ -64,8 +64,10 @@ static bool has_room(struct client_connection *connection)
     return client_memory_make_room(connection->front->memory, minus(all, held));
 }
 
+/* The limits fall if the policy spares most keys, and then the request is refused immediately. */
 static bool is_over(struct client_connection *connection)
 {
+    large_room_set_limits(connection->front, &redis_of(connection)->decoder);
     return has_room(connection) || redis_wait_is_due(connection);
 }
 
