@@ -51,7 +51,8 @@ class Application:
 
     def has_returned(self, size: int) -> bool:
         for program in self.programs:
-            expect(program.process.poll() is None, "it still runs", list(program.others))
+            lines = [line[:200] + line[200:][-200:] for line in list(program.others)]
+            expect(program.process.poll() is None, "it still runs", lines)
         return size in self.programs[0].numbers["returned"]
 
     def run_job_through_failover(self, size: int) -> None:
@@ -84,10 +85,22 @@ def with_library(env: Environment, name: str, library: str) -> list[str]:
         return libraries.python(env, file.read(), library)
 
 
+def check_celery(env: Environment, chord: str, sizes: Sequence[int]) -> None:
+    python = ["env", "CHORD=" + chord, sys.executable]
+    worker = [*python, "-m", "celery", "-A", "celery_large", "worker", "--pool=solo"]
+    Application(env, env.cluster(), [*python, "celery_large.py"], worker).check(sizes, 4)
+
+
 @case(timeout=400)
 def celery_takes_large_arguments_results_and_chords(env: Environment) -> None:
-    worker = [sys.executable, "-m", "celery", "-A", "celery_large", "worker", "--pool=solo"]
-    Application(env, env.cluster(), [sys.executable, "celery_large.py"], worker).check(SIZES, 4)
+    """With `result_chord_ordered` off, a chord collects the results of its parts in a list."""
+    check_celery(env, "list", SIZES)
+
+
+@case(timeout=400)
+def celerys_default_chord_takes_parts_below_1_mib(env: Environment) -> None:
+    """It collects their results as members of a sorted set, which may have 1 MiB."""
+    check_celery(env, "zset", SIZES[:1])
 
 
 @case(timeout=400)

@@ -6,6 +6,7 @@ import sys
 from celery import Celery, chord  # pylint: disable=import-error # installed by ./dev accept only
 
 app = Celery("celery_large", broker=os.environ["REDIS_URL"], backend=os.environ["REDIS_URL"])
+app.conf.result_backend_transport_options = {"result_chord_ordered": os.environ["CHORD"] == "zset"}
 
 
 @app.task
@@ -17,7 +18,7 @@ def reverse(text: str, number: int) -> str:
 @app.task
 def join(parts: list[str], number: int) -> str:
     os.write(1, b"done %d\n" % number)
-    return "".join(parts)
+    return "".join(sorted(parts))
 
 
 def main() -> None:
@@ -25,8 +26,9 @@ def main() -> None:
         size = int(line)
         text = os.urandom(size // 2).hex()
         assert reverse.delay(text, size).get() == text[::-1]
-        halves = [reverse.s(text[size // 2:], size + 1), reverse.s(text[:size // 2], size + 2)]
-        assert chord(halves)(join.s(size + 3)).get() == text[::-1]
+        one, other = text[:size // 2], text[size // 2:]
+        joined = chord([reverse.s(one, size + 1), reverse.s(other, size + 2)])(join.s(size + 3))
+        assert joined.get() == "".join(sorted([one[::-1], other[::-1]]))
         print("returned", size, flush=True)
 
 
