@@ -377,13 +377,6 @@ static bool is_expiry_valid(const struct command *command)
            expiry->ms >= 0 && (expiry->kind != EXPIRY_KEEP || command->operation == OPERATION_PUT);
 }
 
-static bool has_references(const struct command *command)
-{
-    const size_t count = command->value.size / UPLOAD_REFERENCE_SIZE;
-    return command->value.size % UPLOAD_REFERENCE_SIZE == 0 && count >= 1 &&
-           count <= (upload_has_elements(command) ? UPLOADS_MAX : 1);
-}
-
 /* Most commands have neither options nor an expiry, and every command is checked often. */
 static int check_options(const struct operation_row *row, const struct command *command,
                          unsigned parts)
@@ -397,7 +390,7 @@ static int check_options(const struct operation_row *row, const struct command *
         return KV_ERR_INVALID;
     }
     if ((options & OPTION_UPLOADED) != 0 && command->operation != OPERATION_BATCH &&
-        !has_references(command)) {
+        !upload_has_references(command)) {
         return KV_ERR_INVALID;
     }
     return (parts & COMMAND_EXPIRY) == 0 || is_expiry_valid(command) ? 0 : KV_ERR_INVALID;

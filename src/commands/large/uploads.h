@@ -52,6 +52,14 @@ static inline bool upload_has_elements(const struct command *command)
     return command->operation == OPERATION_CALL && (command->options & OPTION_LARGE) != 0;
 }
 
+/* Whether the value of such a command has the size of its references. */
+static inline bool upload_has_references(const struct command *command)
+{
+    const size_t count = command->value.size / UPLOAD_REFERENCE_SIZE;
+    return command->value.size % UPLOAD_REFERENCE_SIZE == 0 && count >= 1 &&
+           count <= (upload_has_elements(command) ? UPLOADS_MAX : 1);
+}
+
 /* Returns the PART with the bytes from `offset` on, which are at most VALUE_SIZE_MAX. */
 struct command upload_part(const struct upload *upload, size_t offset, struct slice bytes);
 
