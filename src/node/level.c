@@ -108,13 +108,24 @@ bool level_allows(const struct level *level, struct slice command)
            level_needed(command) <= level_of(&raft_membership(level->core->raft)->membership);
 }
 
+/* Whether a new cluster has not yet logged the membership that also gives it the newest level. */
+static bool is_being_founded(const struct kvapp_node *node)
+{
+    const struct raft_membership *membership = &raft_membership(node->core.raft)->membership;
+    bool is_recorded = false;
+    for (size_t i = 0; i < membership->count; i++) {
+        is_recorded = is_recorded || membership->members[i].incarnation != 0;
+    }
+    return node->level.founding && !is_recorded;
+}
+
 bool level_rejects(struct kvapp_node *node, const struct request *request, uint32_t level)
 {
     if (level <= level_of(&raft_membership(node->core.raft)->membership)) {
         return false;
     }
     char sentence[512];
-    const int err = level > LEVEL_AUTOMATIC_MAX
+    const int err = level > LEVEL_AUTOMATIC_MAX && !is_being_founded(node)
                         ? refuse_before_finish(node, level, sentence, sizeof sentence)
                         : level_raise_unless_held(node, level, sentence, sizeof sentence);
     if (err != 0) {
