@@ -14,7 +14,6 @@
 enum {
     RUNS_PERCENT = 8, /* percentage of the runs with these clients */
     NETWORK = 19,
-    LINKS_LATE = 2, /* links that the cache's client and the generated client add later */
     PATIENCE_US = 8 * 1000 * 1000,
     STAY_US_MAX = 30 * 1000 * 1000, /* how long the subscriber stays at one server */
     PART_SIZE = 256,
@@ -185,9 +184,9 @@ static size_t publisher_received(struct redis_link *link, struct slice bytes)
     size_t used = 0;
     size_t size = 0;
     while (clients->replies_left > 0 &&
-           redis_reply_decode(slice_of(bytes.data + used, bytes.size - used), &reply, &size) == 0) {
+           redis_reply_decode_whole(slice_of(bytes.data + used, bytes.size - used), &reply,
+                                    &size) == 0) {
         used += size;
-        clients->replies_left += reply.kind == '*' && !reply.null ? (size_t)reply.number : 0;
         clients->replies_left--;
     }
     if (used > 0 && clients->replies_left == 0) {
@@ -210,8 +209,8 @@ static void publisher_lost(struct redis_link *link)
 
 struct large_messages *large_messages_new(struct workload *workload)
 {
-    if (!simulation_chance(workload->simulation, RUNS_PERCENT) ||
-        workload->link_count + 2 > LINKS_MAX - LINKS_LATE) {
+    struct simulation *simulation = workload->simulation;
+    if (simulation->options->calm || !simulation_chance(simulation, RUNS_PERCENT)) {
         return NULL;
     }
     struct large_messages *clients = memory_new(1, sizeof *clients);
