@@ -49,18 +49,20 @@ struct element_value large_argument_value(struct store *store, struct slice argu
 /* Returns the value for an argument that is an element of a list. */
 static inline struct element_value element_argument(struct store *store, struct slice argument)
 {
-    return store->held == NULL && argument.size <= VALUE_SIZE_MAX
-               ? (struct element_value){.bytes = argument}
-               : large_argument_value(store, argument, VALUE_SIZE_MAX);
+    if (store->held == NULL && argument.size <= VALUE_SIZE_MAX) {
+        return (struct element_value){.bytes = argument};
+    }
+    return large_argument_value(store, argument, VALUE_SIZE_MAX);
 }
 
 /* The same for the value of a hash's field. Both together must fit a chunk of a snapshot. */
 static inline struct element_value field_argument(struct store *store, struct slice field,
                                                   struct slice argument)
 {
-    return store->held == NULL && field.size + argument.size <= VALUE_SIZE_MAX
-               ? (struct element_value){.bytes = argument}
-               : large_argument_value(store, argument, COMMAND_SIZE_MAX - field.size);
+    if (store->held == NULL && field.size + argument.size <= VALUE_SIZE_MAX) {
+        return (struct element_value){.bytes = argument};
+    }
+    return large_argument_value(store, argument, COMMAND_SIZE_MAX - field.size);
 }
 
 /* As stream_append, for fields that are arguments. */
