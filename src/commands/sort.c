@@ -166,8 +166,10 @@ static size_t entry_size(const struct sort_options *options)
 static struct element_value element_bytes(const struct sort_options *options,
                                           const struct element *element)
 {
-    return options->has_scores ? (struct element_value){.bytes = sorted_set_decode(element).member}
-                               : list_element_value(element);
+    if (options->has_scores) {
+        return (struct element_value){.bytes = sorted_set_decode(element).member};
+    }
+    return list_element_value(element);
 }
 
 static struct slice small_element_of(const struct sort_options *options,

@@ -151,7 +151,7 @@ static bool check_message(const struct script_state *state, enum channel_kind ki
                    "is free: publish less at once",
                    all_max);
     } else if (size > PUBLICATION_SIZE_MAX && state->level < LEVEL_MESSAGE_PARTS &&
-               state->subscriptions != NULL &&
+               !state->peers_take_parts && state->subscriptions != NULL &&
                subscriptions_have_remote(state->subscriptions, kind, channel)) {
         resp_error(writer,
                    "ERR a message of more than %d bytes reaches the subscribers of other servers "

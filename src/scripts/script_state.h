@@ -50,6 +50,7 @@ struct script_state {
     bool is_exhausted; /* No script may use what is left. */
     /* The next script's answer goes to a server that cannot take one of more than a frame. */
     bool answer_must_fit_frame;
+    bool peers_take_parts; /* The other servers can receive a message of any size. */
     /* The state has changes that are not logged, so no other script may use it. */
     bool is_spent;
     /* Set during a pause to end the script. Its result is not used. */

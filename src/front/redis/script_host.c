@@ -39,6 +39,7 @@ static void begin(struct kvapp_node *node, struct script_state *state)
     state->on_call = on_call;
     state->accounts = &front->users->accounts;
     state->subscriptions = &front->redis->pubsub.subscriptions;
+    state->peers_take_parts = pubsub_peers_take_parts(front);
 }
 
 static void end(struct kvapp_node *node, const struct script_state *state, bool counts)

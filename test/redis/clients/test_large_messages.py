@@ -10,6 +10,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 
 import resp
 from certificates import Authority
+from cluster import Environment
 from subscribers import Subscriber, connected, wait_connected
 from tap import case, expect, expect_equal, run, wait_until
 
@@ -32,7 +33,7 @@ def client_memory(client: resp.Connection) -> int:
 
 
 @case(timeout=90, alone=True)
-def the_largest_message_reaches_every_server_and_a_larger_one_is_refused(env):
+def the_largest_message_reaches_every_server_and_a_larger_one_is_refused(env: Environment) -> None:
     cluster = connected(env)
     text = text_of(64 * MIB)
     term = cluster.wait_leader().status().term
@@ -50,7 +51,7 @@ def the_largest_message_reaches_every_server_and_a_larger_one_is_refused(env):
 
 
 @case(timeout=90)
-def large_and_small_messages_keep_their_order_in_transactions_and_scripts(env):
+def large_and_small_messages_keep_their_order_in_transactions_and_scripts(env: Environment) -> None:
     cluster = connected(env)
     one, other = cluster.followers()
     text = text_of(12 * MIB)
@@ -75,7 +76,7 @@ def large_and_small_messages_keep_their_order_in_transactions_and_scripts(env):
 
 
 @case(timeout=60)
-def only_a_subscriber_that_does_not_read_breaks_the_output_limit(env):
+def only_a_subscriber_that_does_not_read_breaks_the_output_limit(env: Environment) -> None:
     server = env.cluster(size=1).wait_leader()
     text = text_of(16 * MIB)
     with resp.Connection(server.client_address, 30.0) as client, ThreadPoolExecutor() as pool, \
@@ -90,7 +91,7 @@ def only_a_subscriber_that_does_not_read_breaks_the_output_limit(env):
 
 
 @case(timeout=60)
-def subscribers_share_one_copy_which_counts_as_client_memory(env):
+def subscribers_share_one_copy_which_counts_as_client_memory(env: Environment) -> None:
     server = env.cluster(size=1).wait_leader()
     subscribers = [Subscriber(server, "c", protocol=2 + number % 2) for number in range(10)]
     subscribers += [Subscriber(server, "c" + "*" * number, command="PSUBSCRIBE")
@@ -105,7 +106,8 @@ def subscribers_share_one_copy_which_counts_as_client_memory(env):
 
 
 @case(timeout=60)
-def a_message_that_is_not_published_is_freed_and_leaves_the_connection_usable(env):
+def a_message_that_is_not_published_is_freed_and_leaves_the_connection_usable(
+        env: Environment) -> None:
     server = env.cluster(size=1, arguments=["--memory-max", "200M"]).wait_leader()
     first, second = text_of(3 * MIB), text_of(3 * MIB)
     with resp.Connection(server.client_address, 30.0) as client, \
@@ -124,7 +126,7 @@ def a_message_that_is_not_published_is_freed_and_leaves_the_connection_usable(en
 
 
 @case(timeout=60)
-def a_large_message_is_delivered_over_tls(env):
+def a_large_message_is_delivered_over_tls(env: Environment) -> None:
     authority = Authority(env.folder)
     cluster = env.cluster(size=2, arguments=[
         "--tls=allow", "--tls-ca", authority.path, "--tls-cert", authority.sign("server")])
@@ -137,5 +139,17 @@ def a_large_message_is_delivered_over_tls(env):
         expect(subscriber.messages(1) == [text], "the message")
 
 
-if __name__ == "__main__":
-    run()
+@case()
+def a_new_cluster_takes_a_large_message_before_it_has_a_feature_level(env: Environment) -> None:
+    """It gets the level when all members have been seen, and the third one never starts."""
+    cluster = env.cluster(start=False)
+    for server in cluster.servers[:2]:
+        server.start()
+    leader = cluster.wait_leader()
+    text = text_of(5 * MIB)
+    with Subscriber(leader, "c") as subscriber:
+        expect_equal(resp.ask(leader.client_address, "PUBLISH", "c", text), 1, "receivers")
+        expect(subscriber.messages(1) == [text], "the message")
+
+
+run()

@@ -14,6 +14,7 @@ sys.path.insert(0, os.path.join(HERE, ".."))
 
 import resp
 import small_disk
+from cluster import Environment
 from differential import RedisServer
 from tap import case, expect, expect_equal, release_of, run, wait_until
 
@@ -169,7 +170,7 @@ def full_memory_refuses_a_value_in_the_middle_and_is_free_again(env):
 
 
 @case(timeout=90)
-def the_command_that_exceeds_a_limit_of_a_transaction_gets_the_error(env):
+def the_command_that_exceeds_a_limit_of_a_transaction_gets_the_error(env: Environment) -> None:
     server = env.cluster(size=1, arguments=["--memory-max", "64M"],
                          binary=release_of(env)).wait_leader()
     page, keys = ONE[:MIB // 2], ["k"] * 600000

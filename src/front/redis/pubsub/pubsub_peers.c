@@ -177,6 +177,18 @@ static uint64_t load_of(const struct pubsub_peer *peer)
                : on_way(peer);
 }
 
+bool pubsub_peers_take_parts(const struct front *front)
+{
+    const struct pubsub *pubsub = pubsub_of(front);
+    for (size_t i = 0; i < pubsub->peer_count; i++) {
+        const uint64_t id = pubsub->peers[i].id;
+        if (id != 0 && !view_speaks(front->node, id, LEVEL_MESSAGE_PARTS)) {
+            return false;
+        }
+    }
+    return true;
+}
+
 /* Logged messages are small enough for one frame, and only that has their index. */
 static bool needs_parts(const struct front *front, uint64_t id,
                         const struct pubsub_message *message)
