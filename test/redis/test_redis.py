@@ -91,7 +91,7 @@ def a_request_that_is_too_large_gets_an_error_and_the_connection_stays(env):
     for server in cluster.servers:
         with connect(server) as connection:
             answers = connection.pipeline([("SET", "k", "1"), ("ECHO", value), ("INCR", "k"),
-                                           ("MULTI",), ("PUBLISH", "a", value), ("EXEC",)])
+                                           ("MULTI",), ("ECHO", value), ("EXEC",)])
             expect_equal([answers[n] for n in (0, 2, 3)], [b"OK", 2, b"OK"], "the others")
             for n in (1, 4):
                 error_of(answers[n], "ERR")

@@ -36,6 +36,7 @@ void reply_text(const struct reply *reply, struct buf *out)
     text_put_signed(out, "status", reply->status);
     NUMBER(reply, more);
     text_put_number(out, "loan", reply->is_loan);
+    text_put_number(out, "loans", reply->has_loans);
     NUMBER(reply, revision);
     NUMBER(reply, count);
     BYTES(reply, data);

@@ -127,6 +127,7 @@ static void any_reply(struct prng *prng, struct buf *arena, struct reply *reply)
     reply->status = -(int)prng_between(prng, 0, 29);
     reply->more = any_bool(prng);
     reply->is_loan = any_bool(prng);
+    reply->has_loans = any_bool(prng);
     reply->revision = any_u64(prng);
     reply->count = any_u64(prng);
     reply->data = any_bytes(prng, arena, 0, 200);
