@@ -262,10 +262,11 @@ static bool any_storage(const struct cluster *cluster, bool (*holds)(const struc
 }
 
 /* Returns how long it may take until a server whose disk was full tries to write again. Until then
- * elections may fail, if that server's vote is needed. */
+ * elections may fail, if that server's vote is needed. Its log need not be waiting for space yet:
+ * the next entry may be the one that does not fit. */
 static uint64_t full_disks_us(const struct cluster *cluster)
 {
-    return any_storage(cluster, storage_waits_for_space) ? FULL_PAUSE_US : 0;
+    return any_storage(cluster, storage_is_full) ? FULL_PAUSE_US : 0;
 }
 
 /* Returns how many terms the servers may begin whose disks still complete a vote from before. Such
