@@ -262,8 +262,8 @@ static bool any_storage(const struct cluster *cluster, bool (*holds)(const struc
 }
 
 /* Returns how long it may take until a server whose disk was full tries to write again. Until then
- * elections may fail, if that server's vote is needed. Its log need not be waiting for space yet:
- * the next entry may be the one that does not fit. */
+ * elections may fail, if that server's vote is needed. This also applies if no write is waiting for
+ * space yet, because the next entry may not fit. */
 static uint64_t full_disks_us(const struct cluster *cluster)
 {
     return any_storage(cluster, storage_is_full) ? FULL_PAUSE_US : 0;

@@ -12,10 +12,12 @@ import urllib.request
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 sys.path.insert(0, os.path.join(ROOT, "test", "lib"))
+sys.path.insert(0, os.path.join(ROOT, "test", "tidy"))
 
 import resp
 from certificates import Authority
 from tap import case, expect, expect_equal, run
+from tidy import anchors
 
 # These are Prometheus's own.
 SCRAPE_LABELS = {"job", "namespace", "cluster", "instance"}
@@ -85,9 +87,8 @@ def servers_print_every_series_that_alerts_and_dashboard_use(env):
 def is_in_manual(link: str) -> bool:
     """Whether a link such as docs/PAGE.md#section leads to a page, and to a heading on it."""
     page, _, anchor = link.partition("#")
-    headings = re.findall(r"^#+ (.*)$", text_of(page), re.MULTILINE)
-    return not anchor or anchor in (re.sub(r"[^\w\- ]", "", heading.lower()).replace(" ", "-")
-                                    for heading in headings)
+    in_page = anchors(text_of(page))
+    return not anchor or anchor in in_page
 
 
 @case(timeout=5)

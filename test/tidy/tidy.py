@@ -122,7 +122,9 @@ DOCUMENTS = """README.md HACKING.md LICENSE docs/CLIENT.md docs/KUBERNETES.md do
     docs/architecture/glossary.md docs/architecture/guarantees.md docs/architecture/lessons.md
     docs/architecture/simulator.md docs/architecture/tour.md docs/BACKUP.md docs/CACHING.md
     docs/CONFIGURATION.md docs/DEPLOYING.md docs/GETTING-STARTED.md docs/MIGRATING.md
-    docs/SCALING.md docs/TROUBLESHOOTING.md docs/UPGRADING.md""".split()
+    docs/SCALING.md docs/TROUBLESHOOTING.md docs/UPGRADING.md docs/CHANGE-STREAM.md
+    docs/LIMITS.md docs/MEMBERSHIP.md docs/MEMORY.md docs/RECOVERY.md docs/REDIS-ADMIN.md
+    docs/REDIS-CLIENTS.md""".split()
 
 KEYWORDS = ("if", "for", "while", "switch", "return", "sizeof", "do", "else")
 
