@@ -297,6 +297,31 @@ static void only_committed_durable_entries_in_a_snapshot_are_compacted(void **st
     raft_free(raft);
 }
 
+static void a_received_snapshot_replaces_committed_entries_that_are_not_durable(void **state)
+{
+    (void)state;
+    struct raft *raft = compacted_core();
+    struct raft_message append = {.type = RAFT_APPEND_REQUEST, .from = 2, .to = 1, .term = 3};
+    append.append_request = (struct raft_append_request){
+        .prev_index = 5,
+        .prev_term = 3,
+        .commit_index = 6,
+        .entry_count = 1,
+        .run_count = 1,
+        .runs = {{.term = 3, .count = 1}},
+    };
+    assert_int_equal(receive(raft, &append), 0);
+    assert_int_equal(raft_commit_index(raft), 6);
+    assert_int_equal(raft_durable_index(raft), 5);
+    struct raft_event event = {.type = RAFT_INSTALLED, .now_ms = 500, .installed = {6, 3, &three}};
+    assert_int_equal(core_step(raft, &event, NULL), 0);
+    event = (struct raft_event){.type = RAFT_COMPACTED, .now_ms = 500, .compacted = {6, 6}};
+    assert_int_equal(core_step(raft, &event, NULL), 0);
+    assert_int_equal(raft_base_index(raft), 6);
+    assert_int_equal(raft_durable_index(raft), 6);
+    raft_free(raft);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -306,6 +331,7 @@ int main(void)
         cmocka_unit_test(a_snapshot_of_a_new_term_waits_until_the_term_is_durable),
         cmocka_unit_test(a_candidate_whose_log_is_replaced_by_a_snapshot_becomes_a_follower),
         cmocka_unit_test(only_committed_durable_entries_in_a_snapshot_are_compacted),
+        cmocka_unit_test(a_received_snapshot_replaces_committed_entries_that_are_not_durable),
     };
     return cmocka_run_group_tests_name("raft after a snapshot", tests, NULL, NULL);
 }

@@ -114,6 +114,11 @@ void compaction_run(struct kvapp_node *node)
     /* After a snapshot was received, the log begins after the older snapshot. */
     uint64_t base = raft_base_index(node->core.raft);
     uint64_t newest = storage_snapshot_newest(node->core.storage);
+    if (newest > node->core.commit_index) {
+        /* This server was elected while it stored the snapshot of its predecessor. */
+        node->compaction.withheld = true;
+        return;
+    }
     uint64_t oldest = needs_space(node) ? newest : storage_snapshot_oldest(node->core.storage);
     uint64_t index = oldest > base ? unneeded_by_members(&node->compaction, oldest) : base;
     if (newest >= node->compaction.unreadable && node->compaction.unreadable > 0) {
