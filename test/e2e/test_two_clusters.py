@@ -163,6 +163,10 @@ def alone(env, server):
             "--io", env.io]
 
 
+def wait_leading(server):
+    wait_until(lambda: getattr(server.status(), "role", None) == "leader", 20, "the server leads")
+
+
 def restart(server, arguments):
     if server.running:
         server.terminate()
@@ -174,6 +178,7 @@ def try_alone(env, server):
     """Stores a key in a server without other members, and starts it with its own options again."""
     arguments = server.arguments
     restart(server, alone(env, server))
+    wait_leading(server)
     expect_equal(ask(env, server, "put", "planet", "earth").returncode, 0, "a write")
     restart(server, arguments)
 
@@ -301,7 +306,9 @@ def a_recovered_server_takes_writes_with_its_old_list(env):
     cluster.stop()
     expect_equal(env.run("recover", "--yes", first.data).returncode, 0, "recover")
     first.start()
-    expect_equal(ask(env, first, "put", "moon", "yes").returncode, 0, "a write")
+    wait_leading(first)
+    done = ask(env, first, "put", "moon", "yes")
+    expect(done.returncode == 0, "a write", done.stderr)
     expect(is_reported(env, first), "health says that the others are missing")
 
 
