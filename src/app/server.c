@@ -7,20 +7,20 @@
 #include "app/server_check.h"
 #include "app/service_manager.h"
 #include "app/settings.h"
+#include "base/amounts.h"
 #include "base/last_words.h"
+#include "base/memory.h"
 #include "base/secret.h"
 #include "cli/options/config_file.h"
 #include "io/io.h"
 
 #include <inttypes.h>
-#include <malloc.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
 
 enum { SERVER_DONE = 0, SERVER_FAILED = 1, SERVER_USAGE = 2, SERVER_RESTARTS = 3 };
-enum { FREED_KEPT = 64 * 1024 * 1024, FREED_KEPT_MIN = 256 * 1024, FREED_KEPT_PARTS = 32 };
 
 /* Says why the server does not start. Programs that collect logs get a log line. */
 static void complain(struct log_style *style, const char *program, const char *sentence)
@@ -32,23 +32,15 @@ static void complain(struct log_style *style, const char *program, const char *s
     buf_done(&text);
 }
 
-/*
- * Lets malloc keep freed memory for the next large replies. If it returned the memory to the system
- * each time, the system would have to clear the pages again, which takes longer than everything
- * else. On machines with little memory, it keeps less, because keys need it.
- */
 static void keep_freed_memory(void)
 {
     struct io_memory memory;
-    uint64_t kept = FREED_KEPT;
+    uint64_t smallest = UINT64_MAX;
     io_memory(NULL, &memory);
     for (size_t i = 0; i < memory.limit_count; i++) {
-        const uint64_t part = memory.limits[i].size / FREED_KEPT_PARTS;
-        kept = part < kept ? part : kept;
+        smallest = least(smallest, memory.limits[i].size);
     }
-    kept = kept < FREED_KEPT_MIN ? FREED_KEPT_MIN : kept;
-    (void)mallopt(M_MMAP_THRESHOLD, (int)kept / 2);
-    (void)mallopt(M_TRIM_THRESHOLD, (int)kept);
+    memory_keep_freed(smallest);
 }
 
 /*

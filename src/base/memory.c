@@ -1,5 +1,6 @@
 #include "base/memory.h"
 
+#include "base/amounts.h"
 #include "base/last_words.h"
 #include "base/pause.h"
 
@@ -11,6 +12,7 @@
 /* More than the C library ever takes from its heap, so the reserve is a mapping of its own. The
  * program never writes to it, so it takes addresses, but no memory. */
 enum { RESERVE_SIZE = 33 * 1024 * 1024 };
+enum { FREED_KEPT_MAX = 64 * 1024 * 1024, FREED_KEPT_MIN = 256 * 1024, FREED_KEPT_PARTS = 32 };
 
 static _Thread_local struct memory_reserve *reserve_in_use;
 static _Thread_local uint64_t *counter_in_use;
@@ -113,6 +115,14 @@ void *memory_make_room(void *array, size_t count, size_t *capacity, size_t size)
     }
     *capacity = *capacity == 0 ? 16 : *capacity * 2;
     return memory_grow(array, *capacity * size);
+}
+
+void memory_keep_freed(uint64_t size)
+{
+    const uint64_t part = least(size / FREED_KEPT_PARTS, FREED_KEPT_MAX);
+    const int kept = part < FREED_KEPT_MIN ? FREED_KEPT_MIN : (int)part;
+    (void)mallopt(M_MMAP_THRESHOLD, kept / 2);
+    (void)mallopt(M_TRIM_THRESHOLD, kept);
 }
 
 void memory_trim(void)

@@ -41,6 +41,14 @@ void memory_reserve_use(struct memory_reserve *reserve);
  * when memory is freed. NULL: allocations are not counted. */
 void memory_count(uint64_t *counter);
 
+/*
+ * Lets malloc keep freed memory for the next large replies. If it returned the memory each time,
+ * the system would have to clear the pages again, which takes longer than everything else. The less
+ * memory the process may use (`size`), the less it keeps, because keys need it. This affects the
+ * whole process.
+ */
+void memory_keep_freed(uint64_t size);
+
 /* Returns free memory that the C library holds to the system. May take long. */
 void memory_trim(void);
 

@@ -130,8 +130,8 @@ static void return_memory(struct memory_limit *limit, const struct peer_memory *
     /* A cache above its limit is about to free much more. */
     const bool is_shrinking = limit->makes_room && report->kind == PEER_MEMORY_OPTION &&
                               report->state_max + little < state;
-    if (is_due && !is_shrinking && report->state_max < state + little &&
-        minus(used, state) > 2 * reserve) {
+    const bool is_tight = report->state_max < state + little || report->available == 0;
+    if (is_due && !is_shrinking && is_tight && minus(used, state) > 2 * reserve) {
         limit->pause = used / PAUSE_BYTES;
         limit->state_kept = state;
         limit->read_us = 0; /* The next turn finds out how much came back. */
@@ -379,9 +379,12 @@ static void return_evicted(struct memory_limit *limit, uint64_t state)
     }
 }
 
-/* The buffers of a large request are gone in a moment, and exceeding `maxmemory` kills nothing. So
- * they cost a cache at most half of its keys. Otherwise it might evict what the request stores. */
-static void tolerate_large_request(struct memory_limit *limit, uint64_t now_us)
+/*
+ * Buffers are gone in a moment, and exceeding `maxmemory` kills nothing. So a cache always keeps a
+ * quarter of its room, which is enough for the largest request, and half of it during an upload.
+ * Otherwise it might evict what the request stores, or refuse the request with no key left.
+ */
+static void tolerate_buffers(struct memory_limit *limit, uint64_t now_us)
 {
     const struct map *map = kv_map(limit->machine->kv);
     if (limit->is_cache && map != NULL && uploads_memory(map) > 0) {
@@ -389,7 +392,7 @@ static void tolerate_large_request(struct memory_limit *limit, uint64_t now_us)
     }
     const bool is_recent = (limit->upload_us != 0 && now_us - limit->upload_us < INTERVAL_US) ||
                            now_us < limit->clients->needed_until_us;
-    limit->state_min = limit->is_cache && is_recent ? limit->available_if_empty / 2 : 0;
+    limit->state_min = limit->is_cache ? limit->available_if_empty / (is_recent ? 2 : 4) : 0;
 }
 
 /* Lowers the report of a cache in which a request waits for memory. What a snapshot holds will be
@@ -409,19 +412,30 @@ static void consider_request(const struct memory_limit *limit, struct peer_memor
     report->state_max = least(report->state_max, rest > kept ? rest : kept);
 }
 
+/* malloc_trim() cannot return what malloc keeps for other threads, so malloc has to know the limit.
+ * A node that does not own the signals does not own the process either. */
+static void read_max(struct memory_limit *limit, const struct io_memory *memory)
+{
+    const uint64_t max = memory_limit_max(limit);
+    if (max != limit->max_read && limit->shared->options->handle_signals) {
+        memory_keep_freed(smallest_limit(memory, max));
+    }
+    limit->max_read = max;
+}
+
 static void read_memory(struct memory_limit *limit, uint64_t now_us, uint64_t state)
 {
     struct io_memory memory;
     struct peer_memory report;
     limit->read_us = now_us + INTERVAL_US;
-    limit->max_read = memory_limit_max(limit);
     return_evicted(limit, state);
     io_memory(limit->shared->io, &memory);
+    read_max(limit, &memory);
     expect_full_cache(limit, &memory);
     expect_unshared_copies(limit, &memory);
     memory_usage_measure(&limit->usage, limit->machine->kv);
     look_at_empty_cache(limit, &memory, state);
-    tolerate_large_request(limit, now_us);
+    tolerate_buffers(limit, now_us);
     expect_reply(limit, &memory);
     if (memory_limit_judge(limit, &memory, limit->max_read, state, &report)) {
         /* What does not pass soon, such as a large answer to a slow client, costs keys. */

@@ -85,6 +85,8 @@ def maxmemory_does_not_limit_a_full_cache_more_than_an_empty_one(env: Environmen
     for server in cluster.servers:
         with connect(server) as redis:
             wait_until(lambda r=redis: info(r, "used_memory") <= limit, 10, "the limit holds")
+            wait_until(lambda r=redis: info(r, "used_memory_overhead") <= limit * 2 // 3, 10,
+                       "the buffers are returned")
 
 
 @case(timeout=180)
