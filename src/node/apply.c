@@ -7,6 +7,7 @@
 #include "node/node.h"
 
 #include "base/mutation.h"
+#include "commands/executor/executor.h"
 #include "commands/internal_call.h"
 
 #include <inttypes.h>
@@ -179,6 +180,9 @@ static void end_entry(struct kvapp_node *node, struct reply reply)
         .is_replayed = entry.index <= node->replay.marked_index,
         .is_old = replay_is_old(&node->replay, &entry),
     };
+    if (reply.status != 0 && reply_lacks_memory(&reply)) {
+        client_memory_note_undone(&node->clients);
+    }
     if (node->apply.is_void) {
         reply.status = KV_ERR_BUSY; /* The command had no effect, so it may be sent again. */
     } else {

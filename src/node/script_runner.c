@@ -250,6 +250,9 @@ static bool run(struct script_runner *runner, struct request request)
     /* The scripts of a batch share a memory budget, so one that exceeds it gets a batch of its own.
      */
     const struct reply *refusal = is_usable ? NULL : kv_fork_refusal(runner->state.kv);
+    if (refusal != NULL) {
+        client_memory_note_undone(&node->clients);
+    }
     const bool is_first =
         kv_applied_index(runner->state.kv) == kv_applied_index(node->machine.kv) + 1;
     const bool must_wait = runner->state.is_cancelled || kv_fork_lacks_changes(runner->state.kv) ||

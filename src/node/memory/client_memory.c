@@ -22,6 +22,7 @@ enum {
     /* Smaller processes have nothing to return, and larger ones would stall for too long. */
     TRIMMED_MIN = 16 * MIB,
     TRIMMED_MAX = 1024 * MIB,
+    UNDONE_US = 2 * INTERVAL_US,
     TRIM_PAUSE_FACTOR = 10,          /* times the duration of memory_trim */
     FORWARDED_HOLD_US = 1000 * 1000, /* while a follower has not read its responses */
     NEEDED_US = 1000 * 1000,
@@ -86,7 +87,7 @@ void client_memory_read(struct client_memory *memory)
     }
     /* Freed buffers and evicted keys stay with the C library, where the kernel counts them. */
     const bool lacks = memory->available < memory->kept + memory->kept / 2 || reads_wait ||
-                       memory->pressure != PRESSURE_NONE;
+                       memory->pressure != PRESSURE_NONE || now_us < memory->trim_until_us;
     const bool is_urgent = memory->available < memory->kept;
     const uint64_t pause_us = memory->trim_took_us * (is_urgent ? 1 : TRIM_PAUSE_FACTOR);
     if (lacks && now_us >= memory->trimmed_us + pause_us && system.used >= TRIMMED_MIN &&
@@ -96,6 +97,9 @@ void client_memory_read(struct client_memory *memory)
         client_memory_judge(memory, &system, totals);
         memory->trimmed_us = io_clock_us(node->io);
         memory->trim_took_us = memory->trimmed_us - now_us;
+        if (now_us < memory->trim_until_us) {
+            node->memory.read_us = 0; /* The leader should hear of the result. */
+        }
     }
     const bool is_pressed = memory->pressure != PRESSURE_NONE;
     memory->waits_for_snapshot = node->memory.held > CLIENT_MEMORY_MIN &&
@@ -116,6 +120,12 @@ void client_memory_step(struct kvapp_node *node)
     if (memory->allocated >= memory->step || io_now_us(memory->node->io) >= memory->read_us) {
         client_memory_read(memory);
     }
+}
+
+void client_memory_note_undone(struct client_memory *memory)
+{
+    memory->trim_until_us = io_clock_us(memory->node->io) + UNDONE_US;
+    memory->read_us = 0;
 }
 
 struct memory_usage client_memory_usage(const struct kvapp_node *node)

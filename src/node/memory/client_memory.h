@@ -57,6 +57,7 @@ struct client_memory {
     uint64_t read_us;        /* when it is due at the latest */
     uint64_t trimmed_us;     /* when memory_trim last returned, */
     uint64_t trim_took_us;   /* and how long it took */
+    uint64_t trim_until_us;  /* see client_memory_note_undone */
     uint64_t large_reply_us; /* client_memory_note_reply; 0: that was long ago */
     bool waits_for_snapshot; /* see client_memory_delays_apply */
     uint64_t wanted; /* bytes that a cache should free beyond the reserve, for a waiting read */
@@ -84,6 +85,10 @@ void client_memory_read(struct client_memory *memory);
 
 /* Call it once a turn. */
 void client_memory_step(struct kvapp_node *node);
+
+/* A request has exceeded its memory budget and was undone. Returns the memory that it has used to
+ * the system in the next seconds, so that it does not count against the next requests. */
+void client_memory_note_undone(struct client_memory *memory);
 
 static inline enum memory_pressure client_memory_pressure(struct client_memory *memory)
 {
