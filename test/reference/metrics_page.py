@@ -1,0 +1,160 @@
+"""
+docs/reference/metrics.md, from /metrics of a leader. Some metrics appear only while a feature is in
+use, so the names in the source are checked too: none can be missing from the page.
+"""
+
+import dataclasses
+import pathlib
+import re
+import time
+import urllib.request
+
+import markdown
+import resp
+from certificates import Authority
+from cluster import HOST, Cluster, Environment, Server
+
+SOURCE = pathlib.Path(__file__).resolve().parents[2] / "src"
+# The page lists the values of these labels. Those of other labels depend on the cluster.
+ENUMERATED_LABELS = ("event", "of", "phase", "problem", "protocol", "result")
+
+INTRODUCTION = """\
+Each server exports these metrics in the Prometheus text format at `/metrics` on its
+[HTTP port](http.md). [Monitoring](../MONITORING.md) explains how to scrape them.
+
+Counters start at zero when the process starts. A server omits a metric that has no value: while it
+loads its data, or if the feature is not in use, such as TLS or backups. Descriptions that start
+with "Leader" apply only to the leader."""
+
+ETCD_INTRODUCTION = """\
+These are for dashboards and alerts that were written for etcd. A server exports them if it has
+`--etcd-port` or has served an etcd client."""
+
+SECTIONS = (("kvapp metrics", ("kvapp_",), ""), ("Process metrics", ("process_",), ""),
+            ("etcd-compatible metrics", ("etcd_", "grpc_"), ETCD_INTRODUCTION))
+
+# Details that are too long for a HELP line. They follow it in the table.
+NOTES = {
+    "kvapp_network_threads_cpu_seconds_total":
+        "If each thread uses almost a core, raise `--network-threads`.",
+    "kvapp_connections_rejected_total": "The limit is `--clients-max`, or the available memory.",
+    "kvapp_request_duration_seconds":
+        "A missing key is not an error. A native request is counted by the server that executes "
+        "it, not by one that redirects it. Streaming etcd calls have no duration.",
+    "kvapp_write_phase_duration_seconds":
+        "A batch waits in the `queue`, then for the leader's `disk` and for `replication` to a "
+        "majority, and is then applied.",
+    "kvapp_key_hits_total":
+        "Hits and misses are counted by the server that executes the command. Reads in scripts are "
+        "not counted.",
+    "kvapp_expired_keys_total": "Every server removes and counts them.",
+    "kvapp_evicted_keys_total": "Every server removes and counts them.",
+    "kvapp_etcd_history_memory_bytes": "Deleting keys does not free it.",
+    "kvapp_change_stream_memory_bytes": "Deleting keys does not free it.",
+    "grpc_server_started_total":
+        "Includes the JSON gateway. Subtract the handled calls to get the open ones, such as watch "
+        "streams.",
+    "etcd_server_proposals_committed_total": "One entry may contain many writes.",
+    "etcd_disk_backend_commit_duration_seconds":
+        "The state is in memory, so there is no commit to disk.",
+    "etcd_network_peer_round_trip_time_seconds": "Includes the member's disk write.",
+    "etcd_network_client_grpc_received_bytes_total": "Both directions count uncompressed bytes.",
+    "etcd_mvcc_db_total_size_in_bytes": "Includes the keys of Redis clients.",
+}
+
+
+@dataclasses.dataclass
+class Metric:
+    description: str
+    type: str
+    labels: dict[str, set[str]]
+    has_series: bool
+
+
+def start_cluster(env: Environment) -> Cluster:
+    """Starts two servers, with the options that some metrics need."""
+    authority = Authority(env.folder)
+    cluster = env.cluster(size=2, start=False, arguments=[
+        "--memory-max", "1G",
+        "--tls", "allow", "--tls-cert", authority.sign("server"), "--tls-ca", authority.path])
+    for server in cluster.servers:
+        server.arguments += ["--etcd-port", str(env.ports.take())]
+    cluster.start()
+    cluster.wait_settled()
+    return cluster
+
+
+def fetch(address: str, path: str, body: bytes | None = None) -> str:
+    with urllib.request.urlopen("http://%s%s" % (address, path), body, timeout=20) as reply:
+        return reply.read().decode()
+
+
+def use_features(env: Environment, cluster: Cluster, leader: Server) -> None:
+    """Sends the requests that some metrics need."""
+    env.client(cluster, "put", "planet", "earth")
+    with resp.Connection(leader.client_address) as connection:
+        connection.ask("INCR", "planet")
+        connection.ask("KV.BACKUP", "DONE", "directory", "3600000", "program", "0", "host")
+    etcd_port = leader.arguments[leader.arguments.index("--etcd-port") + 1]
+    fetch("%s:%s" % (HOST, etcd_port), "/v3/kv/put", b'{"key": "YQ=="}')
+
+
+def parse(page: str) -> dict[str, Metric]:
+    metrics = {}
+    family = r"^# HELP (\w+) (.*)\n# TYPE \w+ (\w+)\n((?:\w.*\n)*)"
+    for name, description, kind, series in re.findall(family, page, re.MULTILINE):
+        metrics[name] = Metric(description, kind, {}, has_series=bool(series))
+        for label, value in re.findall(r'(\w+)="([^"]*)"', series):
+            if label != "le":
+                metrics[name].labels.setdefault(label, set()).add(value)
+    return metrics
+
+
+def missing_from(metrics: dict[str, Metric], wanted: set[str]) -> list[str]:
+    found = {name for name, metric in metrics.items() if metric.has_series}
+    labels = {label for metric in metrics.values() for label in metric.labels}
+    return sorted((wanted | set(metrics)) - found - labels)
+
+
+def names_in_source() -> set[str]:
+    """The string literals that look like metrics, in files that write some. A few are labels."""
+    prefixes = "|".join(prefix for _, prefixes, _ in SECTIONS for prefix in prefixes)
+    texts = [path.read_text(encoding="utf-8") for path in SOURCE.rglob("*.c")]
+    return {name for text in texts if "base/metrics_text.h" in text
+            for name in re.findall(r'"((?:%s)\w+)"' % prefixes, text)}
+
+
+def all_metrics(env: Environment, cluster: Cluster) -> dict[str, Metric]:
+    wanted = names_in_source() | set(NOTES)
+    deadline = time.monotonic() + 20
+    while True:
+        leader = cluster.wait_leader()
+        use_features(env, cluster, leader)
+        metrics = parse(fetch(leader.http_address, "/metrics"))
+        missing = missing_from(metrics, wanted)
+        if not missing:
+            return metrics
+        if time.monotonic() > deadline:
+            raise AssertionError("the leader does not export %s: use the feature in start_cluster "
+                                 "or use_features of %s" % (", ".join(missing), __file__))
+        time.sleep(0.5)
+
+
+def row(name: str, metric: Metric) -> list[str]:
+    labels = [markdown.code(label) + (" (%s)" % markdown.code_list(sorted(values))
+                                      if label in ENUMERATED_LABELS else "")
+              for label, values in metric.labels.items()]
+    description = " ".join(filter(None, [markdown.escape(metric.description), NOTES.get(name)]))
+    return [markdown.code(name), metric.type, ", ".join(labels), description]
+
+
+def generate(env: Environment, cluster: Cluster) -> str:
+    metrics = all_metrics(env, cluster)
+    blocks = [INTRODUCTION]
+    for heading, prefixes, introduction in SECTIONS:
+        rows = [row(name, metrics.pop(name)) for name in list(metrics) if name.startswith(prefixes)]
+        blocks += ["## " + heading, introduction,
+                   markdown.table(["metric", "type", "labels", "description"], rows)]
+    if metrics:
+        raise AssertionError("SECTIONS in %s has no prefix for %s" % (__file__, ", ".join(metrics)))
+    return markdown.page("Metrics", blocks)
