@@ -17,7 +17,11 @@ from tap import expect, expect_equal
 RECORD = os.path.join(released.HERE, "record.json")
 OPTIONS = os.path.join(released.HERE, "options.txt")
 CONFIGURATION = os.path.join(released.HERE, "kvapp.conf")
-PROTOCOL = os.path.join("docs", "PROTOCOL.md")
+# The pages of the specification. Up to version 0.4, the first one had all of it.
+PROTOCOL = ["docs/PROTOCOL.md", "docs/reference/native-protocol.md",
+            "docs/reference/native-admin.md", "docs/reference/native-commands.md",
+            "docs/reference/native-calls.md", "docs/architecture/peer-protocol.md",
+            "docs/architecture/disk-formats.md"]
 
 # All commands of the client as scripts write them, by the release that was the first to know them.
 COMMANDS = {
@@ -251,7 +255,7 @@ def use_http(server):
 
 def read_protocol(text):
     """
-    The tables of docs/PROTOCOL.md, which a test compares with the code: the layouts with the place
+    The tables of the specification, which a test compares with the code: the layouts with the place
     and type of each field, and the names of all numbers.
     """
     tables, header = {}, None
@@ -271,7 +275,7 @@ def read_protocol(text):
 
 
 def use_all(env, protocol):
-    """All that record.json holds; `protocol` is the text of docs/PROTOCOL.md."""
+    """All that record.json holds; `protocol` is the text of the pages in PROTOCOL."""
     cluster = env.cluster(size=1)
     server = cluster.servers[0]
     return {"client": use_client(env, cluster), "bench": use_bench(env, cluster),
@@ -331,7 +335,10 @@ def check_options(env):
 def write_record(env, release):
     """`env` has the binary of the release."""
     check_options(env)
-    protocol = released.run("git", "show", release + ":" + PROTOCOL, what="git show").decode()
+    pages = released.run("git", "ls-tree", "--full-tree", "--name-only", release, *PROTOCOL,
+                         what="git ls-tree").decode().split()
+    protocol = released.run("git", "show", *(release + ":" + page for page in PROTOCOL
+                                             if page in pages), what="git show").decode()
     answers = use_all(env, protocol)
     with open(RECORD, "w", encoding="utf-8") as file:
         json.dump(answers, file, indent=1, sort_keys=True)

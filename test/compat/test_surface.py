@@ -5,6 +5,7 @@ metrics, the numbers of the protocol and the table of Redis's commands (record.j
 """
 
 import os
+import pathlib
 
 import released  # puts test/lib into the path
 import surface
@@ -55,8 +56,9 @@ def a_configuration_file_is_accepted_with_every_option(env):
 @case(timeout=60)
 def commands_answer_as_they_did(env):
     without_sanitizers(env)
-    with open(os.path.join(released.ROOT, surface.PROTOCOL), encoding="utf-8") as file:
-        found = surface.use_all(env, file.read())
+    protocol = "".join(pathlib.Path(released.ROOT, page).read_text(encoding="utf-8")
+                       for page in surface.PROTOCOL)
+    found = surface.use_all(env, protocol)
     surface.check_holds(found, surface.record(), "this version")
 
 

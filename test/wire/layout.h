@@ -1,6 +1,6 @@
 /*
- * Decodes bytes by the layouts in docs/PROTOCOL.md: the tables whose second column is "type". The
- * document explains the types under "How to read the tables".
+ * Decodes bytes by the layouts in the specification: the tables whose second column is "type".
+ * docs/reference/native-protocol.md explains the types under "How to read the tables".
  */
 #ifndef TEST_WIRE_LAYOUT_H
 #define TEST_WIRE_LAYOUT_H

@@ -15,6 +15,7 @@ test(
     protocol: 'tap',
     env: tap,
 )
+docs = meson.project_source_root() / 'docs'
 # To rewrite the recorded bytes: meson test recorded-bytes --test-args=--rewrite
 test(
     'recorded-bytes',
@@ -24,7 +25,7 @@ test(
         link_with: wire_messages,
         dependencies: [wire, cmocka],
     ),
-    args: [meson.current_source_dir(), meson.project_source_root() / 'docs' / 'PROTOCOL.md'],
+    args: [meson.current_source_dir(), docs / 'reference/native-examples.md'],
     protocol: 'tap',
     env: tap,
 )
@@ -36,7 +37,11 @@ test(
         link_with: wire_messages,
         dependencies: [wire, storage, cmocka],
     ),
-    args: meson.project_source_root() / 'docs' / 'PROTOCOL.md',
+    args: [
+        docs / 'reference/native-protocol.md', docs / 'reference/native-admin.md',
+        docs / 'reference/native-commands.md', docs / 'reference/native-calls.md',
+        docs / 'architecture/peer-protocol.md', docs / 'architecture/disk-formats.md',
+    ],
     protocol: 'tap',
     env: tap,
 )

@@ -1,8 +1,9 @@
 /*
- * Compares docs/PROTOCOL.md with the code: the layout of every message, of commands, replies and
- * log entries, and the tables of operations, calls and errors.
+ * Compares the specification (the pages that docs/PROTOCOL.md lists) with the code: the layout of
+ * every message, of commands, replies and log entries, and the tables of operations, calls and
+ * errors.
  *
- * Usage: test_protocol PROTOCOL.md
+ * Usage: test_protocol PAGE...
  */
 #include "base/hash.h"
 #include "commands/call.h"
@@ -350,28 +351,33 @@ static void the_document_lists_every_error(void **state)
     }
 }
 
-static char *read_document(const char *path)
+/* Returns the pages as one string, or NULL if one cannot be opened. */
+static char *read_document(char **paths, int count)
 {
-    FILE *file = fopen(path, "rb");
-    if (file == NULL) {
-        return NULL;
-    }
     struct buf text = {0};
-    size_t size = 0;
-    do {
-        size = fread(buf_reserve(&text, 4096), 1, 4096, file);
-        text.size += size;
-    } while (size > 0);
-    (void)fclose(file);
+    for (int i = 0; i < count; i++) {
+        FILE *file = fopen(paths[i], "rb");
+        if (file == NULL) {
+            perror(paths[i]);
+            buf_done(&text);
+            return NULL;
+        }
+        size_t size = 0;
+        do {
+            size = fread(buf_reserve(&text, 4096), 1, 4096, file);
+            text.size += size;
+        } while (size > 0);
+        (void)fclose(file);
+    }
     buf_put_u8(&text, 0);
     return (char *)text.data;
 }
 
 int main(int argc, char **argv)
 {
-    char *document = argc == 2 ? read_document(argv[1]) : NULL;
+    char *document = argc > 1 ? read_document(argv + 1, argc - 1) : NULL;
     if (document == NULL) {
-        fprintf(stderr, "usage: %s PROTOCOL.md\n", argv[0]);
+        fprintf(stderr, "usage: %s PAGE...\n", argv[0]);
         return 2;
     }
     const struct CMUnitTest tests[] = {

@@ -3,11 +3,11 @@
  * name, its meaning and a dump of its frame; a layout that changes shows up as a difference. Run
  * with --rewrite after a change that is meant, and review the files like code.
  *
- * docs/PROTOCOL.md explains some of these samples byte by byte: a code block behind a line
- * "<!-- bytes: NAME -->", hexadecimal pairs at the left of each line, two blanks, an explanation.
- * The pairs must be the recorded bytes, so that the document cannot be wrong.
+ * docs/reference/native-examples.md explains some of these samples byte by byte. Each is a code
+ * block after a line "<!-- bytes: NAME -->", whose lines have hexadecimal pairs, two spaces and an
+ * explanation. The pairs must be the recorded bytes, so that the document cannot be wrong.
  *
- * Usage: test_recorded DIRECTORY PROTOCOL.md [--rewrite]
+ * Usage: test_recorded DIRECTORY EXAMPLES.md [--rewrite]
  */
 #include "messages.h"
 
@@ -905,7 +905,7 @@ static void the_document_shows_the_recorded_bytes(void **state)
 int main(int argc, char **argv)
 {
     if (argc < 3) {
-        fprintf(stderr, "usage: %s DIRECTORY PROTOCOL.md [--rewrite]\n", argv[0]);
+        fprintf(stderr, "usage: %s DIRECTORY EXAMPLES.md [--rewrite]\n", argv[0]);
         return 2;
     }
     struct place place = {
