@@ -1,5 +1,5 @@
 # Made from deploy/chart by ./dev manifests. docs/KUBERNETES.md explains both.
-# Checksum of the chart: cceabb2a8bd6afc7042b43692dd85eb1b7dfad8621991ed7e19f45031840efe6
+# Checksum of the chart: 4d7fb13ab30854900395cdba60708983c97d67af233eb681f98cb92c4be24962
 ---
 # Source: kvapp/templates/servers.yaml
 apiVersion: policy/v1

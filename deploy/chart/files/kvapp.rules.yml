@@ -1,10 +1,10 @@
-# Alerts for clusters of kvapp. docs/MONITORING.md says under "Alerts" how to load them. The
-# annotation `runbook` names the part of the manual that helps.
+# Prometheus alerts for kvapp. "Alerts" in docs/MONITORING.md explains how to load them. The
+# annotation `runbook` points to the relevant section of the manual.
 #
 # The job that scrapes the servers is called `kvapp`. A job with another name, such as `etcd`, is
 # recognized once Prometheus has reached one of its servers, and until a day after that. The label
 # `cluster` tells clusters apart, together with `namespace` in Kubernetes.
-# None of these alerts fires while servers are restarted one after the other.
+# None of these alerts fires during a rolling restart.
 
 groups:
   - name: kvapp
@@ -25,8 +25,8 @@ groups:
         annotations:
           summary: Cluster {{ $labels.cluster }} has no leader
           description: >-
-            Nothing is written, and only stale reads are answered. Start the servers that are down,
-            or repair the network between them: the cluster works again when a majority is up.
+            Writes fail, and only stale reads are served. Start the servers that are down, or fix
+            the network between them. The cluster recovers as soon as a majority is up.
           runbook: docs/TROUBLESHOOTING.md#no-leader
 
       - alert: KvappClusterGone
@@ -40,10 +40,10 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: Prometheus finds no server of cluster {{ $labels.cluster }} any more
+          summary: Prometheus has lost all targets of cluster {{ $labels.cluster }}
           description: >-
-            In Kubernetes, `kubectl describe pod` says why the pods do not start. If the cluster was
-            removed or renamed on purpose, silence this alert for a day.
+            In Kubernetes, `kubectl describe pod` shows why the pods do not start. If the cluster
+            was removed or renamed on purpose, silence this alert for a day.
           runbook: docs/TROUBLESHOOTING.md#no-leader
 
       - alert: KvappDiskFull
@@ -56,9 +56,8 @@ groups:
         annotations:
           summary: The disk of {{ $labels.instance }} in cluster {{ $labels.cluster }} is full
           description: >-
-            This server stores nothing new. When a majority of the servers is in this state, writes
-            are refused. Free some space on the disk, or enlarge it: the server continues by
-            itself.
+            This server cannot store new writes. Once that is true of a majority, the cluster
+            rejects writes. Free disk space or grow the volume. The server recovers automatically.
           runbook: docs/TROUBLESHOOTING.md#disk-full
 
       - alert: KvappMemoryFull
@@ -67,10 +66,10 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: Cluster {{ $labels.cluster }} refuses writes, since a server has no memory left
+          summary: Cluster {{ $labels.cluster }} rejects writes because a server is out of memory
           description: >-
-            Reads and deletes go on. `kvapp client health` names the server, what fills its memory,
-            and the remedy. Writes then resume within seconds.
+            Reads and deletes still work. `kvapp client health` shows the server, what uses its
+            memory, and the fix. Writes resume within seconds once memory is available.
           runbook: docs/MEMORY.md
 
       - alert: KvappServerHeld
@@ -80,9 +79,9 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: Cluster {{ $labels.cluster }} is held at a write that crashes servers
+          summary: Cluster {{ $labels.cluster }} is blocked by a write that crashes servers
           description: >-
-            `kvapp client health` names the entry and the remedy. If a member is down, start it.
+            `kvapp client health` shows the entry and the fix. If a member is down, start it.
             Otherwise see `kvapp client quarantine void --dry-run`.
           runbook: docs/RECOVERY.md#a-request-crashes-servers
 
@@ -94,7 +93,7 @@ groups:
         annotations:
           summary: A request has crashed a server of cluster {{ $labels.cluster }}
           description: >-
-            The request is refused for 15 minutes. `kvapp client health` names its command and key.
+            The request is rejected for 15 minutes. `kvapp client health` shows its command and key.
             Stop the client that sends it, and report the bug.
           runbook: docs/RECOVERY.md#a-request-crashes-servers
 
@@ -108,10 +107,10 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: Cluster {{ $labels.cluster }} will soon refuse writes for want of memory
+          summary: Cluster {{ $labels.cluster }} is low on memory and will soon reject writes
           description: >-
-            Data or clients take nine tenths of what the server with the least memory can hold.
-            `kvapp client health` names the server, what fills its memory, and the remedy.
+            Data or clients use 90% of the capacity of the server with the least memory.
+            `kvapp client health` shows the server, what uses its memory, and the fix.
           runbook: docs/MEMORY.md
 
       - alert: KvappServerDown
@@ -125,9 +124,9 @@ groups:
         annotations:
           summary: Server {{ $labels.instance }} of cluster {{ $labels.cluster }} is down
           description: >-
-            The cluster works as long as a majority of its servers is up. Look at the end of this
-            server's log for the reason, and start it again. If its disk is lost, replace the
-            server. If it runs, the cluster may have users now, and Prometheus needs a login.
+            The cluster works as long as a majority of its servers is up. Check the end of this
+            server's log for the cause, and restart it. If its disk is lost, replace the server. If
+            it is running, Prometheus may need credentials because authentication was enabled.
           runbook: docs/TROUBLESHOOTING.md#a-server-is-down
 
       - alert: KvappMemberAway
@@ -142,9 +141,9 @@ groups:
         annotations:
           summary: Members of cluster {{ $labels.cluster }} are not connected to its leader
           description: >-
-            {{ $value }} members do not take part. `kvapp client member list` names them. Start
-            them, repair the network between them and the leader, or remove members that are gone
-            forever.
+            {{ $value }} members are disconnected. `kvapp client member list` shows which ones.
+            Start them, fix the network between them and the leader, or remove those that are
+            permanently gone.
           runbook: docs/TROUBLESHOOTING.md#a-server-is-down
 
       - alert: KvappMemberBehind
@@ -155,10 +154,10 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: A member of cluster {{ $labels.cluster }} does not keep up with the leader
+          summary: A member of cluster {{ $labels.cluster }} is lagging behind the leader
           description: >-
-            `kvapp client health` names it. Until it has caught up, it cannot take the place of a
-            server that fails. Unless it is new, its disk, network or processor is too slow.
+            `kvapp client health` shows which one. Until it catches up, the cluster tolerates fewer
+            failures. Unless the member is new, its disk, network or CPU is too slow.
           runbook: docs/TROUBLESHOOTING.md#a-follower-lags
 
       - alert: KvappServerRestarts
@@ -170,10 +169,10 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: Server {{ $labels.instance }} of cluster {{ $labels.cluster }} often restarts
+          summary: Server {{ $labels.instance }} of cluster {{ $labels.cluster }} keeps restarting
           description: >-
-            It started {{ $value }} times in 15 minutes. The end of its log before each start says
-            why. If there is no reason, the system may have killed it for want of memory.
+            The server restarted {{ $value }} times in 15 minutes. Check its log just before each
+            restart. If the log shows no cause, the server may have been OOM-killed.
           runbook: docs/TROUBLESHOOTING.md#a-server-is-down
 
       - alert: KvappLeaderChanges
@@ -182,10 +181,10 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: Cluster {{ $labels.cluster }} changes its leader again and again
+          summary: Cluster {{ $labels.cluster }} has frequent leader changes
           description: >-
-            The leader changed {{ printf "%.0f" $value }} times in 15 minutes, and writes waited
-            each time. Usually the processors or the network are too busy for the election timeout.
+            The leader changed {{ printf "%.0f" $value }} times in 15 minutes, and writes stalled
+            each time. Usually the CPU or the network is too busy for the election timeout.
           runbook: docs/TROUBLESHOOTING.md#frequent-elections
 
       - alert: KvappSlowDisk
@@ -200,9 +199,9 @@ groups:
         annotations:
           summary: The disk of {{ $labels.instance }} in cluster {{ $labels.cluster }} is slow
           description: >-
-            One sync in a hundred takes {{ $value | humanizeDuration }} or longer, and each write
-            waits for the disks of a majority. Find out what else uses this disk, or let another
-            server lead (`kvapp client leader transfer`) and replace the disk.
+            The 99th percentile of the sync latency is {{ $value | humanizeDuration }}, and every
+            write waits for the disks of a majority. Check what else uses this disk, or transfer
+            leadership (`kvapp client leader transfer`) and replace the disk.
           runbook: docs/MEMBERSHIP.md#changing-the-leader
 
       - alert: KvappRequestsFail
@@ -217,10 +216,10 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: Requests to cluster {{ $labels.cluster }} fail
+          summary: Requests to cluster {{ $labels.cluster }} are failing
           description: >-
-            {{ $value | humanizePercentage }} of the requests get an error. If no other alert says
-            why, `kvapp client health` or the log of the clients does.
+            {{ $value | humanizePercentage }} of requests return an error. If no other alert
+            explains why, check `kvapp client health` and the application's logs.
           runbook: docs/TROUBLESHOOTING.md
 
       - alert: KvappClientsRejected
@@ -232,8 +231,8 @@ groups:
         annotations:
           summary: Server {{ $labels.instance }} of cluster {{ $labels.cluster }} rejects clients
           description: >-
-            As many clients are connected as the server takes. Find out which ones open more
-            connections than they need, or let the server open more files.
+            The server has reached its connection limit. Look for clients that open more connections
+            than they need, or raise the server's limit on open files.
           runbook: docs/TROUBLESHOOTING.md#too-many-connections
 
       - alert: KvappTwoClusters
@@ -243,10 +242,10 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: The servers of {{ $labels.cluster }} are not one cluster
+          summary: The servers of {{ $labels.cluster }} have formed separate clusters
           description: >-
-            Servers that are meant to be one cluster do not have the same keys, and one of them may
-            refuse writes. `kvapp client health` names the server and the cure.
+            Servers that should be in one cluster have different data, and one of them may reject
+            writes. `kvapp client health` shows the server and the fix.
           runbook: docs/TROUBLESHOOTING.md#two-clusters-by-accident
 
       - alert: KvappAuditWaits
@@ -255,10 +254,10 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: Server {{ $labels.instance }} of {{ $labels.cluster }} cannot record who did what
+          summary: The audit log of {{ $labels.instance }} in {{ $labels.cluster }} is blocked
           description: >-
-            What --audit names takes no lines, and the server soon leaves some out. `kvapp client
-            health` says why: a disk is full or hangs, or nobody reads a pipe or the journal.
+            The server cannot write to its --audit destination, and will soon drop lines. `kvapp
+            client health` shows why: a full or hung disk, or a blocked pipe or journal.
           runbook: docs/SECURITY.md#who-did-what
 
       - alert: KvappBackupOverdue
@@ -274,8 +273,8 @@ groups:
         annotations:
           summary: Cluster {{ $labels.cluster }} has no recent backup
           description: >-
-            `kvapp client health` says how old the newest good one is, and who took it. Start the
-            program that takes backups, or read in its output why it fails.
+            `kvapp client health` shows the age and origin of the latest successful backup. Start
+            the backup job, or check its output for errors.
           runbook: docs/BACKUP.md
 
       - alert: KvappCertificateEnds
@@ -288,8 +287,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: The certificate of {{ $labels.instance }} in {{ $labels.cluster }} ends soon
+          summary: The certificate of {{ $labels.instance }} in {{ $labels.cluster }} expires soon
           description: >-
-            It ends in {{ $value | humanizeDuration }}. Then clients and servers no longer connect.
-            Replace the file of --tls-cert: the server reads it by itself.
+            It expires in {{ $value | humanizeDuration }}. After that, clients and other servers
+            cannot connect. Replace the --tls-cert file. The server reloads it automatically.
           runbook: docs/SECURITY.md#certificates

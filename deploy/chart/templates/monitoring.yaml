@@ -67,7 +67,7 @@ spec:
   groups:
     {{- (.Files.Get "files/kvapp.rules.yml" | fromYaml).groups | toYaml | nindent 4 }}
     {{- if $monitoring.servers }}
-    # Only the chart knows that this cluster must exist. This goes on where KvappClusterGone ends.
+    # Only the chart knows that this cluster must exist. This takes over from KvappClusterGone.
     - name: kvapp-release
       rules:
         - alert: KvappNotScraped
@@ -78,10 +78,10 @@ spec:
           labels:
             severity: critical
           annotations:
-            summary: Prometheus finds no server of cluster {{ $name }}
+            summary: Prometheus has no targets for cluster {{ $name }}
             description: >-
               No pod has an address, or Prometheus does not select the ServiceMonitor. No other
-              alert about this cluster can fire.
+              alert for this cluster can fire.
             runbook: docs/KUBERNETES.md#monitoring
     {{- end }}
 {{- end }}
