@@ -22,6 +22,9 @@ enum {
     BREAK_US_MAX = 8 * SECOND_US,
 };
 
+STATIC_CHECK((int)HOSTS_MAX <= (int)SIM_HOSTS_MAX,
+             "the world has room for every server and client");
+
 struct network_faults {
     struct simulation *simulation;
     struct sim_host *hosts[HOSTS_MAX]; /* servers, then clients */

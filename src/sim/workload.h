@@ -18,7 +18,7 @@
 
 enum {
     ACTORS_MAX = 6,
-    LINKS_MAX = 24,
+    LINKS_MAX = 32, /* enough for all kinds of clients in one run */
     WINDOW_MAX = 8,
     KEYS_MAX = 12,
     KEY_COUNTERS = KEYS_MAX + 1, /* keys of Redis clients with numbers */

@@ -237,8 +237,7 @@ const char *etcd_clients_missing(const struct etcd_clients *clients)
 struct etcd_clients *etcd_clients_new(struct workload *workload)
 {
     const struct simulation_options *options = workload->simulation->options;
-    const bool has_room = workload->link_count + CLIENTS < LINKS_MAX; /* A cache may need one. */
-    if (options->seed % ETCD_SEEDS != ETCD_SEEDS - 1 || options->calm || !has_room) {
+    if (options->seed % ETCD_SEEDS != ETCD_SEEDS - 1 || options->calm) {
         return NULL;
     }
     workload->pause_us *= 2; /* The other clients make room, so that the run is not much longer. */

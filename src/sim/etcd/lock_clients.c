@@ -368,8 +368,7 @@ bool lock_clients_are_finished(const struct lock_clients *clients)
 struct lock_clients *lock_clients_new(struct workload *workload)
 {
     const struct simulation_options *options = workload->simulation->options;
-    const bool has_room = workload->link_count + CLIENTS < LINKS_MAX; /* A cache may need one. */
-    if (options->seed % LOCK_SEEDS != LOCK_SEED || options->calm || !has_room) {
+    if (options->seed % LOCK_SEEDS != LOCK_SEED || options->calm) {
         return NULL;
     }
     workload->pause_us *= 2; /* The other clients make room, so that the run is not much longer. */

@@ -202,8 +202,7 @@ static void visitor_lost(struct redis_link *link)
 struct login_clients *login_clients_new(struct workload *workload)
 {
     const struct simulation_options *options = workload->simulation->options;
-    const bool has_room = workload->link_count + 2 < LINKS_MAX; /* A cache may need one. */
-    if (options->seed % LOGIN_SEEDS != LOGIN_SEEDS - 1 || options->calm || !has_room) {
+    if (options->seed % LOGIN_SEEDS != LOGIN_SEEDS - 1 || options->calm) {
         return NULL;
     }
     struct login_clients *clients = memory_new(1, sizeof *clients);
