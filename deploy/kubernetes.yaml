@@ -1,5 +1,5 @@
 # Made from deploy/chart by ./dev manifests. docs/KUBERNETES.md explains both.
-# Checksum of the chart: 4d7fb13ab30854900395cdba60708983c97d67af233eb681f98cb92c4be24962
+# Checksum of the chart: 0d29bc6800e1776ab4cf36a6a27da7660104dba8e74af9c95eff9589c2687ed1
 ---
 # Source: kvapp/templates/servers.yaml
 apiVersion: policy/v1

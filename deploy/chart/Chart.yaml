@@ -1,6 +1,6 @@
 apiVersion: v2
 name: kvapp
-description: A key-value store that keeps its data on several servers and speaks Redis's protocol
+description: A replicated key-value store that speaks the Redis and etcd protocols
 type: application
 version: 0.5.0
 appVersion: "0.5.0"

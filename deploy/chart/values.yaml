@@ -1,21 +1,21 @@
-# docs/KUBERNETES.md explains these values and the procedures. Helm refuses other names.
+# docs/KUBERNETES.md explains these values and the procedures. Helm rejects unknown keys.
 
-# Three servers survive the loss of one, five of two. Read "More servers" before you change this.
+# Three servers tolerate one failure, five two. Read "More servers" before you change this.
 replicas: 3
 
 image:
   repository: kvapp
-  tag: "" # or a digest; without it, the chart's version
+  tag: "" # or a digest; defaults to the chart's version
   pullPolicy: IfNotPresent
   pullSecrets: [] # such as [{name: registry}]
 
-storage: # of each server. Read "Larger volumes" before you change this.
-  size: 10Gi # seven times the memory of all keys, and 1 GB
-  class: "" # without it, the default one; "-": none, for volumes that you made
-  labels: {} # of the claims
+storage: # per server. Read "Larger volumes" before you change this.
+  size: 10Gi # seven times the memory of all keys, plus 1 GB
+  class: "" # empty: the default class; "-": none, for pre-provisioned volumes
+  labels: {} # for the volume claims
   annotations: {}
 
-# Each server holds all keys in memory. When a tenth of the limit is left, puts are refused.
+# Each server holds all keys in memory. Puts are refused when only 10% of the limit is free.
 resources:
   requests:
     cpu: 250m
@@ -23,36 +23,36 @@ resources:
   limits:
     memory: 1Gi
 
-# Of the backups, the job for the users and the test. Without it, they request 50m and 64Mi, and
-# their limits are one processor and 256Mi.
+# For backups, the job that creates users, and the test. By default, they request 50m and 64Mi,
+# with limits of one CPU and 256Mi.
 clientResources: {}
 
-# More options of `kvapp server`, such as {log-format: json, snapshot-rate: 128M}. With
-# {etcd-port: 2379}, the service for clients also has that port. For a cache:
+# Extra options for `kvapp server`, such as {log-format: json, snapshot-rate: 128M}. With
+# {etcd-port: 2379}, the client service also exposes that port. For a cache:
 # {maxmemory: 768mb, maxmemory-policy: allkeys-lru}.
 options: {}
 
 tls:
-  secret: "" # with these files; without a secret, connections are plain
-  mode: require # or allow, while clients still change over from plain connections
-  # $(POD_NAME) stands for the name of a pod, if each has a certificate of its own.
+  secret: "" # contains the files below; without a secret, connections are not encrypted
+  mode: require # or allow, while clients migrate from plaintext
+  # $(POD_NAME) expands to the pod's name, for per-pod certificates.
   certificate: tls.crt
   key: tls.key
   authority: ca.crt
 
 users:
-  secret: "" # with these files; without a secret, everybody may do everything
-  passwordKey: password # that of the user default
-  commandsKey: commands # those of `kvapp client` that make the users
-  annotations: {} # of the pods that execute them, and of the pod of `helm test`
+  secret: "" # contains the keys below; without a secret, every client has full access
+  passwordKey: password # the default user's password
+  commandsKey: commands # `kvapp client` commands that create the users
+  annotations: {} # for the pods that run these commands, and the `helm test` pod
 
 backup:
   enabled: false
   every: 1h
-  schedule: "" # as for cron, such as "0 3 * * *": jobs then take the backups at these times
+  schedule: "" # a cron schedule, such as "0 3 * * *", to run backups as jobs instead
   keep: 24
-  annotations: {} # of the pods
-  extraEnv: [] # They replace those of the chart, as for a secret with other keys.
+  annotations: {} # for the backup pods
+  extraEnv: [] # overrides the chart's variables, for example if the secret has other keys
   # Backups go to a volume:
   size: 10Gi
   class: ""
@@ -60,15 +60,15 @@ backup:
   # Or they go to a bucket:
   bucket: "" # s3://BUCKET/PREFIX
   region: ""
-  endpoint: "" # such as https://minio.example:9000; without it, Amazon's
-  secret: "" # with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or with these files
+  endpoint: "" # such as https://minio.example:9000; defaults to Amazon S3
+  secret: "" # contains AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or the files below
   credentialsKey: "" # a file like ~/.aws/credentials, which is read again for each backup
-  authorityKey: "" # the authority of the endpoint's certificate
+  authorityKey: "" # the CA certificate for the endpoint
 
 service: # for clients
   type: ClusterIP # or LoadBalancer, or NodePort
   annotations: {}
-  spec: {} # more fields, such as loadBalancerSourceRanges
+  spec: {} # extra fields, such as loadBalancerSourceRanges
 
 ipv6: false # true gives the services both IPv4 and IPv6 addresses in a dual-stack cluster
 clusterDomain: cluster.local # the DNS domain of the Kubernetes cluster
@@ -77,23 +77,23 @@ ingress: # for the web page
   enabled: false
   host: "" # such as kvapp.example.com
   className: ""
-  tlsSecret: "" # with the certificate for this host
+  tlsSecret: "" # contains the certificate for this host
   annotations: {}
 
-networkPolicy: # Only servers reach the port for members.
+networkPolicy: # Only servers can reach the peer port.
   enabled: false
-  clients: [] # who reaches the port for clients, as under `from`; without it, this namespace
-  http: [] # who reaches the HTTP port; without it, all namespaces
+  clients: [] # `from` entries for the client port; defaults to this namespace
+  http: [] # `from` entries for the HTTP port; defaults to all namespaces
 
 monitoring:
   servers: false # a ServiceMonitor for the Prometheus operator
   alerts: false # a PrometheusRule
-  labels: {} # by which Prometheus finds them
-  endpoint: {} # more fields of the ServiceMonitor's endpoint, such as interval and basicAuth
-  dashboard: false # a ConfigMap that the sidecar of Grafana loads
+  labels: {} # labels that Prometheus selects them by
+  endpoint: {} # extra fields of the ServiceMonitor's endpoint, such as interval and basicAuth
+  dashboard: false # a ConfigMap for the Grafana sidecar
 
 # For all objects and pods
-fullnameOverride: "" # without it, names begin with that of the release
+fullnameOverride: "" # by default, names start with the release name
 commonLabels: {}
 commonAnnotations: {}
 
@@ -102,19 +102,19 @@ podLabels: {}
 priorityClass: ""
 nodeSelector: {}
 tolerations: []
-serviceAccountName: "" # an existing one; the pods need no rights
-# Pods keep the restricted pod security standard, as user 65532. These fields are added to that.
+serviceAccountName: "" # an existing account; the pods need no permissions
+# Pods meet the restricted Pod Security Standard and run as user 65532. These fields are merged in.
 podSecurityContext: {}
 securityContext: {}
-openShift: false # lets the platform choose the user. Helm finds that out if it asks the cluster.
+openShift: false # lets the platform choose the user. Detected if Helm can query the cluster.
 
-# For the pods of the servers
+# For the server pods
 annotations: {}
 # Without podAntiAffinity, servers prefer different nodes and zones. nodeAffinity is for all pods.
 affinity: {}
-# [{topologyKey: topology.kubernetes.io/zone}] insists on different zones. The chart adds the rest.
+# [{topologyKey: topology.kubernetes.io/zone}] requires different zones. The chart adds the rest.
 topologySpreadConstraints: []
-preStopSeconds: 5 # A pod that must stop serves this long, until no new connection is sent to it.
+preStopSeconds: 5 # A terminating pod serves this long, until no new connections are routed to it.
 terminationGracePeriodSeconds: 30
 extraEnv: []
 extraVolumes: []

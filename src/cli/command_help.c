@@ -56,7 +56,7 @@ static void print_groups(FILE *out)
 {
     struct cli_row_command scratch;
     const struct cli_command *command = NULL;
-    (void)fputs("As in Redis, there are also, for each type of value:\n", out);
+    (void)fputs("These Redis commands are also available, by data type:\n", out);
     for (size_t i = 0; (command = cli_command_at(i, &scratch)) != NULL; i++) {
         if (command->group != NULL && !is_group_known(command, i)) {
             print_group(out, command->group);

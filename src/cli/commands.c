@@ -190,7 +190,7 @@ static const struct cli_command own_commands[] = {
         .name = "put",
         .arguments = "<key> <value> [--ttl MS] [--if-absent]",
         .help = "Store a value; several arguments are joined with spaces",
-        .details = "\"\" is an empty value, and -- goes before one that begins with a dash.\n"
+        .details = "\"\" is an empty value, and -- precedes a value that starts with a dash.\n"
                    "Outside the shell, -x reads the value from a file:\n"
                    "    kvapp client put KEY -x < FILE",
         .arguments_min = 2,
@@ -260,7 +260,7 @@ static const struct cli_command own_commands[] = {
         .name = "append",
         .arguments = "<key> <value>",
         .help = "Append to the value of a key",
-        .details = "\"\" is an empty value, and -- goes before one that begins with a dash.\n"
+        .details = "\"\" is an empty value, and -- precedes a value that starts with a dash.\n"
                    "Outside the shell, -x reads the value from a file:\n"
                    "    kvapp client append KEY -x < FILE",
         .arguments_min = 2,
@@ -271,7 +271,7 @@ static const struct cli_command own_commands[] = {
         .name = "expire",
         .arguments = "<key> <ms>",
         .help = "Delete a key automatically after this time; 0: never",
-        .details = "A number alone is in milliseconds; 250ms, 60s, 5m, 2h and 1d have a unit.",
+        .details = "The time is in milliseconds unless it has a unit: 250ms, 60s, 5m, 2h, 1d.",
         .arguments_min = 2,
         .arguments_max = 2,
         .run = commands_write_expire,
@@ -287,9 +287,9 @@ static const struct cli_command own_commands[] = {
     {
         .name = "watch",
         .arguments = "[prefix] [--from REVISION] [--limit N]",
-        .help = "Print each change of the keys that begin with prefix, until Ctrl-C",
-        .details = "A line has the revision, the database, the event and the key. The cluster must "
-                   "keep a stream of changes, and the user needs the right to read it:\n"
+        .help = "Print each change to keys that begin with prefix, until Ctrl-C",
+        .details = "Each line shows the revision, database, event and key. The change stream must "
+                   "be enabled, and the user needs permission to read it:\n"
                    "    kvapp client config set changes-stream changes",
         .arguments_max = 1,
         .needs_no_session = true,
@@ -314,16 +314,16 @@ static const struct cli_command own_commands[] = {
     },
     {
         .name = "backup",
-        .arguments = "<file> [--force] | <folder> [--every 1h] [--keep 24]",
+        .arguments = "<file> [--force] | <directory> [--every 1h] [--keep 24]",
         .help = "Save all acknowledged writes to a file; -: to standard output",
         .details =
-            "In place of the folder, s3://BUCKET/PREFIX names a bucket. Its settings are the "
-            "variables AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_SESSION_TOKEN, "
-            "AWS_REGION, AWS_ENDPOINT_URL, AWS_S3_ADDRESSING_STYLE and AWS_CA_BUNDLE, or stand in "
-            "the file that AWS_SHARED_CREDENTIALS_FILE names. HTTPS_PROXY and NO_PROXY apply.\n\n"
-            "With --every, the command may run on several machines: one takes the backups, "
-            "and another one takes over when it is gone. `health` says how old the newest "
-            "backup is.",
+            "To back up to S3, use s3://BUCKET/PREFIX as the directory. The settings come from the "
+            "variables AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_SESSION_TOKEN, AWS_REGION, "
+            "AWS_ENDPOINT_URL, AWS_S3_ADDRESSING_STYLE and AWS_CA_BUNDLE, or from the file named "
+            "by AWS_SHARED_CREDENTIALS_FILE. HTTPS_PROXY and NO_PROXY apply.\n"
+            "\n"
+            "With --every, the command may run on several machines: one takes the backups, and "
+            "another takes over if it stops. `health` reports the age of the newest backup.",
         .needs_no_session = true,
         .options = OWNER_BACKUP,
         .arguments_min = 1,
@@ -339,15 +339,15 @@ static const struct cli_command own_commands[] = {
     {
         .name = "health",
         .arguments = "",
-        .help = "Tell whether the cluster serves reads and writes, and what is wrong",
+        .help = "Report whether the cluster serves reads and writes, and any problems",
         .run = commands_health_run,
     },
     {
         .name = "top",
         .arguments = "[--once]",
-        .help = "Show the keys that are used most, the largest keys, and the busiest clients",
-        .details = "A terminal gets a new report every second, until Ctrl-C.\n"
-                   "The user needs the rights to read all keys and to run INFO.",
+        .help = "Show the hottest keys, the largest keys, and the busiest clients",
+        .details = "On a terminal, the report refreshes every second, until Ctrl-C.\n"
+                   "The user needs permission to read all keys and to run INFO.",
         .options = OWNER_TOP,
         .run = top_run,
     },
@@ -355,7 +355,7 @@ static const struct cli_command own_commands[] = {
         .name = "config",
         .arguments = "get [pattern] | set <option> <value> | save",
         .help =
-            "Show or change options and cluster-wide settings; save keeps options in their files",
+            "Show or change options and cluster-wide settings; save writes the configuration files",
         .arguments_min = 1,
         .arguments_max = 3,
         .options = OWNER_CLIENT_CONFIG,
@@ -364,13 +364,13 @@ static const struct cli_command own_commands[] = {
     {
         .name = "acl",
         .arguments = "list|getuser|whoami|setuser|deluser ...",
-        .help = "Show or change who may do what",
+        .help = "Show or change users and their permissions",
         .details = "    acl list                     all users with their rules\n"
                    "    acl getuser NAME             one user\n"
-                   "    acl whoami                   the user of this login\n"
-                   "    acl setuser NAME [RULE...]   changes a user, or makes one\n"
-                   "    acl deluser NAME...          deletes users, and ends their connections\n"
-                   "The rules are those of Redis:\n"
+                   "    acl whoami                   the current user\n"
+                   "    acl setuser NAME [RULE...]   changes a user, or creates one\n"
+                   "    acl deluser NAME...          deletes users, and closes their connections\n"
+                   "Rules use the Redis ACL syntax:\n"
                    "    setuser app on '>its password' '~orders:*' +@all -@dangerous\n"
                    "Outside the shell, -x reads the last rule from a file, which keeps a password "
                    "out of the history.",
@@ -430,7 +430,7 @@ static const struct cli_command own_commands[] = {
         .name = "quit",
         .other_name = "exit",
         .arguments = "",
-        .help = "Leave the shell",
+        .help = "Exit the shell",
         .run = run_quit,
     },
     {0},

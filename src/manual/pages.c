@@ -135,12 +135,12 @@ void page_subcommand(FILE *out, const struct subcommand *subcommand)
 void page_program(FILE *out)
 {
     print_title(out, "kvapp", 1, "a key-value store that replicates its data with Raft");
-    (void)fputs(
-        ".SH SYNOPSIS\n\\fBkvapp\\fP \\fIsubcommand\\fP [\\fIoptions\\fP]\n"
-        ".SH DESCRIPTION\n"
-        "A cluster of several servers keeps all keys and values on each of them, and works\n"
-        "as long as a majority is up. Each subcommand has its own page:\n",
-        out);
+    (void)fputs(".SH SYNOPSIS\n"
+                "\\fBkvapp\\fP \\fIsubcommand\\fP [\\fIoptions\\fP]\n"
+                ".SH DESCRIPTION\n"
+                "Every server in a cluster stores all keys and values. The cluster is available\n"
+                "as long as a majority is up. Each subcommand has its own page:\n",
+                out);
     for (const struct subcommand *at = subcommand_table; at->name != NULL; at++) {
         (void)fprintf(out, ".TP\n\\fBkvapp\\-%s\\fP(1)\n", at->name);
         roff_string(out, at->summary);
@@ -150,23 +150,25 @@ void page_program(FILE *out)
     print_options(out, OWNER_PROGRAM);
     (void)fputs(".SH ENVIRONMENT\n"
                 "Most options can also be set in the environment, such as \\-\\-data\\-dir with\n"
-                "KVAPP_DATA_DIR. The page of each subcommand names these variables. The command\n"
+                "KVAPP_DATA_DIR. The page of each subcommand lists these variables. The command\n"
                 "line overrides them.\n"
-                ".SH SEE ALSO\n\\fBkvapp.conf\\fP(5)\n",
+                ".SH SEE ALSO\n"
+                "\\fBkvapp.conf\\fP(5)\n",
                 out);
 }
 
 void page_configuration(FILE *out)
 {
-    print_title(out, "kvapp.conf", 5, "the options of kvapp server");
-    (void)fputs(".SH SYNOPSIS\n\\fBkvapp server \\-\\-config\\fP \\fI/etc/kvapp/kvapp.conf\\fP\n"
+    print_title(out, "kvapp.conf", 5, "configuration file for kvapp server");
+    (void)fputs(".SH SYNOPSIS\n"
+                "\\fBkvapp server \\-\\-config\\fP \\fI/etc/kvapp/kvapp.conf\\fP\n"
                 ".SH DESCRIPTION\n"
                 "Each line of the file sets one option. The environment and the command line of\n"
-                "the server override it. \\fBkvapp config check\\fP \\fIFILE\\fP finds mistakes.\n",
+                "the server override it. \\fBkvapp config check\\fP \\fIFILE\\fP reports errors.\n",
                 out);
     static const char example[] = "    # A comment.\n"
                                   "    bind = 10.0.0.1:8080\n"
-                                  "    data-dir = \"/srv/kvapp data\"   # Quotes keep blanks.\n"
+                                  "    data-dir = \"/srv/kvapp data\"   # Quotes keep spaces.\n"
                                   "    memory-max = 512M\n"
                                   "    verbose = yes\n";
     roff_verbatim(out, example, strlen(example));

@@ -71,9 +71,9 @@ function makeCommands(answer, before) {
 
 function showActivity(place, answer, before) {
     show(place,
-        element('p', { class: 'quiet' }, `What the clients of node ${answer.id} do, by a sample. `,
-            'The pages of the other members show theirs, and ', element('code', {},
-                'kvapp client top'), ' shows all.'),
+        element('p', { class: 'quiet' }, `Sampled client activity on node ${answer.id}. `,
+            'Each member has its own page, and ', element('code', {},
+                'kvapp client top'), ' covers all members.'),
         element('div', { class: 'grid' },
             makeRates('Busiest keys', 'key', answer), makeRates('Prefixes', 'prefix', answer),
             makeSizes(answer), makeRates('Clients', 'client', answer),

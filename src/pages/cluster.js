@@ -55,7 +55,7 @@ function showTotals({ members, backup }, problems) {
     show(place('totals'),
         drawTotal('Keys', formatCount(most('keys')),
             `${formatBytes(most('state_bytes'))} in memory`),
-        drawTotal('Clients', formatCount(clients), 'at all members together'),
+        drawTotal('Clients', formatCount(clients), 'across all members'),
         drawTotal('Elections', formatCount(most('leader_changes')), 'since the servers started'),
         drawBackup(backup, problems));
 }
@@ -72,7 +72,7 @@ function showAnswer(answer) {
     const problems = problemsOf(answer.members);
     last = { ...answer, time: now };
     place('cluster').classList.remove('outdated');
-    show(place('source'), `the cluster, as node ${answer.id} sees it`);
+    show(place('source'), `the cluster as seen by node ${answer.id}`);
     showVerdict(verdictOf(answer), problems);
     showMembers(place('members'), answer, problems);
     showTotals(answer, problems);
@@ -86,22 +86,22 @@ function showUnknown(title, detail) {
     showVerdict({ colour: 'plain', title, detail });
 }
 
-// The server that sends this page does not answer. Others may.
+// The server that hosts this page is not responding. Others may.
 function showSilence() {
     if (last === null) {
-        showUnknown('The server that sends this page does not answer', '');
+        showUnknown('The server that hosts this page is not responding', '');
         return;
     }
     const others = last.members.filter((member) => member.id !== last.id)
         .map((member) => linkTo(member, `node ${member.id}`)).filter((link) => link !== null);
-    showUnknown(`Node ${last.id}, which sends this page, does not answer`,
-        [`All below is as it was at ${timeOf(last.time)}.`,
+    showUnknown(`Node ${last.id}, which hosts this page, is not responding`,
+        [`The data below is from ${timeOf(last.time)}.`,
             others.map((link, at) => [at === 0 ? ' See the page of ' : ' or ', link])]);
 }
 
 // Only loading the page again makes the browser ask for a password.
 function showRefusal(sentence) {
-    showUnknown('The server refuses this page', [sentence, ' ',
+    showUnknown('The server denied access to this page', [sentence, ' ',
         element('button', { type: 'button', click: () => location.reload() }, 'Try again')]);
 }
 

@@ -38,7 +38,7 @@ export function verdictOf(answer) {
     const working = countWorking(answer, problems);
     const quorum = Math.floor(voters / 2) + 1;
     const count = voters === 0 ? '' : `${working} of ${formatAmount(voters, 'voter')} ` +
-        `${working === 1 ? 'works' : 'work'}, and a write needs ${quorum}.`;
+        `${working === 1 ? 'is' : 'are'} healthy, and a write needs ${quorum}.`;
     if (problems.some(({ problem }) => problem === 'other_cluster')) {
         return { colour: 'bad', title: 'The servers are not one cluster', detail: '' };
     }
@@ -52,7 +52,7 @@ export function verdictOf(answer) {
     }
     if (voters > 1 && working <= quorum) {
         const detail = `The cluster still serves reads and writes. ${count}`;
-        return { colour: 'warning', title: 'One more loss stops writes', detail };
+        return { colour: 'warning', title: 'One more failure will stop writes', detail };
     }
     const detail = voters > 1
         ? `It survives the loss of ${formatAmount(working - quorum, 'server')}: ${count}`

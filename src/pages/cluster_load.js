@@ -8,11 +8,11 @@ const GAP_MS = 5000; // After a longer pause, the mean since the last answer wou
 
 // The name of a curve's value in a sample is its `key`.
 const charts = [
-    ['Reads a second', formatCount, [{ key: 'reads', name: '', colour: 'good' }]],
-    ['Writes a second', formatCount, [{ key: 'writes', name: '', colour: 'accent' }]],
-    ['Time of a write', formatMicroseconds, [
+    ['Reads per second', formatCount, [{ key: 'reads', name: '', colour: 'good' }]],
+    ['Writes per second', formatCount, [{ key: 'writes', name: '', colour: 'accent' }]],
+    ['Write latency', formatMicroseconds, [
         { key: 'half', name: 'median', colour: 'accent' },
-        { key: 'most', name: '99 %', colour: 'second' },
+        { key: 'most', name: 'p99', colour: 'second' },
     ]],
 ].map(([title, format, curves]) => makeChart(title, curves, format, SPAN_MS));
 const before = new Map(); // the previous answer of each member, by its id

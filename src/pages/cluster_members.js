@@ -31,10 +31,10 @@ function roleOf(member) {
 // It is behind by the committed entries that it has not applied.
 function progressOf(member, committed) {
     if (!member.reachable) {
-        return 'does not answer';
+        return 'not responding';
     }
     if (typeof member.applied !== 'number') {
-        return member.role === undefined ? 'reports nothing' : 'loads its data';
+        return member.role === undefined ? 'no status' : 'loading data';
     }
     const behind = committed - member.applied;
     return behind > 0 ? `behind by ${formatAmount(behind, 'entry', 'entries')}` : 'up to date';
@@ -56,7 +56,7 @@ function numbersOf(member) {
         ['Disk', known(member.disk_free, (bytes) =>
             `${formatBytes(bytes)} left of ${formatBytes(member.disk_size)}`)],
         ['Clients', known(member.clients, formatCount)],
-        ['Up for', known(member.uptime_ms, formatAge)],
+        ['Uptime', known(member.uptime_ms, formatAge)],
         ['Version', known(member.version, String)],
     ].filter(([, text]) => text !== null);
 }
@@ -66,7 +66,7 @@ function drawNumbers(member) {
     const numbers = numbersOf(member);
     return numbers.length === 0 ? null
         : element('details', { id, open: document.getElementById(id)?.open },
-            element('summary', {}, 'Numbers'),
+            element('summary', {}, 'Details'),
             element('dl', {}, numbers.map(([title, text]) =>
                 [element('dt', {}, title), element('dd', {}, text)])));
 }

@@ -20,7 +20,7 @@ const LOOK_BACK_US = 15000; // Time stays slow after an event: the disk takes ab
 const HOLD_AFTER_US = 12000; // So long after an explanation, its messages are in the picture.
 const READING_MS_PER_LETTER = 50;
 const SEARCH_MAX = 5; // How often more is loaded to find the next event.
-const ABOUT_SEED = 'These are the last seconds of a run that its seed decides.';
+const ABOUT_SEED = 'These are the last seconds of the run for this seed.';
 
 const lessMotion = matchMedia('(prefers-reduced-motion: reduce)');
 const narrow = matchMedia('(max-width: 56rem)');
@@ -35,7 +35,7 @@ let drawn = null; // `shown` when the texts were drawn
 
 function complain(error) {
     at('answer').textContent = error instanceof TypeError
-        ? 'kvapp sim does not answer. Start it again, and open the address that it prints.'
+        ? 'kvapp sim is not responding. Restart it, and open the address that it prints.'
         : error.message;
     play(false);
 }

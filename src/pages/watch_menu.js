@@ -11,7 +11,7 @@ const GAP = 8;
 function ordersOfClient() {
     return [
         ['', [['write a key', 'write', 0]]],
-        ['As the operator', [['add a server', 'add', 0], ['mend all links', 'mend', 0]]],
+        ['As the operator', [['add a server', 'add', 0], ['restore all links', 'mend', 0]]],
     ];
 }
 
@@ -28,17 +28,17 @@ function ordersOfServer(cluster, id) {
     return state === 'removed' ? [] : [
         ['', possible([
             [!runs, 'start', 'start'],
-            [state === 'paused', 'let it go on', 'resume'],
+            [state === 'paused', 'resume', 'resume'],
             [runs, 'kill', 'kill'],
             [runs, 'cut the power', 'power'],
-            [runs && state !== 'paused', 'let it hang', 'pause'],
+            [runs && state !== 'paused', 'freeze', 'pause'],
             [true, 'damage its disk', 'damage'],
             [state === 'up' && role !== 'leader', 'make it leader', 'lead'],
             [true, 'remove it', 'remove'],
         ])],
         ['Its links', possible([
             [linked('good', 'slow').length > 0, 'cut all', 'isolate'],
-            [linked('cut', 'slow').length > 0, 'mend all', 'mend'],
+            [linked('cut', 'slow').length > 0, 'restore all', 'mend'],
         ])],
         ['Cut the link to', linked('good', 'slow').map((other) => [other, 'cut', id, other])],
         ['Slow the link to', linked('good').map((other) => [other, 'slow', id, other])],

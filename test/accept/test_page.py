@@ -369,13 +369,13 @@ def the_verdict_is_amber_when_one_more_loss_stops_writes(env):
         others[0].kill()
         browser.wait(HAS_TEXT, ".verdict.warning", "survives the loss of 1 server:")
         others[1].kill()
-        browser.wait(HAS_TEXT, ".verdict.warning", "One more loss stops writes")
+        browser.wait(HAS_TEXT, ".verdict.warning", "One more failure will stop writes")
         take_pictures(env, browser, "cluster-amber")
         others[2].kill()
-        browser.wait(HAS_TEXT, ".verdict.bad", "2 of 5 voters work, and a write needs 3")
+        browser.wait(HAS_TEXT, ".verdict.bad", "2 of 5 voters are healthy, and a write needs 3")
         take_pictures(env, browser, "cluster-red")
         leader.kill()
-        browser.wait(HAS_TEXT, ".verdict.plain", "does not answer")
+        browser.wait(HAS_TEXT, ".verdict.plain", "is not responding")
         take_pictures(env, browser, "cluster-silent")
 
 

@@ -35,9 +35,6 @@ SECTIONS = (("kvapp metrics", ("kvapp_",), ""), ("Process metrics", ("process_",
 
 # Details that are too long for a HELP line. They follow it in the table.
 NOTES = {
-    "kvapp_network_threads_cpu_seconds_total":
-        "If each thread uses almost a core, raise `--network-threads`.",
-    "kvapp_connections_rejected_total": "The limit is `--clients-max`, or the available memory.",
     "kvapp_request_duration_seconds":
         "A missing key is not an error. A native request is counted by the server that executes "
         "it, not by one that redirects it. Streaming etcd calls have no duration.",
@@ -47,19 +44,11 @@ NOTES = {
     "kvapp_key_hits_total":
         "Hits and misses are counted by the server that executes the command. Reads in scripts are "
         "not counted.",
-    "kvapp_expired_keys_total": "Every server removes and counts them.",
-    "kvapp_evicted_keys_total": "Every server removes and counts them.",
-    "kvapp_etcd_history_memory_bytes": "Deleting keys does not free it.",
-    "kvapp_change_stream_memory_bytes": "Deleting keys does not free it.",
     "grpc_server_started_total":
-        "Includes the JSON gateway. Subtract the handled calls to get the open ones, such as watch "
-        "streams.",
+        "Subtract the handled calls to get the open ones, such as watch streams.",
     "etcd_server_proposals_committed_total": "One entry may contain many writes.",
     "etcd_disk_backend_commit_duration_seconds":
         "The state is in memory, so there is no commit to disk.",
-    "etcd_network_peer_round_trip_time_seconds": "Includes the member's disk write.",
-    "etcd_network_client_grpc_received_bytes_total": "Both directions count uncompressed bytes.",
-    "etcd_mvcc_db_total_size_in_bytes": "Includes the keys of Redis clients.",
 }
 
 

@@ -64,13 +64,12 @@ const struct option option_table[OPTION_COUNT] = {
             .type = OPTION_PATH,
             .owners = OWNER_SERVER | OWNER_RESTORE | OWNERS_CONNECTED,
             NAMES(CONFIG, "config", "FILE"),
-            .help = "A file with options of the server, one in each line, such as data-dir = "
+            .help = "A configuration file with one server option per line, such as data-dir = "
                     "/var/lib/kvapp. The environment and the command line override it. Check it "
                     "with `kvapp config check FILE`.",
             .other_owners = OWNERS_CONNECTED,
             .other_help = "Take --cluster, --client-port-offset, --io, --tls and --tls-ca from "
-                          "this configuration file of a server, and its --bind if it has no "
-                          "--cluster.",
+                          "this server configuration file, and its --bind if it has no --cluster.",
         },
     [OPTION_NODE_ID] =
         {
@@ -81,42 +80,42 @@ const struct option option_table[OPTION_COUNT] = {
             .help = "The id of this server in --cluster. Not needed if --bind is one of the "
                     "addresses there.",
             .other_owners = OWNER_CLIENT_CONFIG,
-            .other_help = "Only this server. Without it, all members of the cluster.",
+            .other_help =
+                "Apply to this server only. By default, the command applies to all members.",
         },
     [OPTION_BIND] =
         {
             .type = OPTION_ADDRESS,
             .owners = OWNER_SERVER | OWNER_RESTORE | OWNER_RECOVER,
             NAMES(BIND, "bind", "HOST:PORT"),
-            .help =
-                "The address at which the other members reach this server. Without it, the server "
-                "takes its address from --cluster, or 127.0.0.1:8080 if there is no --cluster.",
+            .help = "The address at which the other members reach this server. By default, the "
+                    "server takes its address from --cluster, or uses 127.0.0.1:8080 if there is "
+                    "no --cluster.",
             .other_owners = OWNER_RECOVER,
             .other_help = "The address at which new members will reach the recovered server. "
-                          "Without it, the address that is stored in the directory.",
+                          "Defaults to the address stored in the data directory.",
         },
     [OPTION_LISTEN] =
         {
             OF_SERVER(OPTION_ADDRESS),
             NAMES(LISTEN, "listen", "HOST:PORT"),
             FIELD(listen),
-            .help = "The address to listen on, if the other members reach --bind through something "
-                    "else, such as 0.0.0.0:8080 in a container. Clients are served at this port "
-                    "plus --client-port-offset. Without it, the server listens on --bind.",
+            .help = "The address to listen on if it differs from --bind, such as 0.0.0.0:8080 in a "
+                    "container. Clients are served on this port plus --client-port-offset. "
+                    "Defaults to --bind.",
         },
     [OPTION_CLUSTER] =
         {
             .type = OPTION_MEMBERS,
             .owners = OWNER_SERVER | OWNERS_CONNECTED | OWNER_RESTORE | OWNER_CERT,
             NAMES(CLUSTER, "cluster", "LIST"),
-            .help =
-                "The addresses of all members, the same list for servers and clients. Either A,B,C "
-                "for the node ids 1, 2 and 3, or 1=A,2=B,3=C. Without it, a server starts a "
-                "cluster of its own, and `kvapp client` looks into /etc/kvapp/kvapp.conf and then "
-                "connects to the server at 127.0.0.1:8080.",
+            .help = "The addresses of all members, the same list for servers and clients. Either "
+                    "A,B,C for the node ids 1, 2 and 3, or 1=A,2=B,3=C. Without it, a server "
+                    "starts a single-node cluster, and `kvapp client` checks /etc/kvapp/kvapp.conf "
+                    "and then connects to the server at 127.0.0.1:8080.",
             .other_owners = OWNER_CERT,
             .other_help = "The servers, as for `kvapp server`. Each host gets a certificate. "
-                          "Without it, the one of 127.0.0.1.",
+                          "Defaults to 127.0.0.1.",
         },
     [OPTION_JOIN] =
         {
@@ -132,8 +131,8 @@ const struct option option_table[OPTION_COUNT] = {
             NAMES(REPLACE_LOST, "replace-lost", NULL),
             .help = "For servers that keep their names but may lose their disks, as in Kubernetes. "
                     "If the data directory is empty, the server replaces the member that has its "
-                    "--bind, under a new id, as soon as all others are well. Servers begin a new "
-                    "cluster only if all in --cluster have no data.",
+                    "--bind, under a new id, as soon as all other members are healthy. A new "
+                    "cluster is bootstrapped only if no server in --cluster has data.",
         },
     [OPTION_DATA_DIR] =
         {
@@ -145,7 +144,7 @@ const struct option option_table[OPTION_COUNT] = {
             .initial = "./data",
             .help = "The directory for the server's log, snapshots, term and vote.",
             .other_owners = OWNER_RECOVER,
-            .other_help = "The same as DIR without an option.",
+            .other_help = "Equivalent to the DIR argument.",
         },
     [OPTION_TIMING_MODE] =
         {
@@ -169,7 +168,7 @@ const struct option option_table[OPTION_COUNT] = {
             NAMES(EVENT_LOOP_DELAY, "event-loop-delay", "MS"),
             RANGE(1, MS_MAX),
             .help = "In fast mode, the precision of timeouts. In debug and demo mode, the server "
-                    "pauses this long between two rounds of work.",
+                    "pauses this long between event loop iterations.",
         },
     [OPTION_HEARTBEAT_INTERVAL] =
         {
@@ -226,8 +225,8 @@ const struct option option_table[OPTION_COUNT] = {
             NAMES(IO, "io", "KIND"),
             .initial = "auto",
             .choices = "auto|uring|portable",
-            .help = "The system interface: io_uring, or libuv (portable), which also works where "
-                    "io_uring is forbidden. auto uses io_uring if it can.",
+            .help = "The I/O backend: io_uring, or libuv (portable), which also works where "
+                    "io_uring is blocked. auto uses io_uring if it is available.",
         },
     [OPTION_NETWORK_THREADS] =
         {
@@ -237,9 +236,9 @@ const struct option option_table[OPTION_COUNT] = {
             RANGE(0, 64),
             .off = "auto",
             .initial = "auto",
-            .help = "Threads that receive, send and encrypt for the connections of clients. auto "
-                    "takes half of the cores that the server may use, at most 8, and none with one "
-                    "or two cores.",
+            .help =
+                "The number of threads that handle I/O and TLS for client connections. auto uses "
+                "half of the available CPU cores, at most 8, and none with one or two cores.",
         },
     [OPTION_WATCHDOG] =
         {
@@ -252,7 +251,8 @@ const struct option option_table[OPTION_COUNT] = {
             .help = "The server aborts when one command has used this much CPU time, or a sixth of "
                     "it without a pause, so that the command is quarantined. 0: never.",
             .other_owners = OWNER_VERIFY | OWNER_RECOVER,
-            .other_help = "An entry that uses this much CPU time counts as endless. 0: no limit.",
+            .other_help = "An entry that uses this much CPU time is treated as an infinite loop. "
+                          "0: no limit.",
         },
     [OPTION_READS] =
         {
@@ -262,19 +262,19 @@ const struct option option_table[OPTION_COUNT] = {
             FIELD(reads),
             .initial = "default",
             .choices = "default|leader|linearizable|lease|stale",
-            .help =
-                "How this server answers reads, unless the client asks for another way. leader: "
-                "only the leader answers, after a majority has confirmed that it still leads. "
-                "linearizable: any server answers, after it has asked the leader for the latest "
-                "commit. lease: the leader answers at once. This relies on clocks that run equally "
-                "fast, and all servers must be started with it. default: the same as leader. stale "
-                "is only for clients.",
+            .help = "How this server serves reads, unless the client requests another mode. "
+                    "leader: only the leader replies, after a majority has confirmed its "
+                    "leadership. linearizable: any server replies, after asking the leader for the "
+                    "latest commit index. lease: the leader replies immediately. This requires "
+                    "clocks that run at the same rate, and all servers must be started with it. "
+                    "default: the same as leader. stale is only for clients.",
             .other_owners = OWNER_CLIENT | OWNER_BENCH,
-            .other_help = "Which server answers reads. leader: the leader, after a majority has "
-                          "confirmed that it still leads. linearizable: any server, after it has "
-                          "asked the leader for the latest commit. lease: the leader at once, if "
-                          "the servers were started with --reads lease. stale: any server at once, "
-                          "possibly with an old value. default: as the server was started.",
+            .other_help =
+                "Which server serves reads. leader: the leader, after a majority has confirmed its "
+                "leadership. linearizable: any server, after asking the leader for the latest "
+                "commit index. lease: the leader, immediately, if the servers were started with "
+                "--reads lease. stale: any server, immediately, possibly with an old value. "
+                "default: the server's --reads mode.",
         },
     [OPTION_REDIS_WRITES] =
         {
@@ -284,9 +284,9 @@ const struct option option_table[OPTION_COUNT] = {
             .at_run_time = true,
             .initial = "forward",
             .choices = "forward|moved|refuse",
-            .help = "What a server that is not the leader does with writes of Redis clients: "
-                    "forward them to the leader, answer MOVED with the leader's address (moved), "
-                    "or answer READONLY (refuse).",
+            .help = "How a server that is not the leader handles writes from Redis clients: "
+                    "forward them to the leader, reply MOVED with the leader's address (moved), or "
+                    "reply READONLY (refuse).",
         },
     [OPTION_REDIS_MODE] =
         {
@@ -296,9 +296,9 @@ const struct option option_table[OPTION_COUNT] = {
             .at_run_time = true,
             .initial = "both",
             .choices = "both|cluster|standalone",
-            .help = "Whether Redis clients see a Redis Cluster with one shard, or servers without "
-                    "one, where CLUSTER is an error (standalone). both: a cluster, except for "
-                    "clients that look for redis_mode in INFO, since they would allow less.",
+            .help = "Whether Redis clients see a Redis Cluster with one shard, or standalone "
+                    "servers, where CLUSTER is an error. both: a cluster, except for clients that "
+                    "check redis_mode in INFO, which would disable features in cluster mode.",
         },
     [OPTION_REDIS_ROLE] =
         {
@@ -308,10 +308,9 @@ const struct option option_table[OPTION_COUNT] = {
             .at_run_time = true,
             .initial = "actual",
             .choices = "actual|master",
-            .help =
-                "What a server tells Redis clients of its role. actual: the leader is a master, "
-                "and the others are replicas. master: each server is a master, for programs "
-                "that use nothing else.",
+            .help = "The role that a server reports to Redis clients. actual: the leader is a "
+                    "master, and the others are replicas. master: every server is a master, for "
+                    "applications that only connect to masters.",
         },
     [OPTION_ENABLE_DEBUG_COMMAND] =
         {
@@ -320,8 +319,9 @@ const struct option option_table[OPTION_COUNT] = {
             FIELD(debug_command),
             .initial = "no",
             .choices = "no|yes|local",
-            .help = "Who may use DEBUG, with which tests of applications delay and fill a server: "
-                    "nobody, every client whose user may, or only those on this machine (local).",
+            .help = "Who may run DEBUG, which application tests use to stall a server or fill it "
+                    "with keys: nobody, any client with the ACL permission, or only such clients "
+                    "on this machine (local).",
         },
     [OPTION_CLIENTS_MAX] =
         {
@@ -331,7 +331,8 @@ const struct option option_table[OPTION_COUNT] = {
             .at_run_time = true,
             RANGE(1, 10000),
             .initial = "10000",
-            .help = "How many clients may be connected. Further ones are disconnected at once.",
+            .help = "The maximum number of client connections. Further connections are closed "
+                    "immediately.",
         },
     [OPTION_CLIENT_TIMEOUT] =
         {
@@ -341,8 +342,8 @@ const struct option option_table[OPTION_COUNT] = {
             .at_run_time = true,
             .max = INT64_MAX,
             .initial = "0",
-            .help = "Close the connection of a Redis client that sends nothing for this long, such "
-                    "as 300s or 5m. Clients that subscribe or wait are spared. 0: never.",
+            .help = "Close the connection of a Redis client that is idle for this long, such as "
+                    "300s or 5m. Subscribers and blocked clients are exempt. 0: never.",
         },
     [OPTION_SEGMENT_SIZE] =
         {
@@ -351,7 +352,7 @@ const struct option option_table[OPTION_COUNT] = {
             FIELD(segment_size),
             RANGE(4 * MIB, 4 * GIB),
             .initial = "16M",
-            .help = "The size of each log file.",
+            .help = "The size of each Raft log segment file.",
         },
     [OPTION_CACHE_SIZE] =
         {
@@ -360,7 +361,7 @@ const struct option option_table[OPTION_COUNT] = {
             FIELD(cache_size),
             RANGE(1 * MIB, 64 * GIB),
             .initial = "8M",
-            .help = "How much of the end of the log to keep in memory.",
+            .help = "The size of the in-memory cache of recent log entries.",
         },
     [OPTION_MEMORY_MAX] =
         {
@@ -371,19 +372,18 @@ const struct option option_table[OPTION_COUNT] = {
             RANGE(1 * MIB, 1024 * 1024 * GIB),
             .off = "0",
             .help = "The cluster rejects puts while this server uses more memory than this, such "
-                    "as 512M. Without it, or with 0, the cluster rejects puts while less than a "
-                    "tenth of the "
-                    "memory of the server's machine or control group is free.",
+                    "as 512M. If unset or 0, the cluster rejects puts while less than a tenth of "
+                    "the memory of the server's machine or cgroup is free.",
         },
     [OPTION_MAXMEMORY] =
         {
             OF_CLUSTER(OPTION_TEXT),
             NAMES(MAXMEMORY, "maxmemory", "BYTES"),
             .initial = "0",
-            .help = "The memory limit of all servers, in Redis's units, such as 256mb. It replaces "
-                    "their --memory-max, unless it is 0. This option and the next nine are "
-                    "cluster-wide: the cluster applies a new value when a server starts with it, "
-                    "and keeps it until the option or a client changes it.",
+            .help = "The memory limit of all servers, in Redis's units, such as 256mb. It "
+                    "overrides their --memory-max, unless it is 0. This option and the next nine "
+                    "are cluster-wide: the cluster applies a new value when a server starts with "
+                    "it, and keeps it until the option or a client changes it.",
         },
     [OPTION_MAXMEMORY_POLICY] =
         {
@@ -401,7 +401,7 @@ const struct option option_table[OPTION_COUNT] = {
             NAMES(MAXMEMORY_SAMPLES, "maxmemory-samples", "N"),
             RANGE(1, INT32_MAX),
             .initial = "5",
-            .help = "How many keys the cluster compares for each key that it evicts.",
+            .help = "How many keys the cluster samples for each eviction.",
         },
     [OPTION_LFU_LOG_FACTOR] =
         {
@@ -417,20 +417,20 @@ const struct option option_table[OPTION_COUNT] = {
             NAMES(LFU_DECAY_TIME, "lfu-decay-time", "MINUTES"),
             .max = INT32_MAX,
             .initial = "1",
-            .help = "The idle time after which a key's access counter falls by one. 0: never.",
+            .help = "The idle time after which a key's access counter is decremented. 0: never.",
         },
     [OPTION_NOTIFY_KEYSPACE_EVENTS] =
         {
             OF_CLUSTER(OPTION_TEXT),
             NAMES(NOTIFY_KEYSPACE_EVENTS, "notify-keyspace-events", "CLASSES"),
-            .help = "Which keyspace events the cluster publishes, in Redis's letters, such as KEA "
-                    "or Ex. An empty value turns them off.",
+            .help = "Which keyspace events the cluster publishes, as Redis flags, such as KEA or "
+                    "Ex. An empty value turns them off.",
         },
     [OPTION_CHANGES_STREAM] =
         {
             OF_CLUSTER(OPTION_TEXT),
             NAMES(CHANGES_STREAM, "changes-stream", "KEY"),
-            .help = "The key of the change stream, which gets an entry for each change of a key. "
+            .help = "The key of the change stream, which gets an entry for each change to a key. "
                     "An empty value turns it off.",
         },
     [OPTION_CHANGES_STREAM_LENGTH] =
@@ -445,7 +445,7 @@ const struct option option_table[OPTION_COUNT] = {
         {
             OF_CLUSTER(OPTION_TEXT),
             NAMES(REQUIREPASS, "requirepass", "PASSWORD"),
-            .help = "The password of the user default. An empty value removes it. Other users of "
+            .help = "The password of the default user. An empty value removes it. Other users of "
                     "the machine can see command lines, so prefer --requirepass-file.",
         },
     [OPTION_REQUIREPASS_FILE] =
@@ -453,7 +453,7 @@ const struct option option_table[OPTION_COUNT] = {
             OF_SERVER(OPTION_PATH),
             NAMES(REQUIREPASS_FILE, "requirepass-file", "FILE"),
             .at_run_time = true,
-            .help = "The first line of this file is the value of --requirepass.",
+            .help = "Read --requirepass from the first line of this file.",
         },
     [OPTION_HOLD_FEATURE_LEVEL] =
         {
@@ -462,7 +462,7 @@ const struct option option_table[OPTION_COUNT] = {
             .at_run_time = true,
             .help = "Refuse requests that need a higher feature level until `kvapp client upgrade "
                     "finish`, so that an upgrade can always be rolled back. Without it, such "
-                    "requests raise the level up to 7. Give it to all servers.",
+                    "requests raise the level up to 7. Set it on all servers.",
         },
     [OPTION_SNAPSHOT_ENTRIES] =
         {
@@ -483,8 +483,8 @@ const struct option option_table[OPTION_COUNT] = {
             RANGE(1, 1024 * GIB),
             .initial = "64M",
             .help = "Also take a snapshot after this many bytes of entries, once these are as "
-                    "large as the data in memory. A quarter of what the log has written to disk "
-                    "counts if it is more.",
+                    "large as the data in memory. If a quarter of the bytes that the log has "
+                    "written to disk is larger, that figure is used.",
         },
     [OPTION_SNAPSHOT_RATE] =
         {
@@ -494,7 +494,7 @@ const struct option option_table[OPTION_COUNT] = {
             .at_run_time = true,
             RANGE(64 * 1024, 64 * GIB),
             .initial = "64M",
-            .help = "How many bytes per second to send of a snapshot that another member needs.",
+            .help = "The rate limit for sending a snapshot to another member, in bytes per second.",
         },
     [OPTION_PRIORITY] =
         {
@@ -512,10 +512,9 @@ const struct option option_table[OPTION_COUNT] = {
         {
             OF_SERVER(OPTION_TEXT),
             NAMES(HTTP_HOST, "http-host", "HOST"),
-            .help = "The address at which the HTTP port listens, such as 0.0.0.0 for all IPv4 "
-                    "networks, or :: for IPv6, too. "
-                    "Without it, 127.0.0.1, or the address of --bind if that is another one of "
-                    "127.x.y.z.",
+            .help = "The listen address of the HTTP port, such as 0.0.0.0 for all IPv4 interfaces, "
+                    "or :: for IPv4 and IPv6. Defaults to 127.0.0.1, or to the --bind address if "
+                    "that is in 127.0.0.0/8.",
         },
     [OPTION_HTTP_PORT] =
         {
@@ -523,25 +522,25 @@ const struct option option_table[OPTION_COUNT] = {
             NAMES(HTTP_PORT, "http-port", "N"),
             .max = 65535,
             .help = "The HTTP port for monitoring: /metrics, /health/live, /health/ready, "
-                    "/health/leader and /status. 0: none. Without it, the --bind port plus 2000, "
-                    "if that is free. Browsers refuse some ports, such as 10080; then the port "
-                    "1000 higher serves the same pages.",
+                    "/health/leader and /status. 0: disabled. Defaults to the --bind port plus "
+                    "2000, if that is free. Browsers block some ports, such as 10080; then the "
+                    "port 1000 higher serves the same pages.",
         },
     [OPTION_HTTP_URL] =
         {
             OF_SERVER(OPTION_TEXT),
             NAMES(HTTP_URL, "http-url", "URL"),
             FIELD(http_url),
-            .help = "The address at which a proxy or an Ingress shows the HTTP port, such as "
-                    "https://example.com/kvapp/. The server then answers requests for this name, "
-                    "and below this path.",
+            .help = "The external URL of the HTTP port behind a proxy or an Ingress, such as "
+                    "https://example.com/kvapp/. The server then accepts requests for this host "
+                    "name and under this path.",
         },
     [OPTION_HTTP_NAMES] =
         {
             OF_SERVER(OPTION_TEXT),
             NAMES(HTTP_NAMES, "http-names", "LIST"),
             FIELD(http_names),
-            .help = "More host names for which the HTTP port and etcd's gateway answer, such as "
+            .help = "Additional host names that the HTTP port and the etcd gateway accept, such as "
                     "db.example.com,*.lb.example.com. * allows every name. IP addresses and the "
                     "names in the other options and in the certificate always work.",
         },
@@ -552,9 +551,8 @@ const struct option option_table[OPTION_COUNT] = {
             FIELD(etcd_port),
             .max = 65535,
             .initial = "0",
-            .help = "A port for etcd's clients, such as 2379, with gRPC, the JSON gateway, "
-                    "/version "
-                    "and /health. 0: none. gRPC also works at the port for clients.",
+            .help = "A port for etcd clients, such as 2379, with gRPC, the JSON gateway, /version "
+                    "and /health. 0: disabled. gRPC also works on the client port.",
         },
     [OPTION_ETCD_PROGRESS_INTERVAL] =
         {
@@ -563,8 +561,8 @@ const struct option option_table[OPTION_COUNT] = {
             FIELD(etcd_progress_interval_ms),
             RANGE(100, YEAR_MS),
             .initial = "600000",
-            .help = "How often an idle watch of an etcd client gets a progress notification, if it "
-                    "has asked for them, such as 5s or 10m.",
+            .help = "How often an idle etcd watch gets a progress notification, if it requested "
+                    "them, such as 5s or 10m.",
         },
     [OPTION_ETCD_HISTORY] =
         {
@@ -573,9 +571,9 @@ const struct option option_table[OPTION_COUNT] = {
             FIELD(etcd_history_ms),
             RANGE(0, YEAR_MS),
             .initial = "3600000",
-            .help = "The leader compacts the history of etcd's keys that is older than this, such "
-                    "as 5m or 24h, once history takes --etcd-history-percent of the memory. 0: "
-                    "only clients compact.",
+            .help = "The leader compacts etcd history that is older than this, such as 5m or 24h, "
+                    "once history takes --etcd-history-percent of the memory. 0: only clients "
+                    "compact.",
         },
     [OPTION_ETCD_HISTORY_PERCENT] =
         {
@@ -584,8 +582,8 @@ const struct option option_table[OPTION_COUNT] = {
             FIELD(etcd_history_percent),
             .max = 100,
             .initial = "10",
-            .help = "How many percent of the memory for keys the history of etcd's keys may take "
-                    "before the leader compacts it. 0: it always does.",
+            .help = "The percentage of the memory for keys that etcd history may use before the "
+                    "leader compacts it. 0: always compact.",
         },
     [OPTION_ETCD_MAX_TXN_OPS] =
         {
@@ -594,7 +592,7 @@ const struct option option_table[OPTION_COUNT] = {
             FIELD(etcd_max_txn_ops),
             RANGE(1, 131072),
             .initial = "128",
-            .help = "The most operations in a transaction of an etcd client, like etcd's "
+            .help = "The maximum number of operations in an etcd transaction, like etcd's "
                     "--max-txn-ops.",
         },
     [OPTION_ETCD_MAX_REQUEST_BYTES] =
@@ -604,7 +602,7 @@ const struct option option_table[OPTION_COUNT] = {
             FIELD(etcd_max_request_bytes),
             RANGE(1024, 32 * MIB),
             .initial = "1536K",
-            .help = "The largest request of an etcd client, like etcd's --max-request-bytes.",
+            .help = "The maximum size of an etcd request, like etcd's --max-request-bytes.",
         },
     [OPTION_ETCD_TOKEN_TTL] =
         {
@@ -613,8 +611,8 @@ const struct option option_table[OPTION_COUNT] = {
             FIELD(etcd_token_ttl_ms),
             RANGE(0, YEAR_MS),
             .initial = "300000",
-            .help = "The token of an etcd client expires when it has not been used for this long, "
-                    "such as 5m or 1h. 0: never.",
+            .help = "An etcd auth token expires when it has not been used for this long, such as "
+                    "5m or 1h. 0: never.",
         },
     [OPTION_TLS] =
         {
@@ -624,10 +622,10 @@ const struct option option_table[OPTION_COUNT] = {
             .at_run_time = true,
             .choices = "off|allow|require",
             .alone = "require",
-            .help = "Whether connections are encrypted. `allow`: a server takes plain connections, "
-                    "too, while a cluster changes over. --tls alone means require. A server with "
-                    "--tls-cert and a client with --tls-cert or --tls-ca require TLS if this "
-                    "option is missing.",
+            .help = "Whether connections are encrypted. `allow`: a server also accepts plaintext "
+                    "connections, for migrating a cluster to TLS. --tls alone means require. If "
+                    "this option is not set, a server with --tls-cert and a client with --tls-cert "
+                    "or --tls-ca require TLS.",
         },
     [OPTION_TLS_CERT] =
         {
@@ -635,11 +633,11 @@ const struct option option_table[OPTION_COUNT] = {
             .owners = OWNER_SERVER | OWNERS_CONNECTED,
             NAMES(TLS_CERT, "tls-cert", "FILE"),
             .at_run_time = true,
-            .help = "The certificate of this server, in PEM format. It must name the host in "
-                    "--bind. The server reads this file and the next two again when they change.",
+            .help = "The server certificate, in PEM format. It must name the host in --bind. The "
+                    "server reloads this file and the next two when they change.",
             .other_owners = OWNERS_CONNECTED,
-            .other_help = "The certificate of this client, in PEM format, if the servers want one. "
-                          "`kvapp cert --user NAME` makes it.",
+            .other_help = "The client certificate, in PEM format, if the servers require one. "
+                          "`kvapp cert --user NAME` creates it.",
         },
     [OPTION_TLS_KEY] =
         {
@@ -647,11 +645,11 @@ const struct option option_table[OPTION_COUNT] = {
             .owners = OWNER_SERVER | OWNERS_CONNECTED,
             NAMES(TLS_KEY, "tls-key", "FILE"),
             .at_run_time = true,
-            .help = "The key of --tls-cert, without a password. Without it, the key is in the file "
-                    "of the certificate.",
+            .help = "The unencrypted private key for --tls-cert. By default, the key is read from "
+                    "the certificate file.",
             .other_owners = OWNERS_CONNECTED,
-            .other_help = "The key of --tls-cert, without a password. Without it, the key is in "
-                          "the file of the certificate.",
+            .other_help = "The unencrypted private key for --tls-cert. By default, the key is read "
+                          "from the certificate file.",
         },
     [OPTION_TLS_CA] =
         {
@@ -659,8 +657,8 @@ const struct option option_table[OPTION_COUNT] = {
             .owners = OWNER_SERVER | OWNERS_CONNECTED,
             NAMES(TLS_CA, "tls-ca", "FILE"),
             .at_run_time = true,
-            .help = "The certificates of the authorities that sign those of servers and clients. "
-                    "Without it, all authorities that the system trusts.",
+            .help = "The CA certificates for verifying servers and clients. Defaults to the system "
+                    "trust store.",
         },
     [OPTION_TLS_CLIENTS] =
         {
@@ -669,8 +667,8 @@ const struct option option_table[OPTION_COUNT] = {
             .at_run_time = true,
             .initial = "ignored",
             .choices = "ignored|optional|required",
-            .help = "The certificates of clients: ignored, checked if a client has one (optional), "
-                    "or required.",
+            .help = "Whether client certificates are ignored, verified if present (optional), or "
+                    "required.",
         },
     [OPTION_SLOWLOG_LOG_SLOWER_THAN] =
         {
@@ -702,8 +700,8 @@ const struct option option_table[OPTION_COUNT] = {
             .at_run_time = true,
             .max = UINT32_MAX,
             .initial = "1000000",
-            .help = "For how many keys this server remembers which Redis clients have copies "
-                    "(CLIENT TRACKING). Beyond that, clients must forget the oldest. 0: no limit.",
+            .help = "The maximum number of keys that this server tracks for client-side caching "
+                    "(CLIENT TRACKING). Beyond that, the oldest keys are invalidated. 0: no limit.",
         },
     [OPTION_LATENCY_MONITOR_THRESHOLD] =
         {
@@ -713,16 +711,16 @@ const struct option option_table[OPTION_COUNT] = {
             .at_run_time = true,
             .max = MS_MAX,
             .initial = "0",
-            .help = "LATENCY notes the events that took at least this long. 0: none.",
+            .help = "LATENCY records events that took at least this long. 0: none.",
         },
     [OPTION_AUDIT] =
         {
             OF_SERVER(OPTION_PATH),
             NAMES(AUDIT, "audit", "FILE"),
-            .help = "Records who did what in this file: logins, refusals, changes of members, "
-                    "options and users, and the writes that --audit-keys names. Each line is an "
-                    "object of JSON. `-`: on standard output; `journal`: in the journal of "
-                    "systemd; `syslog`: with syslog.",
+            .help = "Write an audit log to this file: logins, denied requests, changes to members, "
+                    "options and users, and the writes selected by --audit-keys. Each line is a "
+                    "JSON object. `-`: standard output; `journal`: the systemd journal; `syslog`: "
+                    "syslog.",
         },
     [OPTION_AUDIT_KEYS] =
         {
@@ -730,7 +728,7 @@ const struct option option_table[OPTION_COUNT] = {
             NAMES(AUDIT_KEYS, "audit-keys", "PREFIXES"),
             FIELD(audit_keys),
             .help = "--audit also records writes to keys with these prefixes, such as "
-                    "user:,session:. `*` stands for all keys.",
+                    "user:,session:. `*` matches all keys.",
         },
     [OPTION_LOG_FORMAT] =
         {
@@ -739,7 +737,7 @@ const struct option option_table[OPTION_COUNT] = {
             .at_run_time = true,
             .initial = "text",
             .choices = "text|json",
-            .help = "Log lines for people, or one JSON object a line.",
+            .help = "Human-readable log lines, or one JSON object per line.",
         },
     [OPTION_LOG_LEVEL] =
         {
@@ -748,7 +746,7 @@ const struct option option_table[OPTION_COUNT] = {
             .at_run_time = true,
             .initial = "info",
             .choices = "error|warn|info|debug",
-            .help = "Log only what is at least this important.",
+            .help = "The minimum severity of logged messages.",
         },
     [OPTION_PROBE] =
         {
@@ -756,10 +754,10 @@ const struct option option_table[OPTION_COUNT] = {
             .name = "probe",
             .value_name = "PAGE",
             .choices = "live|ready|leader|voter",
-            .help = "Start no server, but ask the one that runs here with the same options for its "
-                    "page /health/PAGE, and print the answer. In a container, those of its first "
-                    "process count if no others are given. Exit status: 0 it is so; 1 it is "
-                    "not, or no server answers.",
+            .help = "Instead of starting a server, request /health/PAGE from the local server that "
+                    "runs with the same options, and print the response. In a container, the "
+                    "options default to those of its first process. Exit status: 0 the check "
+                    "passed; 1 it failed, or no server responded.",
         },
     [OPTION_TIMEOUT] =
         {
@@ -798,8 +796,8 @@ const struct option option_table[OPTION_COUNT] = {
             .owners = OWNER_CLIENT,
             .name = "file",
             .value_name = "FILE",
-            .help = "Execute the commands in this file, one in each line, as `kvapp client < FILE` "
-                    "does where there is a shell.",
+            .help = "Execute the commands in this file, one per line. Like `kvapp client < FILE`, "
+                    "but needs no shell.",
         },
     [OPTION_QUIET] =
         {
@@ -824,7 +822,7 @@ const struct option option_table[OPTION_COUNT] = {
         },
     [OPTION_START] = TEXT(OWNER_RANGE, "start", "KEY", NULL, "Start at this key."),
     [OPTION_END] = TEXT(OWNER_RANGE, "end", "KEY", NULL, "Stop before this key."),
-    [OPTION_VALUES] = FLAG(OWNER_LIST, "values", "Print the values, too, as scan does."),
+    [OPTION_VALUES] = FLAG(OWNER_LIST, "values", "Also print the values, like scan."),
     [OPTION_TTL] =
         {
             .type = OPTION_MS,
@@ -841,13 +839,13 @@ const struct option option_table[OPTION_COUNT] = {
             .type = OPTION_FLAG,
             .owners = OWNER_MEMBER | OWNER_QUARANTINE,
             .name = "dry-run",
-            .help = "Show what the change would mean for the quorum, and change nothing.",
+            .help = "Show how the change would affect the quorum, without making it.",
             .other_owners = OWNER_QUARANTINE,
             .other_help =
                 "Show which entries would be voided and what could be lost, and change nothing.",
         },
     [OPTION_EVEN_IF_APPLIED] = FLAG(OWNER_QUARANTINE, "even-if-applied",
-                                    "Void the entry although a member has applied it before."),
+                                    "Void the entry even if a member has already applied it."),
     [OPTION_FORCE] =
         {
             .type = OPTION_FLAG,
@@ -864,19 +862,17 @@ const struct option option_table[OPTION_COUNT] = {
             .name = "every",
             .value_name = "TIME",
             RANGE(1000, YEAR_MS),
-            .help = "Write a new backup into the folder or bucket each time this has passed, such "
-                    "as 1h, "
+            .help = "Write a new backup to the directory or bucket at this interval, such as 1h, "
                     "until Ctrl-C.",
         },
-    [OPTION_KEEP] =
-        COUNT(OWNER_BACKUP, "keep", "N", RANGE(1, INT64_MAX), NULL,
-              "Write the backup into the folder or bucket, and delete the oldest ones there but "
-              "N. Other files stay."),
-    [OPTION_ONCE] = FLAG(OWNER_TOP, "once", "Print one report, after a second, and end."),
+    [OPTION_KEEP] = COUNT(OWNER_BACKUP, "keep", "N", RANGE(1, INT64_MAX), NULL,
+                          "Write the backup to the directory or bucket, and keep only the newest N "
+                          "backups there. Other files are not deleted."),
+    [OPTION_ONCE] = FLAG(OWNER_TOP, "once", "Print one report after a second, then exit."),
     [OPTION_LEARNER] = FLAG(OWNER_MEMBER, "learner",
-                            "Keep the new member a learner: never make it a voter automatically."),
+                            "Keep the new member a learner: never promote it automatically."),
     [OPTION_YES] = FLAG(OWNER_RECOVER, "yes",
-                        "Make the new cluster. Without it, recover only shows what it would do."),
+                        "Create the new cluster. Without it, recover only shows what it would do."),
     [OPTION_APPLY] = FLAG(OWNER_VERIFY, "apply",
                           "Also apply the log in memory, to find an entry that crashes servers."),
     [OPTION_SKIP] =
@@ -896,8 +892,7 @@ const struct option option_table[OPTION_COUNT] = {
             .value_name = "N",
             RANGE(1, INT64_MAX / 1024),
             .help = "The revision at which the new cluster continues, the same for all members. "
-                    "Without it, the microseconds since 1970 by the clock of the member with the "
-                    "lowest id.",
+                    "Defaults to the Unix time in microseconds on the member with the lowest id.",
         },
     [OPTION_DIR] =
         {
@@ -915,33 +910,31 @@ const struct option option_table[OPTION_COUNT] = {
             .gathered = OWNER_CERT,
             NAMES(USER, "user", "NAME"),
             .help = "Log in as this user. The password comes from $KVAPP_PASSWORD or "
-                    "--password-file. Without them, the client asks for it.",
+                    "--password-file. If neither is set, the client prompts for it.",
             .other_owners = OWNER_CERT,
-            .other_help = "Make a certificate for a client, with the name of this user in it. Can "
-                          "be given several times.",
+            .other_help = "Create a client certificate for this user. Can be repeated.",
         },
     [OPTION_PASSWORD_FILE] =
         {
             .type = OPTION_PATH,
             .owners = OWNERS_CONNECTED,
             NAMES(PASSWORD_FILE, "password-file", "FILE"),
-            .help = "The first line of this file is the password for the login.",
+            .help = "Read the password from the first line of this file.",
         },
-    [OPTION_REPLACE_KEYS] =
-        FLAG(OWNER_IMPORT, "replace",
-             "Overwrite keys and libraries of functions that exist. Without it, they stay as they "
-             "are."),
+    [OPTION_REPLACE_KEYS] = FLAG(
+        OWNER_IMPORT, "replace",
+        "Overwrite existing keys and function libraries. By default, they are left unchanged."),
     [OPTION_SKIP_MODULES] =
         FLAG(OWNER_IMPORT, "skip-modules",
-             "Expect that the keys of Redis's modules, such as JSON documents, are left out. "
-             "Without it, the import of the other keys ends with status 3."),
+             "Skip keys of Redis module types, such as JSON documents, without an error. Without "
+             "it, import still loads the other keys, but exits with status 3."),
     [OPTION_BACKUP] =
         {
             .type = OPTION_PATH,
             .owners = OWNER_EXPORT,
             .name = "backup",
             .value_name = "FILE",
-            .help = "Take the keys from this file of `kvapp client backup`, not from a cluster.",
+            .help = "Read the keys from this `kvapp client backup` file instead of a cluster.",
         },
     [OPTION_DAYS] = COUNT(OWNER_CERT, "days", "N", RANGE(1, 3650), "365",
                           "How long new certificates are valid."),
@@ -951,17 +944,17 @@ const struct option option_table[OPTION_COUNT] = {
             .owners = OWNER_CERT,
             .name = "names",
             .value_name = "LIST",
-            .help = "More host names and IP addresses for the certificates of servers, such as "
-                    "db.example,*.db.example,10.0.0.9. A certificate that lacks one is renewed. "
-                    "It keeps the names that it has.",
+            .help = "Additional host names and IP addresses for server certificates, such as "
+                    "db.example,*.db.example,10.0.0.9. A certificate that lacks one is renewed, "
+                    "and keeps its existing names.",
         },
     [OPTION_CLIENTS] =
         COUNT(OWNER_BENCH, "clients", "N", RANGE(1, 10000), "50",
               "The number of clients. Each has its own connections and its own session."),
     [OPTION_REQUESTS] = COUNT(OWNER_BENCH, "requests", "N", RANGE(1, 1000000000000), "100000",
-                              "The number of requests of all clients together."),
+                              "The total number of requests across all clients."),
     [OPTION_KEY_SPACE] = COUNT(OWNER_BENCH, "key-space", "N", RANGE(1, 100000000), "10000",
-                               "The number of different keys. Every request picks one at random."),
+                               "The number of distinct keys. Every request picks one at random."),
     [OPTION_VALUE_SIZE] =
         {
             .type = OPTION_BYTES,
@@ -991,10 +984,9 @@ const struct option option_table[OPTION_COUNT] = {
                          "Run random seeds for this long, or with --seeds, the seeds from A on."),
     [OPTION_NODES] = COUNT(OWNER_SIM, "nodes", "N", RANGE(1, 5), NULL,
                            "The number of servers. Without it, each seed picks 1, 3 or 5."),
-    [OPTION_DURATION] =
-        COUNT(OWNER_SIM, "duration", "SECONDS", RANGE(1, 100000), "60",
-              "The simulated time in which faults happen. Afterwards the run goes on without "
-              "faults, until the cluster has recovered."),
+    [OPTION_DURATION] = COUNT(OWNER_SIM, "duration", "SECONDS", RANGE(1, 100000), "60",
+                              "The simulated time in which faults happen. Afterwards the run "
+                              "continues without faults, until the cluster has recovered."),
     [OPTION_FAULTS] =
         TEXT(OWNER_SIM, "faults", "LIST", "all",
              "The kinds of faults that a seed may pick: all, none, or some of power, kill, "
@@ -1021,24 +1013,23 @@ const struct option option_table[OPTION_COUNT] = {
             .other_help = "Print everything that happens in the run of one seed.",
         },
     [OPTION_JOBS] = COUNT(OWNER_SIM, "jobs", "N", RANGE(1, 64), NULL,
-                          "The number of processes. Without it, one for each processor."),
+                          "The number of processes. Defaults to one per CPU."),
     [OPTION_SHRINK] = FLAG(OWNER_SIM, "shrink",
                            "When a seed fails, find the fewest faults and the shortest duration "
                            "with which it still fails."),
     [OPTION_WATCH] =
         FLAG(OWNER_SIM, "watch",
-             "Show one cluster on a web page, slowed down, with buttons for faults and a time line "
-             "that goes back. With --seed, it begins with the last seconds of that run."),
+             "Show one cluster on a web page, slowed down, with buttons for faults and a timeline "
+             "for rewinding. With --seed, it starts with the last seconds of that run."),
     [OPTION_SCENE] = TEXT(OWNER_SIM, "scene", "NAME", "election",
-                          "With --watch, what to begin with: election, split-vote, cut-off, "
+                          "With --watch, the initial scene: election, split-vote, cut-off, "
                           "figure-8, snapshot, damage, members or five."),
     [OPTION_PORT] =
         COUNT(OWNER_SIM, "port", "N", RANGE(0, 65535), "0",
-              "With --watch, the port of 127.0.0.1 that serves the page; 0: any that is "
-              "free."),
+              "With --watch, the port on 127.0.0.1 that serves the page; 0: any free port."),
     [OPTION_ENTRIES] = FLAG(OWNER_INSPECT, "entries",
-                            "Show all entries of the log. Without it, --from and --to, the last "
-                            "five, or as many as --limit says."),
+                            "Show all log entries. Without --entries, --from or --to, only the "
+                            "last five are shown, or the number set by --limit."),
     [OPTION_FROM] =
         {
             .type = OPTION_U64,
@@ -1048,7 +1039,7 @@ const struct option option_table[OPTION_COUNT] = {
             RANGE(1, INT64_MAX),
             .help = "Show the entries from this index on.",
             .other_owners = OWNER_WATCH,
-            .other_help = "Begin with the changes of this revision, instead of the next ones.",
+            .other_help = "Start at this revision instead of with the next change.",
         },
     [OPTION_TO] = COUNT(OWNER_INSPECT, "to", "INDEX", RANGE(1, INT64_MAX), NULL,
                         "Show the entries up to this index."),
@@ -1059,10 +1050,10 @@ const struct option option_table[OPTION_COUNT] = {
             NAMES(VERBOSE, "verbose", NULL),
             .letter = 'v',
             .at_run_time = true,
-            .help = "Log the decisions of Raft, too.",
+            .help = "Also log Raft decisions.",
             .other_owners = OWNER_CLIENT,
             .other_help =
-                "After each command, print which server leads and how long the command took.",
+                "After each command, print the current leader and how long the command took.",
         },
     [OPTION_HELP] =
         {

@@ -9,12 +9,11 @@ const struct subcommand subcommand_table[] = {
         .summary = "run one server of a cluster",
         .about =
             "Runs one server until it receives SIGTERM or SIGINT, and logs to standard error.\n"
-            "SIGHUP makes it read its configuration file again, if it has one (--config). It "
-            "ignores\n"
-            "SIGUSR1 and SIGUSR2, and it survives the end of its terminal.\n"
+            "SIGHUP makes it reload its configuration file, if it has one (--config). It ignores\n"
+            "SIGUSR1 and SIGUSR2, and keeps running when its terminal closes.\n"
             "\n"
             "Exit status: 0 after SIGTERM or SIGINT, or when the server was removed from the\n"
-            "cluster; 1 after a failure; 2 if an option is wrong.\n",
+            "cluster; 1 after a failure; 2 if an option is invalid.\n",
     },
     {
         .owner = OWNER_CLIENT,
@@ -33,95 +32,93 @@ const struct subcommand subcommand_table[] = {
             "'a b' without escapes. With --json, a key or value that is not UTF-8 is printed as\n"
             "key_base64 or value_base64.\n"
             "\n"
-            "Ctrl-C ends a command that waits for a reply. If the command was a write, the client\n"
-            "says whether it may have been applied.\n"
+            "Ctrl-C interrupts a command that is waiting for a reply. If the command was a write,\n"
+            "the client reports whether it may have been applied.\n"
             "\n"
             "Exit status: 0 success; 1 the key does not exist, the condition was not met, or the\n"
             "value is not a number; 2 wrong usage; 3 no reply. A shell that reads a file or a "
             "pipe\n"
-            "ends with the highest status of its commands.\n",
+            "exits with the highest status of its commands.\n",
         .takes_arguments = true,
     },
     {
         .owner = OWNER_CONFIG,
         .name = "config",
         .usage = " check FILE",
-        .summary = "find the mistakes in a server's configuration file",
+        .summary = "check a server's configuration file for errors",
         .about =
             "Checks a file for `kvapp server --config FILE` as a server would, and prints each\n"
-            "mistake with its line and what to write instead. It also tries the certificates,\n"
+            "error with its line number and a suggested fix. It also tests the certificates,\n"
             "the data directory and the audit log that the file names, and changes nothing. The\n"
             "command line and the environment of a server can override it. Each line sets one\n"
             "option, under the name that `kvapp server --help` lists:\n"
             "\n"
             "    # A comment.\n"
             "    bind = 10.0.0.1:8080\n"
-            "    data-dir = \"/srv/kvapp data\"   # Quotes keep blanks and hash signs.\n"
+            "    data-dir = \"/srv/kvapp data\"   # Quotes keep spaces and hash signs.\n"
             "    memory-max = 512M\n"
             "    verbose = yes\n"
             "\n"
             "`kvapp config example` prints a file with every option as a comment.\n"
-            "`kvapp config reload PID` lets the server with this process id read its file again,\n"
+            "`kvapp config reload PID` makes the server with this process id reload its file,\n"
             "and fails if the server has not applied the change.\n"
             "\n"
-            "Exit status: 0 the file has no mistakes; 1 it has some; 2 wrong usage.\n",
+            "Exit status: 0 the file is valid; 1 it has errors; 2 wrong usage.\n",
         .takes_arguments = true,
     },
     {
         .owner = OWNER_CERT,
         .name = "cert",
         .usage = "",
-        .summary = "make certificates, for TLS between servers and clients",
+        .summary = "create TLS certificates for servers and clients",
         .about =
-            "Makes an authority and a certificate for each server, or for a client:\n"
+            "Creates a CA and a certificate for each server, or for a client:\n"
             "\n"
             "    kvapp cert --cluster db1:8080,db2:8080,db3:8080\n"
             "    kvapp cert --user alice\n"
             "\n"
-            "ca.pem is the authority, which all servers and clients trust. Each certificate is a\n"
-            "file NAME.pem, with its key in NAME-key.pem. Run it again with the same directory "
-            "for\n"
-            "more servers and clients, and to renew certificates that end within 60 days. All\n"
-            "others stay as they are. A renewed one keeps its key, and running servers read it by\n"
-            "themselves.\n"
+            "ca.pem is the CA certificate, which all servers and clients trust. Each certificate\n"
+            "is in NAME.pem, with its key in NAME-key.pem. Run cert again with the same directory\n"
+            "to add servers and clients, and to renew certificates that expire within 60 days.\n"
+            "Other certificates are unchanged. A renewed certificate keeps its key, and running\n"
+            "servers reload it automatically.\n"
             "\n"
-            "Exit status: 0 success; 1 a file cannot be read or written, or does not belong to "
-            "the\n"
-            "others; 2 wrong usage.\n",
+            "Exit status: 0 success; 1 a file cannot be read or written, or does not match the\n"
+            "other files; 2 wrong usage.\n",
     },
     {
         .owner = OWNER_IMPORT,
         .name = "import",
         .usage = " FILE",
-        .summary = "write the keys of a Redis or Valkey file into a cluster",
+        .summary = "import a Redis or Valkey RDB file into a cluster",
         .about =
-            "Reads an RDB file of Redis 2.6 to 8.8 or of Valkey (mostly dump.rdb; SAVE or BGSAVE\n"
+            "Reads an RDB file from Redis 2.6 to 8.8 or Valkey (usually dump.rdb; SAVE or BGSAVE\n"
             "writes it), and creates its keys in a running cluster, with their expiries, in all\n"
             "databases. FILE may be - for standard input:\n"
             "\n"
             "    kvapp import --cluster db1:8080,db2:8080,db3:8080 dump.rdb\n"
             "    redis-cli -h old --rdb - | kvapp import -\n"
             "\n"
-            "Keys that exist stay as they are, unless --replace is given. What was left out is\n"
-            "named and counted. An import that has ended early can be run again.\n"
+            "Existing keys are left unchanged unless --replace is given. Skipped data is listed\n"
+            "and counted. An interrupted import can be run again.\n"
             "\n"
-            "Exit status: 0 all keys were imported, but those that had expired; 1 some were left\n"
-            "out; 2 wrong usage, or the file cannot be read; 3 the cluster did not take a key.\n",
+            "Exit status: 0 all unexpired keys were imported; 1 some were skipped; 2 wrong\n"
+            "usage, or the file cannot be read; 3 the cluster did not accept a key.\n",
         .takes_arguments = true,
     },
     {
         .owner = OWNER_EXPORT,
         .name = "export",
         .usage = " FILE",
-        .summary = "write all keys into a file that Redis can read",
+        .summary = "export all keys to an RDB file that Redis can load",
         .about =
-            "Writes an RDB file with the keys of all databases at one moment, which Redis 7.0 and\n"
-            "later and Valkey can load: stop the server there, put the file in the place of its\n"
-            "dump.rdb, and start it without an append-only file. FILE may be - for standard\n"
-            "output. While it runs, export needs as much memory as the data take in a server.\n"
+            "Writes a point-in-time RDB file of all databases, which Redis 7.0 and later and\n"
+            "Valkey can load: stop the target server, replace its dump.rdb with the file, and\n"
+            "start it without an append-only file. FILE may be - for standard output. While it\n"
+            "runs, export needs as much memory as the data uses on a server.\n"
             "\n"
-            "A new file belongs to you, and nobody else can read it. If the server there runs as\n"
-            "a user of its own, give it the file:\n"
+            "A new file is readable only by you. If the target server runs as another user,\n"
+            "change the file's owner:\n"
             "\n"
             "    sudo chown redis: dump.rdb\n"
             "\n"
@@ -164,8 +161,8 @@ const struct subcommand subcommand_table[] = {
         .about =
             "Shows the identity of the server, its term and vote, its snapshots, and the files "
             "and\n"
-            "entries of its log, and checks the checksums of all that it reads. The server may be\n"
-            "running, since inspect changes nothing.\n"
+            "entries of its log, and verifies the checksums of everything it reads. The server\n"
+            "may be running, since inspect changes nothing.\n"
             "\n"
             "Exit status: 0 everything that was read is intact; 1 something is damaged; 2 wrong\n"
             "usage, DIR is not a data directory, or the output could not be written.\n",
@@ -178,7 +175,7 @@ const struct subcommand subcommand_table[] = {
         .summary = "check every byte of a server's data directory, or of a backup",
         .about =
             "Reads all files of a data directory and checks every checksum and the order of the\n"
-            "entries. For each damaged place, it says what a server that starts there would do.\n"
+            "entries. For each corruption, it reports what a server would do at startup.\n"
             "The server may be running, since verify changes nothing. FILE is a backup; - stands\n"
             "for standard input, and s3://BUCKET/PREFIX[/FILE] for one in a bucket, as in "
             "restore.\n"
@@ -194,19 +191,18 @@ const struct subcommand subcommand_table[] = {
         .owner = OWNER_RESTORE,
         .name = "restore",
         .usage = " FILE",
-        .summary = "make the data directory of a new server from a backup",
+        .summary = "create a new server's data directory from a backup",
         .about =
-            "Makes the data directory of one server of a new cluster from a file that\n"
-            "\"kvapp client backup\" has written; - stands for standard input. Run restore once "
-            "for\n"
+            "Creates the data directory for one server of a new cluster from a file written by\n"
+            "\"kvapp client backup\"; - stands for standard input. Run restore once for\n"
             "each member, with the same FILE and --cluster but its own --node-id, and then start\n"
             "the servers with the same options. The new cluster is independent of the old one,\n"
             "even at the same addresses. The data directory must be empty. If restore is\n"
             "interrupted, run it again.\n"
             "\n"
             "s3://BUCKET/PREFIX/FILE is a backup in a bucket; without FILE, the newest one there.\n"
-            "A folder of regular backups also stands for its newest one.\n"
-            "\"kvapp client backup --help\" names the variables with the bucket's settings.\n"
+            "Given a directory of scheduled backups, restore also uses the newest one.\n"
+            "\"kvapp client backup --help\" lists the environment variables for S3.\n"
             "\n"
             "Exit status: 0 success; 1 failure; 2 wrong usage.\n",
         .takes_arguments = true,
@@ -215,14 +211,13 @@ const struct subcommand subcommand_table[] = {
         .owner = OWNER_RECOVER,
         .name = "recover",
         .usage = " DIR...",
-        .summary = "make a new cluster after a majority of the servers was lost",
+        .summary = "create a new cluster after losing a majority of the servers",
         .about =
-            "Use this only if a majority of the servers is lost for good. Without --yes, it shows\n"
-            "what each data directory contains and which one to continue with. With --yes, it\n"
-            "turns one directory into a cluster of one server and treats everything in its log as\n"
-            "committed. Writes that only the lost servers had are lost. Then start that server "
-            "and\n"
-            "add others, with empty data directories, as new members. The old files stay in\n"
+            "Use this only if a majority of the servers is permanently lost. Without --yes, it\n"
+            "shows what each data directory contains and which one to continue with. With --yes,\n"
+            "it turns one directory into a single-node cluster and treats everything in its log\n"
+            "as committed. Writes that only the lost servers had are lost. Then start that server\n"
+            "and add others, with empty data directories, as new members. The old files stay in\n"
             "DIR/before-recovery. If recover is interrupted, run it again.\n"
             "\n"
             "Exit status: 0 success; 1 a directory cannot be used; 2 wrong usage.\n",

@@ -303,7 +303,8 @@ static const struct command_row rows[] = {
      .group = "server",
      .since = "0.4",
      .complexity = "O(1)",
-     .summary = "Asks whose turn it is to take a backup, notes a good one, or forgets all that",
+     .summary =
+         "Coordinates scheduled backups: claims a turn, records a success, or clears the records",
      .syntax = "{TURN {destination every:integer program} | DONE {destination every:integer "
                "program took:integer by} | FORGET}",
      .execute = execute_backup},

@@ -423,8 +423,8 @@ static const struct command_row rows[] = {
      .group = "sorted-set",
      .since = "7.0.0",
      .complexity = "O(k + m log n) for k keys and m removed members",
-     .summary = "Removes the members with the lowest or highest scores from the first set that has "
-                "any, and returns them",
+     .summary = "Removes the members with the lowest or highest scores from the first non-empty "
+                "set, and returns them",
      .syntax = "numkeys key... {MIN | MAX} [COUNT count]",
      .execute = execute_zmpop},
     {.name = "zmscore",

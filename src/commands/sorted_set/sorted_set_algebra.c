@@ -308,7 +308,7 @@ static const struct command_row rows[] = {
      .since = "6.2.0",
      .complexity = "O(n k log n + m log m) for n members of the first set, k sets and m members of "
                    "the result",
-     .summary = "Returns the members of the first set that the others do not have",
+     .summary = "Returns the members that are in the first set but in no other",
      .syntax = "numkeys key... [WITHSCORES]",
      .execute = execute_zdiff},
     {.name = "zdiffstore",
@@ -323,7 +323,7 @@ static const struct command_row rows[] = {
      .since = "6.2.0",
      .complexity = "O(n k log n + m log m) for n members of the first set, k sets and m members of "
                    "the result",
-     .summary = "Stores the members of the first set that the others do not have",
+     .summary = "Stores the members that are in the first set but in no other",
      .syntax = "destination numkeys key...",
      .execute = execute_zdiffstore},
     {.name = "zinter",
@@ -336,7 +336,7 @@ static const struct command_row rows[] = {
      .since = "6.2.0",
      .complexity = "O(n k log n + m log m) for n members of the smallest set, k sets and m members "
                    "of the result",
-     .summary = "Returns the members that all sets have",
+     .summary = "Returns the members common to all sets",
      .syntax =
          "numkeys key... [WEIGHTS weight:integer...] [AGGREGATE {SUM | MIN | MAX}] [WITHSCORES]",
      .execute = execute_zinter},
@@ -349,7 +349,7 @@ static const struct command_row rows[] = {
      .group = "sorted-set",
      .since = "7.0.0",
      .complexity = "O(n k log n) for n members of the smallest set and k sets",
-     .summary = "Counts the members that all sets have",
+     .summary = "Counts the members common to all sets",
      .syntax = "numkeys key... [LIMIT limit:integer]",
      .execute = execute_zintercard},
     {.name = "zinterstore",
@@ -364,7 +364,7 @@ static const struct command_row rows[] = {
      .since = "2.0.0",
      .complexity = "O(n k log n + m log m) for n members of the smallest set, k sets and m members "
                    "of the result",
-     .summary = "Stores the members that all sets have",
+     .summary = "Stores the members common to all sets",
      .syntax =
          "destination numkeys key... [WEIGHTS weight:integer...] [AGGREGATE {SUM | MIN | MAX}]",
      .execute = execute_zinterstore},
@@ -377,7 +377,7 @@ static const struct command_row rows[] = {
      .group = "sorted-set",
      .since = "6.2.0",
      .complexity = "O(n log k + m log m) for n members of all k sets and m members of the result",
-     .summary = "Returns the members that any of the sets has",
+     .summary = "Returns the members of the union of the sets",
      .syntax =
          "numkeys key... [WEIGHTS weight:integer...] [AGGREGATE {SUM | MIN | MAX}] [WITHSCORES]",
      .execute = execute_zunion},
@@ -392,7 +392,7 @@ static const struct command_row rows[] = {
      .group = "sorted-set",
      .since = "2.0.0",
      .complexity = "O(n log k + m log m) for n members of all k sets and m members of the result",
-     .summary = "Stores the members that any of the sets has",
+     .summary = "Stores the members of the union of the sets",
      .syntax =
          "destination numkeys key... [WEIGHTS weight:integer...] [AGGREGATE {SUM | MIN | MAX}]",
      .execute = execute_zunionstore},

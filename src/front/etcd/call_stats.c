@@ -96,7 +96,7 @@ void call_stats_write_durations(const struct call_stats *stats, struct buf *out)
 {
     static const char name[] = "grpc_server_handling_seconds";
     struct histogram *all = histogram_new(HISTOGRAM_COARSE);
-    metric_head(out, name, "histogram", "How long calls of etcd's clients took, except streams.");
+    metric_head(out, name, "histogram", "Latency of etcd calls, excluding streams.");
     for (const struct method_stats *at = stats->first; at != NULL; at = at->next) {
         struct metric_label room[LABELS_SIZE];
         histogram_clear(all);
@@ -135,11 +135,12 @@ void call_stats_write_counters(const struct call_stats *stats, struct buf *out)
     };
     static const char started[] = "grpc_server_started_total";
     static const char handled[] = "grpc_server_handled_total";
-    metric_head(out, started, "counter", "Calls of etcd's clients that have begun.");
+    metric_head(out, started, "counter",
+                "etcd calls started, including those through the JSON gateway.");
     for (const struct method_stats *at = stats->first; at != NULL; at = at->next) {
         write_counter(out, started, at, NULL, at->started);
     }
-    metric_head(out, handled, "counter", "Calls of etcd's clients that have ended.");
+    metric_head(out, handled, "counter", "etcd calls completed.");
     for (const struct method_stats *at = stats->first; at != NULL; at = at->next) {
         for (size_t code = 0; code < CALL_STATUSES; code++) {
             if (code == CALL_OK || at->ended[code] > 0) {

@@ -24,20 +24,20 @@ static void write_process(const struct front *front, struct buf *out)
     struct io_process process;
     front->process(&process);
     metric_head(out, "process_start_time_seconds", "gauge",
-                "When the process started, in seconds since 1970.");
+                "When the process started, as a Unix time in seconds.");
     metric_seconds(out, "process_start_time_seconds", NULL, front->process_start_ms * 1000);
     metric_head(out, "process_cpu_seconds_total", "counter",
-                "Processor time of the process, in the program and in the kernel.");
+                "User and system CPU time of the process.");
     metric_seconds(out, "process_cpu_seconds_total", NULL, process.user_us + process.system_us);
-    metric_gauge(out, "process_resident_memory_bytes", "Memory that the process uses.",
+    metric_gauge(out, "process_resident_memory_bytes", "Resident memory of the process.",
                  process.memory);
     metric_gauge(out, "process_open_fds", "Open file descriptors.", io_process_files());
-    metric_gauge(out, "process_max_fds", "How many file descriptors the process may open.",
-                 process.files_max);
-    metric_gauge(out, "kvapp_network_threads", "Threads that serve the connections of clients.",
+    metric_gauge(out, "process_max_fds", "Limit on open file descriptors.", process.files_max);
+    metric_gauge(out, "kvapp_network_threads", "Threads that serve client connections.",
                  io_threads_count(front->io));
-    metric_head(out, "kvapp_network_threads_cpu_seconds_total", "counter",
-                "Processor time of all network threads.");
+    metric_head(
+        out, "kvapp_network_threads_cpu_seconds_total", "counter",
+        "CPU time of all network threads. If each uses almost a core, raise --network-threads.");
     metric_seconds(out, "kvapp_network_threads_cpu_seconds_total", NULL,
                    io_threads_busy_us(front->io));
 }
@@ -56,8 +56,9 @@ static void write_health(struct front *front, struct buf *out)
                  health.serves_reads);
     metric_gauge(out, "kvapp_serves_writes", "Whether this server can serve writes now.",
                  health.serves_writes);
-    metric_head(out, "kvapp_problem", "gauge",
-                "Whether this server has or sees the problem: `kvapp client health` explains it.");
+    metric_head(
+        out, "kvapp_problem", "gauge",
+        "Whether this server has or detects the problem: `kvapp client health` explains it.");
     for (int i = 0; i < HEALTH_PROBLEM_COUNT; i++) {
         const struct metric_label labels[] = {
             {"problem", health_problem_name((enum health_problem)i)}, {0}};
@@ -73,7 +74,7 @@ static void write_missing_lines(const struct front *front, struct buf *out)
     static const struct metric_label log[] = {{"of", "log"}, {0}};
     struct kvapp_unwritten unwritten;
     metric_head(out, "kvapp_lines_missing_total", "counter",
-                "Lines that could not be written, of the record of who did what or of the log.");
+                "Audit log or server log lines that could not be written.");
     (void)health_audit_waits(front->options, &unwritten);
     metric_value(out, "kvapp_lines_missing_total", audit, unwritten.missing);
     (void)health_log_waits(front->options, &unwritten);
@@ -86,10 +87,10 @@ static void write_tls(const struct front *front, struct buf *out)
 {
     const uint64_t left_s = node_tls_seconds_left(front->tls);
     if (left_s != UINT64_MAX) {
-        metric_gauge(out, "kvapp_certificate_remaining_seconds",
-                     "How long the certificate of this server, and the authorities above it, are "
-                     "still valid.",
-                     left_s);
+        metric_gauge(
+            out, "kvapp_certificate_remaining_seconds",
+            "Time until this server's certificate, or a CA certificate in its chain, expires.",
+            left_s);
     }
 }
 
@@ -99,18 +100,17 @@ static void write_clients(const struct front *front, struct buf *out)
 {
     const struct front_counts *counts = &front->clients->counts;
     metric_gauge(out, "kvapp_connections", "Connected clients.", port_client_count(front->clients));
-    metric_counter(out, "kvapp_connections_accepted_total", "Connections of clients.",
+    metric_counter(out, "kvapp_connections_accepted_total", "Client connections accepted.",
                    counts->accepted);
     metric_counter(out, "kvapp_connections_rejected_total",
-                   "Connections that were closed at once, because too many clients are connected.",
+                   "Client connections rejected because of --clients-max or the available memory.",
                    counts->rejected);
-    metric_counter(out, "kvapp_client_received_bytes_total", "Bytes that clients have sent.",
+    metric_counter(out, "kvapp_client_received_bytes_total", "Bytes received from clients.",
                    counts->received_bytes);
-    metric_counter(out, "kvapp_client_sent_bytes_total", "Bytes that were sent to clients.",
+    metric_counter(out, "kvapp_client_sent_bytes_total", "Bytes sent to clients.",
                    counts->sent_bytes);
     metric_counter(out, "kvapp_evicted_clients_total",
-                   "Clients that were disconnected because memory was short.",
-                   front->buffers.evicted);
+                   "Clients disconnected because memory was low.", front->buffers.evicted);
 }
 
 static const char requests_name[] = "kvapp_request_duration_seconds";
@@ -142,7 +142,7 @@ static void write_backup(struct front *front, struct buf *out)
     health_last_backup(front->node, &backup);
     if (backup.by[0] != '\0') {
         metric_head(out, "kvapp_backup_age_seconds", "gauge",
-                    "How long ago the newest good backup of the cluster began.");
+                    "Time since the start of the cluster's last successful backup.");
         metric_seconds(out, "kvapp_backup_age_seconds", NULL, backup.age_ms * 1000);
     }
     if (backup.every_ms != 0) {

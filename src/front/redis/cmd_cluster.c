@@ -255,7 +255,7 @@ static const struct command_row rows[] = {
      .group = "cluster",
      .since = "3.0.0",
      .complexity = "O(1)",
-     .summary = "Ends READONLY",
+     .summary = "Turns READONLY off",
      .categories = "connection",
      .redis = HANDLER(.execute = cmd_readwrite)},
     {.name = "sentinel|myid",

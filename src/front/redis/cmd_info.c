@@ -79,7 +79,7 @@ static const struct command_row rows[] = {
      .group = "server",
      .since = "1.0.0",
      .complexity = "O(1)",
-     .summary = "Shows how the server is doing, by section",
+     .summary = "Reports server status and metrics, by section",
      .syntax = "[section...]",
      .categories = "dangerous",
      .redis = HANDLER(.execute = cmd_info, .id = REDIS_INFO)},

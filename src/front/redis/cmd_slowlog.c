@@ -169,7 +169,7 @@ static const struct command_row rows[] = {
      .group = "server",
      .since = "0.3",
      .complexity = "O(N), N entries",
-     .summary = "Returns the newest entries of SLOWLOG with what took how long",
+     .summary = "Returns the newest SLOWLOG entries with a latency breakdown",
      .syntax = "[count]",
      .redis = HANDLER(.execute = cmd_kv_slowlog)},
     {.name = "slowlog|get",

@@ -12,21 +12,21 @@ enum { FIRST_REPLY_MS = 2000 };
 
 static void write_raft(const struct kvapp_node *node, struct buf *out)
 {
-    metric_gauge(out, "kvapp_raft_is_leader", "Whether this server leads.",
+    metric_gauge(out, "kvapp_raft_is_leader", "Whether this server is the leader.",
                  node->core.role == RAFT_LEADER);
-    metric_gauge(out, "kvapp_raft_has_leader", "Whether this server knows a leader.",
+    metric_gauge(out, "kvapp_raft_has_leader", "Whether this server knows of a leader.",
                  node->core.leader != 0);
     metric_gauge(out, "kvapp_raft_term", "The current term.", raft_term(node->core.raft));
-    metric_gauge(out, "kvapp_raft_commit_index", "The last entry that is known to be committed.",
+    metric_gauge(out, "kvapp_raft_commit_index", "Index of the last entry known to be committed.",
                  node->core.commit_index);
-    metric_gauge(out, "kvapp_raft_applied_index", "The last entry that was applied.",
+    metric_gauge(out, "kvapp_raft_applied_index", "Index of the last applied entry.",
                  kv_applied_index(node->machine.kv));
-    metric_gauge(out, "kvapp_raft_last_index", "The last entry in the log.",
+    metric_gauge(out, "kvapp_raft_last_index", "Index of the last log entry.",
                  raft_last_index(node->core.raft));
     metric_counter(out, "kvapp_raft_elections_total", "Elections that this server has started.",
                    raft_election_count(node->core.raft));
     metric_counter(out, "kvapp_raft_leader_changes_total",
-                   "Terms with a leader that this server has seen begin.",
+                   "Leader changes seen by this server: new terms with a leader.",
                    node->core.leader_change_count);
 }
 
@@ -76,8 +76,8 @@ static void write_phases(const struct write_phases *phases, struct buf *out)
         return; /* This server has not written anything as a leader. */
     }
     metric_head(out, name, "histogram",
-                "Leader: how long each phase of a write batch took. Disk and replication begin "
-                "together.");
+                "Leader: how long each phase of a write batch took. The disk and replication "
+                "phases start together.");
     for (int i = 0; i < WRITE_PHASES; i++) {
         const struct metric_label labels[] = {{"phase", write_phase_name((enum write_phase)i)},
                                               {0}};
@@ -98,10 +98,9 @@ static void write_storage(const struct kvapp_node *node, struct buf *out)
     storage_stats(node->core.storage, &stats);
     metric_counter(out, "kvapp_log_syncs_total", "Durable writes to the log and to the vote.",
                    stats.syncs);
-    metric_counter(out, "kvapp_log_entries_total", "Entries that were written to the log.",
-                   stats.entries);
+    metric_counter(out, "kvapp_log_entries_total", "Entries written to the log.", stats.entries);
     metric_counter(out, "kvapp_log_written_bytes_total",
-                   "Bytes that were written to the log, with headers and padding.", stats.bytes);
+                   "Bytes written to the log, including headers and padding.", stats.bytes);
 }
 
 static void write_snapshots(const struct kvapp_node *node, struct buf *out)
@@ -118,12 +117,12 @@ static void write_snapshots(const struct kvapp_node *node, struct buf *out)
 
 static void write_quarantine(const struct quarantine *quarantine, struct buf *out)
 {
-    metric_gauge(
-        out, "kvapp_quarantine_held_index",
-        "The log entry that this server does not apply because it crashes servers; 0: none.",
-        quarantine->held.index);
+    metric_gauge(out, "kvapp_quarantine_held_index",
+                 "Index of the log entry that this server does not apply because it crashes "
+                 "servers; 0: none.",
+                 quarantine->held.index);
     metric_counter(out, "kvapp_quarantine_crashes_total",
-                   "Crashes of this server that a request caused, since the machine was booted.",
+                   "Crashes of this server that a request caused, since the machine booted.",
                    quarantine->record->crash_count);
     metric_counter(out, "kvapp_quarantine_voided_total", "Logged writes that were skipped as void.",
                    quarantine->voided_count);
@@ -136,22 +135,23 @@ static void write_quarantine(const struct quarantine *quarantine, struct buf *ou
 
 static void write_state(const struct kvapp_node *node, struct buf *out)
 {
-    metric_gauge(out, "kvapp_state_memory_bytes", "Memory of keys and values.",
+    metric_gauge(out, "kvapp_state_memory_bytes", "Memory used by keys and values.",
                  kv_memory(node->machine.kv));
     const struct memory_usage usage = client_memory_usage(node);
     metric_gauge(out, "kvapp_etcd_history_memory_bytes",
-                 "The part of the state that is etcd's history.", usage.bytes[MEMORY_ETCD_HISTORY]);
+                 "State memory used by etcd history. Deleting keys does not free it.",
+                 usage.bytes[MEMORY_ETCD_HISTORY]);
     metric_gauge(out, "kvapp_change_stream_memory_bytes",
-                 "The part of the state that is the change stream.",
+                 "State memory used by the change stream. Deleting keys does not free it.",
                  usage.bytes[MEMORY_CHANGE_STREAM]);
     metric_gauge(out, "kvapp_client_memory_bytes",
-                 "Memory of client connections, with their requests and unread replies.",
+                 "Memory used by client connections, including their requests and unread replies.",
                  usage.bytes[MEMORY_CLIENTS]);
     metric_counter(out, "kvapp_reads_out_of_memory_total",
                    "Reads that were refused because there was no memory for their reply.",
                    node->reads.starved.refused);
     metric_gauge(out, "kvapp_keys", "Stored keys.", kv_key_count(node->machine.kv));
-    metric_gauge(out, "kvapp_expiring_keys", "Stored keys that expire.",
+    metric_gauge(out, "kvapp_expiring_keys", "Stored keys with an expiry.",
                  kv_expiring_count(node->machine.kv));
 }
 
@@ -160,17 +160,18 @@ static void write_keys(const struct kvapp_node *node, struct buf *out)
     const struct key_counts *keys = &node->apply.keys;
     if (node->memory.available != UINT64_MAX) {
         metric_gauge(out, "kvapp_memory_available_bytes",
-                     "Memory that this server may still use, by the limit that is reached first.",
+                     "Memory still available to this server under its tightest limit.",
                      node->memory.available);
     }
-    metric_counter(out, "kvapp_key_hits_total", "Keys that clients have read and that exist.",
-                   keys->hits);
-    metric_counter(out, "kvapp_key_misses_total",
-                   "Keys that clients wanted to read and that do not exist.", keys->misses);
-    metric_counter(out, "kvapp_expired_keys_total", "Keys that were removed because they expired.",
+    metric_counter(out, "kvapp_key_hits_total", "Key reads that found the key.", keys->hits);
+    metric_counter(out, "kvapp_key_misses_total", "Key reads that did not find the key.",
+                   keys->misses);
+    metric_counter(out, "kvapp_expired_keys_total",
+                   "Keys removed because they expired. Every server removes and counts them.",
                    keys->expired);
     metric_counter(out, "kvapp_evicted_keys_total",
-                   "Keys that a full cache has removed to make room.", keys->evicted);
+                   "Keys evicted to free memory. Every server removes and counts them.",
+                   keys->evicted);
 }
 
 void view_write_metrics(struct kvapp_node *node, struct buf *out)

@@ -132,7 +132,7 @@ static void wrong_usage_is_explained(void **state)
         {"get", "Usage: get <key>\n"},
         {"get a b", "Usage: get <key>\n"},
         {"put a", "Usage: put <key> <value> [--ttl MS] [--if-absent]\n"
-                  "\"\" is an empty value, and -- goes before one that begins with a dash.\n"
+                  "\"\" is an empty value, and -- precedes a value that starts with a dash.\n"
                   "Outside the shell, -x reads the value from a file:\n"
                   "    kvapp client put KEY -x < FILE\n"},
         {"put", "Usage: put <key> <value> [--ttl MS] [--if-absent]\n"},
@@ -149,8 +149,8 @@ static void wrong_usage_is_explained(void **state)
          "Error: the number: \"-9223372036854775809\" is not a number in "
          "-9223372036854775808..9223372036854775807\n"},
         {"append", "Usage: append <key> <value>\n"},
-        {"expire a", "Usage: expire <key> <ms>\nA number alone is in milliseconds; 250ms, 60s, 5m, "
-                     "2h and 1d have a unit.\n"},
+        {"expire a", "Usage: expire <key> <ms>\n"
+                     "The time is in milliseconds unless it has a unit: 250ms, 60s, 5m, 2h, 1d.\n"},
         {"expire a soon", "Error: the time: \"soon\" is not a number in "
                           "0..9223372036854775807 ms; a unit is allowed, as in 60s or 5m\n"},
         {"ttl a b", "Usage: ttl <key>\n"},

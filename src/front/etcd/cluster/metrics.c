@@ -14,21 +14,21 @@ static void write_raft(const struct front *front, struct buf *out)
 {
     const uint64_t last = view_of(front->node).last_index;
     const uint64_t committed = view_of(front->node).commit_index;
-    metric_gauge(out, "etcd_server_has_leader", "Whether this server knows a leader.",
+    metric_gauge(out, "etcd_server_has_leader", "Whether this server knows of a leader.",
                  view_leader(front->node) != 0);
-    metric_gauge(out, "etcd_server_is_leader", "Whether this server leads.",
+    metric_gauge(out, "etcd_server_is_leader", "Whether this server is the leader.",
                  view_is_leader(front->node));
     metric_counter(out, "etcd_server_leader_changes_seen_total",
-                   "Terms with a leader that this server has seen begin.",
+                   "Leader changes seen by this server: new terms with a leader.",
                    view_of(front->node).leader_changes);
     metric_counter(out, "etcd_server_proposals_committed_total",
-                   "The last entry that is known to be committed.", committed);
-    metric_counter(out, "etcd_server_proposals_applied_total", "The last entry that was applied.",
+                   "Index of the last entry known to be committed.", committed);
+    metric_counter(out, "etcd_server_proposals_applied_total", "Index of the last applied entry.",
                    kv_applied_index(view_keys(front->node)));
     metric_gauge(out, "etcd_server_proposals_pending", "Entries that are not committed yet.",
                  last > committed ? last - committed : 0);
     metric_counter(out, "etcd_server_proposals_failed_total",
-                   "Writes of etcd's clients that failed, or whose outcome is unknown.",
+                   "etcd writes that failed, or whose outcome is unknown.",
                    front->etcd->stats.failed_writes);
 }
 
@@ -46,7 +46,7 @@ static void write_disk(const struct front *front, struct buf *out)
     static const char syncs[] = "etcd_disk_wal_fsync_duration_seconds";
     static const char commits[] = "etcd_disk_backend_commit_duration_seconds";
     const struct storage_stats stats = view_stats(front->node).log;
-    metric_head(out, syncs, "histogram", "How long durable writes to the log took.");
+    metric_head(out, syncs, "histogram", "Latency of durable writes to the log.");
     write_durations(out, syncs, NULL, stats.write_durations);
     metric_head(out, commits, "histogram", "Leader: how long it took to apply a write batch.");
     write_durations(out, commits, NULL,
@@ -81,32 +81,37 @@ static void write_network(const struct front *front, struct buf *out)
     const struct call_stats *stats = &front->etcd->stats;
     metric_head(out, failures, "counter", "Failed connections and dropped messages to a member.");
     write_per_peer(front, out, failures, false);
-    metric_head(out, round_trips, "histogram",
-                "Leader: how long a member took to acknowledge new entries.");
+    metric_head(
+        out, round_trips, "histogram",
+        "Leader: how long a member took to acknowledge new entries, including its disk write.");
     write_per_peer(front, out, round_trips, true);
     metric_counter(out, "etcd_network_client_grpc_received_bytes_total",
-                   "Bytes of the messages from etcd's clients.", stats->received_bytes);
+                   "Uncompressed message bytes received from etcd clients.", stats->received_bytes);
     metric_counter(out, "etcd_network_client_grpc_sent_bytes_total",
-                   "Bytes of the messages to etcd's clients.", stats->sent_bytes);
+                   "Uncompressed message bytes sent to etcd clients.", stats->sent_bytes);
 }
 
 static void write_state(const struct front *front, const struct map *map, struct buf *out)
 {
-    metric_gauge(out, "etcd_mvcc_db_total_size_in_bytes", "Memory of the whole state.",
+    metric_gauge(out, "etcd_mvcc_db_total_size_in_bytes",
+                 "Memory used by the whole state, including the keys of Redis clients.",
                  etcd_database_size(front));
-    metric_gauge(out, "etcd_mvcc_db_total_size_in_use_in_bytes", "The same, since it has no holes.",
-                 etcd_database_size(front));
+    metric_gauge(
+        out, "etcd_mvcc_db_total_size_in_use_in_bytes",
+        "Equal to etcd_mvcc_db_total_size_in_bytes, since the state needs no defragmentation.",
+        etcd_database_size(front));
     if (etcd_database_quota(front) != 0) {
         metric_gauge(out, "etcd_server_quota_backend_bytes",
                      "The size of the state at which puts are refused.",
                      etcd_database_quota(front));
     }
     /* It is a gauge, but promtool takes none with such a name. */
-    metric_head(out, "etcd_debugging_mvcc_keys_total", "untyped", "Keys of etcd's keyspace.");
+    metric_head(out, "etcd_debugging_mvcc_keys_total", "untyped", "Keys in the etcd keyspace.");
     metric_value(out, "etcd_debugging_mvcc_keys_total", NULL, etcd_sizes(map).keys);
-    metric_gauge(out, "etcd_debugging_mvcc_current_revision", "Its newest revision.",
-                 (uint64_t)etcd_revision(map));
-    metric_gauge(out, "etcd_debugging_mvcc_compact_revision", "The revision of its last Compact.",
+    metric_gauge(out, "etcd_debugging_mvcc_current_revision",
+                 "The current revision of the etcd keyspace.", (uint64_t)etcd_revision(map));
+    metric_gauge(out, "etcd_debugging_mvcc_compact_revision",
+                 "The revision of the last compaction.",
                  etcd_compacted(map) < 0 ? 0 : (uint64_t)etcd_compacted(map));
 }
 

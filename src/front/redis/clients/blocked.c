@@ -67,7 +67,7 @@ static const struct command_row rows[] = {
      .group = "connection",
      .since = "5.0.0",
      .complexity = "O(1)",
-     .summary = "Ends the wait of a client, such as that of BLPOP",
+     .summary = "Wakes a client that is blocked in a command such as BLPOP",
      .syntax = "client-id [TIMEOUT | ERROR]",
      .redis = HANDLER(.execute = cmd_client_unblock)},
 };

@@ -301,7 +301,7 @@ static const struct command_row rows[] = {
      .group = "connection",
      .since = "6.0.0",
      .complexity = "O(1)",
-     .summary = "Says whether the next request is tracked",
+     .summary = "Turns tracking on or off for the next request",
      .syntax = "{YES | NO}",
      .redis = HANDLER(.execute = cmd_client_caching, .id = REDIS_CLIENT_CACHING)},
     {.name = "client|getredir",
@@ -310,7 +310,7 @@ static const struct command_row rows[] = {
      .group = "connection",
      .since = "6.0.0",
      .complexity = "O(1)",
-     .summary = "Returns the client that hears of outdated copies instead",
+     .summary = "Returns the id of the client that receives this connection's invalidations",
      .redis = HANDLER(.execute = cmd_client_getredir)},
     {.name = "client|tracking",
      .arity = -3,
@@ -318,7 +318,7 @@ static const struct command_row rows[] = {
      .group = "connection",
      .since = "6.0.0",
      .complexity = "O(N), N prefixes",
-     .summary = "Tells the client which of its copies are outdated",
+     .summary = "Turns invalidation messages for client-side caching on or off",
      .syntax =
          "{ON | OFF} [REDIRECT client-id] [PREFIX prefix]... [BCAST] [OPTIN] [OPTOUT] [NOLOOP]",
      .redis = HANDLER(.execute = cmd_client_tracking)},
@@ -328,7 +328,7 @@ static const struct command_row rows[] = {
      .group = "connection",
      .since = "6.2.0",
      .complexity = "O(1)",
-     .summary = "Returns how the connection is tracked",
+     .summary = "Returns the connection's tracking settings",
      .redis = HANDLER(.execute = cmd_client_trackinginfo)},
 };
 

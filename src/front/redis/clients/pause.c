@@ -137,7 +137,7 @@ static const struct command_row rows[] = {
      .group = "connection",
      .since = "2.9.50",
      .complexity = "O(1)",
-     .summary = "Lets the clients' requests wait for some time, or only those that may write",
+     .summary = "Delays all client requests, or only writes, for a given time",
      .syntax = "timeout [WRITE | ALL]",
      .redis = HANDLER(.execute = cmd_client_pause)},
     {.name = "client|unpause",
@@ -146,7 +146,7 @@ static const struct command_row rows[] = {
      .group = "connection",
      .since = "6.2.0",
      .complexity = "O(N), N waiting clients",
-     .summary = "Ends CLIENT PAUSE",
+     .summary = "Cancels CLIENT PAUSE",
      .redis = HANDLER(.execute = cmd_client_unpause)},
 };
 

@@ -227,7 +227,7 @@ static const struct subcommand {
     {"log", 1, 1, .execute = debug_log, .syntax = "<message>",
      .help = "Write the message to the server's log."},
     {"object", 1, 1, .script = object, .command = "eval_ro", .syntax = "<key>",
-     .help = "Show the encoding of a value and the size that DUMP gives it."},
+     .help = "Show the encoding of a value and its serialized size."},
     {"populate", 1, 3, .script = populate, .command = "eval",
      .syntax = "<count> [<prefix>] [<size>]",
      .help = "Create strings named key:<number>, at most 100,000 at a time."},
@@ -238,10 +238,10 @@ static const struct subcommand {
     {"reload", 0, 3, .execute = debug_reload, .syntax = "[option ...]",
      .help = "Take a snapshot, as SAVE does."},
     {"set-active-expire", 1, 1, .execute = debug_nothing, .syntax = "<0|1>",
-     .help = "Change nothing: no client sees an expired key in any case. So do "
-             "QUICKLIST-PACKED-THRESHOLD and CHANGE-REPL-ID."},
+     .help = "Do nothing, since clients never see expired keys. QUICKLIST-PACKED-THRESHOLD and "
+             "CHANGE-REPL-ID also do nothing."},
     {"sleep", 1, 1, .execute = debug_sleep, .syntax = "<seconds>",
-     .help = "Answer no client of Redis's protocol for this time. Decimals allowed."},
+     .help = "Stop replying to Redis clients for this long. Decimals allowed."},
 };
 
 enum { SUBCOMMANDS = sizeof subcommands / sizeof subcommands[0] };
@@ -369,8 +369,8 @@ static const struct command_row rows[] = {
      .flags = ROW_ADMIN | ROW_NOSCRIPT | ROW_ANY_TIME | ROW_BEGINS_BATCH,
      .group = "server",
      .since = "1.0.0",
-     .complexity = "that of the subcommand",
-     .summary = "Helps tests of applications, if --enable-debug-command allows it",
+     .complexity = "depends on the subcommand",
+     .summary = "Provides helpers for application tests, if --enable-debug-command allows it",
      .syntax = "subcommand [argument...]",
      .redis = HANDLER(.execute = cmd_debug, .id = REDIS_DEBUG)},
 };
