@@ -51,7 +51,7 @@ static void look(struct run *run, struct simulation *simulation)
         if (recipe->order_count > 0 &&
             recipe->orders[0].at_us <= sim_world_now(simulation->world)) {
             report_say(run->report, "own",
-                       "This is your story now. \"Again\" brings the scene back.");
+                       "You have changed the run. \"Replay\" restarts the scene.");
         } else {
             scene_play(&run->player, &run->orders);
             report_cluster(run->report);
