@@ -62,7 +62,8 @@ extern "C" {
     X(LOGIN, -42, "access", "the user's name or password is wrong, or missing")                    \
     X(FORBIDDEN, -43, "access", "the user has no permission for this")                             \
     X(UPLOAD_GONE, -44, "key-value",                                                               \
-      "nothing was written, since the parts of a large request expired: send it again")
+      "nothing was written, since the parts of a large request expired: send it again")            \
+    X(READ_ONLY, -45, "key-value", "the cluster follows a source, and takes no other writes")
 
 enum kv_err {
 #define KV_ERR_ENUM(code, number, kind, sentence) KV_ERR_##code = (number),

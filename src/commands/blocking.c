@@ -128,7 +128,7 @@ uint64_t wait_element_count(struct store *store, uint8_t database, struct slice 
     if (item == NULL || *ret_is_other) {
         return 0;
     }
-    const struct collection collection = collection_of_item(item, store->map.time_ms);
+    const struct collection collection = collection_of_item(item, map_expiry_time(&store->map));
     return elements_count(&collection.elements);
 }
 

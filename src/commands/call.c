@@ -45,6 +45,7 @@ static const struct command_rows *const files[] = {
     [26] = &dump_rows,
     [27] = &backup_rows,
     [28] = &setting_rows,
+    [29] = &follow_rows,
 };
 
 enum { FILES = sizeof files / sizeof files[0], NUMBERS_PER_FILE = 100 };

@@ -49,6 +49,7 @@ enum {
     LEVEL_SETTINGS = 7,       /* Servers know settings of the cluster, and evictions. */
     LEVEL_UPLOADS = 7,        /* Large writes are logged in parts: uploads.h. */
     LEVEL_LARGE_ELEMENTS = 8, /* Servers know elements in blocks: values/element_value.h. */
+    LEVEL_MIGRATION = 8,      /* Servers follow sources: admin/follow.h. */
 };
 
 enum { EVICT_NUMBER = 207 }; /* of the row of KV.EVICT */

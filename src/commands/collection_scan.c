@@ -100,7 +100,7 @@ void collection_match(struct store *store, const struct command *command, struct
         return;
     }
     if (item != NULL) {
-        const struct collection collection = collection_of_item(item, store->map.time_ms);
+        const struct collection collection = collection_of_item(item, map_expiry_time(&store->map));
         last = fill_page(store, command, &collection, reply);
     }
     if (reply->more && last.data == NULL) {

@@ -201,6 +201,7 @@ extern const struct command_rows stream_rows;
 extern const struct command_rows user_rows;
 extern const struct command_rows function_rows;
 extern const struct command_rows backup_rows;
+extern const struct command_rows follow_rows;
 
 /* Returns the rows of these files, one after the other from 0 on, and NULL after the last one. */
 const struct command_rows *command_rows_at(size_t index);

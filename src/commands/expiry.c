@@ -36,7 +36,7 @@ void key_expire(struct store *store, const struct command *command, struct reply
     bool changes = before_ms != EXPIRES_NEVER || after_ms != EXPIRES_NEVER;
     if (changes && expiry_options_allow(command->options, before_ms, after_ms) &&
         spend_work(store, item_copy_size(item), reply)) {
-        if (after_ms <= store->map.time_ms) {
+        if (map_is_past(&store->map, after_ms)) {
             map_delete(&store->map, item);
         } else {
             event_begin(&store->map, after_ms == EXPIRES_NEVER ? "persist" : "expire", "del",

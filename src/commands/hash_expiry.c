@@ -238,7 +238,7 @@ static void execute_hexpire(struct store *store, struct reader *arguments, struc
         return;
     }
     request.expires_ms = expires_ms;
-    const bool deletes = expires_ms <= store->map.time_ms;
+    const bool deletes = map_is_past(&store->map, expires_ms);
     bool has_changed = false;
     (void)reply_put_many(&store->page, VALUE_ARRAY, request.count);
     while (request.fields.left > 0) {
@@ -322,7 +322,7 @@ static void execute_hgetex(struct store *store, struct reader *arguments, struct
     const struct slice key = reader_sized(arguments);
     struct request request;
     if (parse_request(store, arguments, UNTIL | PERSIST, 1, &request)) {
-        const bool deletes = request.given == UNTIL && request.expires_ms <= store->map.time_ms;
+        const bool deletes = request.given == UNTIL && map_is_past(&store->map, request.expires_ms);
         get_and_change(store, key, &request, deletes, reply);
     }
 }
@@ -380,7 +380,7 @@ static void execute_hsetex(struct store *store, struct reader *arguments, struct
         return;
     }
     const bool expires = (request.given & UNTIL) != 0;
-    const bool deletes = expires && request.expires_ms <= store->map.time_ms;
+    const bool deletes = expires && map_is_past(&store->map, request.expires_ms);
     bool has_changed = !deletes;
     while (request.fields.left > 0) {
         const struct slice name = reader_sized(&request.fields);

@@ -347,7 +347,7 @@ void store_string(struct store *store, struct item_place *place, struct slice ke
 void put_until(struct store *store, struct item_place *place, struct slice key, struct slice value,
                uint64_t expiry_ms)
 {
-    if (expiry_ms == EXPIRES_NEVER || expiry_ms > store->map.time_ms) {
+    if (expiry_ms == EXPIRES_NEVER || expiry_ms > map_expiry_time(&store->map)) {
         store_string(store, place, key, value, expiry_ms == EXPIRES_NEVER ? 0 : expiry_ms);
         return;
     }

@@ -92,7 +92,7 @@ static bool parse_options(struct store *store, struct reader *arguments, bool ma
 static bool find_field(const struct store *store, const struct item *item, struct slice field,
                        struct string_value *ret_value)
 {
-    const struct collection hash = collection_of_item(item, store->map.time_ms);
+    const struct collection hash = collection_of_item(item, map_expiry_time(&store->map));
     struct element element;
     const bool exists = hash.type == TYPE_HASH && hash_get(&hash, field, &element);
     *ret_value = exists ? element_value_string(field_value(&element)) : (struct string_value){0};

@@ -8,12 +8,20 @@
 #include "commands/command.h"
 #include "commands/executor/work_budget.h"
 #include "values/collection.h"
+#include "values/links.h"
 #include "values/map.h"
 #include "values/string_value.h"
 
 struct command_row;
+struct effects;
 struct held_value;
 struct loans;
+
+/* What KV.FOLLOW AT has made of the rest of an entry: admin/follow.h. */
+struct following {
+    enum { ENTRY_ORDINARY, ENTRY_FOLLOWED, ENTRY_FENCED } state;
+    char link[LINK_TEXT_SIZE];
+};
 
 struct store {
     struct map map;
@@ -39,6 +47,8 @@ struct store {
     uint64_t lent_size;            /* and has some for this many bytes. */
     bool is_joined;                /* A JOIN is being executed. */
     struct fork_notes *notes;      /* of a fork; else NULL */
+    struct effects *effects;       /* for replicas; NULL: there are none */
+    struct following following;
 };
 
 /* Whether a command may use so many bytes while it runs, for example to sort. If not, it must end

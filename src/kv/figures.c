@@ -72,6 +72,16 @@ const struct setting *kv_setting(const struct kv *kv, enum setting_id id)
     return &kv->store.map.settings[id];
 }
 
+enum eviction_policy kv_policy(const struct kv *kv)
+{
+    return map_policy(&kv->store.map);
+}
+
+unsigned kv_followed(const struct kv *kv)
+{
+    return kv->store.map.followed;
+}
+
 uint64_t kv_next_expiry(const struct kv *kv)
 {
     return kv->is_suspended ? kv->figures.next_expiry_ms : map_next_expiry(&kv->store.map);

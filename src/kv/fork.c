@@ -22,6 +22,7 @@ struct kv *kv_fork(const struct kv *kv)
     forked->applied = map->applied;
     forked->time_ms = map->time_ms;
     memcpy(forked->settings, map->settings, sizeof map->settings);
+    forked->followed = map->followed;
     forked->usage = map->usage;
     forked->changes.is_fork = true;
     fork->forked_index = map->applied;

@@ -18,6 +18,7 @@
 #include "base/hash.h"
 #include "base/limits.h"
 #include "base/memory.h"
+#include "commands/admin/follow.h"
 #include "commands/call.h"
 #include "commands/executor/fork_notes.h"
 #include "commands/operations.h"
@@ -211,6 +212,7 @@ void kv_apply(struct kv *kv, uint64_t index, uint64_t time_ms, struct slice comm
     } else {
         (void)map_purge(&kv->store.map, EXPIRED_PER_ENTRY);
     }
+    follow_end_entry(&kv->store);
     series_end(kv);
     /* The commands of a series must find the stream as the script has found it. */
     kv->has_new_changes = !kv_is_in_series(kv) && changes_append(&kv->store.map);

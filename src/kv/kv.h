@@ -169,10 +169,17 @@ uint32_t kv_notify(const struct kv *kv);
 /* Returns a setting of the cluster. It may be asked while a call is suspended. */
 const struct setting *kv_setting(const struct kv *kv, enum setting_id id);
 
-static inline enum eviction_policy kv_policy(const struct kv *kv)
-{
-    return (enum eviction_policy)kv_setting(kv, SETTING_MAXMEMORY_POLICY)->number;
-}
+/* Returns the policy in effect, which is POLICY_NOEVICTION while the cluster follows a Redis. */
+enum eviction_policy kv_policy(const struct kv *kv);
+
+/* Returns the keyspaces that follow a source: bits of enum followed_keyspace. */
+unsigned kv_followed(const struct kv *kv);
+
+/* Sets whether entries are translated into commands for replicas: commands/effects. */
+void kv_note_effects(struct kv *kv, bool notes);
+
+/* Returns those commands for the last entry, in RESP. Valid until the next entry. */
+struct slice kv_last_effects(const struct kv *kv);
 
 /* Gives the state machine a table in which it notes writes (values/usage.h), or NULL. */
 void kv_use_table(struct kv *kv, struct usage *usage);

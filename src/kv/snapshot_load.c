@@ -266,7 +266,8 @@ int kv_load_end(struct kv_load *load, uint64_t index, uint64_t digest, struct kv
     bool complete = is_sound && load->kind != 0 && kv->store.map.applied == index &&
                     load->format == snapshot_format(kv) &&
                     map_count(&kv->store.map) == load->key_count &&
-                    kv->sessions.count == load->session_count && settings_load(&kv->store.map);
+                    kv->sessions.count == load->session_count && settings_load(&kv->store.map) &&
+                    links_load(&kv->store.map);
     if (!complete || sessions_load_end(&kv->sessions) != 0 || kv_digest(kv) != digest) {
         return KV_ERR_DAMAGED;
     }

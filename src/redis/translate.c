@@ -243,6 +243,8 @@ static const char *error_of_command(int status)
         return "ERR no such key";
     case KV_ERR_WRONG_TYPE:
         return "WRONGTYPE Operation against a key holding the wrong kind of value";
+    case KV_ERR_READ_ONLY:
+        return "READONLY the cluster follows a source until kvapp migrate --cut-over";
     case KV_ERR_REPLY_TOO_LARGE:
         return "ERR the reply would be too large";
     case KV_ERR_TOO_MUCH_WORK:

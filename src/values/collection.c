@@ -163,7 +163,8 @@ static bool open_item(const struct map *map, const struct item *item, struct sli
     if (item != NULL && (item->type & ITEM_TYPE) != type) {
         return false;
     }
-    *ret_collection = item == NULL ? collection_new(type) : collection_of_item(item, map->time_ms);
+    *ret_collection =
+        item == NULL ? collection_new(type) : collection_of_item(item, map_expiry_time(map));
     ret_collection->key = key;
     return true;
 }

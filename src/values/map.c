@@ -104,10 +104,16 @@ uint64_t map_digest_recompute(const struct map *map)
 
 /* ---- keys ---- */
 
+/* A source deletes its expired keys itself. */
+static unsigned first_to_purge(const struct map *map)
+{
+    return (map->followed & FOLLOWED_REDIS) != 0 ? DATABASES : 0;
+}
+
 uint64_t map_next_expiry(const struct map *map)
 {
     uint64_t next_ms = UINT64_MAX;
-    for (unsigned i = 0; i < map->database_count; i++) {
+    for (unsigned i = first_to_purge(map); i < map->database_count; i++) {
         const uint64_t earliest_ms = items_earliest(&map->databases[i].items);
         next_ms = earliest_ms < next_ms ? earliest_ms : next_ms;
     }
@@ -264,7 +270,7 @@ static void count_allocated(struct map *map, const struct item_place *place,
 /* Writes the key with the value and type of `item`, as map_put says. */
 static void put(struct map *map, struct item_place *place, struct item *item, uint64_t expires_ms)
 {
-    CHECK(expires_ms == 0 || expires_ms > map->time_ms);
+    CHECK(expires_ms == 0 || expires_ms > map_expiry_time(map));
     item->facts = (struct item_facts){
         .create = map->applied, .modify = map->applied, .version = 1, .expires_ms = expires_ms};
     if (place->is_found) {
@@ -411,7 +417,7 @@ static uint64_t purge_database(struct map *map, uint64_t count_max)
 uint64_t map_purge(struct map *map, uint64_t count_max)
 {
     uint64_t count = 0;
-    for (unsigned i = 0; i < map->database_count; i++) {
+    for (unsigned i = first_to_purge(map); i < map->database_count; i++) {
         map_select(map, i);
         count += purge_database(map, count_max - count);
     }

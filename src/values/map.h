@@ -32,6 +32,7 @@ enum {
     ETCD_FACTS_DATABASE,
     UPLOADS_DATABASE,   /* commands/large/uploads.h */
     ETCD_AUTH_DATABASE, /* etcd/auth.h */
+    MIGRATION_DATABASE, /* values/links.h */
     STORED_DATABASES,
 };
 
@@ -58,6 +59,9 @@ struct written_keys {
     struct buf keys;
 };
 
+/* Bits for the keyspaces that follow a source: commands/admin/follow.h. */
+enum followed_keyspace { FOLLOWED_REDIS = 1, FOLLOWED_ETCD = 2 };
+
 struct map_counts {
     uint64_t hits;    /* keys whose value or facts were read, and that exist */
     uint64_t misses;  /* the same for keys that do not exist */
@@ -74,6 +78,8 @@ struct map {
     uint64_t applied; /* index of the log entry that is being applied: the revision of its writes */
     uint64_t time_ms; /* cluster time */
     struct setting settings[SETTINGS];
+    unsigned followed;  /* bits of enum followed_keyspace */
+    bool keeps_expired; /* The present write is a source's, for which nothing has expired. */
     /* A transaction's savepoint or a fork keeps the old root, so that all writes can be undone.
      * Overwriting a value then frees nothing, and `allocated` is the weight of what was written. */
     bool keeps_old_root;
@@ -121,7 +127,9 @@ static inline bool map_is_for_clients(const struct map *map)
 
 static inline enum eviction_policy map_policy(const struct map *map)
 {
-    return (enum eviction_policy)map->settings[SETTING_MAXMEMORY_POLICY].number;
+    return (map->followed & FOLLOWED_REDIS) != 0
+               ? POLICY_NOEVICTION
+               : (enum eviction_policy)map->settings[SETTING_MAXMEMORY_POLICY].number;
 }
 
 /* Whether a full cache may lose this key, as far as its name and database tell. */
@@ -131,10 +139,21 @@ bool map_may_evict(const struct map *map, unsigned database, struct slice key);
 uint64_t map_digest(const struct map *map);
 uint64_t map_digest_recompute(const struct map *map);
 
+/* Returns the time with which expiries are compared. */
+static inline uint64_t map_expiry_time(const struct map *map)
+{
+    return map->keeps_expired ? 0 : map->time_ms;
+}
+
+static inline bool map_is_past(const struct map *map, uint64_t expires_ms)
+{
+    return expires_ms <= map_expiry_time(map);
+}
+
 /* Whether the item's expiry has been reached: it is stored, but its key does not exist. */
 static inline bool map_is_expired(const struct map *map, const struct item *item)
 {
-    return item->facts.expires_ms != 0 && item->facts.expires_ms <= map->time_ms;
+    return item->facts.expires_ms != 0 && map_is_past(map, item->facts.expires_ms);
 }
 
 /* Returns the item of a key, or NULL if the key does not exist. The result is in `room`; its slices

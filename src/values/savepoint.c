@@ -12,6 +12,7 @@ void savepoint_begin(struct savepoint *savepoint, struct map *map)
         elements_share(map->databases[i].items.elements.root);
     }
     memcpy(savepoint->settings, map->settings, sizeof map->settings);
+    savepoint->followed = map->followed;
     savepoint->notify = map->notify;
     savepoint->allocated = map->allocated;
     savepoint->counts = map->counts;
@@ -44,6 +45,7 @@ void savepoint_rollback(struct savepoint *savepoint, struct map *map)
     }
     map_select(map, 0);
     memcpy(map->settings, savepoint->settings, sizeof map->settings);
+    map->followed = savepoint->followed;
     map->notify = savepoint->notify;
     map->allocated = savepoint->allocated;
     map->counts = savepoint->counts;

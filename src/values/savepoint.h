@@ -15,6 +15,7 @@ struct savepoint {
     unsigned database_count;
     struct database databases[STORED_DATABASES];
     struct setting settings[SETTINGS];
+    unsigned followed;
     uint32_t notify;
     uint64_t allocated;
     struct map_counts counts;

@@ -183,7 +183,7 @@ static void add_expiring_fields(struct store *store, struct collection *hash, st
         const struct slice field = reader_sized(reader);
         const struct slice value = reader_sized(reader);
         const uint64_t expires_ms = get_u64(reader_sized(reader).data);
-        if (expires_ms == 0 || expires_ms > store->map.time_ms) {
+        if (expires_ms == 0 || expires_ms > map_expiry_time(&store->map)) {
             (void)hash_put(hash, field, field_argument(store, field, value), expires_ms);
         }
     }
@@ -393,7 +393,7 @@ void execute_load(struct store *store, struct reader *arguments, struct reply *r
         (void)fail(store, load_busy_error);
         return;
     }
-    const bool is_past = load.expires_ms != 0 && load.expires_ms <= map->time_ms;
+    const bool is_past = load.expires_ms != 0 && load.expires_ms <= map_expiry_time(map);
     if (item != NULL) {
         event_begin(map, NULL, is_past ? "del" : NULL, EVENT_GENERIC);
         map_delete(map, item);

@@ -2,6 +2,7 @@
 
 #include "base/amounts.h"
 #include "base/pause.h"
+#include "commands/admin/follow.h"
 #include "commands/call.h"
 #include "commands/executor/fork_notes.h"
 #include "commands/internal_call.h"
@@ -175,9 +176,22 @@ static void write_and_check(struct store *store, const struct command *command, 
     }
 }
 
+static __attribute__((noinline)) void
+write_while_following(struct store *store, const struct command *command, struct reply *reply)
+{
+    if (follow_admits(store, command)) {
+        write_and_check(store, command, reply);
+        follow_check_result(store, command, reply);
+    } else {
+        reply->status = KV_ERR_READ_ONLY;
+    }
+}
+
 void executor_write(struct store *store, const struct command *command, struct reply *reply)
 {
-    if (command->operation == OPERATION_PUT && !store->map.keeps_old_root) {
+    if (follow_is_active(store)) {
+        write_while_following(store, command, reply);
+    } else if (command->operation == OPERATION_PUT && !store->map.keeps_old_root) {
         operation_write(store, command, reply); /* the shortest path for the commonest write */
     } else {
         write_and_check(store, command, reply);

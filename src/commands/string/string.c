@@ -19,7 +19,7 @@ void string_put(struct store *store, const struct command *command, struct reply
         return;
     }
     const uint64_t expiry_ms = expiry_time_ms(store, &command->expiry, item);
-    const bool is_past = expiry_ms <= store->map.time_ms;
+    const bool is_past = map_is_past(&store->map, expiry_ms);
     const bool is_new = item == NULL;
     event_begin(&store->map, "set", NULL, 0);
     put_until(store, &place, command->key, command->value, expiry_ms);

@@ -1,0 +1,266 @@
+#include "commands/admin/follow.h"
+
+#include "commands/arguments.h"
+#include "commands/call.h"
+#include "commands/internal_call.h"
+
+#include <stdio.h>
+
+/* ---- the writes of an entry ---- */
+
+/* Returns the keyspace that a write changes, or 0 for users, settings, uploads and the like. */
+static unsigned keyspace_written(const struct command *command)
+{
+    if (command_is_internal(command)) {
+        return FOLLOWED_ETCD;
+    }
+    if (command->operation == OPERATION_CALL) {
+        const bool is_admin = (call_row(command->number)->flags & ROW_ADMIN) != 0;
+        return is_admin && command->number != EVICT_NUMBER ? 0 : FOLLOWED_REDIS;
+    }
+    const bool is_upload =
+        command->operation == OPERATION_PART || command->operation == OPERATION_DROP_PARTS;
+    return is_upload ? 0 : FOLLOWED_REDIS;
+}
+
+bool follow_admits(const struct store *store, const struct command *command)
+{
+    const unsigned keyspace = keyspace_written(command);
+    if (keyspace == 0 || store->following.state == ENTRY_FOLLOWED) {
+        return true;
+    }
+    return store->following.state != ENTRY_FENCED && (store->map.followed & keyspace) == 0;
+}
+
+/* Returns why a write has failed, or nothing. */
+static struct slice failure_of(const struct command *command, const struct reply *reply)
+{
+    if (reply->status != 0) {
+        const bool is_result =
+            reply->status == KV_ERR_NOT_FOUND || reply->status == KV_ERR_CONDITION;
+        return slice_of_string(is_result ? "" : kvapp_err_sentence(reply->status));
+    }
+    struct reader reader = reader_of(reply->data);
+    struct reply_value value;
+    const bool is_error = command->operation == OPERATION_CALL && !command_is_internal(command) &&
+                          reply_value_next(&reader, &value) && value.kind == VALUE_ERROR;
+    return is_error ? value.bytes : slice_of_string("");
+}
+
+void follow_check_result(struct store *store, const struct command *command,
+                         const struct reply *reply)
+{
+    if (store->following.state != ENTRY_FOLLOWED || keyspace_written(command) == 0) {
+        return;
+    }
+    const struct slice failure = failure_of(command, reply);
+    struct source_link link;
+    if (failure.size > 0 && link_find(&store->map, store->following.link, &link) &&
+        link.error[0] == '\0') {
+        char text[LINK_TEXT_SIZE];
+        (void)snprintf(text, sizeof text, "%s: %.*s",
+                       command->operation == OPERATION_CALL ? call_row(command->number)->name
+                                                            : operation_name(command->operation),
+                       TEXT(failure));
+        link_set_text(link.error, slice_of_string(text));
+        link_store(&store->map, &link);
+    }
+}
+
+/* ---- KV.FOLLOW ---- */
+
+static bool parse_text(struct store *store, struct reader *arguments, char text[LINK_TEXT_SIZE])
+{
+    const struct slice argument = reader_sized(arguments);
+    link_set_text(text, argument);
+    return slice_equal(argument, slice_of_string(text)) ||
+           fail(store, "ERR names and positions are at most 255 printable ASCII characters");
+}
+
+/* Reads "link epoch". */
+static bool parse_own_link(struct store *store, struct reader *arguments, struct source_link *link)
+{
+    char name[LINK_TEXT_SIZE];
+    int64_t epoch;
+    if (!parse_text(store, arguments, name) ||
+        !parse_integer(store, reader_sized(arguments), &epoch)) {
+        return false;
+    }
+    if (!link_find(&store->map, name, link)) {
+        return fail(store, "NOLINK the cluster does not follow this source");
+    }
+    return link->epoch == (uint64_t)epoch ||
+           fail(store, "FENCED another program has taken over this link");
+}
+
+static size_t count_links(const struct map *map)
+{
+    size_t count = 0;
+    for (struct source_link link = {0}; link_next(map, &link);) {
+        count++;
+    }
+    return count;
+}
+
+static bool start(struct store *store, struct reader *arguments)
+{
+    struct source_link link = {0};
+    struct source_link old;
+    if (!parse_text(store, arguments, link.name)) {
+        return false;
+    }
+    const struct slice keyspace = reader_sized(arguments);
+    link.keyspace = slice_is_word(keyspace, "etcd") ? FOLLOWED_ETCD : FOLLOWED_REDIS;
+    link_set_text(link.source, reader_sized(arguments));
+    const bool resets = arguments->left > 0;
+    if (link.name[0] == '\0' || (resets && !slice_is_word(reader_sized(arguments), "reset")) ||
+        (link.keyspace == FOLLOWED_REDIS && !slice_is_word(keyspace, "redis"))) {
+        return fail_syntax(store);
+    }
+    const bool exists = link_find(&store->map, link.name, &old);
+    if (exists && old.keyspace != link.keyspace) {
+        return fail(store, "ERR this link belongs to the other keyspace");
+    }
+    if (!exists && count_links(&store->map) >= LINKS_COUNT_MAX) {
+        return fail_with(store, "ERR a cluster follows at most %d sources", LINKS_COUNT_MAX);
+    }
+    if (exists && !resets) {
+        memcpy(link.position, old.position, sizeof link.position);
+        memcpy(link.error, old.error, sizeof link.error);
+    }
+    link.epoch = store->map.applied;
+    link.noted_ms = store->map.time_ms;
+    link_store(&store->map, &link);
+    reply_put_integer(&store->page, (int64_t)link.epoch);
+    return true;
+}
+
+static bool advance(struct store *store, struct reader *arguments)
+{
+    struct source_link link;
+    if (!parse_own_link(store, arguments, &link)) {
+        return false;
+    }
+    if (link.error[0] != '\0') {
+        return fail_with(store, "BROKEN a write of the source has failed: %s", link.error);
+    }
+    if (!slice_equal(reader_sized(arguments), slice_of_string(link.position))) {
+        return fail_with(store, "POSITION the link is at '%s'", link.position);
+    }
+    if (!parse_text(store, arguments, link.position)) {
+        return false;
+    }
+    link_store(&store->map, &link);
+    memcpy(store->following.link, link.name, sizeof link.name);
+    reply_put_ok(&store->page);
+    return true;
+}
+
+static void note(struct store *store, struct reader *arguments)
+{
+    struct source_link link;
+    int64_t lag;
+    if (parse_own_link(store, arguments, &link) && parse_text(store, arguments, link.phase) &&
+        parse_count(store, reader_sized(arguments), 0, "ERR the lag is out of range", &lag)) {
+        link.lag = (uint64_t)lag;
+        link.noted_ms = store->map.time_ms;
+        link_store(&store->map, &link);
+        reply_put_ok(&store->page);
+    }
+}
+
+static void stop(struct store *store, struct reader *arguments)
+{
+    const bool stops_all = arguments->left == 0;
+    const struct slice name = stops_all ? slice_of(NULL, 0) : reader_sized(arguments);
+    int64_t count = 0;
+    for (struct source_link link = {0}; link_next(&store->map, &link);) {
+        if (stops_all || slice_equal(name, slice_of_string(link.name))) {
+            link_remove(&store->map, link.name);
+            count++;
+        }
+    }
+    reply_put_integer(&store->page, count);
+}
+
+static void execute_follow(struct store *store, struct reader *arguments, struct reply *reply)
+{
+    const struct slice action = reader_sized(arguments);
+    const size_t count = reader_count_sized(*arguments);
+    (void)reply;
+    if (slice_is_word(action, "at")) {
+        const bool is_followed = count == 4 ? advance(store, arguments) : fail_syntax(store);
+        store->following.state = is_followed ? ENTRY_FOLLOWED : ENTRY_FENCED;
+        store->map.keeps_expired = is_followed;
+    } else if (slice_is_word(action, "start") && (count == 3 || count == 4)) {
+        (void)start(store, arguments);
+    } else if (slice_is_word(action, "note") && count == 4) {
+        note(store, arguments);
+    } else if (slice_is_word(action, "stop") && count <= 1) {
+        stop(store, arguments);
+    } else {
+        (void)fail_syntax(store);
+    }
+}
+
+/* ---- KV.FOLLOWING ---- */
+
+static void put_text(struct buf *out, const char *name, const char *text)
+{
+    reply_put_bytes(out, slice_of_string(name));
+    reply_put_bytes(out, slice_of_string(text));
+}
+
+static void put_number(struct buf *out, const char *name, uint64_t number)
+{
+    reply_put_bytes(out, slice_of_string(name));
+    reply_put_integer(out, (int64_t)number);
+}
+
+static void execute_following(struct store *store, struct reader *arguments, struct reply *reply)
+{
+    enum { FIELDS = 9 };
+    struct buf *out = &store->page;
+    (void)arguments;
+    (void)reply;
+    (void)reply_put_many(out, VALUE_ARRAY, count_links(&store->map));
+    for (struct source_link link = {0}; link_next(&store->map, &link);) {
+        (void)reply_put_many(out, VALUE_MAP, FIELDS);
+        put_text(out, "link", link.name);
+        put_text(out, "keyspace", link.keyspace == FOLLOWED_ETCD ? "etcd" : "redis");
+        put_text(out, "source", link.source);
+        put_number(out, "epoch", link.epoch);
+        put_text(out, "position", link.position);
+        put_text(out, "phase", link.phase);
+        put_number(out, "lag", link.lag);
+        put_number(out, "noted-at", link.noted_ms);
+        put_text(out, "error", link.error);
+    }
+}
+
+static const struct command_row rows[] = {
+    {.name = "kv.follow",
+     .number = 2901,
+     .level = LEVEL_MIGRATION,
+     .arity = -2,
+     .flags = ROW_WRITES | ROW_ADMIN | ROW_NOSCRIPT,
+     .group = "server",
+     .since = "0.5",
+     .complexity = "O(1) for AT and NOTE, otherwise O(N) for N links",
+     .summary = "Starts, advances or stops following a source, for kvapp migrate",
+     .syntax = "{START {link {REDIS | ETCD} source [RESET]} | AT {link epoch:integer expected "
+               "position} | NOTE {link epoch:integer phase lag:integer} | STOP [link]}",
+     .execute = execute_follow},
+    {.name = "kv.following",
+     .number = 2902,
+     .level = LEVEL_MIGRATION,
+     .arity = 1,
+     .flags = ROW_READS | ROW_ADMIN | ROW_NOSCRIPT,
+     .group = "server",
+     .since = "0.5",
+     .complexity = "O(N) for N links",
+     .summary = "Lists the sources that the cluster follows, with their positions",
+     .execute = execute_following},
+};
+
+const struct command_rows follow_rows = COMMAND_ROWS(rows);

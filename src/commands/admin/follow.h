@@ -1,0 +1,46 @@
+/*
+ * Following a source during a migration. `kvapp migrate` sends the source's writes in transactions
+ * that begin with KV.FOLLOW AT, so its position is committed with the data:
+ *
+ *     KV.FOLLOW START link keyspace source [RESET]    creates the link, or takes it over
+ *     KV.FOLLOW AT link epoch expected position       the rest of the entry is followed
+ *     KV.FOLLOW NOTE link epoch phase lag             reports progress to operators
+ *     KV.FOLLOW STOP [link]                           removes the link, or all links
+ *     KV.FOLLOWING                                    lists the links
+ *
+ * START returns a new epoch, which fences off the previous program. If the epoch or the expected
+ * position of AT is wrong, the rest of the entry is refused. So pipelined transactions are applied
+ * once and in order.
+ *
+ * While a keyspace has a link (values/links.h), it refuses all other writes, and nothing in it is
+ * purged or evicted. Reads hide expired keys. Followed writes see them, because the source may have
+ * executed those writes before the keys expired.
+ *
+ * A followed write that fails means that the copy differs from the source. That breaks the link:
+ * AT is refused until START ... RESET, which also clears the position.
+ */
+#ifndef COMMANDS_ADMIN_FOLLOW_H
+#define COMMANDS_ADMIN_FOLLOW_H
+
+#include "commands/store.h"
+
+/* Whether writes need the next two functions. */
+static inline bool follow_is_active(const struct store *store)
+{
+    return (store->map.followed | store->following.state) != 0;
+}
+
+/* Whether the write may be executed now. If not, it gets KV_ERR_READ_ONLY. */
+bool follow_admits(const struct store *store, const struct command *command);
+
+/* Breaks the link if this was a followed write and has failed. */
+void follow_check_result(struct store *store, const struct command *command,
+                         const struct reply *reply);
+
+static inline void follow_end_entry(struct store *store)
+{
+    store->following.state = ENTRY_ORDINARY;
+    store->map.keeps_expired = false;
+}
+
+#endif

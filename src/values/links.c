@@ -1,0 +1,124 @@
+#include "values/links.h"
+
+#include <stdio.h>
+
+static const char prefix[] = "link:";
+
+enum { PREFIX_SIZE = sizeof prefix - 1, KEY_ROOM = PREFIX_SIZE + LINK_TEXT_SIZE };
+
+void link_set_text(char text[LINK_TEXT_SIZE], struct slice bytes)
+{
+    const size_t size = bytes.size < LINK_TEXT_SIZE ? bytes.size : LINK_TEXT_SIZE - 1;
+    for (size_t i = 0; i < size; i++) {
+        text[i] = (char)(bytes.data[i] >= ' ' && bytes.data[i] <= '~' ? bytes.data[i] : '?');
+    }
+    text[size] = '\0';
+}
+
+static struct slice key_of(const char *name, char room[KEY_ROOM])
+{
+    (void)snprintf(room, KEY_ROOM, "%s%s", prefix, name);
+    return slice_of_string(room);
+}
+
+static struct slice name_of(const struct item *item)
+{
+    return slice_of(item->key.data + PREFIX_SIZE, item->key.size - PREFIX_SIZE);
+}
+
+/* Returns whether the item is well-formed. */
+static bool decode(const struct item *item, struct source_link *link)
+{
+    struct reader reader = reader_of(item->value);
+    link_set_text(link->name, name_of(item));
+    link->keyspace = (enum followed_keyspace)reader_u8(&reader);
+    link->epoch = reader_u64(&reader);
+    link->lag = reader_u64(&reader);
+    link->noted_ms = reader_u64(&reader);
+    link_set_text(link->source, reader_sized(&reader));
+    link_set_text(link->position, reader_sized(&reader));
+    link_set_text(link->phase, reader_sized(&reader));
+    link_set_text(link->error, reader_sized(&reader));
+    return !reader.failed && item->type == TYPE_STRING &&
+           slice_equal(name_of(item), slice_of_string(link->name)) &&
+           (link->keyspace == FOLLOWED_REDIS || link->keyspace == FOLLOWED_ETCD);
+}
+
+/* Returns the item of the first link after the one with this name, or NULL. */
+static const struct item *item_after(const struct map *map, const char *name, struct item *ret_item)
+{
+    if (map->database_count <= MIGRATION_DATABASE) {
+        return NULL;
+    }
+    char room[KEY_ROOM];
+    struct slice from = key_of(name, room);
+    from.size++; /* With its zero byte, it is the smallest key after the name. */
+    struct elements_place place;
+    const struct items *items = &map->databases[MIGRATION_DATABASE].items;
+    items_seek(items, from, &place);
+    const struct item *item = items_at(items, &place, ret_item);
+    const bool is_link = item != NULL && item->key.size > PREFIX_SIZE &&
+                         memcmp(item->key.data, prefix, PREFIX_SIZE) == 0;
+    return is_link ? item : NULL;
+}
+
+bool link_find(const struct map *map, const char *name, struct source_link *ret_link)
+{
+    char key[KEY_ROOM];
+    struct item room;
+    const struct item *item = map_find_stored(map, MIGRATION_DATABASE, key_of(name, key), &room);
+    return item != NULL && decode(item, ret_link);
+}
+
+bool link_next(const struct map *map, struct source_link *link)
+{
+    struct item room;
+    const struct item *item = item_after(map, link->name, &room);
+    return item != NULL && decode(item, link);
+}
+
+bool links_load(struct map *map)
+{
+    struct source_link link = {0};
+    struct item room;
+    map->followed = 0;
+    for (const struct item *item; (item = item_after(map, link.name, &room)) != NULL;) {
+        if (!decode(item, &link)) {
+            return false;
+        }
+        map->followed |= link.keyspace;
+    }
+    return true;
+}
+
+void link_store(struct map *map, const struct source_link *link)
+{
+    struct buf value = {0};
+    buf_put_u8(&value, (uint8_t)link->keyspace);
+    buf_put_u64(&value, link->epoch);
+    buf_put_u64(&value, link->lag);
+    buf_put_u64(&value, link->noted_ms);
+    buf_put_sized(&value, slice_of_string(link->source));
+    buf_put_sized(&value, slice_of_string(link->position));
+    buf_put_sized(&value, slice_of_string(link->phase));
+    buf_put_sized(&value, slice_of_string(link->error));
+    char room[KEY_ROOM];
+    const struct slice key = key_of(link->name, room);
+    struct item_place place;
+    map_select(map, MIGRATION_DATABASE);
+    (void)map_locate(map, key, &place);
+    map_put(map, &place, key, buf_slice(&value), 0);
+    map->followed |= link->keyspace;
+    buf_done(&value);
+}
+
+void link_remove(struct map *map, const char *name)
+{
+    char room[KEY_ROOM];
+    struct item_place place;
+    map_select(map, MIGRATION_DATABASE);
+    if (map_locate(map, key_of(name, room), &place) != NULL) {
+        map_delete_at(map, &place);
+    }
+    CHECK(links_load(map));
+}

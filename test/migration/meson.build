@@ -1,0 +1,12 @@
+# Live migration from Redis and etcd, and back.
+foreach file : [
+    'test_follow.py',
+]
+    test(
+        'migration-' + fs.stem(file).substring(5),
+        python,
+        args: [files(file), binaries],
+        protocol: 'tap',
+        suite: 'cases',
+    )
+endforeach

@@ -1,0 +1,94 @@
+"""KV.FOLLOW: a cluster that follows a source commits its position with the data."""
+
+import os
+import sys
+import time
+from typing import Any
+
+HERE = os.path.dirname(os.path.abspath(__file__))
+sys.path[:0] = [os.path.join(HERE, "..", "lib")]
+
+import resp
+from cluster import Environment
+from tap import case, expect, expect_equal, run, wait_until
+
+Request = tuple[Any, ...]
+
+
+def follow(redis: resp.Connection, epoch: int, old: str, new: str, *writes: Request) -> Any:
+    head = [("MULTI",), ("KV.FOLLOW", "AT", "old", epoch, old, new)]
+    return redis.pipeline([*head, *writes, ("EXEC",)])[-1]
+
+
+def link(redis: resp.Connection) -> dict[bytes, Any]:
+    (fields,) = redis.ask("KV.FOLLOWING")
+    return dict(zip(fields[::2], fields[1::2]))
+
+
+def codes(replies: list[Any]) -> list[Any]:
+    return [reply.split()[0] if isinstance(reply, resp.Error) else reply for reply in replies]
+
+
+@case()
+def writes_of_the_source_are_applied_once_and_others_are_refused(env: Environment) -> None:
+    cluster = env.cluster()
+    with resp.Connection(cluster.followers()[0].client_address) as redis:
+        first = redis.ask("KV.FOLLOW", "START", "old", "REDIS", "redis://old:6379")
+        others = [("SET", "a", 1), ("HSET", "h", "f", 1), ("FLUSHALL",),
+                  ("EVAL", "return redis.call('INCR', 'a')", 0), ("SWAPDB", 0, 1)]
+        for request in others:
+            expect_equal(codes([redis.ask(*request)]), [b"READONLY"], request[0])
+        expect_equal(redis.ask("ACL", "SETUSER", "reader"), b"OK", "a new user")
+        expect_equal(follow(redis, first, "", "1", ("INCR", "a")), [b"OK", 1], "a write")
+        expect_equal(codes(follow(redis, first, "", "1", ("INCR", "a"))),
+                     [b"POSITION", b"READONLY"], "the same write again")
+        second = redis.ask("KV.FOLLOW", "START", "old", "REDIS", "redis://old:6379")
+        expect_equal(codes(follow(redis, first, "1", "2", ("INCR", "a"))),
+                     [b"FENCED", b"READONLY"], "a write of the previous program")
+        expect_equal(follow(redis, second, "1", "2", ("INCR", "a")), [b"OK", 2], "its successor")
+        expect_equal(redis.ask("KV.FOLLOW", "STOP"), 1, "removed links")
+        expect_equal(codes(follow(redis, second, "2", "3", ("INCR", "a"))),
+                     [b"NOLINK", b"READONLY"], "a write of the source after the cut-over")
+        expect_equal(redis.ask("INCR", "a"), 3, "an application's write")
+    cluster.wait_equal()
+
+
+@case()
+def nothing_expires_for_the_source_even_after_a_restart(env: Environment) -> None:
+    cluster = env.cluster(size=1)
+    later = int(time.time() + 1000) * 1000
+    with resp.Connection(cluster.servers[0].client_address) as redis:
+        epoch = redis.ask("KV.FOLLOW", "START", "old", "REDIS", "redis://old:6379")
+        follow(redis, epoch, "", "1", ("SET", "renewed", 5, "PXAT", 1), ("SET", "gone", 1),
+               ("PEXPIREAT", "gone", 1), ("HSET", "h", "f", 5),
+               ("HPEXPIREAT", "h", 1, "FIELDS", 1, "f"))
+        expect_equal(redis.pipeline([("GET", "renewed"), ("HGET", "h", "f")]), [None, None],
+                     "what readers see")
+        expect_equal(redis.ask("SAVE"), b"OK", "a snapshot")
+    cluster.stop()
+    with resp.Connection(cluster.start().servers[0].client_address) as redis:
+        expect_equal(codes([redis.ask("SET", "a", 1)]), [b"READONLY"], "an application's write")
+        replies = follow(redis, epoch, "1", "2", ("INCR", "renewed"), ("HINCRBY", "h", "f", 1),
+                         ("PEXPIREAT", "renewed", later), ("HPERSIST", "h", "FIELDS", 1, "f"))
+        expect_equal(replies, [b"OK", 6, 6, 1, [1]], "late writes of the source")
+        redis.ask("KV.FOLLOW", "STOP")
+        wait_until(lambda: b"db0:keys=2," in redis.ask("INFO", "keyspace"), 10, "the purge")
+        expect_equal(redis.pipeline([("GET", "renewed"), ("HGET", "h", "f")]), [b"6", b"6"],
+                     "the renewed values")
+
+
+@case()
+def a_failed_write_breaks_the_link_until_it_is_reset(env: Environment) -> None:
+    with resp.Connection(env.cluster(size=1).servers[0].client_address) as redis:
+        epoch = redis.ask("KV.FOLLOW", "START", "old", "REDIS", "redis://old:6379")
+        follow(redis, epoch, "", "1", ("SET", "a", 1), ("LPUSH", "a", 1))
+        expect(link(redis)[b"error"].startswith(b"lpush: WRONGTYPE"), "the error", link(redis))
+        epoch = redis.ask("KV.FOLLOW", "START", "old", "REDIS", "redis://old:6379")
+        expect_equal(codes(follow(redis, epoch, "1", "2")), [b"BROKEN"], "after a takeover")
+        epoch = redis.ask("KV.FOLLOW", "START", "old", "REDIS", "redis://old:6379", "RESET")
+        expect_equal(follow(redis, epoch, "", "1", ("FLUSHALL",)), [b"OK", b"OK"], "a new copy")
+        expect_equal(link(redis)[b"position"], b"1", "the position after FLUSHALL")
+
+
+if __name__ == "__main__":
+    run()
