@@ -1,5 +1,5 @@
 # Made from deploy/chart by ./dev manifests. docs/KUBERNETES.md explains both.
-# Checksum of the chart: 0d29bc6800e1776ab4cf36a6a27da7660104dba8e74af9c95eff9589c2687ed1
+# Checksum of the chart: 866e3e20ef96d434273e071704e3c74c3fb539cefd4afc2ff9580002f47ddd9c
 ---
 # Source: kvapp/templates/servers.yaml
 apiVersion: policy/v1

@@ -6,6 +6,7 @@
 #include "cli/command_help.h"
 #include "cli/commands.h"
 #include "cli/interrupt.h"
+#include "cli/keyspace/keyspace.h"
 #include "cli/options/config_file.h"
 #include "cli/options/lookalike.h"
 #include "cli/shell.h"
@@ -342,6 +343,7 @@ void cli_read_login_again(struct cli *cli)
         return;
     }
     connection->files_stamp = stamp;
+    keyspace_close_links(cli);
     kvapp_client_free(cli->client);
     use_client(cli, client);
 }
@@ -428,6 +430,10 @@ int cli_client_main(const struct options *options, const struct backup_functions
         return (int)output_usage(&cli.output,
                                  "Error: --stdin needs a command: kvapp client put KEY --stdin");
     }
+    if (options_given(options, OPTION_KEYSPACE) &&
+        !keyspace_select(&cli, options->values[OPTION_KEYSPACE].text)) {
+        return EXIT_USAGE;
+    }
     char error[OPTIONS_ERROR_SIZE];
     if (!use_file(options, error, sizeof error)) {
         (void)fprintf(stderr, "Error: %s\n", error);
@@ -457,6 +463,7 @@ int cli_client_main(const struct options *options, const struct backup_functions
     if (err == 0 && exit_status == EXIT_NO_ANSWER) {
         cli_explain_failure(&cli);
     }
+    keyspace_close_links(&cli);
     kvapp_client_free(err == 0 ? cli.client : NULL);
     output_done(&cli.output);
     interrupt_release(); /* After Ctrl-C, the process dies of SIGINT here, as its parent expects. */

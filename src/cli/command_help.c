@@ -9,7 +9,6 @@
 #include "base/edit_distance.h"
 
 #include <stdio.h>
-#include <strings.h>
 
 /* ---- help ---- */
 
@@ -56,7 +55,7 @@ static void print_groups(FILE *out)
 {
     struct cli_row_command scratch;
     const struct cli_command *command = NULL;
-    (void)fputs("These Redis commands are also available, by data type:\n", out);
+    (void)fputs("These Redis commands are also available, in any letter case:\n", out);
     for (size_t i = 0; (command = cli_command_at(i, &scratch)) != NULL; i++) {
         if (command->group != NULL && !is_group_known(command, i)) {
             print_group(out, command->group);
@@ -168,12 +167,9 @@ static const char *nearest_command(struct slice name)
 const char *command_help_suggest(struct slice name)
 {
     struct cli_row_command scratch;
-    const struct cli_command *command = NULL;
-    for (size_t i = 0; (command = cli_command_at(i, &scratch)) != NULL; i++) {
-        if (command->name != scratch.name && name.size == strlen(command->name) &&
-            strncasecmp((const char *)name.data, command->name, name.size) == 0) {
-            return command->name;
-        }
+    const struct cli_command *command = cli_command_find(name, &scratch);
+    if (command != NULL && command->name != scratch.name) {
+        return command->name;
     }
     const struct other_word *word = other_tools_command(name);
     return word != NULL ? word->instead : nearest_command(name);

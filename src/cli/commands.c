@@ -5,27 +5,31 @@
 #include "cli/clock.h"
 #include "cli/command_help.h"
 #include "cli/commands_config.h"
-#include "cli/commands_health.h"
+#include "cli/commands_keys.h"
 #include "cli/commands_member.h"
-#include "cli/commands_types.h"
 #include "cli/commands_users.h"
-#include "cli/commands_write.h"
+#include "cli/keyspace/elsewhere.h"
+#include "cli/keyspace/keyspace.h"
 #include "cli/range/commands_range.h"
 #include "cli/range/commands_watch.h"
-#include "cli/status.h"
+#include "cli/redis/commands_types.h"
+#include "cli/redis/notes.h"
+#include "cli/status/commands_health.h"
+#include "cli/status/status.h"
 #include "cli/steps.h"
 #include "cli/top/top.h"
 
 #include "base/assert.h"
 #include "base/limits.h"
 
+#include <ctype.h>
 #include <stdio.h>
 
 enum {
     STATUS_WAIT_MS = 1000, /* a member that does not reply within this time is unreachable */
 };
 
-/* ---- single keys ---- */
+/* ---- replies and errors ---- */
 
 enum exit_status cli_show_reply(struct cli *cli, struct slice key, const struct kvapp_reply *reply,
                                 show_reply_fn show)
@@ -48,23 +52,10 @@ enum exit_status cli_show_failure(struct cli *cli, const char *group, struct sli
     }
     output_failure(&cli->output, key, reply, detail);
     output_age(&cli->output, reply);
+    if (reply->status == KV_ERR_NOT_FOUND && key.size > 0) {
+        elsewhere_note(cli, &key);
+    }
     return output_exit_status(reply->status);
-}
-
-static enum exit_status run_get(struct cli *cli, const struct cli_call *call)
-{
-    struct kvapp_reply reply = {0};
-    struct slice key = call->arguments[0];
-    reply.status = kvapp_get(cli->client, key.data, key.size, &reply);
-    return cli_show_reply(cli, key, &reply, output_value);
-}
-
-static enum exit_status run_delete(struct cli *cli, const struct cli_call *call)
-{
-    struct kvapp_reply reply = {0};
-    struct slice key = call->arguments[0];
-    reply.status = kvapp_delete(cli->client, key.data, key.size, &reply);
-    return cli_show_reply(cli, key, &reply, output_ok);
 }
 
 enum exit_status cli_show_error(struct cli *cli, int status)
@@ -100,18 +91,6 @@ bool cli_parse_number(struct cli *cli, enum option_type type, const char *what, 
     return true;
 }
 
-static enum exit_status run_delete_if(struct cli *cli, const struct cli_call *call)
-{
-    uint64_t expected;
-    if (!cli_parse_number(cli, OPTION_U64, "the revision", call->arguments[1], &expected)) {
-        return EXIT_USAGE;
-    }
-    struct kvapp_reply reply = {0};
-    struct slice key = call->arguments[0];
-    reply.status = kvapp_delete_if(cli->client, key.data, key.size, expected, &reply);
-    return cli_show_reply(cli, key, &reply, output_ok);
-}
-
 /* ---- the cluster and the shell ---- */
 
 bool cli_get_status(struct cli *cli, struct kvapp_member *members, size_t *ret_count)
@@ -140,30 +119,6 @@ void cli_show_unreachable(struct cli *cli)
     output_failure(&cli->output, slice_of(NULL, 0), &reply, reasons);
 }
 
-static enum exit_status run_status(struct cli *cli, const struct cli_call *call)
-{
-    (void)call;
-    struct kvapp_member members[MEMBERS_MAX] = {0};
-    size_t count = 0;
-    bool any = cli_get_status(cli, members, &count);
-    struct cluster_health health;
-    commands_health_collect(cli, members, count, &health);
-    status_print(&cli->output, members, count, commands_health_json(&health));
-    if (!cli->output.json) {
-        /* Programs read the table from standard output, so the problems go elsewhere. */
-        (void)fflush(cli->output.out);
-        commands_health_print(cli->output.complaints, &health);
-        if (status_leader(members, count) != 0) {
-            status_show_old_address(cli, members, count);
-        }
-    }
-    if (!any && !cli->output.json) {
-        (void)fflush(cli->output.out);
-        cli_show_unreachable(cli);
-    }
-    return any ? EXIT_DONE : EXIT_NO_ANSWER;
-}
-
 static enum exit_status run_quit(struct cli *cli, const struct cli_call *call)
 {
     (void)call;
@@ -184,7 +139,8 @@ static const struct cli_command own_commands[] = {
         .arguments_min = 1,
         .arguments_max = 1,
         .prints_value = true,
-        .run = run_get,
+        .keys = KEYS_OF_ALL,
+        .run = commands_keys_get,
     },
     {
         .name = "put",
@@ -196,7 +152,8 @@ static const struct cli_command own_commands[] = {
         .arguments_min = 2,
         .arguments_max = SIZE_MAX,
         .options = OWNER_PUT,
-        .run = commands_write_put,
+        .keys = KEYS_OF_ALL,
+        .run = commands_keys_put,
     },
     {
         .name = "delete",
@@ -204,7 +161,8 @@ static const struct cli_command own_commands[] = {
         .help = "Delete a key",
         .arguments_min = 1,
         .arguments_max = 1,
-        .run = run_delete,
+        .keys = KEYS_OF_ALL,
+        .run = commands_keys_delete,
     },
     {
         .name = "list",
@@ -212,14 +170,16 @@ static const struct cli_command own_commands[] = {
         .help = "Print the keys that begin with prefix, in order",
         .arguments_max = 1,
         .options = OWNER_RANGE | OWNER_LIST,
+        .keys = KEYS_OF_ALL,
         .run = commands_range_list,
     },
     {
         .name = "scan",
         .arguments = "[prefix] [--limit N] [--start KEY] [--end KEY]",
-        .help = "Print keys and values, separated by a tab",
+        .help = "Print the keys of strings with their values, separated by a tab",
         .arguments_max = 1,
         .options = OWNER_RANGE | OWNER_LIST,
+        .keys = KEYS_OF_ALL,
         .run = commands_range_scan,
     },
     {
@@ -228,6 +188,7 @@ static const struct cli_command own_commands[] = {
         .help = "Delete all keys with a prefix, or from --start to --end",
         .arguments_max = 1,
         .options = OWNER_RANGE,
+        .keys = KEYS_OF_ALL,
         .run = commands_range_delete,
     },
     {
@@ -238,7 +199,8 @@ static const struct cli_command own_commands[] = {
         .arguments_min = 3,
         .arguments_max = SIZE_MAX,
         .options = OWNER_PUT_IF,
-        .run = commands_write_put_if,
+        .keys = KEYS_OF_ALL,
+        .run = commands_keys_put_if,
     },
     {
         .name = "delete-if",
@@ -246,7 +208,8 @@ static const struct cli_command own_commands[] = {
         .help = "Delete a key if it has this revision",
         .arguments_min = 2,
         .arguments_max = 2,
-        .run = run_delete_if,
+        .keys = KEYS_OF_ALL,
+        .run = commands_keys_delete,
     },
     {
         .name = "incr",
@@ -254,7 +217,8 @@ static const struct cli_command own_commands[] = {
         .help = "Add 1, or this number, to the number in a key, and print the result",
         .arguments_min = 1,
         .arguments_max = 2,
-        .run = commands_write_incr,
+        .keys = KEYS_OF_REDIS,
+        .run = commands_keys_incr,
     },
     {
         .name = "append",
@@ -265,7 +229,8 @@ static const struct cli_command own_commands[] = {
                    "    kvapp client append KEY -x < FILE",
         .arguments_min = 2,
         .arguments_max = SIZE_MAX,
-        .run = commands_write_append,
+        .keys = KEYS_OF_REDIS,
+        .run = commands_keys_append,
     },
     {
         .name = "expire",
@@ -274,7 +239,8 @@ static const struct cli_command own_commands[] = {
         .details = "The time is in milliseconds unless it has a unit: 250ms, 60s, 5m, 2h, 1d.",
         .arguments_min = 2,
         .arguments_max = 2,
-        .run = commands_write_expire,
+        .keys = KEYS_OF_REDIS,
+        .run = commands_keys_expire,
     },
     {
         .name = "ttl",
@@ -282,7 +248,18 @@ static const struct cli_command own_commands[] = {
         .help = "Print the milliseconds until a key expires, or never",
         .arguments_min = 1,
         .arguments_max = 1,
-        .run = commands_write_ttl,
+        .keys = KEYS_OF_ALL,
+        .run = commands_keys_ttl,
+    },
+    {
+        .name = "select",
+        .arguments = "<keyspace>",
+        .help = "Use a Redis database from 0 to 15, or etcd's keyspace: select etcd",
+        .details = "etcd's keyspace has get, put, put-if, delete, delete-if, delete-range, list, "
+                   "scan and ttl. Outside the shell, use --keyspace.",
+        .arguments_min = 1,
+        .arguments_max = 1,
+        .run = keyspace_run_select,
     },
     {
         .name = "watch",
@@ -294,6 +271,7 @@ static const struct cli_command own_commands[] = {
         .arguments_max = 1,
         .needs_no_session = true,
         .options = OWNER_WATCH,
+        .keys = KEYS_OF_REDIS,
         .run = commands_watch_run,
     },
     {
@@ -302,7 +280,7 @@ static const struct cli_command own_commands[] = {
         .help = "Show whether a write with an unknown outcome was applied",
         .arguments_min = 2,
         .arguments_max = 2,
-        .run = commands_write_outcome,
+        .run = commands_keys_outcome,
     },
     {
         .name = "cancel",
@@ -310,7 +288,7 @@ static const struct cli_command own_commands[] = {
         .help = "Make sure that a write with an unknown outcome is not applied later",
         .arguments_min = 2,
         .arguments_max = 2,
-        .run = commands_write_cancel,
+        .run = commands_keys_cancel,
     },
     {
         .name = "backup",
@@ -334,7 +312,7 @@ static const struct cli_command own_commands[] = {
         .name = "status",
         .arguments = "",
         .help = "Show all members with their role, term and progress",
-        .run = run_status,
+        .run = status_run,
     },
     {
         .name = "health",
@@ -359,6 +337,7 @@ static const struct cli_command own_commands[] = {
         .arguments_min = 1,
         .arguments_max = 3,
         .options = OWNER_CLIENT_CONFIG,
+        .has_subcommands = true,
         .run = commands_config_run,
     },
     {
@@ -374,7 +353,6 @@ static const struct cli_command own_commands[] = {
                    "    setuser app on '>its password' '~orders:*' +@all -@dangerous\n"
                    "Outside the shell, -x reads the last rule from a file, which keeps a password "
                    "out of the history.",
-        .ignores_case = true,
         .arguments_min = 1,
         .arguments_max = SIZE_MAX,
         .run = commands_users_run,
@@ -386,6 +364,7 @@ static const struct cli_command own_commands[] = {
         .arguments_min = 1,
         .arguments_max = 3,
         .options = OWNER_MEMBER,
+        .has_subcommands = true,
         .run = commands_member_run,
     },
     {
@@ -394,6 +373,7 @@ static const struct cli_command own_commands[] = {
         .help = "Make another voter the leader; without ID, the most up-to-date one",
         .arguments_min = 1,
         .arguments_max = 2,
+        .has_subcommands = true,
         .run = commands_member_leader,
     },
     {
@@ -410,6 +390,7 @@ static const struct cli_command own_commands[] = {
         .arguments_min = 1,
         .arguments_max = 2,
         .options = OWNER_QUARANTINE,
+        .has_subcommands = true,
         .run = commands_health_quarantine,
     },
     {
@@ -417,6 +398,7 @@ static const struct cli_command own_commands[] = {
         .arguments = "[finish]",
         .help = "Show each member's feature level; finish: raise it and refuse older servers",
         .arguments_max = 1,
+        .has_subcommands = true,
         .run = commands_member_upgrade,
     },
     {
@@ -446,17 +428,21 @@ const struct cli_command *cli_command_at(size_t index, struct cli_row_command *s
     return commands_types_at(index - OWN_COMMANDS, scratch);
 }
 
-const struct cli_command *cli_command_find(struct slice name, struct cli_row_command *scratch)
+const struct cli_command *cli_command_find_own(struct slice name)
 {
     for (const struct cli_command *command = own_commands; command->name != NULL; command++) {
-        if (slice_equal(name, slice_of_string(command->name)) ||
-            (command->ignores_case && slice_is_word(name, command->name)) ||
-            (command->other_name != NULL &&
-             slice_equal(name, slice_of_string(command->other_name)))) {
+        if (slice_is_word(name, command->name) ||
+            (command->other_name != NULL && slice_is_word(name, command->other_name))) {
             return command;
         }
     }
-    return commands_types_find(name, scratch);
+    return NULL;
+}
+
+const struct cli_command *cli_command_find(struct slice name, struct cli_row_command *scratch)
+{
+    const struct cli_command *own = cli_command_find_own(name);
+    return own != NULL ? own : commands_types_find(name, scratch);
 }
 
 /* Returns an option that belongs to another command, or NULL. On the command line, the
@@ -492,6 +478,25 @@ static enum exit_status refuse_misplaced(struct cli *cli, const struct cli_comma
     return EXIT_USAGE;
 }
 
+/* Runs a command with its subcommand in lower case. */
+static enum exit_status run_subcommand(struct cli *cli, const struct cli_call *call)
+{
+    struct slice arguments[3];
+    char name[16] = "";
+    CHECK(call->count <= sizeof arguments / sizeof arguments[0]);
+    if (call->count == 0 || call->arguments[0].size >= sizeof name) {
+        return call->command->run(cli, call);
+    }
+    memcpy(arguments, call->arguments, call->count * sizeof arguments[0]);
+    for (size_t i = 0; i < arguments[0].size; i++) {
+        name[i] = (char)tolower(arguments[0].data[i]);
+    }
+    arguments[0] = slice_of(name, arguments[0].size);
+    struct cli_call lowered = *call;
+    lowered.arguments = arguments;
+    return call->command->run(cli, &lowered);
+}
+
 static enum exit_status run_checked(struct cli *cli, const struct cli_call *call)
 {
     const struct option *misplaced = misplaced_option(call->command, call->options);
@@ -504,8 +509,15 @@ static enum exit_status run_checked(struct cli *cli, const struct cli_call *call
         return show_usage_with(cli, call->command,
                                lacks_last || takes_none ? call->command->details : NULL);
     }
+    if (!keyspace_enter(cli, call->command)) {
+        return EXIT_USAGE;
+    }
     uint64_t start_ns = clock_now_ns();
-    enum exit_status exit_status = call->command->run(cli, call);
+    enum exit_status exit_status =
+        call->command->has_subcommands ? run_subcommand(cli, call) : call->command->run(cli, call);
+    if (exit_status == EXIT_DONE) {
+        notes_compare_with_redis(cli, call);
+    }
     steps_print(cli);
     if (cli->verbose) {
         (void)fflush(cli->output.out);
@@ -539,8 +551,11 @@ enum exit_status cli_command_run(struct cli *cli, const struct slice *words, siz
     if (command == NULL) {
         return command_help_reject(cli, words[0]);
     }
-    struct cli_call call = {
-        .command = command, .arguments = words + 1, .count = count - 1, .options = options};
+    struct cli_call call = {.command = command,
+                            .arguments = words + 1,
+                            .count = count - 1,
+                            .options = options,
+                            .has_capitals = isupper(words[0].data[0]) != 0};
     if (options != NULL) {
         return run_checked(cli, &call);
     }

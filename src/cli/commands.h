@@ -14,6 +14,9 @@ struct cli {
     struct kvapp_client *client;
     struct cli_connection *connection; /* what `client` was made of; NULL in tests */
     struct output output;
+    unsigned keyspace;        /* the selected one: keyspace/keyspace.h */
+    struct redis_link *redis; /* NULL until they are needed */
+    struct grpc_link *etcd;
     uint32_t timeout_ms;
     bool uses_tls;    /* The connections are encrypted. */
     bool verbose;     /* after each command, print the leader and the time it took */
@@ -47,6 +50,14 @@ struct cli_call {
     const struct slice *arguments; /* without the command's name and options */
     size_t count;
     const struct options *options;
+    bool has_capitals; /* in the command's name, as Redis users type it */
+};
+
+/* In which keyspaces a command works. */
+enum cli_keys {
+    KEYS_NONE, /* It does not depend on the selected keyspace. */
+    KEYS_OF_REDIS,
+    KEYS_OF_ALL,
 };
 
 struct cli_command {
@@ -61,14 +72,15 @@ struct cli_command {
                             NULL: none */
     size_t arguments_min;
     size_t arguments_max;
-    bool ignores_case;     /* The name may be in capitals, like the names of Redis's commands. */
-    bool prints_value;     /* with its arguments and -x, the command prints exact bytes */
-    bool needs_no_session; /* Its writes may be applied twice. */
+    enum cli_keys keys;
+    bool has_subcommands;      /* Its first argument is one, in any letter case. */
+    bool prints_value;         /* with its arguments and -x, the command prints exact bytes */
+    bool needs_no_session;     /* Its writes may be applied twice. */
     enum option_owner options; /* the command's own options, such as OWNER_RANGE; 0: none */
     enum exit_status (*run)(struct cli *cli, const struct cli_call *call);
 };
 
-/* A command for another type than strings, which is made of rows of commands/call.h. Its texts are
+/* A Redis command, which is made of rows of commands/call.h. Its texts are
  * in this struct, so it must not be copied. */
 struct cli_row_command {
     struct cli_command command;
@@ -79,12 +91,15 @@ struct cli_row_command {
 
 /*
  * Returns the command with this index, or NULL behind the last one. First come kvapp's own
- * commands, then Redis's commands for types other than strings. These are written to `scratch`, so
+ * commands, then Redis's, without internal ones. These are written to `scratch`, so
  * they are valid until its next use.
  */
 const struct cli_command *cli_command_at(size_t index, struct cli_row_command *scratch);
 
-/* Finds a command by either of its names. Returns NULL if there is none. */
+/* Finds one of kvapp's own commands, which hide Redis's of the same name. */
+const struct cli_command *cli_command_find_own(struct slice name);
+
+/* Finds a command by either of its names, in any letter case. Returns NULL if there is none. */
 const struct cli_command *cli_command_find(struct slice name, struct cli_row_command *scratch);
 
 /*

@@ -1,7 +1,7 @@
 #include "cli/commands_users.h"
 
-#include "cli/commands_types.h"
 #include "cli/output_result.h"
+#include "cli/redis/commands_types.h"
 
 #include <stdio.h>
 #include <strings.h>
@@ -97,5 +97,9 @@ enum exit_status commands_users_run(struct cli *cli, const struct cli_call *call
     if (call->count == 1 && is_word(subcommand, "whoami")) {
         return show_own_name(cli);
     }
-    return commands_types_run_subcommand(cli, call);
+    const bool is_of_connection = is_word(subcommand, "log") || is_word(subcommand, "cat") ||
+                                  is_word(subcommand, "users") || is_word(subcommand, "genpass") ||
+                                  is_word(subcommand, "dryrun");
+    return is_of_connection ? commands_types_run(cli, call)
+                            : commands_types_run_subcommand(cli, call);
 }

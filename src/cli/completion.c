@@ -81,6 +81,9 @@ static void offer_arguments(struct completion *completion, const struct cli_comm
     const struct slice usage = slice_of_string(command->arguments);
     if (place == 1) {
         offer_subcommands(completion, command, word);
+        if (strcmp(command->name, "select") == 0) {
+            completion_offer(completion, word, "etcd");
+        }
         completion->takes_key = slice_has_prefix(usage, slice_of_string("<key>")) ||
                                 slice_has_prefix(usage, slice_of_string("[prefix]"));
     }
@@ -116,7 +119,7 @@ void completion_find(struct slice line, struct completion *ret_completion)
     }
     struct cli_row_command scratch;
     const struct cli_command *command = cli_command_find(name, &scratch);
-    if (word == begin || slice_equal(name, slice_of_string("help"))) {
+    if (word == begin || slice_is_word(name, "help")) {
         offer_commands(&completion, last);
     } else if (slice_has_prefix(last, slice_of("--", 2))) {
         offer_options(&completion, name, last);

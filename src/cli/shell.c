@@ -12,10 +12,11 @@
 #include "cli/completion.h"
 #include "cli/editor.h"
 #include "cli/interrupt.h"
+#include "cli/keyspace/keyspace.h"
 #include "cli/line_input.h"
 #include "cli/options/lookalike.h"
 #include "cli/shell_words.h"
-#include "cli/status.h"
+#include "cli/status/status.h"
 
 #include "base/limits.h"
 #include "base/utf8.h"
@@ -160,7 +161,13 @@ static void run_terminal(struct shell *shell, struct editor *editor)
     struct buf text = {0}; /* of a command, which may have several lines */
     struct slice line;
     while (!cli->quit) {
-        switch (editor_next(editor, text.size == 0 ? "kvapp> " : "    \"> ", &line)) {
+        char prompt[32] = "kvapp> ";
+        char name[KEYSPACE_NAME_SIZE];
+        if (cli->keyspace != 0) {
+            (void)snprintf(prompt, sizeof prompt, "kvapp[%s]> ",
+                           keyspace_name(cli->keyspace, name));
+        }
+        switch (editor_next(editor, text.size == 0 ? prompt : "    \"> ", &line)) {
         case EDITOR_LINE:
             buf_append_slice(&text, line);
             if (is_open(shell, buf_slice(&text))) {
@@ -205,7 +212,8 @@ static void offer_keys(void *context, struct slice prefix, struct completion *co
     struct kvapp_item item;
     size_t cursor = 0;
     cli->give_up_ns = clock_now_ns() + KEYS_WAIT_NS;
-    const int status = kvapp_list(cli->client, &range, &reply);
+    (void)keyspace_enter(cli, cli_command_find_own(slice_of_string("list")));
+    const int status = keyspace_list(cli, &range, &reply);
     cli->give_up_ns = 0;
     while (status == 0 && kvapp_reply_next(&reply, false, &cursor, &item)) {
         char name[COMPLETION_SIZE];

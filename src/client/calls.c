@@ -69,14 +69,16 @@ static struct command command_of(const struct kvapp_command *from)
 static int call(struct kvapp_client *client, const struct command *command,
                 struct kvapp_reply *ret_reply)
 {
-    return client_call(client, command, NULL, ret_reply);
+    struct command selected = *command;
+    selected.database = client->database;
+    return client_call(client, &selected, NULL, ret_reply);
 }
 
 static int call_command(struct kvapp_client *client, const struct kvapp_command *from,
                         struct kvapp_reply *ret_reply)
 {
     const struct command command = command_of(from);
-    return client_call(client, &command, NULL, ret_reply);
+    return call(client, &command, ret_reply);
 }
 
 /* ---- single keys ---- */
@@ -216,7 +218,7 @@ int kvapp_stat(struct kvapp_client *client, const void *key, size_t key_size,
     const struct command command = {.operation = OPERATION_STAT, .key = slice_of(key, key_size)};
     struct kvapp_reply reply;
     struct key_stat stat = {0};
-    if (client_call(client, &command, NULL, &reply) == 0) {
+    if (call(client, &command, &reply) == 0) {
         reply.status = key_stat_decode(slice_of(reply.data, reply.size), &stat);
     }
     if (reply.status == 0) {

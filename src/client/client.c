@@ -4,6 +4,8 @@
  */
 #include "client/client.h"
 
+#include "client/links/links.h"
+
 #include "base/memory.h"
 
 #include <stdio.h>
@@ -392,6 +394,11 @@ void client_wait(struct kvapp_client *client)
         client_explain(client, "interrupted");
         client_fail_all(client, KV_ERR_STOPPED);
     }
+}
+
+void client_select(struct kvapp_client *client, uint8_t database)
+{
+    client->database = database;
 }
 
 int client_call(struct kvapp_client *client, const struct command *command,

@@ -54,6 +54,7 @@ struct kvapp_client {
     uint64_t timer_us;     /* UINT64_MAX: not set */
     uint64_t timeout_us;
     uint32_t port_offset;
+    uint8_t database; /* of the waiting calls for keys: client_select */
     bool no_session;
     bool stopping;
     kvapp_step_fn on_step; /* gets the steps of each request; NULL: nothing is traced */
@@ -156,6 +157,8 @@ void endpoint_explain_unreachable(struct kvapp_client *client);
 void endpoint_explain_timeout(struct kvapp_client *client);
 
 /* ---- replies.c ---- */
+
+extern const char client_read_only_remedy[]; /* explains KV_ERR_READ_ONLY */
 
 void endpoint_init(struct endpoint *endpoint, struct kvapp_client *client, const char *address,
                    uint64_t id);

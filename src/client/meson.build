@@ -4,11 +4,13 @@ client_lib = static_library(
     'connection.c', 'endpoints.c', 'login.c', 'loop.c', 'replies.c',
     'requests.c', 'route.c', 'send.c', 'session.c', 'status.c', 'timeouts.c',
     'trace.c', 'upload.c', 'values.c', 'words.c',
+    'links/etcd_keys.c', 'links/grpc_link.c', 'links/link.c', 'links/redis_link.c',
+    'links/resp_reply.c',
     include_directories: inc,
-    dependencies: [base, commands, wire, io],
+    dependencies: [base, commands, wire, io, nghttp2],
 )
 client = declare_dependency(
     link_with: client_lib,
     include_directories: inc,
-    dependencies: [base, commands, wire, io],
+    dependencies: [base, commands, wire, io, nghttp2],
 )

@@ -96,9 +96,14 @@ void client_apply_decision(struct kvapp_client *client, enum route_kind route,
 }
 
 /* Explains an error with the text of the server, or with the standard sentence if there is none. */
+const char client_read_only_remedy[] =
+    "a migration is running: write to its source, or finish it with `kvapp migrate --cut-over`";
+
 static void explain_reply(struct endpoint *endpoint, int status, struct slice text)
 {
-    if (text.size == 0) {
+    if (status == KV_ERR_READ_ONLY) {
+        text = slice_of_string(client_read_only_remedy);
+    } else if (text.size == 0) {
         text = slice_of_string(kvapp_err_sentence(status));
     }
     client_explain(endpoint->client, "%s answered: %.*s", endpoint->connection.address,

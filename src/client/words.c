@@ -95,6 +95,7 @@ static int execute_row(struct kvapp_client *client, const struct command_row *ro
     const bool uses_random = (row->flags & ROW_USES_RANDOM) != 0;
     const struct command command = {
         .operation = (row->flags & ROW_WRITES) != 0 ? OPERATION_CALL : OPERATION_READ_CALL,
+        .database = client->database,
         .number = call_number(row, reader_of(buf_slice(&arguments)), 0),
         .last = uses_random ? (int64_t)io_random(client->loop->io) : 0,
         .arguments = buf_slice(&arguments),
@@ -217,7 +218,8 @@ static int execute_older(struct kvapp_client *client, const struct command_row *
                          struct kvapp_reply *ret_reply)
 {
     static const char not_integer[] = "ERR value is not an integer or out of range";
-    const struct translation_context context = {.random = io_random(client->loop->io)};
+    const struct translation_context context = {.random = io_random(client->loop->io),
+                                                .database = client->database};
     struct slice *arguments = memory_new(count, sizeof *arguments);
     struct buf commands = {0};
     struct buf notes = {0};

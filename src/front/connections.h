@@ -70,6 +70,8 @@ struct protocol {
     /* Appends the durations of all requests to the page /metrics: metrics_write_requests. The HTTP
      * port has none. */
     void (*write_metrics)(struct front *front, struct buf *out);
+    /* Appends the fields of the protocol's own section of INFO. Only gRPC has one. */
+    void (*write_info)(struct front *front, struct buf *out);
     /* Appends the number of requests of each command, and how long they took, as entries of
      * wire/activity.h. Returns how many entries there are. */
     uint32_t (*put_commands)(const struct front *front, struct buf *out);

@@ -4,6 +4,7 @@
 #include "cli/commands.h"
 #include "cli/commands_member.h"
 #include "cli/options/config_file.h"
+#include "cli/options/option_groups.h"
 #include "manual/roff.h"
 
 #include <stdlib.h>
@@ -40,27 +41,68 @@ static void print_explanation(FILE *out, const struct option *option, enum optio
     (void)fputc('\n', out);
 }
 
+typedef void option_printer(FILE *out, const struct option *option, enum option_owner owner);
+
+static void print_flag(FILE *out, const struct option *option, enum option_owner owner)
+{
+    (void)fputs(".TP\n", out);
+    if (option->letter != '\0') {
+        (void)fprintf(out, "\\fB\\-%c\\fP, ", option->letter);
+    }
+    (void)fputs("\\fB\\-\\-", out);
+    roff_string(out, option->name);
+    (void)fputs("\\fP", out);
+    if (option->value_name != NULL) {
+        (void)fputs(" \\fI", out);
+        roff_string(out, option->value_name);
+        (void)fputs("\\fP", out);
+    }
+    (void)fputc('\n', out);
+    print_explanation(out, option, owner);
+}
+
+static void print_setting(FILE *out, const struct option *option, enum option_owner owner)
+{
+    (void)fputs(".TP\n\\fB", out);
+    roff_string(out, option->name);
+    (void)fputs("\\fP = \\fI", out);
+    roff_string(out, option->value_name == NULL ? "yes|no" : option->value_name);
+    (void)fputs("\\fP\n", out);
+    print_explanation(out, option, owner);
+}
+
+static bool is_of_server(const struct option *option)
+{
+    return (option->owners & OWNER_SERVER) != 0;
+}
+
+static void print_groups(FILE *out, option_filter_fn filter, option_printer *print)
+{
+    for (size_t group = 0; option_group_title(group) != NULL; group++) {
+        size_t count = 0;
+        for (const struct option *option = option_table; option < option_table + OPTION_COUNT;
+             option++) {
+            if (!filter(option) || option_group_of(option) != group) {
+                continue;
+            }
+            if (count++ == 0) {
+                (void)fprintf(out, ".SS %s\n", option_group_title(group));
+            }
+            print(out, option, OWNER_SERVER);
+        }
+    }
+}
+
 static void print_options(FILE *out, enum option_owner owner)
 {
+    if (owner == OWNER_SERVER) {
+        print_groups(out, is_of_server, print_flag);
+        return;
+    }
     for (size_t i = 0; i < OPTION_COUNT; i++) {
-        const struct option *option = &option_table[i];
-        if ((option->owners & owner) == 0) {
-            continue;
+        if ((option_table[i].owners & owner) != 0) {
+            print_flag(out, &option_table[i], owner);
         }
-        (void)fputs(".TP\n", out);
-        if (option->letter != '\0') {
-            (void)fprintf(out, "\\fB\\-%c\\fP, ", option->letter);
-        }
-        (void)fputs("\\fB\\-\\-", out);
-        roff_string(out, option->name);
-        (void)fputs("\\fP", out);
-        if (option->value_name != NULL) {
-            (void)fputs(" \\fI", out);
-            roff_string(out, option->value_name);
-            (void)fputs("\\fP", out);
-        }
-        (void)fputc('\n', out);
-        print_explanation(out, option, owner);
     }
 }
 
@@ -134,7 +176,7 @@ void page_subcommand(FILE *out, const struct subcommand *subcommand)
 
 void page_program(FILE *out)
 {
-    print_title(out, "kvapp", 1, "a key-value store that replicates its data with Raft");
+    print_title(out, "kvapp", 1, "a replicated key-value store for Redis and etcd clients");
     (void)fputs(".SH SYNOPSIS\n"
                 "\\fBkvapp\\fP \\fIsubcommand\\fP [\\fIoptions\\fP]\n"
                 ".SH DESCRIPTION\n"
@@ -173,17 +215,7 @@ void page_configuration(FILE *out)
                                   "    verbose = yes\n";
     roff_verbatim(out, example, strlen(example));
     (void)fputs(".SH OPTIONS\n", out);
-    for (size_t i = 0; i < OPTION_COUNT; i++) {
-        const struct option *option = &option_table[i];
-        if (config_file_has(option)) {
-            (void)fputs(".TP\n\\fB", out);
-            roff_string(out, option->name);
-            (void)fputs("\\fP = \\fI", out);
-            roff_string(out, option->value_name == NULL ? "yes|no" : option->value_name);
-            (void)fputs("\\fP\n", out);
-            print_explanation(out, option, OWNER_SERVER);
-        }
-    }
+    print_groups(out, config_file_has, print_setting);
     (void)fputs(".SH FILES\n\\fI/etc/kvapp/kvapp.conf\\fP is the file that the service reads.\n"
                 "In it, the default of \\fBdata\\-dir\\fP is \\fI/var/lib/kvapp\\fP.\n"
                 ".SH SEE ALSO\n\\fBkvapp\\-server\\fP(1), \\fBkvapp\\-config\\fP(1)\n",

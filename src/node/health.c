@@ -2,6 +2,7 @@
 
 #include "base/number.h"
 #include "io/address.h"
+#include "node/interface/migration.h"
 #include "node/node.h"
 #include "node/quarantine/explain.h"
 
@@ -36,6 +37,8 @@ static const char *const names[HEALTH_PROBLEM_COUNT] = {
     [HEALTH_BACKUP] = "backup_overdue",
     [HEALTH_HELD] = "held",
     [HEALTH_QUARANTINE] = "quarantine",
+    [HEALTH_LINK_BROKEN] = "migration_broken",
+    [HEALTH_LINK_SILENT] = "migration_silent",
 };
 
 const char *health_problem_name(enum health_problem problem)
@@ -333,6 +336,26 @@ static void check_backup(struct kvapp_node *node, struct health *health)
     }
 }
 
+static void check_migration(struct kvapp_node *node, struct health *health)
+{
+    struct migration migration;
+    char silence[DURATION_TEXT_SIZE];
+    if (!view_migration(node, &migration)) {
+        return;
+    }
+    if (migration.broken > 0) {
+        add(health, HEALTH_LINK_BROKEN, node->config.id,
+            "the copy differs from the source %.150s, because a write has failed (%s): fix the "
+            "cause, and run `kvapp migrate` again for a new copy",
+            migration.worst.source, migration.worst.error);
+    } else if (migration.silent_ms > MIGRATION_SILENT_MS_MAX) {
+        add(health, HEALTH_LINK_SILENT, node->config.id,
+            "the migration from %s has not reported for %s, so the copy may be outdated, and "
+            "clients still cannot write: run `kvapp migrate` again, which resumes it",
+            migration.worst.source, number_describe_duration(migration.silent_ms, silence));
+    }
+}
+
 static void check_serving(struct kvapp_node *node, struct health *health)
 {
     char sentence[HEALTH_SENTENCE_SIZE];
@@ -365,6 +388,7 @@ static void check_serving(struct kvapp_node *node, struct health *health)
     if (node->core.role == RAFT_LEADER) {
         check_members(node, health);
         check_backup(node, health);
+        check_migration(node, health);
     }
     char text[NODE_TLS_TEXT_SIZE];
     if (node_tls_explain(&node->tls, text, sizeof text)) {

@@ -39,6 +39,8 @@ enum health_problem {
     HEALTH_BACKUP,        /* leader: regular backups are overdue. Everything is still served. */
     HEALTH_HELD,          /* The server does not apply an entry that crashes servers. */
     HEALTH_QUARANTINE,    /* A request that has crashed a server is refused. */
+    HEALTH_LINK_BROKEN,   /* leader: a write of a migration's source has failed here */
+    HEALTH_LINK_SILENT,   /* leader: `kvapp migrate` has stopped reporting its progress */
     HEALTH_PROBLEM_COUNT,
 };
 

@@ -53,7 +53,7 @@ function showTotals({ members, backup }, problems) {
     const most = (name) => Math.max(0, ...members.map((member) => member[name] || 0));
     const clients = members.reduce((sum, member) => sum + (member.clients || 0), 0);
     show(place('totals'),
-        drawTotal('Keys', formatCount(most('keys')),
+        drawTotal('Keys', formatCount(most('keys') + most('etcd_keys')),
             `${formatBytes(most('state_bytes'))} in memory`),
         drawTotal('Clients', formatCount(clients), 'across all members'),
         drawTotal('Elections', formatCount(most('leader_changes')), 'since the servers started'),

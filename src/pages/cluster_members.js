@@ -48,7 +48,7 @@ function numbersOf(member) {
         ['Last entry', known(member.last_index, formatCount)],
         ['Committed', known(member.commit, formatCount)],
         ['Applied', known(member.applied, formatCount)],
-        ['Keys', known(member.keys, (count) => formatCount(count) +
+        ['Keys', known(member.keys, (count) => formatCount(count + (member.etcd_keys || 0)) +
             (member.state_bytes === undefined ? '' : `, ${formatBytes(member.state_bytes)}`))],
         ['Memory', known(member.memory_used, (bytes) => formatBytes(bytes) +
             (member.memory_available === undefined

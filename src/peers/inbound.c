@@ -5,6 +5,7 @@
 #include "peers/peers.h"
 
 #include "node/node.h"
+#include "peers/wrong_port.h"
 
 #include "base/memory.h"
 
@@ -62,8 +63,11 @@ static void on_deadline(struct io_timer *timer)
 static void sent(struct send_buffer *out, int64_t error)
 {
     struct inbound *inbound = CONTAINER_OF(out, struct inbound, out);
-    if (error != 0 || (inbound->from == 0 && !inbound->may_ask)) {
-        start_close(inbound); /* The connection broke, or the refusal is sent. */
+    const bool is_refused = inbound->from == 0 && inbound->is_answered && !inbound->may_ask;
+    if (error != 0 || (is_refused && send_buffer_size(out) == 0)) {
+        start_close(inbound);
+    } else if (is_refused) {
+        send_buffer_flush(out);
     }
 }
 
@@ -149,22 +153,55 @@ static int take_frame(void *context, const struct frame *frame)
     return 0;
 }
 
+/* `size`: how many of the unread bytes have just arrived */
+static enum wrong_port_step redirect_client(struct inbound *inbound, size_t size)
+{
+    const struct kvapp_node *node = inbound->node;
+    const struct wrong_port client = {
+        .received = buf_slice(&inbound->in.unread),
+        .is_first = size == inbound->in.unread.size,
+        .client_address = node->config.client_address,
+        .etcd_port = node->shared.options->etcd_port,
+    };
+    const enum wrong_port_step step = wrong_port_reply(&client, send_buffer_begin(&inbound->out));
+    send_buffer_end(&inbound->out);
+    if (step == WRONG_PORT_REPLY) {
+        inbound->is_answered = true; /* `sent` closes the connection. */
+        inbound->paused = true;
+        io_receive_pause(node->io, inbound->stream);
+    }
+    send_buffer_flush(&inbound->out);
+    return step;
+}
+
+static void refuse_bytes(struct inbound *inbound, size_t size, int error)
+{
+    const bool may_be_client = !inbound->is_answered && !inbound_wants_tls(inbound);
+    const enum wrong_port_step step =
+        may_be_client ? redirect_client(inbound, size) : WRONG_PORT_CLOSE;
+    if (step == WRONG_PORT_WAIT) {
+        return;
+    }
+    char peer[ADDRESS_SIZE_MAX];
+    io_stream_peer(inbound->stream, peer);
+    TRACE(&inbound->node->trace, TRACE_WARN,
+          "the connection of %s to the raft port is closed: %s%s%s", peer,
+          inbound_wants_tls(inbound) ? "it begins with TLS, and this server has no certificate"
+                                     : kvapp_err_sentence(error),
+          may_be_client ? "; if it is a client: they are served at " : "",
+          may_be_client ? inbound->node->config.client_address : "");
+    if (step == WRONG_PORT_CLOSE) {
+        start_close(inbound);
+    }
+}
+
 static void take_bytes(struct inbound *inbound, struct slice bytes)
 {
     int result = frame_reader_push(&inbound->in, bytes, take_frame, inbound);
     if (result < 0 && inbound_wants_tls(inbound) && inbound_may_use_tls(inbound)) {
         inbound_accept_tls(inbound);
     } else if (result < 0) {
-        char peer[ADDRESS_SIZE_MAX];
-        io_stream_peer(inbound->stream, peer);
-        const bool may_be_client = !inbound->is_answered && !inbound_wants_tls(inbound);
-        TRACE(&inbound->node->trace, TRACE_WARN,
-              "the connection of %s to the raft port is closed: %s%s%s", peer,
-              inbound_wants_tls(inbound) ? "it begins with TLS, and this server has no certificate"
-                                         : kvapp_err_sentence(result),
-              may_be_client ? "; if it is a client: they are served at " : "",
-              may_be_client ? inbound->node->config.client_address : "");
-        start_close(inbound);
+        refuse_bytes(inbound, bytes.size, result);
     } else if (result == FRAME_READER_PAUSE && !inbound->paused) {
         inbound->paused = true;
         io_receive_pause(inbound->node->io, inbound->stream);

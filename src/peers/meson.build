@@ -3,7 +3,7 @@ peers_lib = static_library(
     'admission.c', 'append_send.c', 'empty_log.c', 'forward.c', 'forward_replicas.c', 'handshake.c',
     'forward_admin.c', 'forward_loans.c', 'forward_respond.c',
     'inbound.c', 'inbox.c', 'join.c', 'outbound.c', 'peers.c', 'replace_lost.c', 'reports.c',
-    'snapshot_receive.c', 'snapshot_send.c', 'tls.c',
+    'snapshot_receive.c', 'snapshot_send.c', 'tls.c', 'wrong_port.c',
     include_directories: inc,
     dependencies: [base, node, raft, storage, kv, wire, redis, scripts, io],
 )

@@ -139,7 +139,7 @@ def each_command_has_its_own_help_without_a_running_server(env):
 def mistakes_outside_the_shell_name_the_command_line_to_type(env):
     cluster = env.cluster(size=1)
     for words, sentence in (
-            (("set", "a", "b"), "Did you mean 'kvapp client put <key> <value>'?"),
+            (("add", "a", "b"), "Did you mean 'kvapp client put <key> <value>'?"),
             (("gte", "a"), "Did you mean 'kvapp client get'?"),
             (("get", "--prefix", "a"), "'kvapp client scan PREFIX' prints the keys"),
             (("-p", "9080", "get", "a"), "--cluster HOST:PORT names the servers"),

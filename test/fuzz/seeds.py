@@ -117,6 +117,13 @@ def streams() -> Iterator[bytes]:
     yield gzip.compress(bytes(50000), mtime=0)
 
 
+def resp_reply() -> Iterator[bytes]:
+    """Replies in RESP3, with every type."""
+    yield b"*5\r\n+OK\r\n:-7\r\n$2\r\nab\r\n_\r\n-ERR no\r\n"
+    yield b"%2\r\n,1.5\r\n#t\r\n(12\r\n~2\r\n,nan\r\n$-1\r\n"
+    yield b"=10\r\ntxt:a\r\n\nb\n\r\n"
+
+
 def state() -> Iterator[bytes]:
     """Runs of 128 random steps: every 8 bytes seed one step."""
     for seed in range(64):
@@ -128,7 +135,7 @@ def write(target, folder):
     os.makedirs(folder, exist_ok=True)
     seeds = {"fuzz_config": config, "fuzz_http": http, "fuzz_native": native, "fuzz_resp": resp,
              "fuzz_rdb": rdb, "fuzz_grpc": grpc, "fuzz_gateway": gateway, "fuzz_state": state,
-             "fuzz_s3": bucket, "fuzz_streams": streams}
+             "fuzz_s3": bucket, "fuzz_streams": streams, "fuzz_resp_reply": resp_reply}
     for seed in seeds[target]():
         with open(os.path.join(folder, hashlib.sha1(seed).hexdigest()), "wb") as file:
             file.write(seed)

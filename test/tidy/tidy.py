@@ -23,7 +23,8 @@ FUNCTION_LINES_MAX = 80
 
 # What fronts may know: the interface of the replicated group, and the parts of the process.
 FOR_FRONTS = ["node/interface/%s.h" % name
-              for name in ("submit", "view", "observe", "snapshot_reader", "script_host")] + [
+              for name in ("submit", "view", "observe", "snapshot_reader", "script_host",
+                           "migration")] + [
     "node/request.h", "node/config.h", "node/health.h", "node/latency_monitor.h", "node/tls.h",
     "node/memory/client_memory.h", "node/memory/key_uses.h", "node/memory/memory_limit.h",
     "peers/messages.h", "peers/reports.h"]
@@ -47,7 +48,8 @@ ARROWS = {
     "redis": ["access", "tree", "commands", "wire/pubsub.h"],
     "scripts": ["redis", "commands", "kv", "rdb"],
     "node": ["raft", "storage", "tree", "commands", "kv", "wire", "io", "scripts/script.h",
-             "redis/resp_decode.h", "values/changes.h", "values/usage.h", "values/victims.h"],
+             "redis/resp_decode.h", "values/changes.h", "values/usage.h", "values/victims.h",
+             "values/links.h"],
     "pages": [],
     "peers": ["node", "scripts/script.h", "storage", "commands", "wire", "io"],
     "front": FOR_FRONTS + ["pages", "redis", "access", "commands", "wire", "io"],

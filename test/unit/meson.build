@@ -30,7 +30,7 @@ server_cluster = static_library(
 )
 fake_client = static_library(
     'fake_client',
-    'cli/fake_client.c', '../../src/client/values.c',
+    'cli/fake_client.c', 'cli/fake_links.c', '../../src/client/values.c',
     dependencies: [base, kv],
 )
 

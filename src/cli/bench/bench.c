@@ -18,7 +18,7 @@
 #include "cli/cli.h"
 #include "cli/clock.h"
 #include "cli/interrupt.h"
-#include "cli/status.h"
+#include "cli/status/status.h"
 
 #include "base/limits.h"
 #include "base/memory.h"

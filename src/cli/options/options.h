@@ -141,6 +141,7 @@ enum option_id {
     OPTION_STDIN,
     OPTION_FILE,
     OPTION_QUIET,
+    OPTION_KEYSPACE,
     OPTION_LIMIT,
     OPTION_START,
     OPTION_END,

@@ -1,4 +1,5 @@
 /* Prints the help from the tables that the parser uses, so that both always agree. */
+#include "cli/options/option_groups.h"
 #include "cli/options/options_internal.h"
 #include "cli/wrap.h"
 
@@ -54,44 +55,70 @@ const char *option_help(const struct option *option, enum option_owner owner)
     return (option->other_owners & owner) != 0 ? option->other_help : option->help;
 }
 
+static void print_option(FILE *out, const struct option *option, enum option_owner owner)
+{
+    char letter[8] = "    ";
+    if (option->letter != '\0') {
+        (void)snprintf(letter, sizeof letter, "-%c, ", option->letter);
+    }
+    int column =
+        fprintf(out, "  %s--%s%s%s", letter, option->name, option->value_name == NULL ? "" : " ",
+                option->value_name == NULL ? "" : option->value_name);
+    if (column >= HELP_COLUMN) {
+        (void)fprintf(out, "\n");
+        column = 0;
+    }
+    (void)fprintf(out, "%*s", HELP_COLUMN - column, "");
+    size_t at = wrap_text(out, option_help(option, owner), HELP_COLUMN, HELP_COLUMN);
+    char range[256];
+    option_write_range(option, range, sizeof range);
+    /* Arguments have no default, and variables for servers do not count for commands. */
+    bool is_argument = (option->gathered & owner) != 0 ||
+                       (option->environment != NULL && (owner & OWNERS_OF_COMMANDS) != 0);
+    if (range[0] != '\0' && !is_argument) {
+        char bracketed[260];
+        (void)snprintf(bracketed, sizeof bracketed, "[%s]", range);
+        (void)wrap_text(out, bracketed, at, HELP_COLUMN);
+    }
+    (void)fprintf(out, "\n");
+}
+
+static void print_time_format(FILE *out)
+{
+    (void)fputs("\nMS is a number of milliseconds, or one with a unit: 250ms, 60s, 5m, 2h.\n", out);
+}
+
 void options_print_list(FILE *out, enum option_owner owner)
 {
     bool has_ms = false;
-    for (size_t i = 0; i < OPTION_COUNT; i++) {
-        const struct option *option = &option_table[i];
-        if ((option->owners & owner) == 0) {
-            continue;
+    for (const struct option *option = option_table; option < option_table + OPTION_COUNT;
+         option++) {
+        if ((option->owners & owner) != 0) {
+            has_ms = has_ms || option->type == OPTION_MS;
+            print_option(out, option, owner);
         }
-        has_ms = has_ms || option->type == OPTION_MS;
-        char letter[8] = "    ";
-        if (option->letter != '\0') {
-            (void)snprintf(letter, sizeof letter, "-%c, ", option->letter);
-        }
-        int column = fprintf(out, "  %s--%s%s%s", letter, option->name,
-                             option->value_name == NULL ? "" : " ",
-                             option->value_name == NULL ? "" : option->value_name);
-        if (column >= HELP_COLUMN) {
-            (void)fprintf(out, "\n");
-            column = 0;
-        }
-        (void)fprintf(out, "%*s", HELP_COLUMN - column, "");
-        size_t at = wrap_text(out, option_help(option, owner), HELP_COLUMN, HELP_COLUMN);
-        char range[256];
-        option_write_range(option, range, sizeof range);
-        /* Arguments have no default, and variables for servers do not count for commands. */
-        bool is_argument = (option->gathered & owner) != 0 ||
-                           (option->environment != NULL && (owner & OWNERS_OF_COMMANDS) != 0);
-        if (range[0] != '\0' && !is_argument) {
-            char bracketed[260];
-            (void)snprintf(bracketed, sizeof bracketed, "[%s]", range);
-            (void)wrap_text(out, bracketed, at, HELP_COLUMN);
-        }
-        (void)fprintf(out, "\n");
     }
     if (has_ms) {
-        (void)fprintf(out, "\nMS is a number of milliseconds, or one with a unit: 250ms, 60s, 5m, "
-                           "2h.\n");
+        print_time_format(out);
     }
+}
+
+static void print_server_options(FILE *out)
+{
+    for (size_t group = 0; option_group_title(group) != NULL; group++) {
+        size_t count = 0;
+        for (const struct option *option = option_table; option < option_table + OPTION_COUNT;
+             option++) {
+            if ((option->owners & OWNER_SERVER) == 0 || option_group_of(option) != group) {
+                continue;
+            }
+            if (count++ == 0) {
+                (void)fprintf(out, "\n%s:\n", option_group_title(group));
+            }
+            print_option(out, option, OWNER_SERVER);
+        }
+    }
+    print_time_format(out);
 }
 
 static void print_subcommand(FILE *out, const char *usage, const char *summary)
@@ -106,8 +133,11 @@ static void print_subcommand(FILE *out, const char *usage, const char *summary)
 
 void options_print_overview(FILE *out)
 {
-    (void)fprintf(out, "kvapp is a key-value store that replicates its data with Raft.\n\n"
-                       "Usage:\n");
+    (void)fprintf(out,
+                  "kvapp is a key-value store for Redis and etcd clients. It replicates its data\n"
+                  "with Raft, and never loses an acknowledged write. After `kvapp server`, both\n"
+                  "redis-cli -p 9080 and etcdctl --endpoints 127.0.0.1:9080 work.\n\n"
+                  "Usage:\n");
     for (const struct subcommand *at = subcommand_table; at->name != NULL; at++) {
         char usage[64];
         (void)snprintf(usage, sizeof usage, "%s%s", at->name, at->usage);
@@ -130,6 +160,10 @@ void options_print_about(FILE *out, const struct subcommand *subcommand)
 void options_print_help(FILE *out, const struct subcommand *subcommand)
 {
     options_print_about(out, subcommand);
+    if (subcommand->owner == OWNER_SERVER) {
+        print_server_options(out);
+        return;
+    }
     (void)fprintf(out, "\nOptions:\n");
     options_print_list(out, subcommand->owner);
 }

@@ -809,6 +809,15 @@ const struct option option_table[OPTION_COUNT] = {
             .other_owners = OWNER_IMPORT | OWNER_EXPORT,
             .other_help = "Print only the summary and errors.",
         },
+    [OPTION_KEYSPACE] =
+        {
+            .type = OPTION_TEXT,
+            .owners = OWNER_CLIENT,
+            .name = "keyspace",
+            .value_name = "NAME",
+            .help = "Use this keyspace, like select in the shell: a Redis database from 0 to 15, "
+                    "or etcd. Without it, the client uses database 0.",
+        },
     [OPTION_LIMIT] =
         {
             .type = OPTION_U64,

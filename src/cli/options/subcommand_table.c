@@ -9,6 +9,7 @@ const struct subcommand subcommand_table[] = {
         .summary = "run one server of a cluster",
         .about =
             "Runs one server until it receives SIGTERM or SIGINT, and logs to standard error.\n"
+            "Redis, etcd and native clients connect to the port of --bind plus 1000.\n"
             "SIGHUP makes it reload its configuration file, if it has one (--config). It ignores\n"
             "SIGUSR1 and SIGUSR2, and keeps running when its terminal closes.\n"
             "\n"

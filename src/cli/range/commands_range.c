@@ -1,5 +1,10 @@
 #include "cli/range/commands_range.h"
 
+#include "cli/escape.h"
+#include "cli/keyspace/elsewhere.h"
+#include "cli/keyspace/keyspace.h"
+#include "cli/redis/notes.h"
+
 #include <stdio.h>
 
 enum { PAGE_SIZE = 1000 }; /* keys in one request of a list */
@@ -48,6 +53,40 @@ static void explain_pattern(struct cli *cli, const char *prefix, size_t size)
     }
 }
 
+/*
+ * A scan returns only strings. Finds a key of another type in the part of the range that a page
+ * has covered, which ends at `end` unless it is the last one. Reuses the page's memory.
+ */
+static void find_omitted(struct cli *cli, struct kvapp_range range, struct kvapp_reply page,
+                         struct slice end, struct buf *omitted)
+{
+    struct buf copy = {0};
+    buf_append(&copy, page.data, page.size);
+    page.data = copy.data;
+    range.values = false;
+    range.limit = (uint32_t)page.count + 1;
+    if (page.more) {
+        range.end = end.data;
+        range.end_size = end.size;
+    }
+    struct kvapp_reply keys = {0};
+    struct kvapp_item key;
+    struct kvapp_item string = {0};
+    size_t cursor = 0;
+    size_t page_cursor = 0;
+    const bool is_listed = kvapp_list(cli->client, &range, &keys) == 0;
+    while (is_listed && omitted->size == 0 && kvapp_reply_next(&keys, false, &cursor, &key)) {
+        const struct slice name = slice_of(key.key, key.key_size);
+        while (slice_compare(slice_of(string.key, string.key_size), name) < 0 &&
+               kvapp_reply_next(&page, true, &page_cursor, &string)) {
+        }
+        if (!slice_equal(slice_of(string.key, string.key_size), name)) {
+            escape_text(name, omitted);
+        }
+    }
+    buf_done(&copy);
+}
+
 /* Fetches and prints page by page, so that memory use does not grow with the number of keys. */
 static enum exit_status list_range(struct cli *cli, const struct cli_call *call, bool values)
 {
@@ -57,6 +96,8 @@ static enum exit_status list_range(struct cli *cli, const struct cli_call *call,
                         ? options_number(call->options, OPTION_LIMIT)
                         : UINT64_MAX;
     struct buf start = {0};
+    struct buf next = {0};
+    struct buf omitted = {0};
     struct output_list list;
     output_list_begin(&list, &cli->output, values);
     int status = 0;
@@ -64,10 +105,16 @@ static enum exit_status list_range(struct cli *cli, const struct cli_call *call,
     for (bool more = true; more && status == 0 && !interrupted;) {
         struct kvapp_reply reply = {0};
         range.limit = left < PAGE_SIZE ? (uint32_t)left : PAGE_SIZE;
-        status = kvapp_list(cli->client, &range, &reply);
+        status = keyspace_list(cli, &range, &reply);
         if (status == 0) {
             output_list_age(&list, &reply);
-            uint64_t count = show_page(&list, &reply, &start);
+            uint64_t count = show_page(&list, &reply, &next);
+            if (values && omitted.size == 0 && cli->keyspace != KEYSPACE_ETCD &&
+                !cli->output.quiet) {
+                find_omitted(cli, range, reply, buf_slice(&next), &omitted);
+            }
+            buf_clear(&start);
+            buf_append_slice(&start, buf_slice(&next));
             left -= count < left ? count : left;
             more = reply.more && left > 0 && !ferror(cli->output.out);
             range.start = start.data;
@@ -82,9 +129,17 @@ static enum exit_status list_range(struct cli *cli, const struct cli_call *call,
     if (interrupted) {
         (void)fputs("Interrupted\n", cli->output.complaints);
     }
-    if (status == 0 && list.count == 0) {
+    if (omitted.size > 0) {
+        notes_print(cli,
+                    "only strings are shown, which omits %.*s and maybe more; 'list' shows all "
+                    "keys, and 'type KEY' their type",
+                    (int)omitted.size, (const char *)omitted.data);
+    } else if (status == 0 && list.count == 0) {
         explain_pattern(cli, range.prefix, range.prefix_size);
+        elsewhere_note(cli, NULL);
     }
+    buf_done(&omitted);
+    buf_done(&next);
     buf_done(&start);
     return output_exit_status(status);
 }
@@ -108,7 +163,7 @@ enum exit_status commands_range_delete(struct cli *cli, const struct cli_call *c
                                           "give a prefix, --start or --end");
     }
     struct kvapp_reply reply = {0};
-    reply.status = kvapp_delete_range(cli->client, &range, &reply);
+    reply.status = keyspace_delete_range(cli, &range, &reply);
     if (reply.status == 0) {
         output_deleted(&cli->output, reply.count);
     } else {

@@ -8,6 +8,8 @@
  */
 #include "cli/range/commands_watch.h"
 
+#include "client/links/links.h"
+
 #include "cli/clock.h"
 #include "cli/interrupt.h"
 
@@ -388,6 +390,7 @@ static enum exit_status run(struct watch *watch, uint64_t from)
 
 enum exit_status commands_watch_run(struct cli *cli, const struct cli_call *call)
 {
+    client_select(cli->client, 0); /* The change stream is there, and has all databases. */
     const struct options *options = call->options;
     struct watch watch = {
         .cli = cli,

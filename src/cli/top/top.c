@@ -2,6 +2,7 @@
 
 #include "cli/clock.h"
 #include "cli/interrupt.h"
+#include "cli/redis/notes.h"
 #include "cli/top/top_output.h"
 
 #include <stdlib.h>
@@ -13,6 +14,7 @@ enum {
     ANSWER_MS_MAX = 800, /* A server that takes longer is left out of a report on a terminal. */
     LINES_DEFAULT = 24,  /* of a terminal that does not tell */
     NS_PER_MS = 1000000,
+    OVERVIEW_PERIODS = 5, /* The overview costs requests, which the report would show. */
 };
 
 static void add_answer(void *context, const struct kvapp_activity *activity)
@@ -68,6 +70,9 @@ static void print_once(struct cli *cli, const struct top_report *report)
     }
     top_output_text(cli->output.out, report, SIZE_MAX);
     (void)fflush(cli->output.out);
+    if (!cli->output.quiet) {
+        (void)overview_print(cli->remarks, &report->overview, notes_are_watched(cli));
+    }
     print_failures(cli->output.complaints, report);
 }
 
@@ -90,7 +95,8 @@ static void redraw(FILE *out, const struct top_report *report)
     }
     size_t lines = terminal_lines(out) - 1;
     print_failures(memory, report);
-    top_output_text(memory, report, lines);
+    const size_t used = overview_print(memory, &report->overview, true);
+    top_output_text(memory, report, lines > used ? lines - used : 1);
     (void)fclose(memory);
     (void)fputs("\033[?7l\033[H", out);
     for (char *line = text; *line != '\0' && lines > 0; lines--) {
@@ -112,6 +118,16 @@ static int look(struct kvapp_activity_view *view, uint32_t wait_ms, struct top_r
     return status;
 }
 
+static void update_overview(struct cli *cli, struct top_report *report)
+{
+    report->overview = (struct overview){0};
+    for (size_t i = 0; i < report->server_count; i++) {
+        if (report->servers[i].status == 0) {
+            (void)overview_add(&report->overview, cli, report->servers[i].address);
+        }
+    }
+}
+
 /* As look, but takes as long as a request may, and prints an error. */
 static enum exit_status try_look(struct cli *cli, struct kvapp_activity_view *view,
                                  struct top_report *report)
@@ -125,8 +141,11 @@ static void show(struct cli *cli, struct kvapp_activity_view *view, struct top_r
 {
     uint64_t next_ns = clock_now_ns();
     (void)fputs("\033[2J", cli->output.out);
-    while (cli_wait_until(cli, next_ns += (uint64_t)PERIOD_MS * NS_PER_MS)) {
+    for (unsigned i = 0; cli_wait_until(cli, next_ns += (uint64_t)PERIOD_MS * NS_PER_MS); i++) {
         if (look(view, ANSWER_MS_MAX, report) == 0) {
+            if (i % OVERVIEW_PERIODS == 0) {
+                update_overview(cli, report);
+            }
             redraw(cli->output.out, report);
         }
     }
@@ -147,6 +166,7 @@ enum exit_status top_run(struct cli *cli, const struct cli_call *call)
                cli_wait_until(cli, clock_now_ns() + (uint64_t)PERIOD_MS * NS_PER_MS)) {
         exit_status = try_look(cli, view, &report);
         if (exit_status == EXIT_DONE) {
+            update_overview(cli, &report);
             print_once(cli, &report);
         }
     }

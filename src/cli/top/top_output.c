@@ -124,7 +124,7 @@ static void print_summary(FILE *out, const struct top_report *report)
 {
     (void)fprintf(out, "%zu of %zu servers, %.0f reads/s, %.0f writes/s, %llu keys",
                   report->counted, report->server_count, report->reads, report->writes,
-                  (unsigned long long)report->keys);
+                  (unsigned long long)report->keys + report->overview.numbers[OVERVIEW_ETCD_KEYS]);
     if (report->visited < report->keys) {
         (void)fprintf(out, " (%llu looked at for the largest)",
                       (unsigned long long)report->visited);
@@ -222,6 +222,7 @@ json_t *top_output_json(struct output *output, const struct top_report *report)
     output_set(object, "writes_per_second", json_real(report->writes));
     output_set_number(object, "key_count", report->keys);
     output_set_number(object, "keys_looked_at", report->visited);
+    overview_set_json(object, &report->overview);
     for (size_t i = 0; i < TOP_KINDS; i++) {
         json_t *rows = json_array();
         for (size_t j = 0; j < report->tables[i].count; j++) {

@@ -7,6 +7,7 @@
 
 #include "base/bytes.h"
 #include "base/limits.h"
+#include "cli/status/overview.h"
 #include "kvapp/client.h"
 
 enum top_kind {
@@ -59,6 +60,7 @@ struct top_report {
     uint64_t visited; /* keys that the server which has seen most has looked at */
 
     /* These stay from one report to the next. */
+    struct overview overview;
     struct top_total *totals;
     size_t total_count;
     size_t total_capacity;

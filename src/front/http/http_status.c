@@ -7,8 +7,8 @@
 
 static void put_state(const struct front *front, struct buf *out)
 {
-    static const char *const names[] = {"role",    "term",       "leader", "commit",
-                                        "applied", "last_index", "digest", "keys"};
+    static const char *const names[] = {"role",       "term",   "leader", "commit",   "applied",
+                                        "last_index", "digest", "keys",   "etcd_keys"};
     if (!view_of(front->node).is_recovered || view_keys(front->node) == NULL) {
         for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
             json_put_null(out, names[i]);
@@ -27,6 +27,8 @@ static void put_state(const struct front *front, struct buf *out)
     json_put_number(out, "last_index", view_of(front->node).last_index);
     json_put_hash(out, "digest", kv_digest(view_keys(front->node)));
     json_put_number(out, "keys", kv_key_count(view_keys(front->node)));
+    json_put_number(out, "etcd_keys",
+                    kv_database_counts(view_keys(front->node), ETCD_KEYS_DATABASE).stored);
 }
 
 static void put_health(struct front *front, struct buf *out)

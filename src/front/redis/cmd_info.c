@@ -3,8 +3,12 @@
  * and `everything` with the statistics of each command. Fields have Redis's names where they mean
  * the same. A field that would not be true is left out.
  */
+#include "front/front.h"
 #include "front/redis/execute.h"
 #include "front/redis/info.h"
+#include "node/interface/migration.h"
+
+#include <inttypes.h>
 
 struct section {
     const char *name;
@@ -20,6 +24,32 @@ static void info_modules(struct front *front, struct buf *out)
     (void)out;
 }
 
+static void info_etcd(struct front *front, struct buf *out)
+{
+    if (front->clients->grpc != NULL) {
+        front->clients->grpc->write_info(front, out);
+    }
+}
+
+/* With several links, the texts are those of the link in the worst condition. */
+static void info_migration(struct front *front, struct buf *out)
+{
+    struct migration migration;
+    if (!view_migration(front->node, &migration)) {
+        return;
+    }
+    buf_print(out, "migration_links:%" PRIu64 "\r\n", migration.links);
+    if (migration.links > 0) {
+        buf_print(out,
+                  "migration_broken_links:%" PRIu64 "\r\nmigration_lag:%" PRIu64
+                  "\r\nmigration_silence_ms:%" PRIu64
+                  "\r\nmigration_keyspace:%s\r\nmigration_source:%s\r\nmigration_phase:%s\r\n",
+                  migration.broken, migration.lag, migration.silent_ms,
+                  migration.worst.keyspace == FOLLOWED_ETCD ? "etcd" : "redis",
+                  migration.worst.source, migration.worst.phase);
+    }
+}
+
 static const struct section sections[] = {
     {"server", "Server", info_server, false},
     {"clients", "Clients", info_clients, false},
@@ -29,6 +59,8 @@ static const struct section sections[] = {
     {"replication", "Replication", info_replication, false},
     {"raft", "Raft", info_raft, false},
     {"kvapp", "Kvapp", info_kvapp, false},
+    {"etcd", "Etcd", info_etcd, true},
+    {"migration", "Migration", info_migration, true},
     {"cpu", "CPU", info_cpu, false},
     {"modules", "Modules", info_modules, false},
     {"commandstats", "Commandstats", info_commandstats, true},

@@ -325,7 +325,7 @@ static void cmd_latency_histogram(struct client_connection *connection,
                                   const struct resp_writer *writer)
 {
     struct buf commands = {0};
-    const struct resp_writer commands_writer = {.out = &commands, .version = writer->version};
+    const struct resp_writer commands_keysr = {.out = &commands, .version = writer->version};
     size_t count = 0;
     const struct command_row *row;
     for (size_t i = 0; (row = redis_row(redis_index_of(connection->front), i)) != NULL; i++) {
@@ -334,7 +334,7 @@ static void cmd_latency_histogram(struct client_connection *connection,
             stats = server_stats_command(connection->front, row);
         }
         if (stats.executed != NULL && connection->front->redis->kept.tracks_latency) {
-            put_histogram(row->name, stats.executed, &commands_writer);
+            put_histogram(row->name, stats.executed, &commands_keysr);
             count++;
         }
         command_stats_free(&stats);

@@ -1,6 +1,7 @@
 /* The group's part of the page /metrics. A number that is not known yet is left out. */
 #include "base/metrics_text.h"
 #include "node/health.h"
+#include "node/interface/migration.h"
 #include "node/node.h"
 
 #include <inttypes.h>
@@ -151,6 +152,8 @@ static void write_state(const struct kvapp_node *node, struct buf *out)
                    "Reads that were refused because there was no memory for their reply.",
                    node->reads.starved.refused);
     metric_gauge(out, "kvapp_keys", "Stored keys.", kv_key_count(node->machine.kv));
+    metric_gauge(out, "kvapp_etcd_keys", "Keys in the etcd keyspace, which kvapp_keys omits.",
+                 kv_database_counts(node->machine.kv, ETCD_KEYS_DATABASE).stored);
     metric_gauge(out, "kvapp_expiring_keys", "Stored keys with an expiry.",
                  kv_expiring_count(node->machine.kv));
 }
@@ -174,6 +177,24 @@ static void write_keys(const struct kvapp_node *node, struct buf *out)
                    keys->evicted);
 }
 
+static void write_migration(struct kvapp_node *node, struct buf *out)
+{
+    struct migration migration;
+    if (!view_migration(node, &migration)) {
+        return;
+    }
+    metric_gauge(out, "kvapp_migration_links", "Sources that the cluster follows in a migration.",
+                 migration.links);
+    metric_gauge(out, "kvapp_migration_broken_links",
+                 "Sources whose copy is incomplete because a write has failed.", migration.broken);
+    metric_gauge(out, "kvapp_migration_lag",
+                 "The largest reported lag behind a source: bytes for Redis, revisions for etcd.",
+                 migration.lag);
+    metric_gauge(out, "kvapp_migration_silence_seconds",
+                 "The longest time since kvapp migrate has reported on a source.",
+                 migration.silent_ms / 1000);
+}
+
 void view_write_metrics(struct kvapp_node *node, struct buf *out)
 {
     write_phases(&node->write_phases, out);
@@ -192,5 +213,6 @@ void view_write_metrics(struct kvapp_node *node, struct buf *out)
     }
     if (!node->load.has_dropped_state) {
         write_state(node, out);
+        write_migration(node, out);
     }
 }

@@ -162,10 +162,8 @@ static void wrong_usage_is_explained(void **state)
                          "--start or --end\n"},
         {"delete-range a --limit 3", "Error: --limit is not an option of this command\n"},
         {"frob a", "Unknown command: frob. Type 'help' for available commands.\n"},
-        {"GET a", "Unknown command: GET. Type 'help' for available commands. Did you mean "
-                  "'get'?\n"},
-        {"set a b", "Unknown command: set. Type 'help' for available commands. Did you mean "
-                    "'put <key> <value>'?\n"},
+        {"GET", "Usage: get <key>\n"},
+        {"select 16", "Error: a keyspace is a Redis database from 0 to 15, or etcd\n"},
         {"help frob", "Unknown command: frob. Type 'help' for available commands.\n"},
         {"\"\\x1b[2J\"", "Unknown command: \\x1b[2J. Type 'help' for available commands.\n"},
         {"list --limit 0", "Error: --limit: \"0\" is not a number in 1..9223372036854775807\n"},
@@ -710,13 +708,12 @@ static void words_of_other_tools_and_typing_mistakes_get_a_suggestion(void **sta
         {"dlete", "Did you mean 'delete'?\n"},
         {"stat", "Did you mean 'status'?\n"},
         {"membre", "Did you mean 'member'?\n"},
-        {"DEL", "Did you mean 'delete <key>'?\n"},
-        {"keys", "Did you mean 'list [prefix]'?\n"},
-        {"exists", "Did you mean 'get <key>'?\n"},
-        {"SETEX", "Did you mean 'put <key> <value> --ttl 60s'?\n"},
+        {"RM", "Did you mean 'delete <key>'?\n"},
+        {"ls", "Did you mean 'list [prefix]'?\n"},
+        {"multi", "use a Redis client: redis-cli -p 9080.\n"},
         {"txn", "Did you mean 'put-if <key> <revision> <value>'?\n"},
         {"members", "Did you mean 'member list'?\n"},
-        {"decr", "Did you mean 'incr <key> -1'?\n"},
+        {"decrement", "Did you mean 'incr <key> -1'?\n"},
         {"kv", "Leave out kv: the commands are get, put and so on.\n"},
         {"auth", "--user NAME logs in, and asks for the password.\n"},
         {"127.0.0.1:8080", "--cluster goes before the address of a server.\n"},
@@ -759,8 +756,8 @@ static void outside_the_shell_messages_name_whole_commands(void **state)
 {
     struct fixture *fixture = *state;
     fixture->cli.output.program = "kvapp client ";
-    assert_string_equal(run(fixture, "set a b"),
-                        "Unknown command: set. 'kvapp client help' lists the commands. Did you "
+    assert_string_equal(run(fixture, "add a b"),
+                        "Unknown command: add. 'kvapp client help' lists the commands. Did you "
                         "mean 'kvapp client put <key> <value>'?\n");
     assert_string_equal(run(fixture, "get"), "Usage: kvapp client get <key>\n");
     fake_client_fail(fixture->cli.client, KV_ERR_TIMEOUT, "");

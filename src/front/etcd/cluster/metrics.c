@@ -3,7 +3,9 @@
 #include "etcd/keyspace.h"
 #include "front/etcd/cluster/cluster.h"
 #include "front/etcd/etcd_front.h"
+#include "front/etcd/services.h"
 #include "front/etcd/submit.h"
+#include "front/etcd/watch/stream.h"
 #include "front/front.h"
 
 #include <inttypes.h>
@@ -91,6 +93,16 @@ static void write_network(const struct front *front, struct buf *out)
                    "Uncompressed message bytes sent to etcd clients.", stats->sent_bytes);
 }
 
+static uint64_t count_watchers(const struct front *front)
+{
+    const struct list *streams = &front->etcd->services->watches.streams;
+    uint64_t count = 0;
+    for (struct list *at = streams->next; at != streams; at = at->next) {
+        count += CONTAINER_OF(at, struct watch_stream, link)->by_id.count;
+    }
+    return count;
+}
+
 static void write_state(const struct front *front, const struct map *map, struct buf *out)
 {
     metric_gauge(out, "etcd_mvcc_db_total_size_in_bytes",
@@ -105,7 +117,9 @@ static void write_state(const struct front *front, const struct map *map, struct
                      "The size of the state at which puts are refused.",
                      etcd_database_quota(front));
     }
-    /* It is a gauge, but promtool takes none with such a name. */
+    /* These are gauges, but promtool takes none with such names. */
+    metric_head(out, "etcd_debugging_mvcc_watcher_total", "untyped", "Watches at this server.");
+    metric_value(out, "etcd_debugging_mvcc_watcher_total", NULL, count_watchers(front));
     metric_head(out, "etcd_debugging_mvcc_keys_total", "untyped", "Keys in the etcd keyspace.");
     metric_value(out, "etcd_debugging_mvcc_keys_total", NULL, etcd_sizes(map).keys);
     metric_gauge(out, "etcd_debugging_mvcc_current_revision",
@@ -132,4 +146,24 @@ void etcd_write_metrics(struct front *front, struct buf *out)
     if (view_of(front->node).is_recovered && view_map(front->node) != NULL) {
         write_state(front, view_map(front->node), out);
     }
+}
+
+void etcd_write_info(struct front *front, struct buf *out)
+{
+    const struct map *map = view_of(front->node).is_recovered ? view_map(front->node) : NULL;
+    if (map == NULL) {
+        return;
+    }
+    uint64_t leases = 0;
+    struct etcd_lease_walk walk;
+    etcd_leases_begin(&walk, map, 0);
+    for (struct etcd_lease lease; etcd_leases_next(&walk, &lease);) {
+        leases++;
+    }
+    buf_print(out,
+              "etcd_keys:%" PRIu64 "\r\netcd_revision:%" PRId64
+              "\r\netcd_compacted_revision:%" PRId64 "\r\netcd_leases:%" PRIu64
+              "\r\netcd_watchers:%" PRIu64 "\r\n",
+              etcd_sizes(map).keys, etcd_revision(map),
+              etcd_compacted(map) < 0 ? 0 : etcd_compacted(map), leases, count_watchers(front));
 }

@@ -312,6 +312,7 @@ const struct protocol http2_protocol = {
     .partial_size = partial_size,
     .memory = memory,
     .write_metrics = etcd_write_metrics,
+    .write_info = etcd_write_info,
     .put_commands = call_stats_put,
     .count_commands = call_stats_count,
 };

@@ -1,5 +1,8 @@
-#include "cli/status.h"
+#include "cli/status/status.h"
 
+#include "cli/redis/notes.h"
+#include "cli/status/commands_health.h"
+#include "cli/status/overview.h"
 #include "cli/text_table.h"
 
 #include "base/assert.h"
@@ -31,7 +34,7 @@ uint64_t status_leader(const struct kvapp_member *members, size_t count)
     return leader;
 }
 
-static void add_row(struct text_table *table, const struct kvapp_member *member)
+static void add_row(struct text_table *table, const struct kvapp_member *member, uint64_t etcd_keys)
 {
     text_table_add_number(table, member->id);
     text_table_add(table, member->address);
@@ -52,19 +55,20 @@ static void add_row(struct text_table *table, const struct kvapp_member *member)
     text_table_add_number(table, member->last_index);
     text_table_add_number(table, member->commit_index);
     text_table_add_number(table, member->applied_index);
-    text_table_add_number(table, member->key_count);
+    text_table_add_number(table, member->key_count + etcd_keys);
     text_table_add(table, member->io_backend);
     char digest[20];
     (void)snprintf(digest, sizeof digest, "%016llx", (unsigned long long)member->digest);
     text_table_add(table, digest);
 }
 
-static void print_table(FILE *out, const struct kvapp_member *members, size_t count)
+static void print_table(FILE *out, const struct kvapp_member *members, size_t count,
+                        const uint64_t *etcd_keys)
 {
     struct text_table table;
     text_table_init(&table, titles, is_number, COLUMN_COUNT);
     for (size_t i = 0; i < count; i++) {
-        add_row(&table, &members[i]);
+        add_row(&table, &members[i], etcd_keys[i]);
     }
     text_table_print(&table, out);
 }
@@ -119,7 +123,7 @@ static json_t *member_object(const struct kvapp_member *member)
 }
 
 static void print_json(struct output *output, const struct kvapp_member *members, size_t count,
-                       json_t *problems)
+                       json_t *problems, const struct overview *overview)
 {
     json_t *object = json_object();
     uint64_t leader = status_leader(members, count);
@@ -130,19 +134,8 @@ static void print_json(struct output *output, const struct kvapp_member *members
     }
     set(object, "members", array);
     set(object, "problems", problems);
+    overview_set_json(object, overview);
     output_json(output, object);
-}
-
-void status_print(struct output *output, const struct kvapp_member *members, size_t count,
-                  json_t *problems)
-{
-    CHECK(count <= MEMBERS_MAX);
-    if (output->json) {
-        print_json(output, members, count, problems);
-    } else {
-        print_table(output->out, members, count);
-        json_decref(problems);
-    }
 }
 
 static bool has_address(const struct kvapp_peers *peers, const char *address)
@@ -154,7 +147,9 @@ static bool has_address(const struct kvapp_peers *peers, const char *address)
     return i < peers->count;
 }
 
-void status_show_old_address(struct cli *cli, const struct kvapp_member *members, size_t count)
+/* Says that a server is asked in vain, since the list of servers is older than the members. Says
+ * nothing if the list has other names for the members than they have among themselves. */
+static void show_old_address(struct cli *cli, const struct kvapp_member *members, size_t count)
 {
     struct kvapp_peers peers = {0};
     const struct kvapp_member *old = NULL;
@@ -182,4 +177,37 @@ void status_show_old_address(struct cli *cli, const struct kvapp_member *members
                       peers.at[i].address);
     }
     (void)fputc('\n', out);
+}
+
+enum exit_status status_run(struct cli *cli, const struct cli_call *call)
+{
+    (void)call;
+    struct kvapp_member members[MEMBERS_MAX] = {0};
+    size_t count = 0;
+    const bool any = cli_get_status(cli, members, &count);
+    struct cluster_health health;
+    commands_health_collect(cli, members, count, &health);
+    struct overview overview = {0};
+    uint64_t etcd_keys[MEMBERS_MAX] = {0};
+    for (size_t i = 0; i < count; i++) {
+        etcd_keys[i] = members[i].reachable ? overview_add(&overview, cli, members[i].address) : 0;
+    }
+    if (cli->output.json) {
+        print_json(&cli->output, members, count, commands_health_json(&health), &overview);
+        return any ? EXIT_DONE : EXIT_NO_ANSWER;
+    }
+    /* Programs read the table from standard output, so the rest goes elsewhere. */
+    print_table(cli->output.out, members, count, etcd_keys);
+    (void)fflush(cli->output.out);
+    if (!cli->output.quiet) {
+        (void)overview_print(cli->remarks, &overview, notes_are_watched(cli));
+    }
+    commands_health_print(cli->output.complaints, &health);
+    if (status_leader(members, count) != 0) {
+        show_old_address(cli, members, count);
+    }
+    if (!any) {
+        cli_show_unreachable(cli);
+    }
+    return any ? EXIT_DONE : EXIT_NO_ANSWER;
 }

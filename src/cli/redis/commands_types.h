@@ -1,10 +1,9 @@
 /*
- * The commands for hashes, lists, sets and sorted sets, which have the names of Redis. Each row of
- * commands/call.h is such a command, so a new row is a command of `kvapp client` with help and
- * completion.
+ * Redis's commands. Each row of commands/call.h is one, so a new row is a command of `kvapp client`
+ * with help and completion. commands_redis.h has the others.
  */
-#ifndef CLI_COMMANDS_TYPES_H
-#define CLI_COMMANDS_TYPES_H
+#ifndef CLI_REDIS_COMMANDS_TYPES_H
+#define CLI_REDIS_COMMANDS_TYPES_H
 
 #include "cli/commands.h"
 
@@ -19,6 +18,9 @@ const struct cli_command *commands_types_find(struct slice name, struct cli_row_
  * type, or if that is not known. */
 void commands_types_explain(struct cli *cli, const char *group, struct slice key, char *clause,
                             size_t clause_size);
+
+/* Executes one, natively or over a Redis connection. */
+enum exit_status commands_types_run(struct cli *cli, const struct cli_call *call);
 
 /* Executes a command whose first argument is a subcommand in the store's table, such as ACL
  * SETUSER.

@@ -1,10 +1,10 @@
-#include "cli/commands_health.h"
+#include "cli/status/commands_health.h"
 
 #include "cli/advice.h"
 #include "cli/cli.h"
 #include "cli/clock.h"
 #include "cli/interrupt.h"
-#include "cli/status.h"
+#include "cli/status/status.h"
 
 #include "base/limits.h"
 #include "base/number.h"

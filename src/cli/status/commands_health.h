@@ -1,6 +1,6 @@
 /* The commands `health` and `quarantine`, and the problems that `status` shows. */
-#ifndef CLI_COMMANDS_HEALTH_H
-#define CLI_COMMANDS_HEALTH_H
+#ifndef CLI_STATUS_COMMANDS_HEALTH_H
+#define CLI_STATUS_COMMANDS_HEALTH_H
 
 #include "cli/commands.h"
 

@@ -1,7 +1,9 @@
-#include "cli/commands_types.h"
+#include "cli/redis/commands_types.h"
 
 #include "cli/escape.h"
+#include "cli/keyspace/keyspace.h"
 #include "cli/output_result.h"
+#include "cli/redis/commands_redis.h"
 
 #include "base/assert.h"
 #include "base/memory.h"
@@ -34,16 +36,48 @@ static void write_arguments(const char *syntax, char *out, size_t out_size)
     CHECK(fclose(text) == 0);
 }
 
-static enum exit_status run_row(struct cli *cli, const struct cli_call *call)
+static int call_natively(struct cli *cli, const struct slice *words, size_t count,
+                         struct kvapp_reply *ret_reply)
 {
-    struct kvapp_word *words = memory_new(call->count + 1, sizeof *words);
-    words[0] = (struct kvapp_word){call->command->name, strlen(call->command->name)};
-    for (size_t i = 0; i < call->count; i++) {
-        words[i + 1] = (struct kvapp_word){call->arguments[i].data, call->arguments[i].size};
+    struct kvapp_word *copies = memory_new(count, sizeof *copies);
+    for (size_t i = 0; i < count; i++) {
+        copies[i] = (struct kvapp_word){words[i].data, words[i].size};
+    }
+    const int status = kvapp_call(cli->client, copies, count, ret_reply);
+    free(copies);
+    return status;
+}
+
+/* Prefers kvapp_call, which applies a write once even through a failover. */
+static int call_any(struct cli *cli, const struct cli_call *call, struct kvapp_reply *ret_reply)
+{
+    const size_t count = call->count + 1;
+    struct slice *words = memory_new(count, sizeof *words);
+    words[0] = slice_of_string(call->command->name);
+    for (size_t i = 1; i < count; i++) {
+        words[i] = call->arguments[i - 1];
+    }
+    const struct command_row *row = command_row_named(words[0]);
+    row = row != NULL || count == 1 ? row : command_row_of(words[0], words[1]);
+    int status = row == NULL ? KV_ERR_COMMAND_UNKNOWN : call_natively(cli, words, count, ret_reply);
+    if (status == KV_ERR_COMMAND_UNKNOWN && (row == NULL || row->translate != NULL)) {
+        const uint8_t database = call->command->keys == KEYS_NONE ? 0 : (uint8_t)cli->keyspace;
+        status = redis_link_call(keyspace_redis_link(cli), database, words, count, ret_reply);
+    }
+    free(words);
+    return status;
+}
+
+enum exit_status commands_types_run(struct cli *cli, const struct cli_call *call)
+{
+    if (strcmp(call->command->name, "client") == 0 &&
+        (slice_is_word(call->arguments[0], "reply") ||
+         slice_is_word(call->arguments[0], "tracking"))) {
+        return output_usage(&cli->output,
+                            "Error: this needs a connection of its own: use redis-cli");
     }
     struct kvapp_reply reply = {0};
-    reply.status = kvapp_call(cli->client, words, call->count + 1, &reply);
-    free(words);
+    reply.status = call_any(cli, call, &reply);
     if (reply.status != 0) {
         const struct slice key = call->count > 0 ? call->arguments[0] : slice_of(NULL, 0);
         return cli_show_failure(cli, call->command->group, key, &reply);
@@ -58,7 +92,7 @@ enum exit_status commands_types_run_subcommand(struct cli *cli, const struct cli
     if (command_row_of(slice_of_string(call->command->name), call->arguments[0]) == NULL) {
         return cli_show_usage(cli, call->command);
     }
-    return run_row(cli, call);
+    return commands_types_run(cli, call);
 }
 
 static size_t name_size(const struct command_row *row)
@@ -95,7 +129,8 @@ static const struct cli_command *describe(const struct command_row *row,
         .arguments_max = is_variadic ? SIZE_MAX : words - 1,
         /* With -x, commands that take any number of elements read the last one. */
         .prints_value = !is_variadic || (row->flags & ROW_DENYOOM) == 0,
-        .run = run_row,
+        .keys = (row->flags & ROW_ADMIN) != 0 ? KEYS_NONE : KEYS_OF_REDIS,
+        .run = commands_types_run,
     };
     return &scratch->command;
 }
@@ -130,9 +165,30 @@ static const struct cli_command *describe_container(const struct command_rows *r
         .arguments_min = 1,
         .arguments_max = SIZE_MAX,
         .prints_value = true,
+        .keys = KEYS_OF_REDIS,
         .run = commands_types_run_subcommand,
     };
     return &scratch->command;
+}
+
+static const struct cli_command *find_without_rows(struct slice name)
+{
+    for (size_t i = 0; i < commands_redis_count; i++) {
+        if (slice_is_word(name, commands_redis[i].name)) {
+            return &commands_redis[i];
+        }
+    }
+    return NULL;
+}
+
+/* Whether help omits the row: it is internal, or another command has its name. */
+static bool is_hidden(const struct command_row *row)
+{
+    const struct slice name = slice_of(row->name, name_size(row));
+    if (slice_has_prefix(name, slice_of_string("kv."))) {
+        return !slice_is_word(name, "kv.swap") && !slice_is_word(name, "kv.revision");
+    }
+    return cli_command_find_own(name) != NULL || find_without_rows(name) != NULL;
 }
 
 /* Returns the command with this index or, if `name` is not NULL, with this name. */
@@ -143,10 +199,7 @@ static const struct cli_command *search(size_t index, const struct slice *name,
     for (size_t file = 0; (rows = command_rows_at(file)) != NULL; file++) {
         for (size_t at = 0; at < rows->count; at++) {
             const struct command_row *row = &rows->rows[at];
-            /* commands_users.c has ACL, and commands_write.c and others what is older than calls.
-             */
-            if (row->translate != NULL || (at > 0 && have_same_name(row, row - 1)) ||
-                strncmp(row->name, "acl|", 4) == 0) {
+            if ((at > 0 && have_same_name(row, row - 1)) || (name == NULL && is_hidden(row))) {
                 continue;
             }
             const bool is_wanted = name == NULL ? index == 0
@@ -160,7 +213,7 @@ static const struct cli_command *search(size_t index, const struct slice *name,
             index -= name == NULL;
         }
     }
-    return NULL;
+    return name == NULL && index < commands_redis_count ? &commands_redis[index] : NULL;
 }
 
 const struct cli_command *commands_types_at(size_t index, struct cli_row_command *scratch)
@@ -170,7 +223,8 @@ const struct cli_command *commands_types_at(size_t index, struct cli_row_command
 
 const struct cli_command *commands_types_find(struct slice name, struct cli_row_command *scratch)
 {
-    return search(0, &name, scratch);
+    const struct cli_command *command = find_without_rows(name);
+    return command != NULL ? command : search(0, &name, scratch);
 }
 
 /* ---- keys of another type ---- */

@@ -1,8 +1,28 @@
-#include "cli/commands_write.h"
+#include "cli/commands_keys.h"
 
+#include "cli/keyspace/keyspace.h"
 #include "cli/shell_words.h"
 
 /* ---- values ---- */
+
+enum exit_status commands_keys_get(struct cli *cli, const struct cli_call *call)
+{
+    struct kvapp_reply reply = {0};
+    reply.status = keyspace_get(cli, call->arguments[0], &reply);
+    return cli_show_reply(cli, call->arguments[0], &reply, output_value);
+}
+
+enum exit_status commands_keys_delete(struct cli *cli, const struct cli_call *call)
+{
+    struct kvapp_reply reply = {0};
+    struct kvapp_how how = {.only_if = call->count == 1 ? KVAPP_ALWAYS : KVAPP_IF_REVISION};
+    if (call->count > 1 &&
+        !cli_parse_number(cli, OPTION_U64, "the revision", call->arguments[1], &how.revision)) {
+        return EXIT_USAGE;
+    }
+    reply.status = keyspace_delete(cli, call->arguments[0], &how, &reply);
+    return cli_show_reply(cli, call->arguments[0], &reply, output_ok);
+}
 
 /* Stores the arguments from `first` on, joined with spaces, as the value. */
 static enum exit_status put_joined(struct cli *cli, const struct cli_call *call, size_t first,
@@ -13,20 +33,19 @@ static enum exit_status put_joined(struct cli *cli, const struct cli_call *call,
     struct buf value = {0};
     how.ttl_ms = options_number(call->options, OPTION_TTL);
     shell_words_join(call->arguments, first, call->count, &value);
-    reply.status =
-        kvapp_put_with(cli->client, key.data, key.size, value.data, value.size, &how, &reply);
+    reply.status = keyspace_put(cli, key, buf_slice(&value), &how, &reply);
     buf_done(&value);
     return cli_show_reply(cli, key, &reply, output_ok);
 }
 
-enum exit_status commands_write_put(struct cli *cli, const struct cli_call *call)
+enum exit_status commands_keys_put(struct cli *cli, const struct cli_call *call)
 {
     bool if_absent = options_number(call->options, OPTION_IF_ABSENT) != 0;
     return put_joined(cli, call, 1,
                       (struct kvapp_how){.only_if = if_absent ? KVAPP_IF_ABSENT : KVAPP_ALWAYS});
 }
 
-enum exit_status commands_write_put_if(struct cli *cli, const struct cli_call *call)
+enum exit_status commands_keys_put_if(struct cli *cli, const struct cli_call *call)
 {
     struct kvapp_how how = {.only_if = KVAPP_IF_REVISION};
     if (!cli_parse_number(cli, OPTION_U64, "the revision", call->arguments[1], &how.revision)) {
@@ -35,7 +54,7 @@ enum exit_status commands_write_put_if(struct cli *cli, const struct cli_call *c
     return put_joined(cli, call, 2, how);
 }
 
-enum exit_status commands_write_append(struct cli *cli, const struct cli_call *call)
+enum exit_status commands_keys_append(struct cli *cli, const struct cli_call *call)
 {
     struct kvapp_reply reply = {0};
     struct slice key = call->arguments[0];
@@ -70,7 +89,7 @@ static bool parse_signed(struct cli *cli, struct slice word, int64_t *ret_number
     return true;
 }
 
-enum exit_status commands_write_incr(struct cli *cli, const struct cli_call *call)
+enum exit_status commands_keys_incr(struct cli *cli, const struct cli_call *call)
 {
     struct kvapp_reply reply = {0};
     struct slice key = call->arguments[0];
@@ -84,7 +103,7 @@ enum exit_status commands_write_incr(struct cli *cli, const struct cli_call *cal
 
 /* ---- expiries ---- */
 
-enum exit_status commands_write_expire(struct cli *cli, const struct cli_call *call)
+enum exit_status commands_keys_expire(struct cli *cli, const struct cli_call *call)
 {
     uint64_t ttl_ms;
     if (!cli_parse_number(cli, OPTION_MS, "the time", call->arguments[1], &ttl_ms)) {
@@ -96,12 +115,12 @@ enum exit_status commands_write_expire(struct cli *cli, const struct cli_call *c
     return cli_show_reply(cli, key, &reply, output_ok);
 }
 
-enum exit_status commands_write_ttl(struct cli *cli, const struct cli_call *call)
+enum exit_status commands_keys_ttl(struct cli *cli, const struct cli_call *call)
 {
     struct kvapp_reply reply = {0};
     struct kvapp_stat stat;
     struct slice key = call->arguments[0];
-    if (kvapp_stat(cli->client, key.data, key.size, &reply, &stat) != 0) {
+    if (keyspace_stat(cli, key, &reply, &stat) != 0) {
         return cli_show_reply(cli, key, &reply, NULL);
     }
     output_ttl(&cli->output, key, &reply, &stat);
@@ -127,12 +146,12 @@ static enum exit_status query_outcome(struct cli *cli, const struct cli_call *ca
     return output_outcome(&cli->output, &reply, kvapp_client_error(cli->client));
 }
 
-enum exit_status commands_write_outcome(struct cli *cli, const struct cli_call *call)
+enum exit_status commands_keys_outcome(struct cli *cli, const struct cli_call *call)
 {
     return query_outcome(cli, call, kvapp_outcome);
 }
 
-enum exit_status commands_write_cancel(struct cli *cli, const struct cli_call *call)
+enum exit_status commands_keys_cancel(struct cli *cli, const struct cli_call *call)
 {
     return query_outcome(cli, call, kvapp_cancel);
 }

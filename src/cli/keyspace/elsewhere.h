@@ -1,0 +1,11 @@
+/* Notes for a user who has looked for keys in the wrong keyspace. */
+#ifndef CLI_KEYSPACE_ELSEWHERE_H
+#define CLI_KEYSPACE_ELSEWHERE_H
+
+#include "cli/commands.h"
+
+/* Names the other keyspaces that have this key or, if `key` is NULL, any keys. Prints nothing if
+ * the user may not know. */
+void elsewhere_note(struct cli *cli, const struct slice *key);
+
+#endif

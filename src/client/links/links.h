@@ -1,0 +1,55 @@
+/*
+ * What the command-line client needs beyond the public library: Redis's databases, the commands
+ * that only a Redis connection has, and etcd's keyspace. The client port speaks Redis's protocol
+ * and gRPC, too, so links use those protocols and work with older servers.
+ *
+ * A link borrows the servers, TLS, login and timeout of its client, and must be freed before it. It
+ * connects on first use. All calls wait, and return 0 or an error that kvapp_client_error explains.
+ * A request is never sent twice, so a lost reply is KV_ERR_OUTCOME_UNKNOWN. The data of a reply are
+ * valid until the link's next call.
+ */
+#ifndef CLIENT_LINKS_LINKS_H
+#define CLIENT_LINKS_LINKS_H
+
+#include "base/bytes.h"
+#include "kvapp/client.h"
+
+/* Selects the database for kvapp_call and for the waiting calls for keys and ranges. */
+void client_select(struct kvapp_client *client, uint8_t database);
+
+/* ---- Redis ---- */
+
+struct redis_link;
+
+/* `member` is the peer address of the only server to use, or NULL for any server. `wait_ms`
+ * replaces the client's timeout if it is shorter and not 0. */
+struct redis_link *redis_link_new(struct kvapp_client *client, const char *member,
+                                  uint32_t wait_ms);
+void redis_link_free(struct redis_link *link); /* Takes NULL. */
+
+/* Executes a command. The result is that of kvapp_call; text such as INFO's is an array of lines.
+ */
+int redis_link_call(struct redis_link *link, uint8_t database, const struct slice *words,
+                    size_t count, struct kvapp_reply *ret_reply);
+
+/* ---- etcd: each call replies like its namesake in kvapp/client.h ---- */
+
+struct grpc_link;
+
+struct grpc_link *grpc_link_new(struct kvapp_client *client);
+void grpc_link_free(struct grpc_link *link); /* Takes NULL. */
+
+int etcd_keys_get(struct grpc_link *link, struct slice key, struct kvapp_reply *ret_reply);
+/* A time to live becomes a new lease, rounded up to seconds. */
+int etcd_keys_put(struct grpc_link *link, struct slice key, struct slice value,
+                  const struct kvapp_how *how, struct kvapp_reply *ret_reply);
+int etcd_keys_delete(struct grpc_link *link, struct slice key, const struct kvapp_how *how,
+                     struct kvapp_reply *ret_reply);
+int etcd_keys_stat(struct grpc_link *link, struct slice key, struct kvapp_reply *ret_reply,
+                   struct kvapp_stat *ret_stat);
+int etcd_keys_list(struct grpc_link *link, const struct kvapp_range *range,
+                   struct kvapp_reply *ret_reply);
+int etcd_keys_delete_range(struct grpc_link *link, const struct kvapp_range *range,
+                           struct kvapp_reply *ret_reply);
+
+#endif

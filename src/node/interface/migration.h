@@ -1,0 +1,22 @@
+/* A summary of a running migration (values/links.h), for health, INFO and the metrics. */
+#ifndef NODE_INTERFACE_MIGRATION_H
+#define NODE_INTERFACE_MIGRATION_H
+
+#include "values/links.h"
+
+struct kvapp_node;
+
+enum { MIGRATION_SILENT_MS_MAX = 30 * 1000 }; /* A longer silence is a health problem. */
+
+struct migration {
+    uint64_t links; /* 0: no migration is running */
+    uint64_t broken;
+    uint64_t lag;             /* the largest of all links, in bytes or revisions */
+    uint64_t silent_ms;       /* the longest time since a link has reported */
+    struct source_link worst; /* a broken link, or else the one with the oldest report */
+};
+
+/* Returns false while the state cannot be read: see view_map. */
+bool view_migration(struct kvapp_node *node, struct migration *ret_migration);
+
+#endif

@@ -1,0 +1,123 @@
+"""One shell for Redis's databases and etcd's keyspace, and what `status` says about them."""
+
+import json
+import os
+import socket
+import sys
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
+
+import resp
+from cluster import Cluster, Environment
+from tap import case, expect, expect_equal, run
+from terminal import Terminal
+
+
+def shell(env: Environment, cluster: Cluster, *commands: str) -> tuple[list[str], str]:
+    """Returns the lines of standard output after the greeting, and standard error."""
+    done = env.client(cluster, stdin="\n".join(commands) + "\n")
+    return done.stdout.decode().splitlines()[2:], done.stderr.decode()
+
+
+def expect_in(text: str, *parts: str) -> None:
+    for part in parts:
+        expect(part in text, part, text)
+
+
+@case()
+def each_keyspace_has_its_own_keys(env: Environment) -> None:
+    cluster = env.cluster(size=1)
+    lines, notes = shell(
+        env, cluster, "SET k zero", "Select 3", "GET k", "put k three", "getset k 3", "hset h f v",
+        "eval \"return redis.call('get', 'k')\" 0", "select etcd", "get h", "put k e --ttl 1h",
+        "put k f --if-absent", "put-if k 2 g", "put l 1", "scan", "list --start l", "delete l",
+        "ttl k", "select 0", "get k", "flushdb", "select 3", "dbsize")
+    expect_equal(lines, [
+        "OK", "OK", "Key not found", "OK", "three", "1", "3", "OK", "Key not found", "OK",
+        "Condition not met: the key is at revision 2", "OK", "OK", "k\tg", "l\t1", "l", "OK",
+        "never", "OK", "zero", "OK", "OK", "2"], "replies")
+    expect_equal(notes.splitlines(), ["Note: database 0 has this key: use 'select 0'",
+                                      "Note: database 3 has this key: use 'select 3'"], "notes")
+    expect_in(env.client(cluster, "get", "k").stderr.decode(), "--keyspace 3", "--keyspace etcd")
+    value = bytes(range(256)) * 4000
+    env.client(cluster, "--keyspace", "etcd", "put", "large", "-x", stdin=value)
+    expect(env.client(cluster, "--keyspace", "etcd", "get", "large", "-x").stdout == value, "bytes")
+    expect_equal(env.client(cluster, "--keyspace", "etcd", "hlen", "h").returncode, 2, "no hashes")
+
+    with Terminal(env, cluster, env.folder) as terminal:
+        for prompt, line in (("kvapp> ", "select 3\n"), ("kvapp[3]> ", "select et\t\n"),
+                             ("kvapp[etcd]> ", "ttl la\t\n")):
+            terminal.wait_for(prompt)
+            terminal.type(line)
+        terminal.wait_for("never")
+
+
+@case()
+def differences_from_redis_are_noted_on_standard_error(env: Environment) -> None:
+    cluster = env.cluster(size=1)
+    lines, notes = shell(env, cluster, "put a 1 EX 60", "hset h f v", "put z 1", "scan",
+                         "EXPIRE a 86400", "put b 1 --ttl 60")
+    expect_equal(lines, ["OK", "1", "OK", "a\t1 EX 60", "z\t1", "OK", "OK"], "replies")
+    expect_in(notes, "stored all words", "omits h", "86400 milliseconds", "write 60s")
+    _, notes = shell(env, cluster, "put c 1 --ttl 60s", "expire c 60000", "scan z", "ttl c")
+    expect_equal(notes, "", "where nothing differs")
+    expect("kv.evict" not in env.client(cluster, "help").stdout.decode(), "internal commands")
+
+
+@case()
+def redis_and_etcd_commands_log_in_and_find_the_leader(env: Environment) -> None:
+    cluster = env.cluster(arguments=["--redis-writes", "moved"])
+    env.client(cluster, "acl", "setuser", "app", "on", ">secret", "~*", "+@all")
+    env.client(cluster, "acl", "setuser", "default", "off")
+    for server in cluster.servers:
+        for words, reply in ((("getset", "k", "v"), b""),
+                             (("--keyspace", "etcd", "put", "k", "v"), b"OK")):
+            done = env.run("client", "--cluster", server.address, "--user", "app", *words,
+                           environment={"KVAPP_PASSWORD": "secret"})
+            expect(b"Error" not in done.stderr and reply in done.stdout, "as app", done)
+    for words in (("ping",), ("--keyspace", "etcd", "get", "k")):
+        done = env.client(cluster, *words)
+        expect(done.returncode == 3 and b"--user" in done.stderr, "without a login", done)
+
+
+@case()
+def status_shows_the_cache_etcd_and_a_migration(env: Environment) -> None:
+    cluster = env.cluster(size=1)
+    address = cluster.wait_leader().client_address
+    expect_equal(env.client(cluster, "status").stderr, b"", "without these features")
+    shell(env, cluster, "config set maxmemory-policy allkeys-lru", "config set maxmemory 1gb",
+          "select etcd", "put a 1", "put b 1 --ttl 1h")
+    epoch = resp.ask(address, "KV.FOLLOW", "START", "old", "redis", "old:6379")
+    resp.ask(address, "KV.FOLLOW", "NOTE", "old", epoch, "following", 2048)
+    for words in (("status",), ("top", "--once")):
+        expect_in(env.client(cluster, *words).stderr.decode(), "allkeys-lru, limit 1.0 GiB",
+                  "2 keys", "1 lease", "etcd history", "from old:6379, following, lag 2.0 KiB")
+    expect_equal(env.client(cluster, "status").stdout.split()[-3], b"2", "the column KEYS")
+    expect_in(env.client(cluster, "put", "k", "v").stderr.decode(), "migrate --cut-over")
+
+    with resp.Connection(address) as connection:
+        connection.pipeline([("MULTI",), ("KV.FOLLOW", "AT", "old", epoch, "", "1"),
+                             ("SET", "k", "v"), ("LPUSH", "k", "v"), ("EXEC",)])
+    status = json.loads(env.client(cluster, "--json", "status").stdout)
+    expect_equal((status["migration"]["broken_links"], status["problems"][0]["problem"]),
+                 (1, "migration_broken"), "after a failed write")
+
+
+@case()
+def a_client_at_the_peer_port_is_told_the_client_port(env: Environment) -> None:
+    server = env.cluster(size=1).wait_leader()
+    host, port = server.address.rsplit(":", 1)
+    preface = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + b"\0\0\0\4\0\0\0\0\0"
+    for requests, start in (([b"*1\r\n$4\r\nPING\r\n"], b"-ERR "),
+                            ([b"GET /version HTTP/1.1\r\n\r\n"], b"HTTP/1.1 400"),
+                            ([preface, b"\0\0\1\1\4\0\0\0\1\x83"], b"\0\0\0\4")):
+        with socket.create_connection((host, int(port)), timeout=10) as connection:
+            reply = b""
+            for request in requests:
+                connection.sendall(request)
+                reply += connection.recv(4096)
+            reply += connection.makefile("rb").read()
+        expect(reply.startswith(start) and server.client_address.encode() in reply, "reply", reply)
+
+
+run()

@@ -1,0 +1,78 @@
+/* The fake client has no servers, so its links reach none. test/e2e/test_keyspaces.py has real
+ * ones. */
+#include "client/links/links.h"
+
+#pragma GCC diagnostic ignored "-Wunused-parameter"
+// NOLINTBEGIN(misc-unused-parameters)
+
+static int fail(struct kvapp_reply *ret_reply)
+{
+    *ret_reply = (struct kvapp_reply){.status = KV_ERR_CONNECTION};
+    return KV_ERR_CONNECTION;
+}
+
+void client_select(struct kvapp_client *client, uint8_t database)
+{
+    CHECK(database == 0);
+}
+
+struct redis_link *redis_link_new(struct kvapp_client *client, const char *member, uint32_t wait_ms)
+{
+    return NULL;
+}
+
+void redis_link_free(struct redis_link *link)
+{
+}
+
+int redis_link_call(struct redis_link *link, uint8_t database, const struct slice *words,
+                    size_t count, struct kvapp_reply *ret_reply)
+{
+    return fail(ret_reply);
+}
+
+struct grpc_link *grpc_link_new(struct kvapp_client *client)
+{
+    return NULL;
+}
+
+void grpc_link_free(struct grpc_link *link)
+{
+}
+
+int etcd_keys_get(struct grpc_link *link, struct slice key, struct kvapp_reply *ret_reply)
+{
+    return fail(ret_reply);
+}
+
+int etcd_keys_put(struct grpc_link *link, struct slice key, struct slice value,
+                  const struct kvapp_how *how, struct kvapp_reply *ret_reply)
+{
+    return fail(ret_reply);
+}
+
+int etcd_keys_delete(struct grpc_link *link, struct slice key, const struct kvapp_how *how,
+                     struct kvapp_reply *ret_reply)
+{
+    return fail(ret_reply);
+}
+
+int etcd_keys_stat(struct grpc_link *link, struct slice key, struct kvapp_reply *ret_reply,
+                   struct kvapp_stat *ret_stat)
+{
+    return fail(ret_reply);
+}
+
+int etcd_keys_list(struct grpc_link *link, const struct kvapp_range *range,
+                   struct kvapp_reply *ret_reply)
+{
+    return fail(ret_reply);
+}
+
+int etcd_keys_delete_range(struct grpc_link *link, const struct kvapp_range *range,
+                           struct kvapp_reply *ret_reply)
+{
+    return fail(ret_reply);
+}
+
+// NOLINTEND(misc-unused-parameters)
