@@ -158,7 +158,7 @@ static int run_program(const struct options *options, const struct slice *words,
     bool wants_help = count > 0 && slice_equal(words[0], slice_of_string("help"));
     if (wants_help && count > 1) {
         const struct subcommand *subject = subcommand_find(words[1]);
-        bool of_client = subject == NULL || subject->owner == OWNER_CLIENT;
+        bool of_client = subject == NULL || (subject->owner == OWNER_CLIENT && count > 2);
         if (of_client && cli_print_command_help(stdout, words[count - 1])) {
             return EXIT_SUCCESS;
         }

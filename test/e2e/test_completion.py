@@ -32,7 +32,7 @@ def offered(env, *words):
 def subcommands_commands_options_and_choices_are_offered(env):
     for words, wanted in (
             (("se",), ["server"]),
-            (("client", "pu"), ["put", "put-if"]),
+            (("client", "put"), ["put", "put-if"]),
             (("client", "hse"), ["hset", "hsetnx", "hsetex"]),
             (("--cluster", "a:1", "client", "member", "re"), ["remove", "replace"]),
             (("client", "put", "--tt"), ["--ttl"]),

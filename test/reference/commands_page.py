@@ -82,12 +82,9 @@ def client_blocks(env: Environment) -> list[str]:
     listed = help_text.read(env, "help", "client").entries
     summaries: dict[str, str] = {}
     for entry in listed:
-        if not entry.option:
+        if not entry.option and "Redis" not in entry.heading:
             summaries.setdefault(re.split(r"[ |]", entry.term)[0], entry.text)
-    # The list also has groups of Redis commands, which have no help of their own.
     helps = {name: help_text.read(env, "client", "help", name) for name in summaries}
-    helps = {name: found for name, found in helps.items()
-             if found.usage.split()[2:3] == [name]}
     blocks = ["## Command-line client", CLIENT_INTRODUCTION, markdown.contents(helps)]
     for name, found in helps.items():
         # The description starts with the summary, which needs a full stop and its own paragraph.

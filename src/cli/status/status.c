@@ -97,7 +97,7 @@ static json_t *hash_of(const struct kvapp_member *member, uint64_t hash)
     return text_of(member, text);
 }
 
-static json_t *member_object(const struct kvapp_member *member)
+static json_t *member_object(const struct kvapp_member *member, uint64_t etcd_keys)
 {
     json_t *object = json_object();
     set(object, "id", json_integer((json_int_t)member->id));
@@ -111,6 +111,7 @@ static json_t *member_object(const struct kvapp_member *member)
     set(object, "last_index", number_of(member, member->last_index));
     set(object, "digest", hash_of(member, member->digest));
     set(object, "keys", number_of(member, member->key_count));
+    set(object, "etcd_keys", number_of(member, etcd_keys));
     set(object, "io", text_of(member, member->io_backend));
     set(object, "version", text_of(member, member->version));
     set(object, "cluster_id", hash_of(member, member->cluster_id));
@@ -123,14 +124,14 @@ static json_t *member_object(const struct kvapp_member *member)
 }
 
 static void print_json(struct output *output, const struct kvapp_member *members, size_t count,
-                       json_t *problems, const struct overview *overview)
+                       const uint64_t *etcd_keys, json_t *problems, const struct overview *overview)
 {
     json_t *object = json_object();
     uint64_t leader = status_leader(members, count);
     set(object, "leader", leader == 0 ? NULL : json_integer((json_int_t)leader));
     json_t *array = json_array();
     for (size_t i = 0; i < count; i++) {
-        output_add(array, member_object(&members[i]));
+        output_add(array, member_object(&members[i], etcd_keys[i]));
     }
     set(object, "members", array);
     set(object, "problems", problems);
@@ -193,7 +194,8 @@ enum exit_status status_run(struct cli *cli, const struct cli_call *call)
         etcd_keys[i] = members[i].reachable ? overview_add(&overview, cli, members[i].address) : 0;
     }
     if (cli->output.json) {
-        print_json(&cli->output, members, count, commands_health_json(&health), &overview);
+        print_json(&cli->output, members, count, etcd_keys, commands_health_json(&health),
+                   &overview);
         return any ? EXIT_DONE : EXIT_NO_ANSWER;
     }
     /* Programs read the table from standard output, so the rest goes elsewhere. */
