@@ -10,7 +10,7 @@ sys.path[:0] = [os.path.join(HERE, "..", "lib")]
 
 import resp
 from cluster import Environment
-from tap import case, expect, expect_equal, run, wait_until
+from tap import case, expect, expect_equal, release_of, run, wait_until
 
 Request = tuple[Any, ...]
 
@@ -88,6 +88,40 @@ def a_failed_write_breaks_the_link_until_it_is_reset(env: Environment) -> None:
         epoch = redis.ask("KV.FOLLOW", "START", "old", "REDIS", "redis://old:6379", "RESET")
         expect_equal(follow(redis, epoch, "", "1", ("FLUSHALL",)), [b"OK", b"OK"], "a new copy")
         expect_equal(link(redis)[b"position"], b"1", "the position after FLUSHALL")
+
+
+@case()
+def a_blocked_client_takes_nothing_from_the_source(env: Environment) -> None:
+    cluster = env.cluster()
+    for server in (cluster.wait_settled(), cluster.followers()[0]):
+        with resp.Connection(server.client_address) as redis, \
+                resp.Connection(server.client_address) as worker:
+            worker.send(resp.encode("BLPOP", "jobs", 0))
+            wait_until(lambda r=redis: b"blocked_clients:1" in r.ask("INFO"), 10, "it blocks")
+            epoch = redis.ask("KV.FOLLOW", "START", "old", "REDIS", "redis://old:6379")
+            follow(redis, epoch, "", "1", ("RPUSH", "jobs", "job"))
+            expect_equal(codes([worker.receive()]), [b"READONLY"], "the worker's reply")
+            redis.ask("KV.FOLLOW", "STOP")
+            expect_equal(redis.ask("LPOP", "jobs"), b"job", "the job")
+
+
+@case()
+def a_cache_evicts_nothing_until_the_cut_over(env: Environment) -> None:
+    cluster = env.cluster(size=1, binary=release_of(env), arguments=(
+        "--cache-size", "1M", "--maxmemory", "40mb", "--maxmemory-policy", "allkeys-lru"))
+    with resp.Connection(cluster.servers[0].client_address) as redis:
+        epoch = redis.ask("KV.FOLLOW", "START", "old", "REDIS", "redis://old:6379")
+        follow(redis, epoch, "", "0")
+        for count in range(1000):
+            reply = follow(redis, epoch, str(count), str(count + 1), ("SET", count, b"v" * 100_000))
+            if isinstance(reply, resp.Error):
+                break
+        expect(b"OOM" in reply, "the source's write is refused", reply)
+        expect_equal([redis.ask("DBSIZE"), link(redis)[b"position"], link(redis)[b"error"]],
+                     [count, b"%d" % count, b""], "keys, position and error")
+        redis.ask("KV.FOLLOW", "STOP")
+        wait_until(lambda: redis.ask("SET", "new", b"v" * 100_000) == b"OK", 10, "a write")
+        wait_until(lambda: b"evicted_keys:0" not in redis.ask("INFO"), 10, "evictions")
 
 
 if __name__ == "__main__":
