@@ -64,8 +64,9 @@ const struct command_row *call_row(int64_t number)
         return &file->rows[place]; /* The rows of most files have the order of their numbers. */
     }
     for (size_t i = 0; file != NULL && i < file->count; i++) {
-        if (file->rows[i].number == number || file->rows[i].newer.number == number) {
-            return &file->rows[i];
+        const struct command_row *row = &file->rows[i];
+        if (row->number == number || row->newer.number == number || row->newest.number == number) {
+            return row;
         }
     }
     return NULL;
@@ -73,6 +74,9 @@ const struct command_row *call_row(int64_t number)
 
 uint16_t call_number(const struct command_row *row, struct reader arguments, uint32_t level)
 {
+    if (row->newest.number != 0 && row->newest.is_needed(arguments)) {
+        return row->newest.number;
+    }
     const bool is_newer = row->newer.number != 0 &&
                           (level >= row->newer.level ||
                            (row->newer.is_needed != NULL && row->newer.is_needed(arguments)));
@@ -459,7 +463,9 @@ uint32_t command_level(const struct command *command)
     }
     if (command_is_call(command->operation)) {
         const struct command_row *row = call_row(command->number);
-        return command->number == row->number ? row->level : row->newer.level;
+        return command->number == row->number         ? row->level
+               : command->number == row->newer.number ? row->newer.level
+                                                      : row->newest.level;
     }
     if (command->operation == OPERATION_MATCH && command->number != 0) {
         return LEVEL_COLLECTIONS;
@@ -530,6 +536,7 @@ void call_execute(struct store *store, const struct command *command, struct rep
     const struct command_row *row = call_row(command->number);
     store->row = row;
     store->is_newer = command->number != row->number;
+    store->is_newest = command->number == row->newest.number;
     /* A session would store the loan, which differs from server to server. */
     store->call_may_lend = command->operation == OPERATION_READ_CALL
                                ? store->reads_may_lend

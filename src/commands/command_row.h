@@ -145,7 +145,7 @@ struct command_row {
         uint16_t number; /* 0: the call has only one */
         uint8_t level;
         bool (*is_needed)(struct reader arguments); /* whether they have a new option; or NULL */
-    } newer;
+    } newer, newest; /* A third number is only used where it is needed: store->is_newest. */
 
     /*
      * Commands that are older than calls become operations (operations.h), whose bytes in the log

@@ -5,6 +5,7 @@
  *
  * where an option may also stand behind the fields.
  */
+#include "commands/admin/follow.h"
 #include "commands/arguments.h"
 #include "commands/call.h"
 #include "commands/large/large_elements.h"
@@ -77,6 +78,9 @@ static bool parse_until(struct store *store, struct slice argument, enum time_fo
         return false;
     }
     *ret_expires_ms = expiry_time_ms(store, &expiry, NULL);
+    if (follow_is_source(store) && *ret_expires_ms > TIME_MAX_MS) {
+        *ret_expires_ms = TIME_MAX_MS; /* Valkey allows later times. */
+    }
     return *ret_expires_ms <= TIME_MAX_MS || fail_time(store);
 }
 
@@ -142,7 +146,8 @@ static bool parse_option(struct store *store, struct slice word, struct reader *
         const unsigned option = options[i].option;
         const unsigned others = (option & CONDITIONS) != 0 ? CONDITIONS : EXPIRIES;
         if ((option & taken) != 0 && slice_is_word(word, options[i].name)) {
-            if ((request->given & others) != 0) {
+            /* A source may repeat a condition, and Valkey combines XX with GT or LT. */
+            if ((request->given & others) != 0 && !follow_is_source(store)) {
                 return fail_second(store, option, taken);
             }
             request->given |= option;
@@ -208,18 +213,10 @@ static bool values_fit(const struct store *store, const struct collection *hash,
 static bool allows(const struct request *request, uint64_t before_ms)
 {
     const uint64_t old_ms = before_ms == 0 ? EXPIRES_NEVER : before_ms;
-    switch (request->given & CONDITIONS) {
-    case IF_NONE:
-        return before_ms == 0;
-    case IF_ANY:
-        return before_ms != 0;
-    case IF_LATER:
-        return request->expires_ms > old_ms;
-    case IF_EARLIER:
-        return request->expires_ms < old_ms;
-    default:
-        return true;
-    }
+    const unsigned fulfilled = (before_ms == 0 ? IF_NONE : IF_ANY) |
+                               (request->expires_ms > old_ms ? IF_LATER : 0) |
+                               (request->expires_ms < old_ms ? IF_EARLIER : 0);
+    return (request->given & (IF_NONE | IF_ANY | IF_LATER | IF_EARLIER) & ~fulfilled) == 0;
 }
 
 /* HEXPIRE, HPEXPIRE, HEXPIREAT, HPEXPIREAT */

@@ -31,7 +31,8 @@ struct store {
     struct memory_budget budget;   /* of the entry: executor.h */
     uint64_t weight_before;        /* map_weight when map.allocated was 0 */
     const struct command_row *row; /* of the call that is being executed */
-    bool is_newer;                 /* The call has its row's second number. */
+    bool is_newer;                 /* The call has its row's second or third number. */
+    bool is_newest;                /* It has the third one. */
     uint64_t random;               /* the random number that the server has chosen for a call */
     uint64_t wait;                 /* the wait that the last entry was to serve; 0: none */
     struct buf page;               /* the data of the reply, unless these are in an item */

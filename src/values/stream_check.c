@@ -4,6 +4,7 @@
  */
 #include "base/memory.h"
 #include "values/stream_groups.h"
+#include "values/stream_producers.h"
 
 #include <stdlib.h>
 
@@ -170,6 +171,12 @@ static bool are_records_sound(const struct stream *stream, const struct buf *num
     while (elements_next(records, &place, &record)) {
         if (record.is_large) {
             large_count--;
+            continue;
+        }
+        if (record.key.data[0] == RECORD_FACTS) {
+            if (!message_record_is_sound(&record)) {
+                return false;
+            }
             continue;
         }
         if (record.key.data[0] == RECORD_GROUP) {

@@ -435,6 +435,25 @@ def new_options_of_old_commands_wait_until_all_members_know_them(env):
     cluster.wait_equal()
 
 
+@case(timeout=90)
+def additions_of_redis_8_8_wait_for_feature_level_8(env: Environment) -> None:
+    cluster = env.cluster(size=1, binary=old_binary(env, "732657f8"))
+    server = cluster.wait_settled()
+    exchange(cluster, server, env.binary, [])
+    newer = ("XADD s ACKED MAXLEN ~ 9 IDMP p m * f v", "BITOP ONE d a b", "INCREX n",
+             "ZUNIONSTORE d 1 z AGGREGATE COUNT", "XNACK s g FAIL IDS 1 1")
+    older = ("XGROUP CREATE s g 0 MKSTREAM", "XADD s ACKED * idmp p", "BITOP OR one diff",
+             "ZUNIONSTORE d 2 aggregate count", "ZUNION 1 z AGGREGATE COUNT")
+    for line in older:
+        expect(not isinstance(ask(server, *line.split()), resp.Error), line)
+    for line in newer:
+        refused = resp.ask(server.client_address, *line.split())
+        expect("upgrade finish" in str(refused), line, refused)
+    expect_equal(finish(env, cluster).returncode, 0, "exit status of upgrade finish")
+    for line in newer:
+        expect(not isinstance(ask(server, *line.split()), resp.Error), line)
+
+
 @case_for_each(timeout=90, since="732657f8")
 def an_upload_and_a_lease_outlast_the_upgrade(env, release):
     """Both begin in the released version, and end in this one after the feature level has risen."""

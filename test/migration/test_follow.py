@@ -54,6 +54,32 @@ def writes_of_the_source_are_applied_once_and_others_are_refused(env: Environmen
 
 
 @case()
+def the_source_decides_which_messages_of_a_producer_are_duplicates(env: Environment) -> None:
+    with resp.Connection(env.cluster(size=1).wait_leader().client_address) as redis:
+        epoch = redis.ask("KV.FOLLOW", "START", "old", "REDIS", "redis://old:6379")
+        now = int(time.time() * 1000)
+        writes = [("XADD", "s", "IDMP", "p", message, entry, "f", "v") for message, entry in
+                  (("a", now), ("a", "*"), ("imported", "*"), ("a", now + 1))]
+        follow(redis, epoch, "", "1", *writes)
+        expect_equal(redis.ask("KV.FOLLOW", "STOP"), 1, "removed links")
+        expect_equal(redis.pipeline([writes[1], ("XLEN", "s")]), [b"%d-0" % (now + 1), 2],
+                     "a retry after the cut-over")
+
+
+@case()
+def forms_that_only_a_source_sends_are_applied(env: Environment) -> None:
+    with resp.Connection(env.cluster(size=1).wait_leader().client_address) as redis:
+        epoch = redis.ask("KV.FOLLOW", "START", "old", "REDIS", "redis://old:6379")
+        writes = [*(("XADD", "s", n, "f", "v") for n in (1, 2, 3)), ("HSET", "h", "a", 1, "b", 2),
+                  ("XTRIM", "s", "MAXLEN", "=", 0, "LIMIT", 1),
+                  ("HPEXPIREAT", "h", 2 ** 50, "LT", "LT", "FIELDS", 1, "a"),
+                  ("HPEXPIREAT", "h", 2 ** 45, "XX", "LT", "FIELDS", 2, "a", "b")]
+        expect_equal(follow(redis, epoch, "", "1", *writes)[-3:], [3, [1], [1, 0]], "replies")
+        redis.ask("KV.FOLLOW", "STOP")
+        expect_equal(codes(redis.pipeline(writes[-3:])), [b"ERR"] * 3, "the same from a client")
+
+
+@case()
 def nothing_expires_for_the_source_even_after_a_restart(env: Environment) -> None:
     cluster = env.cluster(size=1)
     later = int(time.time() + 1000) * 1000

@@ -212,7 +212,8 @@ ERRORS_DIFFER = True
 # Commands that Redis has only since later versions. test/unit/kv and clients/ test them.
 NEWER = {name.encode() for name in (
     "delex delifeq digest hexpire hexpireat hexpiretime hgetdel hgetex hpersist hpexpire "
-    "hpexpireat hpexpiretime hpttl hsetex httl msetex waitaof xackdel xdelex").split()}
+    "hpexpireat hpexpiretime hpttl hsetex httl increx msetex waitaof xackdel xcfgset xdelex "
+    "xidmprecord xnack").split()}
 
 # command, function that compares the replies, reason for the difference
 TABLE = [

@@ -20,7 +20,8 @@ OTHER_SYNTAX = (b"debug", b"migrate", b"module|loadex", b"replicaof", b"slaveof"
 # Redis has these only since later versions.
 NEWER_OPTIONS = (b"IFEQ", b"IFNE", b"IFDEQ", b"IFDNE")
 NEWER_ARITY = {b"zrank", b"zrevrank"}
-NEWER_SYNTAX = NEWER_ARITY | {b"client|kill", b"hscan", b"zscan", b"xadd", b"xreadgroup", b"xtrim"}
+NEWER_SYNTAX = NEWER_ARITY | {b"client|kill", b"hscan", b"zscan", b"xadd", b"xreadgroup", b"xtrim",
+                              b"zinter", b"zinterstore", b"zunion", b"zunionstore"}
 
 
 def sides(env, size=1):

@@ -334,6 +334,11 @@ static void the_document_lists_every_call(void **state)
         if (command->newer.number != 0 && strstr(*state, row) == NULL) {
             fail_msg("the document has no row%s", row);
         }
+        snprintf(row, sizeof row, "\n| %u | %s | %u | %u | ", command->newest.number, name,
+                 command->number, command->newest.level);
+        if (command->newest.number != 0 && strstr(*state, row) == NULL) {
+            fail_msg("the document has no row%s", row);
+        }
     }
 }
 

@@ -30,6 +30,12 @@ static inline bool follow_is_active(const struct store *store)
     return (store->map.followed | store->following.state) != 0;
 }
 
+/* Whether the write comes from the source, whose stream has some forms that clients may not use. */
+static inline bool follow_is_source(const struct store *store)
+{
+    return store->following.state == ENTRY_FOLLOWED;
+}
+
 /* Whether the write may be executed now. If not, it gets KV_ERR_READ_ONLY. */
 bool follow_admits(const struct store *store, const struct command *command);
 

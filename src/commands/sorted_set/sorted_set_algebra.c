@@ -47,6 +47,10 @@ static bool parse_aggregate(struct store *store, struct combination *combination
     static const char *const words[] = {
         [AGGREGATE_SUM] = "sum", [AGGREGATE_MIN] = "min", [AGGREGATE_MAX] = "max"};
     const struct slice word = reader_sized(arguments);
+    if (store->is_newer && slice_is_word(word, "count")) {
+        combination->aggregate = AGGREGATE_COUNT;
+        return true;
+    }
     for (size_t i = 0; i < sizeof words / sizeof words[0]; i++) {
         if (slice_is_word(word, words[i])) {
             combination->aggregate = (enum aggregate)i;
@@ -54,6 +58,29 @@ static bool parse_aggregate(struct store *store, struct combination *combination
         }
     }
     return fail_syntax(store);
+}
+
+/* Whether the options have AGGREGATE COUNT. Keys may have these names, too. */
+static bool aggregates_count(struct reader arguments)
+{
+    int64_t keys = 0;
+    (void)number_parse(reader_sized(&arguments), &keys);
+    for (; keys > 0 && arguments.left > 0; keys--) {
+        (void)reader_sized(&arguments);
+    }
+    while (arguments.left > 0) {
+        if (slice_is_word(reader_sized(&arguments), "aggregate") &&
+            slice_is_word(reader_sized(&arguments), "count")) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool stores_count(struct reader arguments)
+{
+    (void)reader_sized(&arguments); /* the destination */
+    return aggregates_count(arguments);
 }
 
 static bool parse_options(struct store *store, struct algebra *algebra, struct reader *arguments)
@@ -329,6 +356,7 @@ static const struct command_row rows[] = {
     {.name = "zinter",
      .number = 803,
      .level = LEVEL_COLLECTIONS,
+     .newer = {.number = 808, .level = 8, .is_needed = aggregates_count},
      .arity = -3,
      .flags = ROW_READS | ROW_MOVABLE_KEYS,
      .key_count_at = 1,
@@ -337,8 +365,8 @@ static const struct command_row rows[] = {
      .complexity = "O(n k log n + m log m) for n members of the smallest set, k sets and m members "
                    "of the result",
      .summary = "Returns the members common to all sets",
-     .syntax =
-         "numkeys key... [WEIGHTS weight:integer...] [AGGREGATE {SUM | MIN | MAX}] [WITHSCORES]",
+     .syntax = "numkeys key... [WEIGHTS weight:integer...] [AGGREGATE {SUM | MIN | MAX | COUNT}] "
+               "[WITHSCORES]",
      .execute = execute_zinter},
     {.name = "zintercard",
      .number = 804,
@@ -355,6 +383,7 @@ static const struct command_row rows[] = {
     {.name = "zinterstore",
      .number = 805,
      .level = LEVEL_COLLECTIONS,
+     .newer = {.number = 809, .level = 8, .is_needed = stores_count},
      .arity = -4,
      .flags = ROW_WRITES | ROW_DENYOOM | ROW_MOVABLE_KEYS,
      .keys = {.first = 1, .last = 1, .step = 1},
@@ -365,12 +394,13 @@ static const struct command_row rows[] = {
      .complexity = "O(n k log n + m log m) for n members of the smallest set, k sets and m members "
                    "of the result",
      .summary = "Stores the members common to all sets",
-     .syntax =
-         "destination numkeys key... [WEIGHTS weight:integer...] [AGGREGATE {SUM | MIN | MAX}]",
+     .syntax = "destination numkeys key... [WEIGHTS weight:integer...] [AGGREGATE {SUM | MIN | MAX "
+               "| COUNT}]",
      .execute = execute_zinterstore},
     {.name = "zunion",
      .number = 806,
      .level = LEVEL_COLLECTIONS,
+     .newer = {.number = 810, .level = 8, .is_needed = aggregates_count},
      .arity = -3,
      .flags = ROW_READS | ROW_MOVABLE_KEYS,
      .key_count_at = 1,
@@ -378,12 +408,13 @@ static const struct command_row rows[] = {
      .since = "6.2.0",
      .complexity = "O(n log k + m log m) for n members of all k sets and m members of the result",
      .summary = "Returns the members of the union of the sets",
-     .syntax =
-         "numkeys key... [WEIGHTS weight:integer...] [AGGREGATE {SUM | MIN | MAX}] [WITHSCORES]",
+     .syntax = "numkeys key... [WEIGHTS weight:integer...] [AGGREGATE {SUM | MIN | MAX | COUNT}] "
+               "[WITHSCORES]",
      .execute = execute_zunion},
     {.name = "zunionstore",
      .number = 807,
      .level = LEVEL_COLLECTIONS,
+     .newer = {.number = 811, .level = 8, .is_needed = stores_count},
      .arity = -4,
      .flags = ROW_WRITES | ROW_DENYOOM | ROW_MOVABLE_KEYS,
      .keys = {.first = 1, .last = 1, .step = 1},
@@ -393,8 +424,8 @@ static const struct command_row rows[] = {
      .since = "2.0.0",
      .complexity = "O(n log k + m log m) for n members of all k sets and m members of the result",
      .summary = "Stores the members of the union of the sets",
-     .syntax =
-         "destination numkeys key... [WEIGHTS weight:integer...] [AGGREGATE {SUM | MIN | MAX}]",
+     .syntax = "destination numkeys key... [WEIGHTS weight:integer...] [AGGREGATE {SUM | MIN | MAX "
+               "| COUNT}]",
      .execute = execute_zunionstore},
 };
 

@@ -93,10 +93,15 @@ static bool find_score(const struct combined_set *set, struct slice member, doub
 
 /* ---- scores ---- */
 
-/* Infinity times 0 is 0 here. */
-static double weighted(const struct combined_set *set, double score)
+static double product_of(enum aggregate aggregate, const struct combined_set *set, double score)
 {
-    const double product = score * set->weight;
+    return aggregate == AGGREGATE_COUNT ? set->weight : score * set->weight;
+}
+
+/* Infinity times 0 is 0 here. */
+static double weighted(enum aggregate aggregate, const struct combined_set *set, double score)
+{
+    const double product = product_of(aggregate, set, score);
     return isnan(product) ? 0 : product;
 }
 
@@ -110,6 +115,7 @@ static double aggregated(enum aggregate aggregate, double a, double b)
     case AGGREGATE_MAX:
         return b > a ? b : a;
     case AGGREGATE_SUM:
+    case AGGREGATE_COUNT:
     default:
         return isnan(sum) ? 0 : sum;
     }
@@ -220,7 +226,7 @@ static void begin_union(struct combination *combination)
 static double take_first(struct combination *combination)
 {
     struct combined_set *set = &combination->sets[combination->heap.first[0].source];
-    const double score = weighted(set, set->score);
+    const double score = weighted(combination->aggregate, set, set->score);
     struct slice member;
     if (read_next(set, &member)) {
         member_heap_replace_first(&combination->heap, member);
@@ -253,7 +259,7 @@ static bool belongs(const struct combination *combination, struct scored_member 
 {
     const bool intersects = combination->operation == SET_INTERSECTION;
     if (intersects) {
-        member->score = weighted(&combination->sets[0], member->score);
+        member->score = weighted(combination->aggregate, &combination->sets[0], member->score);
     }
     for (size_t i = 1; i < combination->count; i++) {
         const struct combined_set *set = &combination->sets[i];
@@ -263,7 +269,8 @@ static bool belongs(const struct combination *combination, struct scored_member 
         }
         if (intersects) {
             /* As in Redis, infinity times 0 lets the sum be 0, and has no influence otherwise. */
-            member->score = aggregated(combination->aggregate, member->score, score * set->weight);
+            member->score = aggregated(combination->aggregate, member->score,
+                                       product_of(combination->aggregate, set, score));
         }
     }
     return true;

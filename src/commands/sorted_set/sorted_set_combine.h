@@ -12,7 +12,8 @@
 #include "commands/set_algebra.h"
 #include "values/sorted_set.h"
 
-enum aggregate { AGGREGATE_SUM, AGGREGATE_MIN, AGGREGATE_MAX };
+/* COUNT is a sum in which every score is 1. */
+enum aggregate { AGGREGATE_SUM, AGGREGATE_MIN, AGGREGATE_MAX, AGGREGATE_COUNT };
 
 /* A set that takes part. */
 struct combined_set {

@@ -3,6 +3,7 @@
  * stream_group_commands.c, removing is in stream_delete.c, and reading from several streams is in
  * stream_read.c.
  */
+#include "commands/admin/follow.h"
 #include "commands/large/large_elements.h"
 #include "commands/stream/stream_commands.h"
 
@@ -18,6 +19,7 @@ static bool may_choose_ids(struct store *store, struct slice key)
 
 struct new_entry {
     struct trim_options options;
+    struct idempotence idempotence;
     bool must_exist;   /* NOMKSTREAM */
     bool has_id;       /* otherwise the server chooses it */
     bool has_sequence; /* otherwise the id has only the milliseconds */
@@ -33,7 +35,9 @@ static bool parse_new_entry(struct store *store, struct reader *arguments, struc
         if (word.size == 1 && word.data[0] == '*') {
             break;
         }
-        if (!parse_trim_option(store, word, arguments, &entry->options, &is_option)) {
+        if (!parse_trim_option(store, word, arguments, &entry->options, &is_option) ||
+            (!is_option &&
+             !parse_idempotence(store, word, arguments, &entry->idempotence, &is_option))) {
             return false;
         }
         if (slice_is_word(word, "nomkstream")) {
@@ -41,6 +45,10 @@ static bool parse_new_entry(struct store *store, struct reader *arguments, struc
         } else if (!is_option) {
             if (!parse_new_id(store, word, &entry->id, &entry->has_sequence)) {
                 return false;
+            }
+            if (entry->idempotence.producer.size > 0 && !follow_is_source(store)) {
+                return fail(store, "ERR syntax error, IDMP/IDMPAUTO can be used only with "
+                                   "auto-generated IDs");
             }
             entry->has_id = true;
             break;
@@ -92,12 +100,27 @@ void execute_xadd(struct store *store, struct reader *arguments, struct reply *r
         reply_put_null(&store->page);
         return;
     }
+    const bool is_idempotent = entry.idempotence.producer.size > 0;
+    struct stream_message message = {0};
+    if (is_idempotent) {
+        message = message_of(store, &entry.idempotence, *arguments);
+        /* A source replicates a new message with its id, and a duplicate with *. Its decision
+         * counts, since an import omits the remembered messages. */
+        if (!entry.has_id && (message_find(&stream, &message, store->map.time_ms, &entry.id) ||
+                              follow_is_source(store))) {
+            put_id(store, entry.id);
+            return;
+        }
+    }
     if (!choose_id(store, &stream, &entry)) {
         return;
     }
     put_id(store, entry.id);
     if (result_fits(store, reply) && spend_work(store, trim_work(&stream, &entry.options), reply)) {
         append_entry(store, &stream, entry.id, *arguments);
+        if (is_idempotent) {
+            message_put(&stream, &message, entry.id, store->map.time_ms);
+        }
         const uint64_t trimmed = trim_entries(store, &stream, &entry.options);
         stream_close(&store->map, &stream);
         if (trimmed > 0) {

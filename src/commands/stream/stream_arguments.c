@@ -1,4 +1,5 @@
 /* Reads the arguments that several commands of streams have, and writes what several return. */
+#include "commands/admin/follow.h"
 #include "commands/large/large_elements.h"
 #include "commands/stream/stream_commands.h"
 
@@ -178,6 +179,10 @@ bool parse_trim_option(struct store *store, struct slice word, struct reader *ar
 bool check_trim_options(struct store *store, struct trim_options *options)
 {
     struct stream_trim *trim = &options->trim;
+    if (follow_is_source(store) && !trim->is_rough) {
+        trim->limit = 0; /* Redis replicates ~ as an exact threshold, but keeps the LIMIT. */
+        return true;
+    }
     if (trim->limit > 0 && trim->by == TRIM_NOTHING) {
         return fail(store, "ERR syntax error, LIMIT cannot be used without specifying a trimming "
                            "strategy");

@@ -35,7 +35,12 @@ enum {
 bool row_delivers_entries(const struct command_row *row)
 {
     return row->execute == execute_xreadgroup || row->execute == execute_xclaim ||
-           row->execute == execute_xautoclaim;
+           row->execute == execute_xautoclaim || row->execute == execute_xnack;
+}
+
+uint64_t one_more_delivery(const struct store *store, uint64_t deliveries)
+{
+    return deliveries + (deliveries != INT64_MAX || !executor_has_budget(store));
 }
 
 uint64_t delivery_weight(const struct stream *stream, const struct stream_group *group,
@@ -213,7 +218,9 @@ static void claim_one(struct store *store, struct claims *claims,
         return;
     }
     pending.delivered_ms = (uint64_t)options->delivered_ms;
-    pending.deliveries += !claims->has_only_ids;
+    if (!claims->has_only_ids) {
+        pending.deliveries = one_more_delivery(store, pending.deliveries);
+    }
     if (options->deliveries >= 0) {
         pending.deliveries = (uint64_t)options->deliveries;
     }
@@ -304,7 +311,9 @@ static bool claim_idle(struct store *store, struct claims *claims, struct stream
         remove_deleted(store, claims, pending);
     } else if (idle_ms(store->map.time_ms, pending->delivered_ms) >= claims->min_idle_ms) {
         pending->delivered_ms = store->map.time_ms;
-        pending->deliveries += !claims->has_only_ids;
+        if (!claims->has_only_ids) {
+            pending->deliveries = one_more_delivery(store, pending->deliveries);
+        }
         take(store, claims, pending, &entry);
     } else {
         return false;

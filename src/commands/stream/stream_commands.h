@@ -5,6 +5,7 @@
 #include "commands/arguments.h"
 #include "commands/command_row.h"
 #include "values/stream_groups.h"
+#include "values/stream_producers.h"
 
 /* ---- arguments ---- */
 
@@ -92,10 +93,31 @@ static inline uint64_t idle_ms(uint64_t now_ms, uint64_t since_ms)
     return now_ms > since_ms ? now_ms - since_ms : 0;
 }
 
+/* ---- stream_idempotent.c: XADD with IDMP or IDMPAUTO ---- */
+
+struct idempotence {
+    struct slice producer; /* empty: XADD has neither option */
+    struct slice message;  /* empty: IDMPAUTO, for which the fields identify the message */
+};
+
+/* Whether the arguments of XADD have one of these options. */
+bool xadd_has_producer(struct reader arguments);
+
+/* As parse_trim_option. */
+bool parse_idempotence(struct store *store, struct slice word, struct reader *arguments,
+                       struct idempotence *idempotence, bool *ret_is_option);
+
+struct stream_message message_of(struct store *store, const struct idempotence *idempotence,
+                                 struct reader fields);
+
 /* ---- stream_claim.c: the memory of deliveries ---- */
 
-/* Whether the row is XREADGROUP, XCLAIM or XAUTOCLAIM. These are allowed when memory is full, so
- * that queues can drain, but they add pending entries and consumers. */
+/* Returns a count of deliveries after one more. From level 8 on, it stays at INT64_MAX, with which
+ * XNACK FATAL marks an entry. */
+uint64_t one_more_delivery(const struct store *store, uint64_t deliveries);
+
+/* Whether the row is XREADGROUP, XCLAIM, XAUTOCLAIM or XNACK. These are allowed when memory is
+ * full, so that queues can drain, but they add pending entries and consumers. */
 bool row_delivers_entries(const struct command_row *row);
 
 /* Returns the weight of so many new pending entries, and of their consumer if that is new. */
@@ -122,6 +144,7 @@ void execute_xack(struct store *store, struct reader *arguments, struct reply *r
 void execute_xackdel(struct store *store, struct reader *arguments, struct reply *reply);
 void execute_xadd(struct store *store, struct reader *arguments, struct reply *reply);
 void execute_xautoclaim(struct store *store, struct reader *arguments, struct reply *reply);
+void execute_xcfgset(struct store *store, struct reader *arguments, struct reply *reply);
 void execute_xclaim(struct store *store, struct reader *arguments, struct reply *reply);
 void execute_xdel(struct store *store, struct reader *arguments, struct reply *reply);
 void execute_xdelex(struct store *store, struct reader *arguments, struct reply *reply);
@@ -131,10 +154,12 @@ void execute_xgroup_createconsumer(struct store *store, struct reader *arguments
 void execute_xgroup_delconsumer(struct store *store, struct reader *arguments, struct reply *reply);
 void execute_xgroup_destroy(struct store *store, struct reader *arguments, struct reply *reply);
 void execute_xgroup_setid(struct store *store, struct reader *arguments, struct reply *reply);
+void execute_xidmprecord(struct store *store, struct reader *arguments, struct reply *reply);
 void execute_xinfo_consumers(struct store *store, struct reader *arguments, struct reply *reply);
 void execute_xinfo_groups(struct store *store, struct reader *arguments, struct reply *reply);
 void execute_xinfo_stream(struct store *store, struct reader *arguments, struct reply *reply);
 void execute_xlen(struct store *store, struct reader *arguments, struct reply *reply);
+void execute_xnack(struct store *store, struct reader *arguments, struct reply *reply);
 void execute_xpending(struct store *store, struct reader *arguments, struct reply *reply);
 void execute_xrange(struct store *store, struct reader *arguments, struct reply *reply);
 void execute_xread(struct store *store, struct reader *arguments, struct reply *reply);

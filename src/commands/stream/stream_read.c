@@ -232,8 +232,8 @@ static void put_history(struct store *store, const struct read_request *request,
 
 /* ---- delivering to a consumer ---- */
 
-static void deliver(struct stream *stream, struct stream_group *group, uint32_t consumer,
-                    const struct delivery *delivery, uint64_t now_ms, bool is_pending)
+static void deliver(const struct store *store, struct stream *stream, struct stream_group *group,
+                    uint32_t consumer, const struct delivery *delivery, bool is_pending)
 {
     struct stream_pending pending = {.id = delivery->id};
     if (delivery->is_new && stream_id_compare(delivery->id, group->last) > 0) {
@@ -243,8 +243,8 @@ static void deliver(struct stream *stream, struct stream_group *group, uint32_t 
         return;
     }
     (void)pending_find(stream, group, delivery->id, &pending);
-    pending.delivered_ms = now_ms;
-    pending.deliveries = delivery->is_new ? 1 : pending.deliveries + 1;
+    pending.delivered_ms = store->map.time_ms;
+    pending.deliveries = delivery->is_new ? 1 : one_more_delivery(store, pending.deliveries);
     pending_put(stream, group, &pending, consumer);
 }
 
@@ -263,7 +263,7 @@ static void change_stream(struct store *store, const struct read_request *reques
     for (size_t at = 0; at < deliveries->size; at += sizeof(struct delivery)) {
         struct delivery delivery;
         memcpy(&delivery, deliveries->data + at, sizeof delivery);
-        deliver(&stream, &group, consumer.number, &delivery, store->map.time_ms,
+        deliver(store, &stream, &group, consumer.number, &delivery,
                 !request->needs_no_ack || !delivery.is_new);
     }
     group_put(&stream, request->group, &group);

@@ -4,12 +4,9 @@
  */
 #include "commands/string/bitmap.h"
 #include "base/limits.h"
-#include "base/memory.h"
 #include "base/number.h"
 #include "commands/arguments.h"
 #include "commands/command_row.h"
-
-#include <stdlib.h>
 
 /* ---- one bit ---- */
 
@@ -328,170 +325,6 @@ static void execute_bitpos(struct store *store, struct reader *arguments, struct
     reply_put_integer(&store->page, is_found ? (int64_t)found : -1);
 }
 
-/* ---- BITOP ---- */
-
-enum bit_operation {
-    BITS_AND,
-    BITS_OR,
-    BITS_XOR,
-    BITS_NOT,
-};
-
-static bool parse_operation(struct store *store, struct slice word,
-                            enum bit_operation *ret_operation)
-{
-    static const char *const words[] = {"and", "or", "xor", "not"};
-    for (size_t i = 0; i < sizeof words / sizeof *words; i++) {
-        if (slice_is_word(word, words[i])) {
-            *ret_operation = (enum bit_operation)i;
-            return true;
-        }
-    }
-    return fail_syntax(store);
-}
-
-/* What a BITOP combines. Zeros follow each source, up to the size of the largest one. */
-struct sources {
-    enum bit_operation operation;
-    struct string_value *strings;
-    size_t count;
-    size_t size;
-};
-
-/* Puts an error and returns false if a key has another type. */
-static bool read_sources(struct store *store, struct reader keys, struct sources *sources)
-{
-    for (size_t i = 0; i < sources->count; i++) {
-        struct item room;
-        const struct item *item = map_find(&store->map, reader_sized(&keys), &room);
-        if (!fits_type(store, item == NULL || item_is_string(item))) {
-            return false;
-        }
-        sources->strings[i] = string_value_of(item);
-        const size_t size = sources->strings[i].size;
-        sources->size = size > sources->size ? size : sources->size;
-    }
-    return true;
-}
-
-/* Whether no source has a bit that is 1 in the block that begins at `from`. */
-static bool is_gap(const struct sources *sources, size_t from)
-{
-    for (size_t i = 0; i < sources->count; i++) {
-        const struct string_value *string = &sources->strings[i];
-        if (from < string->size &&
-            !string_value_is_gap(string_value_piece(string, from, from + 1))) {
-            return false;
-        }
-    }
-    return true;
-}
-
-enum { BLOCK_WORDS = STRING_BLOCK_SIZE / sizeof(uint64_t) };
-
-/* Computes the block of the result that begins at `from`, and returns its bytes. */
-static struct slice combine(const struct sources *sources, size_t from,
-                            uint64_t result[BLOCK_WORDS])
-{
-    const enum bit_operation operation = sources->operation;
-    const size_t size =
-        sources->size - from < STRING_BLOCK_SIZE ? sources->size - from : STRING_BLOCK_SIZE;
-    const size_t words = (size + 7) / 8;
-    uint64_t other[BLOCK_WORDS];
-    string_value_read(&sources->strings[0], from, words * 8, (uint8_t *)result);
-    for (size_t source = 1; source < sources->count; source++) {
-        string_value_read(&sources->strings[source], from, words * 8, (uint8_t *)other);
-        for (size_t i = 0; i < words; i++) {
-            result[i] = operation == BITS_AND  ? result[i] & other[i]
-                        : operation == BITS_OR ? result[i] | other[i]
-                                               : result[i] ^ other[i];
-        }
-    }
-    for (size_t i = 0; i < words && operation == BITS_NOT; i++) {
-        result[i] = ~result[i];
-    }
-    return slice_of(result, size);
-}
-
-static void store_small(struct store *store, const struct sources *sources,
-                        struct slice destination)
-{
-    uint64_t block[BLOCK_WORDS];
-    buf_clear(&store->value);
-    for (size_t from = 0; from < sources->size; from += STRING_BLOCK_SIZE) {
-        buf_append_slice(&store->value, combine(sources, from, block));
-    }
-    struct item_place place;
-    const struct item *item = map_locate(&store->map, destination, &place);
-    if (sources->size > 0) {
-        map_put(&store->map, &place, destination, buf_slice(&store->value), 0);
-    } else if (item != NULL) {
-        map_delete(&store->map, item);
-    }
-}
-
-/* Only sets the status if the result exceeds the memory budget. */
-static void store_large(struct store *store, const struct sources *sources,
-                        struct slice destination, struct reply *reply)
-{
-    uint64_t block[BLOCK_WORDS];
-    struct string_value result = {0};
-    string_value_write(&result, sources->size, slice_of(NULL, 0));
-    for (size_t from = 0; from < sources->size; from += STRING_BLOCK_SIZE) {
-        if (sources->operation == BITS_NOT || !is_gap(sources, from)) {
-            string_value_write(&result, from, combine(sources, from, block));
-            if (!growth_fits(store, string_value_weight(&result), reply)) {
-                string_value_drop(&result, &store->map.garbage);
-                return;
-            }
-        }
-    }
-    struct item_place place;
-    (void)map_locate(&store->map, destination, &place);
-    string_value_store(&store->map, &place, destination, &result, 0);
-}
-
-/* Released versions and forks count gaps like stored bytes, although BITOP skips them. */
-static uint64_t bitop_work(const struct store *store, const struct sources *sources)
-{
-    uint64_t size = sources->size;
-    uint64_t gaps_work = 0;
-    if (executor_has_budget(store) && store->notes == NULL && sources->operation != BITS_NOT) {
-        uint64_t stored = 0;
-        for (size_t i = 0; i < sources->count; i++) {
-            stored += string_read_size(&sources->strings[i], sources->strings[i].size);
-        }
-        gaps_work = size / STRING_BLOCK_SIZE * WORK_ELEMENT_READ * sources->count;
-        size = stored < size ? stored : size;
-    }
-    return value_rewrite_work(0, size) + size * sources->count + gaps_work;
-}
-
-static void execute_bitop(struct store *store, struct reader *arguments, struct reply *reply)
-{
-    struct sources sources = {0};
-    if (!parse_operation(store, reader_sized(arguments), &sources.operation)) {
-        return;
-    }
-    const struct slice destination = reader_sized(arguments);
-    sources.count = reader_count_sized(*arguments);
-    if (sources.operation == BITS_NOT && sources.count != 1) {
-        (void)fail(store, "ERR BITOP NOT must be called with a single source key.");
-        return;
-    }
-    sources.strings = memory_new(sources.count, sizeof *sources.strings);
-    if (read_sources(store, *arguments, &sources) &&
-        spend_work(store, bitop_work(store, &sources), reply)) {
-        if (sources.size > VALUE_SIZE_MAX) {
-            store_large(store, &sources, destination, reply);
-        } else {
-            store_small(store, &sources, destination);
-        }
-        reply_put_integer(&store->page, (int64_t)sources.size);
-    }
-    free(sources.strings);
-}
-
 /* ---- rows ---- */
 
 static const struct command_row rows[] = {
@@ -509,6 +342,7 @@ static const struct command_row rows[] = {
     {.name = "bitop",
      .number = BITOP_NUMBER,
      .level = 6,
+     .newer = {.number = BITOP_NEWER_NUMBER, .level = 8, .is_needed = bitop_has_newer_operation},
      .arity = -4,
      .flags = ROW_WRITES | ROW_DENYOOM,
      .keys = {.first = 2, .last = -1, .step = 1},

@@ -5,6 +5,7 @@
 #include "base/number.h"
 #include "commands/operations.h"
 #include "commands/rendering.h"
+#include "commands/string/increx.h"
 
 /* ---- operations ---- */
 
@@ -29,17 +30,6 @@ void string_add(struct store *store, const struct command *command, struct reply
     event_rename(&store->map, "incrby");
     put_new_value(store, command->key, &place, item, reply);
     reply->count = (uint64_t)value;
-}
-
-static uint64_t float_parse_work(struct slice text)
-{
-    return text.size > FLOAT_TEXT_SIZE_MAX ? 0 : text.size * 16;
-}
-
-static uint64_t float_format_work(struct extended value)
-{
-    uint64_t digits = extended_digits(value);
-    return digits * digits / 8;
 }
 
 void string_add_float(struct store *store, const struct command *command, struct reply *reply)
@@ -196,6 +186,20 @@ static const struct command_row rows[] = {
      .syntax = "key increment:double",
      .translate = translate_incrbyfloat,
      .render = render_incrbyfloat},
+    {.name = "increx",
+     .number = 1301,
+     .level = 8,
+     .arity = -2,
+     .flags = ROW_WRITES | ROW_DENYOOM | ROW_FAST,
+     .group = "string",
+     .since = "8.8.0",
+     .complexity = "O(1)",
+     .summary = "Adds to a number within bounds, and may set its expiry",
+     .syntax =
+         "key [BYFLOAT float:double | BYINT integer:integer] [SATURATE] [LBOUND lowerbound] "
+         "[UBOUND upperbound] [EX seconds:integer | PX milliseconds:integer | EXAT "
+         "unix-time-seconds:unix-time | PXAT unix-time-milliseconds:unix-time | PERSIST] [ENX]",
+     .execute = execute_increx},
 };
 
 const struct command_rows string_number_rows = COMMAND_ROWS(rows);

@@ -281,6 +281,9 @@ static const struct rule {
     {"start", "stream", .put = put_first_id},
     {"end", "stream", .put = put_last_id},
     {"min-idle-time", .words = "0 0 0 0 5 1000"},
+    {"pid iid", .put = put_name},
+    {"idmp-duration idmp-maxsize", .words = "1 1 2 3 100 0"},
+    {"lowerbound upperbound", .words = "-5 0 3 100 2.5 9223372036854775807"},
     {"threshold", .words = "0 1 3 8 20 100 1000"},
 
     {"library-name", .put = put_library_name},

@@ -14,6 +14,7 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path[:0] = [os.path.join(HERE, "..", "..", "lib"), os.path.join(HERE, "..")]
 
 import resp
+from cluster import Environment
 from differential import RedisServer
 from tap import case, expect, expect_equal, run, wait_until
 
@@ -101,6 +102,37 @@ def a_rough_trim_spares_what_is_not_acknowledged(env):
             ("XTRIM", "s", "MAXLEN", "~", 200, "ACKED"), ("XTRIM", "s", "MINID", 440, "ACKED"),
             ("XTRIM", "s", "MAXLEN", 0, "DELREF"), ("XPENDING", "s", "g", "-", "+", 9)]),
             [199, 199, 52, []], "removed entries, and those that stay pending")
+
+
+@case()
+def a_producer_is_remembered_across_a_restart_but_not_for_ever(env: Environment) -> None:
+    cluster = env.cluster(size=1)
+    server = cluster.wait_leader()
+    large = ("XADD", "s", "IDMPAUTO", "p", "*", "f", b"v" * 2_000_000)
+    small = ("XADD", "t", "IDMP", "p", "m", "*", "f", "v")
+    first = resp.ask(server.client_address, *large)
+    expect_equal(resp.ask(server.client_address, "SAVE"), b"OK", "a snapshot")
+    server.kill()
+    server.start()
+    with resp.Connection(cluster.wait_leader().client_address) as connection:
+        expect_equal(connection.ask(*large), first, "the id of a retry")
+        expect(connection.ask(*large[:-1], b"v" * 1_999_999 + b"w") != first, "another value")
+        _, _, first = connection.pipeline([small, ("XCFGSET", "t", "IDMP-DURATION", 1), small])
+        wait_until(lambda: connection.ask(*small) != first, 10, "the message is forgotten")
+
+
+@case()
+def a_released_entry_is_claimed_immediately_and_stays_fatal(env: Environment) -> None:
+    with resp.Connection(env.cluster(size=1).wait_leader().client_address) as connection:
+        connection.pipeline([("XADD", "s", n, "f", "v") for n in range(1, 5)] + [
+            ("XGROUP", "CREATE", "s", "g", 0),
+            ("XREADGROUP", "GROUP", "g", "a", "STREAMS", "s", ">"),
+            ("XNACK", "s", "g", "SILENT", "IDS", 1, 1), ("XNACK", "s", "g", "FAIL", "IDS", 1, 2),
+            ("XNACK", "s", "g", "FATAL", "IDS", 1, 3),
+            ("XREADGROUP", "GROUP", "g", "b", "CLAIM", 3600000, "STREAMS", "s", ">")])
+        expect_equal([(owner, count) for _, owner, _, count in
+                      connection.ask("XPENDING", "s", "g", "-", "+", 9)],
+                     [(b"b", 1), (b"b", 2), (b"b", 2 ** 63 - 1), (b"a", 1)], "pending entries")
 
 
 @case()
