@@ -7,6 +7,7 @@ app_sources = files(
     'server_options.c', 'service_manager.c', 'settings.c', 'sim.c', 'sim_jobs.c', 'sim_report.c',
     'sim_shrink.c', 'static_program.c', 'storage_blocking.c', 'transfer/export.c',
     'transfer/export_file.c', 'transfer/import.c', 'transfer/import_keys.c', 'verify.c',
+    'transfer/import_lz4.c',
     'watch/replay.c', 'watch/web.c', 'inspect/inspect.c', 'inspect/inspect_directory.c',
     'inspect/inspect_entries.c', 'inspect/inspect_json.c', 'inspect/inspect_log.c',
     'inspect/inspect_snapshots.c',

@@ -11,6 +11,7 @@
 
 #include "base/number.h"
 #include "rdb/crc64.h"
+#include "rdb/template.h"
 
 /* What is known of the next key. */
 struct file_reading {
@@ -92,6 +93,16 @@ static void skip_key_facts(struct rdb_input *input)
     }
 }
 
+static void read_template(struct rdb_input *input)
+{
+    if (input->is_valkey) {
+        rdb_cure(input, "unless the file is damaged, a newer kvapp may read it");
+        rdb_fail(input, "the file contains a command of Valkey 9.2 in place of a value");
+    } else {
+        rdb_read_template(input);
+    }
+}
+
 static bool read_key(struct file_reading *reading, uint8_t type)
 {
     struct rdb_key *key = &reading->key;
@@ -146,6 +157,13 @@ static bool read_record(struct file_reading *reading, uint8_t kind)
     case RDB_KEY_FACTS:
         skip_key_facts(input);
         break;
+    case RDB_TEMPLATE:
+        read_template(input);
+        break;
+    case RDB_NO_EVICTION:
+        rdb_cure(input, "remove these marks at the old server, and save it again");
+        rdb_fail(input, "a key is marked NO-EVICT by Redis 8.12, which kvapp does not support");
+        break;
     default:
         return read_key(reading, kind);
     }
@@ -167,6 +185,8 @@ static void check_end(struct rdb_input *input, uint64_t version)
 bool rdb_read_file(struct rdb_input *input, struct rdb_visitor *visitor)
 {
     struct file_reading reading = {.input = input, .visitor = visitor};
+    struct rdb_templates templates = {0};
+    input->templates = &templates;
     const uint64_t version = read_version(input);
     bool goes_on = !input->has_error;
     while (goes_on) {
@@ -179,6 +199,8 @@ bool rdb_read_file(struct rdb_input *input, struct rdb_visitor *visitor)
     if (goes_on && !input->has_error) {
         check_end(input, version);
     }
+    input->templates = NULL;
+    rdb_templates_done(&templates);
     buf_done(&reading.rooms[0]);
     buf_done(&reading.rooms[1]);
     return goes_on && !input->has_error;
@@ -193,7 +215,10 @@ bool rdb_open_dump(struct rdb_input *input, struct slice bytes, uint8_t *ret_typ
     const unsigned version = get_u16(bytes.data + size);
     const uint64_t checksum = get_u64(bytes.data + bytes.size - RDB_CHECKSUM_SIZE);
     const struct slice summed = slice_of(bytes.data, bytes.size - RDB_CHECKSUM_SIZE);
-    if (version > RDB_VERSION_MAX || checksum != crc64(0, summed)) {
+    /* Redis 8.10 replicates compact hashes as RESTORE without a checksum. */
+    const bool has_checksum =
+        checksum != 0 || version < RDB_VERSION_TEMPLATES || version >= RDB_VERSION_VALKEY;
+    if (version > RDB_VERSION_MAX || (has_checksum && checksum != crc64(0, summed))) {
         return false;
     }
     rdb_input_begin(input, slice_of(bytes.data + 1, size - 1), NULL);

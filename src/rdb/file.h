@@ -1,5 +1,5 @@
 /*
- * Reads an RDB file of Redis 2.6 to 8.8 or Valkey, and opens the value that DUMP returns.
+ * Reads an RDB file of Redis 2.6 to 8.10 or Valkey, and opens the value that DUMP returns.
  */
 #ifndef RDB_FILE_H
 #define RDB_FILE_H

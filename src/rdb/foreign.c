@@ -58,3 +58,19 @@ const struct rdb_foreign *rdb_foreign_of(const struct rdb_input *input, uint8_t 
     }
     return NULL;
 }
+
+const char *rdb_unreadable_name(const struct rdb_input *input, uint8_t type)
+{
+    enum { BITMAP = 33, SET_LISTPACK_EXPIRING = 34, SET_EXPIRING = 35, RATE_LIMITER = 36 };
+    switch (input->is_valkey ? 0 : type) {
+    case BITMAP:
+        return "a compressed bitmap of Redis 8.12";
+    case SET_LISTPACK_EXPIRING:
+    case SET_EXPIRING:
+        return "a set of Redis 8.12 whose members expire";
+    case RATE_LIMITER:
+        return "a rate limiter of Redis 8.12";
+    default:
+        return NULL;
+    }
+}

@@ -35,18 +35,26 @@ enum rdb_type {
     RDB_STREAM_4 = 26, /* also knows producers that may send an entry twice */
     RDB_STREAM_5 = 27, /* also knows pending entries that their consumer has given back */
     RDB_ARRAY = 28,
+    /* The compact hashes of Redis 8.10: template.h. */
+    RDB_HASH_TEMPLATE_LISTPACK = 29,
+    RDB_HASH_SHARED_TEMPLATE_LISTPACK = 30,
+    RDB_HASH_TEMPLATE = 31,
+    RDB_HASH_SHARED_TEMPLATE = 32,
     RDB_TYPES,
 };
 
 /* Valkey uses these numbers for other types than Redis. */
 enum rdb_valkey_type {
+    RDB_VALKEY_HASH_EXPIRING = 22,
     RDB_VALKEY_PATH_HASH = 23,
     RDB_VALKEY_SET_EXPIRING = 24,
 };
 
 /* In a file, the byte that stands before a value may also be one of these. */
 enum rdb_opcode {
-    RDB_KEY_FACTS = 243, /* what modules of Redis 8.6 have noted of the next key */
+    RDB_NO_EVICTION = 241, /* Redis 8.12 never evicts the next key. */
+    RDB_TEMPLATE = 242,    /* template.h; for Valkey 9.2, a command */
+    RDB_KEY_FACTS = 243,   /* what modules of Redis 8.6 have noted of the next key */
     RDB_SLOT_INFO = 244,
     RDB_FUNCTION = 245,
     RDB_FUNCTION_EARLY = 246,
@@ -62,9 +70,10 @@ enum rdb_opcode {
 };
 
 enum {
-    RDB_VERSION_USUAL = 10,  /* that of Redis 7.0 */
-    RDB_VERSION_FIELDS = 12, /* that of Redis 7.4, which knows fields that expire */
-    RDB_VERSION_VALKEY = 80, /* From here on, the numbers are Valkey's. */
+    RDB_VERSION_USUAL = 10,     /* that of Redis 7.0 */
+    RDB_VERSION_FIELDS = 12,    /* that of Redis 7.4, which knows fields that expire */
+    RDB_VERSION_TEMPLATES = 15, /* that of Redis 8.10 */
+    RDB_VERSION_VALKEY = 80,    /* From here on, the numbers are Valkey's. */
     RDB_VERSION_MAX = 99,
     RDB_FOOTER_SIZE = 10, /* of a DUMP: version u16, checksum u64 */
     RDB_CHECKSUM_SIZE = 8,

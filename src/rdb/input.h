@@ -21,6 +21,7 @@ struct rdb_input {
     uint64_t packed_max; /* the same for a string that contains many elements; it is an error */
 
     bool is_valkey; /* Valkey 9 or later wrote the bytes: some types mean something else. */
+    struct rdb_templates *templates; /* of the file that is being read (template.h); or NULL */
 
     uint64_t position; /* of the end of the window in everything that is read */
     uint64_t checksum; /* of the bytes before `summed` */

@@ -1,5 +1,6 @@
 rdb_sources = files(
-    'crc64.c', 'file.c', 'foreign.c', 'input.c', 'lzf.c', 'packed.c', 'stream.c', 'value.c', 'write.c',
+    'crc64.c', 'file.c', 'foreign.c', 'input.c', 'lzf.c', 'packed.c', 'stream.c', 'template.c',
+    'value.c', 'write.c',
 )
 rdb_lib = static_library(
     'rdb',

@@ -2,6 +2,7 @@
 
 #include "rdb/foreign.h"
 #include "rdb/packed.h"
+#include "rdb/template.h"
 
 #include <math.h>
 
@@ -10,6 +11,7 @@ enum packing {
     PLAIN,        /* a count, then each string */
     PACKED,       /* one string with all elements */
     PACKED_LISTS, /* a count, then so many of them */
+    TEMPLATE,     /* template.h */
 };
 
 static const struct type_row {
@@ -44,6 +46,10 @@ static const struct type_row {
     [RDB_HASH_LISTPACK_EXPIRING] = {true, RDB_KIND_HASH_EXPIRING, PACKED, PACKED_LISTPACK},
     [RDB_STREAM_4] = {true, RDB_KIND_STREAM, PLAIN, 0},
     [RDB_STREAM_5] = {true, RDB_KIND_STREAM, PLAIN, 0},
+    [RDB_HASH_TEMPLATE_LISTPACK] = {true, RDB_KIND_HASH, TEMPLATE, 0},
+    [RDB_HASH_SHARED_TEMPLATE_LISTPACK] = {true, RDB_KIND_HASH, TEMPLATE, 0},
+    [RDB_HASH_TEMPLATE] = {true, RDB_KIND_HASH, TEMPLATE, 0},
+    [RDB_HASH_SHARED_TEMPLATE] = {true, RDB_KIND_HASH, TEMPLATE, 0},
 };
 
 const char *rdb_kind_name(enum rdb_kind kind)
@@ -59,7 +65,11 @@ enum rdb_kind rdb_kind_of(struct rdb_input *input, uint8_t type)
     if (rdb_foreign_of(input, type) != NULL) {
         return RDB_KIND_FOREIGN;
     }
-    if (type == RDB_MODULE_OLD) {
+    const char *unreadable = rdb_unreadable_name(input, type);
+    if (unreadable != NULL) {
+        rdb_cure(input, "delete such keys at the old server, and save it again");
+        rdb_fail(input, "a value is %s, which kvapp can neither store nor skip", unreadable);
+    } else if (type == RDB_MODULE_OLD) {
         rdb_cure(input, "delete the keys of that module at the old server, and save it again");
         rdb_fail(input, "a value belongs to a module of a test version of Redis 4.0, which only "
                         "that module can read");
@@ -297,6 +307,8 @@ bool rdb_read_value(struct rdb_input *input, uint8_t type, struct rdb_sink *sink
         return read_plain(input, type, sink);
     case PACKED:
         return read_packed(input, type, sink);
+    case TEMPLATE:
+        return rdb_read_template_hash(input, type, sink);
     case PACKED_LISTS:
         break;
     }

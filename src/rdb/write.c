@@ -67,16 +67,21 @@ static bool put_number(struct buf *out, struct slice string)
     return true;
 }
 
+void rdb_put_compressed(struct buf *out, struct slice compressed, size_t size)
+{
+    buf_put_u8(out, 0xc3);
+    rdb_put_length(out, compressed.size);
+    rdb_put_length(out, size);
+    buf_append_slice(out, compressed);
+}
+
 void rdb_put_packed(struct buf *out, struct slice string)
 {
     struct buf compressed = {0};
     pause_point(COMPRESS_WORK * string.size);
     if (string.size >= COMPRESSED_SIZE_MIN && string.size <= COMPRESSED_SIZE_MAX &&
         lzf_compress(string, string.size - SAVED_MIN, &compressed)) {
-        buf_put_u8(out, 0xc3);
-        rdb_put_length(out, compressed.size);
-        rdb_put_length(out, string.size);
-        buf_append_slice(out, buf_slice(&compressed));
+        rdb_put_compressed(out, buf_slice(&compressed), string.size);
     } else {
         rdb_put_length(out, string.size);
         buf_append_slice(out, string);

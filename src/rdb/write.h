@@ -19,6 +19,9 @@ void rdb_put_string(struct buf *out, struct slice string);
 /* The same for packed elements, which are never a number. */
 void rdb_put_packed(struct buf *out, struct slice string);
 
+/* Puts a string of `size` bytes that lzf_compress has compressed. */
+void rdb_put_compressed(struct buf *out, struct slice compressed, size_t size);
+
 /* Whether Redis stores the string as a number: one of 64 bits, exactly as it would be printed. */
 bool rdb_is_integer(struct slice string, int64_t *ret_number);
 

@@ -1,7 +1,8 @@
 /*
- * Reads any bytes as an RDB file, as a whole and in pieces, and as a value of DUMP. Then gives each
- * element to KV.LOAD, which must create a sound key or refuse it.
+ * Reads any bytes as an RDB file, as a whole and in pieces, as an LZ4 frame, and as a value of
+ * DUMP. Then gives each element to KV.LOAD, which must create a sound key or refuse it.
  */
+#include "app/transfer/import_lz4.h"
 #include "base/assert.h"
 #include "base/prng.h"
 #include "commands/call.h"
@@ -25,6 +26,7 @@ struct reading {
     struct rdb_visitor visitor;
     struct load_arguments load;
     struct kv *kv; /* NULL: only reads */
+    struct lz4_file lz4;
     struct slice left;
     struct prng prng;
     uint8_t piece[PIECE_MAX];
@@ -135,6 +137,27 @@ static void read_files(struct slice bytes)
     done(&pieces);
 }
 
+static struct slice next_lz4(struct rdb_input *input)
+{
+    return lz4_file_read(&CONTAINER_OF(input, struct reading, input)->lz4, input);
+}
+
+static void read_lz4(struct slice bytes)
+{
+    struct reading reading = {.left = bytes};
+    reading.visitor = (struct rdb_visitor){
+        .key = on_key, .function = on_function, .fact = on_fact, .module_data = on_module_data};
+    prng_init(&reading.prng, bytes.size);
+    CHECK(lz4_file_init(&reading.lz4, slice_of("VCS\1\1\0\1", 7), next_piece));
+    rdb_input_begin(&reading.input, slice_of(reading.piece, 0), next_lz4);
+    set_limits(&reading.input);
+    if (rdb_read_file(&reading.input, &reading.visitor)) {
+        CHECK(lz4_file_finish(&reading.lz4, &reading.input) == reading.lz4.has_ended);
+    }
+    lz4_file_done(&reading.lz4);
+    done(&reading);
+}
+
 /* Gives the bytes the end that they need to be a value of DUMP. */
 static void read_dump(struct slice bytes)
 {
@@ -155,6 +178,7 @@ static void read_dump(struct slice bytes)
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     read_files(slice_of(data, size));
+    read_lz4(slice_of(data, size));
     read_dump(slice_of(data, size));
     return 0;
 }

@@ -9,6 +9,7 @@ decoders = {
     ),
     'fuzz_grpc': files('../../src/front/etcd/grpc/framing.c'),
     'fuzz_http': files('../../src/front/http/http_request.c'),
+    'fuzz_rdb': files('../../src/app/transfer/import_lz4.c'),
     'fuzz_streams': files(
         '../../src/front/etcd/gateway/websocket_frames.c', '../../src/front/etcd/grpc/gzip.c',
     ),
@@ -24,7 +25,7 @@ foreach name : [
         include_directories: include_directories('../wire'),
         link_with: name == 'fuzz_resp' ? [] : [wire_messages, cli_lib],
         link_args: get_option('fuzz') ? ['-fsanitize=fuzzer'] : [],
-        dependencies: [wire, redis, kv, zlib] + (name == 'fuzz_resp' ? [front_redis] : []),
+        dependencies: [wire, redis, kv, lz4, zlib] + (name == 'fuzz_resp' ? [front_redis] : []),
     )
 endforeach
 

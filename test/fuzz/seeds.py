@@ -79,6 +79,12 @@ def rdb():
     yield b"\x09\x0b\x02\x01a\x01\x00b\x01c\x01\x01de\xff"  # a zipmap
     yield b"\x07\x81" + bytes(range(8)) + b"\x02\x05\x04" + bytes(8) + b"\x05\x01x\x00"  # a module
     yield b"\x16\x02\x01a\x01b" + b"\xff" * 8 + b"\x01c\x01d\x00\x00\x01" + bytes(5)
+    values = b"\x0c\x0c\0\0\0\2\0\7\1\x81x\2\xff"  # of a compact hash with template 7
+    yield b"\x1d\0\x0a\x0a\0\0\0\1\0\x81a\2\xff" + values
+    yield b"\x1f\1\2\1a\1b\1x\1y"
+    file = b"REDIS0015\xf2\7\1\1a\xf2\3\1\1b\x1e\1h" + values + b"\x20\1i\3\1z\xff" + bytes(8)
+    yield file
+    yield b"\x04\x22\x4d\x18\x60\x40\x82" + bytes([len(file), 0, 0, 0x80]) + file + bytes(4)  # LZ4
 
 
 def grpc():

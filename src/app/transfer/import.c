@@ -5,6 +5,7 @@
  *                                  └──────► import_leave_out: expired, too large, of a module ...
  */
 #include "app/transfer/import_keys.h"
+#include "app/transfer/import_lz4.h"
 #include "app/transfer/progress.h"
 #include "app/transfer/transfer.h"
 
@@ -44,6 +45,8 @@ struct import {
     int file;
     uint64_t file_size; /* 0: not known */
     uint8_t *piece;
+    bool is_lz4;
+    struct lz4_file lz4;
     bool skips_modules;
     bool is_quiet;
     bool has_later_writes; /* The file is a part of an append-only file. */
@@ -119,6 +122,11 @@ static struct slice read_piece(struct rdb_input *input)
         import->read_error = errno;
     }
     return slice_of(import->piece, size < 0 ? 0 : (size_t)size);
+}
+
+static struct slice read_lz4(struct rdb_input *input)
+{
+    return lz4_file_read(&CONTAINER_OF(input, struct import, input)->lz4, input);
 }
 
 /* Opens the file that the user names. Returns false after a message. */
@@ -425,7 +433,8 @@ static const char *explain_other_format(struct slice begin)
         return "is compressed by zstd; unpack it: zstd -dc FILE.zst | kvapp import -";
     }
     if (slice_has_prefix(begin, slice_of_string("VCS"))) {
-        return "is compressed as a whole by Valkey; let it write a plain file: CONFIG SET "
+        return "is compressed by Valkey in an unknown format; let it write a plain file: CONFIG "
+               "SET "
                "rdbcompression yes, then BGSAVE";
     }
     if (snapshot_header_is_one(begin)) {
@@ -440,10 +449,12 @@ static int import_all(struct import *import, struct slice begin)
     import->keys.now_ms = import_wall_ms();
     import->visitor = (struct rdb_visitor){
         .key = on_key, .function = on_function, .fact = on_fact, .module_data = on_module_data};
-    rdb_input_begin(&import->input, begin, read_piece);
+    rdb_input_begin(&import->input, import->is_lz4 ? slice_of(begin.data, 0) : begin,
+                    import->is_lz4 ? read_lz4 : read_piece);
     import->input.string_max = VALUE_SIZE_MAX;
     import->input.packed_max = PACKED_SIZE_MAX;
-    const bool is_read = rdb_read_file(&import->input, &import->visitor);
+    const bool is_read = rdb_read_file(&import->input, &import->visitor) &&
+                         (!import->is_lz4 || lz4_file_finish(&import->lz4, &import->input));
     (void)import_finish(&import->keys);
     progress_end(&import->progress);
     report(import);
@@ -455,13 +466,16 @@ static int run(struct import *import)
 {
     import->piece = memory_new(1, PIECE_SIZE);
     const struct slice begin = read_piece(&import->input);
-    const char *explanation = explain_other_format(begin);
+    import->is_lz4 = lz4_file_init(&import->lz4, begin, read_piece);
+    import->file_size = import->is_lz4 ? 0 : import->file_size; /* Positions are decompressed. */
+    const char *explanation = import->is_lz4 ? NULL : explain_other_format(begin);
     int exit_status = TRANSFER_USAGE;
     if (explanation == NULL) {
         exit_status = import_all(import, begin);
     } else {
         (void)fprintf(stderr, "kvapp import: %s %s\n", import->name, explanation);
     }
+    lz4_file_done(&import->lz4);
     free(import->piece);
     return exit_status;
 }

@@ -103,6 +103,45 @@ static void the_value_of_a_module_is_skipped(void **state)
     assert_value(RDB_MODULE_OLD, "00", NULL);
 }
 
+/* The listpacks hold: a b; 7 x y; 7 x. */
+#define NAMES "0d 0d000000 0200 816102 816202 ff "
+#define VALUES "0f 0f000000 0300 0701 817802 817902 ff "
+#define ONE_VALUE "0c 0c000000 0200 0701 817802 ff "
+
+static void a_compact_hash_has_a_value_for_each_name(void **state)
+{
+    (void)state;
+    assert_value(RDB_HASH_TEMPLATE, "01 02 0161 0162 0178 c005", "a=x b=5 ");
+    assert_value(RDB_HASH_TEMPLATE, "00 " NAMES "0178 0179", "a=x b=y ");
+    assert_value(RDB_HASH_TEMPLATE_LISTPACK, "00 " NAMES "0f 0f000000 0300 0701 817802 817902 ff",
+                 "a=x b=y ");
+    assert_value(RDB_HASH_TEMPLATE_LISTPACK, "00 " NAMES ONE_VALUE "00", NULL);
+    assert_value(RDB_HASH_TEMPLATE_LISTPACK, "01 01 0161 " VALUES "00", NULL);
+    assert_value(RDB_HASH_TEMPLATE, "02 " NAMES "0178 0179", NULL);
+    assert_value(RDB_HASH_TEMPLATE, "01 00", NULL);
+    assert_value(RDB_HASH_TEMPLATE, "01 81 00ffffffffffffff 0161", NULL);
+    assert_value(RDB_HASH_SHARED_TEMPLATE, "07 0178 0179", NULL);
+}
+
+static void compact_hashes_share_the_templates_of_their_file(void **state)
+{
+    (void)state;
+    struct listing listing = {.visitor = {.key = on_key}, .sink = {.take = take}};
+    struct rdb_input input;
+    struct buf file = {0};
+    struct buf records = bytes_of("f2 07 02 0161 0162 f2 03 01 0163 fe00 1e 0168 " VALUES
+                                  "20 0169 03 017a ff 0000000000000000");
+    buf_print(&file, "REDIS0015");
+    buf_append_slice(&file, buf_slice(&records));
+    rdb_input_begin(&input, buf_slice(&file), NULL);
+    assert_true(rdb_read_file(&input, &listing.visitor));
+    buf_put_u8(&listing.text, 0);
+    assert_string_equal((const char *)listing.text.data, "h: a=x b=y i: c=z ");
+    buf_done(&listing.text);
+    buf_done(&file);
+    buf_done(&records);
+}
+
 /* Valkey 9 has another magic, and another hash with the number of one of Redis. */
 static void a_file_of_valkey_9_has_fields_that_expire(void **state)
 {
@@ -219,6 +258,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_zipmap_is_a_hash),
         cmocka_unit_test(the_value_of_a_module_is_skipped),
+        cmocka_unit_test(a_compact_hash_has_a_value_for_each_name),
+        cmocka_unit_test(compact_hashes_share_the_templates_of_their_file),
         cmocka_unit_test(a_file_of_valkey_9_has_fields_that_expire),
         cmocka_unit_test(a_stream_of_redis_8_6_has_producers),
         cmocka_unit_test(a_stream_of_redis_8_8_keeps_entries_that_were_given_back),
