@@ -1,5 +1,5 @@
 # Made from deploy/chart by ./dev manifests. docs/KUBERNETES.md explains both.
-# Checksum of the chart: 0d29bc6800e1776ab4cf36a6a27da7660104dba8e74af9c95eff9589c2687ed1
+# Checksum of the chart: 64ca49d58be0d0e2388d495aa5a0ecab27bc0981fd3a36c6bb612f30fdaeecae
 ---
 # Source: kvapp/templates/servers.yaml
 apiVersion: policy/v1

@@ -269,6 +269,8 @@ struct kvapp_node_options {
     /* The token of an etcd client expires when it has not been used for this long [300000; 0:
      * never]. */
     uint64_t etcd_token_ttl_ms;
+    /* The version that INFO and HELLO announce, such as "8.2.0" [NULL: 7.0.15]. */
+    const char *redis_version;
 };
 
 /* ---- changing options while the node runs ---- */

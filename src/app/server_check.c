@@ -105,6 +105,8 @@ static void check_alone(struct judge *judge, enum option_id id)
         node.http_url = text;
     } else if (id == OPTION_HTTP_NAMES) {
         node.http_names = text;
+    } else if (id == OPTION_REDIS_VERSION) {
+        node.redis_version = text;
     } else if (id == OPTION_AUDIT_KEYS) {
         node.audit_keys = text;
     }
@@ -245,8 +247,9 @@ static void check_tls(struct judge *judge)
 size_t server_check_options(const struct options *options, server_mistake_fn mistake, void *context)
 {
     struct judge judge = {.options = options, .mistake = mistake, .context = context};
-    static const enum option_id alone[] = {OPTION_READS,    OPTION_DATA_DIR,   OPTION_HTTP_HOST,
-                                           OPTION_HTTP_URL, OPTION_HTTP_NAMES, OPTION_AUDIT_KEYS};
+    static const enum option_id alone[] = {
+        OPTION_READS,      OPTION_DATA_DIR,   OPTION_HTTP_HOST,    OPTION_HTTP_URL,
+        OPTION_HTTP_NAMES, OPTION_AUDIT_KEYS, OPTION_REDIS_VERSION};
     struct node_config config;
     bool is_known = false;
     (void)server_options_check_timing(options, report_named, &judge);

@@ -23,6 +23,7 @@ struct node_config {
                                                is none */
     char proxy_host[ADDRESS_SIZE_MAX]; /* the name in the option http_url; empty: there is none */
     char proxy_path[256];              /* its path without the last slash, such as "/kvapp" */
+    char redis_version[12];            /* that INFO and HELLO announce */
     char http_names[4096];             /* more names of this server, with commas between them */
     char audit_keys[1024]; /* prefixes with commas between them; empty: no writes are recorded */
     uint32_t client_port_offset;

@@ -391,6 +391,25 @@ static int check_etcd(const struct kvapp_node_options *options, char *error, siz
     return 0;
 }
 
+/* Clients parse the version as three numbers. */
+static int take_redis_version(const char *version, struct node_config *config, char *error,
+                              size_t error_size)
+{
+    version = version == NULL ? "7.0.15" : version;
+    const char *at = version;
+    for (size_t part = 0; part < 3; part++) {
+        const size_t digits = strspn(at, "0123456789");
+        if (digits == 0 || digits > 3 || at[digits] != (part < 2 ? '.' : '\0')) {
+            (void)snprintf(error, error_size,
+                           "--redis-version takes three numbers below 1000, such as 8.2.0");
+            return KV_ERR_INVALID;
+        }
+        at += digits + 1;
+    }
+    return copy_text("Redis version", version, config->redis_version, sizeof config->redis_version,
+                     error, error_size);
+}
+
 int node_config_init(const struct kvapp_node_options *options, struct node_config *ret_config,
                      char *error, size_t error_size)
 {
@@ -418,6 +437,9 @@ int node_config_init(const struct kvapp_node_options *options, struct node_confi
     if (err == 0 && options->audit_keys != NULL) {
         err = copy_text("list of recorded keys", options->audit_keys, config.audit_keys,
                         sizeof config.audit_keys, error, error_size);
+    }
+    if (err == 0) {
+        err = take_redis_version(options->redis_version, &config, error, error_size);
     }
     if (err == 0) {
         err = check_timing(&config.timing, error, error_size);

@@ -10,6 +10,8 @@ import subprocess
 import sys
 import time
 
+import xxhash
+
 FOLDER = os.path.dirname(os.path.abspath(__file__))
 sys.path[1:1] = [os.path.join(FOLDER, "..", "lib"), os.path.join(FOLDER, "..", "redis")]
 
@@ -371,6 +373,56 @@ def keys_of_other_types_are_named_and_the_rest_is_imported(env):
         done = transfer(env, cluster, "import", "--replace", *options, "-",
                         stdin=BEGIN + module + strings(0, 3) + END)
         expect_equal((done.returncode, imported(done.stdout)), (status, (3, False)), "%s" % (done,))
+
+
+@case()
+def types_that_cannot_be_skipped_are_named(env: Environment) -> None:
+    cluster = env.cluster(size=1)
+    for file, text in ((b"REDIS0017\x21", b"bitmap of Redis 8.12"),
+                       (b"REDIS0017\xf1", b"NO-EVICT"), (b"VALKEY081\xf2", b"command of Valkey"),
+                       (b"REDIS0015\x20\1h\7", b"template that is missing")):
+        done = transfer(env, cluster, "import", "-", stdin=file + END)
+        expect(done.returncode == 2 and text in done.stderr, "the reason", done)
+
+
+def lz4_file(data: bytes) -> bytes:
+    """Valkey's header, and an LZ4 frame with a checksum, whose blocks are not compressed."""
+    flags = b"\x44\x40"
+    blocks = [data[at:at + 65536] for at in range(0, len(data), 65536)]
+    return b"".join([b"VCS\1\1\0\1\x04\x22\x4d\x18", flags, xxhash.xxh32_digest(flags)[2:3],
+                     *((len(block) | 1 << 31).to_bytes(4, "little") + block for block in blocks),
+                     bytes(4), xxhash.xxh32_digest(data)[::-1]])
+
+
+@case()
+def an_lz4_file_of_valkey_is_imported_and_its_checksum_counts(env: Environment) -> None:
+    cluster = env.cluster(size=1)
+    file = lz4_file(b"VALKEY080" + strings(0, 6000) + END)
+    done = transfer(env, cluster, "import", "-", stdin=file)
+    expect_equal((done.returncode, imported(done.stdout)), (0, (6000, False)), "%s" % (done,))
+    for damaged, text in ((file.replace(b"vv", b"vw", 1), b"LZ4 data are damaged"),
+                          (file[:-2], b"end too early"), (b"VCS\2" + file[4:], b"unknown format")):
+        done = transfer(env, cluster, "import", "--replace", "-", stdin=damaged)
+        expect(done.returncode == 2 and text in done.stderr, "the reason", done)
+
+
+@case()
+def an_export_is_compressed_and_keeps_field_ttls_for_newer_targets(env: Environment) -> None:
+    cluster = env.cluster(size=1)
+    large, later = b"large " * 400_000, (int(time.time()) + 1000) * 1000
+    with resp.Connection(cluster.wait_leader().client_address) as connection:
+        connection.pipeline([("SET", "large", large), ("HSET", "h", "a", 1, "b", 2),
+                             ("HPEXPIREAT", "h", later, "FIELDS", 1, "b")])
+        for target, magic, expiry in (("valkey-9.0", b"VALKEY080", later),
+                                      ("redis-7.4", b"REDIS0012", later),
+                                      ("redis-7.0", b"REDIS0010", -1)):
+            file = transfer(env, cluster, "export", "--target", target, "-").stdout
+            expect(file.startswith(magic) and len(file) < len(large) / 10, target, file[:99])
+            connection.ask("FLUSHALL")
+            expect_equal(transfer(env, cluster, "import", "-", stdin=file).returncode, 0, "import")
+            expect_equal(connection.ask("HPEXPIRETIME", "h", "FIELDS", 2, "a", "b"), [-1, expiry],
+                         target)
+            expect(connection.ask("GET", "large") == large, "the large string")
 
 
 @case()

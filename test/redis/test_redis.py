@@ -448,6 +448,16 @@ def the_mode_fits_what_cluster_answers(env):
 
 
 @case()
+def the_announced_version_is_an_option(env):
+    server = env.cluster(size=1, arguments=["--redis-version", "8.2.10"]).wait_leader()
+    expect_equal((hello(server)[b"version"], fields(server, "server")[b"redis_version"],
+                  ask(server, "CONFIG", "GET", "redis-version")[1]), (b"8.2.10",) * 3, "version")
+    for version in "8.2", "8.2.0.1", "8..0", "8.2.1000", "v8.2.0":
+        done = env.run("server", "--data-dir", server.data, "--redis-version", version)
+        expect(done.returncode == 2 and b"three numbers" in done.stderr, version, done)
+
+
+@case()
 def every_server_says_that_it_is_a_master_if_it_is_told_to(env):
     cluster = env.cluster(arguments=["--redis-role", "master"])
     for server in cluster.servers:

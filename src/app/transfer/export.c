@@ -1,5 +1,5 @@
 /*
- * `kvapp export FILE`: writes all keys of a cluster into an RDB file that Redis 7.0 can read.
+ * `kvapp export FILE`: writes all keys of a cluster into an RDB file, by default for Redis 7.0.
  *
  * The keys come from a backup, which has the state of one moment. The state is loaded into memory
  * and compared with its digest before the first byte is written.
@@ -23,6 +23,7 @@
 #include "etcd/keyspace.h"
 #include "io/io.h"
 #include "kv/kv.h"
+#include "rdb/format.h"
 
 #include "base/memory.h"
 
@@ -207,7 +208,10 @@ static bool goes_on(void *context, const struct export_counts *counts)
 static bool write_keys(struct export *export, int file, const char *name,
                        struct export_counts *ret_counts)
 {
-    const bool is_written = export_write(export->kv, file, goes_on, export, ret_counts);
+    /* in the order of the choices of --target */
+    static const unsigned versions[] = {RDB_VERSION_USUAL, RDB_VERSION_FIELDS, RDB_VERSION_VALKEY};
+    const unsigned version = versions[options_number(export->options, OPTION_TARGET)];
+    const bool is_written = export_write(export->kv, version, file, goes_on, export, ret_counts);
     const int number = errno;
     progress_end(&export->progress);
     if (!is_written) {
@@ -243,11 +247,11 @@ static void report(const struct export *export, const struct export_counts *coun
     (void)fprintf(out, "Exported: %" PRIu64 " keys, %" PRIu64 " bytes\n", counts->keys,
                   counts->bytes);
     if (counts->expiring_hashes > 0) {
-        (void)fprintf(out,
-                      "  %" PRIu64
-                      " hashes have fields that expire. In the file they do not, since "
-                      "Redis 7.0 knows no such fields\n",
-                      counts->expiring_hashes);
+        (void)fprintf(
+            out,
+            "  %" PRIu64 " hashes have fields that expire. In the file they do not, since "
+            "Redis 7.0 knows no such fields. --target redis-7.4 or valkey-9.0 keeps their TTLs\n",
+            counts->expiring_hashes);
     }
     if (etcd_keys > 0) {
         (void)fprintf(out,

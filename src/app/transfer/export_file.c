@@ -16,6 +16,7 @@ enum { PIECE_SIZE = 1024 * 1024 };
 
 struct exporting {
     const struct map *map;
+    unsigned version;
     int file;
     struct buf out; /* what is not written yet */
     uint64_t checksum;
@@ -46,11 +47,11 @@ static void put_fact(struct buf *out, const char *name, const char *value)
     rdb_put_string(out, slice_of_string(value));
 }
 
-static void put_header(struct buf *out)
+static void put_header(unsigned version, struct buf *out)
 {
     char now[24];
     (void)snprintf(now, sizeof now, "%lld", (long long)time(NULL));
-    buf_print(out, "REDIS%04d", RDB_VERSION_USUAL);
+    buf_print(out, version >= RDB_VERSION_VALKEY ? "VALKEY%03u" : "REDIS%04u", version);
     put_fact(out, "kvapp-ver", KVAPP_VERSION);
     put_fact(out, "redis-bits", "64");
     put_fact(out, "ctime", now);
@@ -84,19 +85,12 @@ static bool is_gone(const struct item *item, uint64_t time_ms)
 static void put_key(struct exporting *exporting, const struct item *item)
 {
     struct buf *out = &exporting->out;
-    const uint64_t time_ms = exporting->map->time_ms;
-    enum rdb_type type = dump_type(item, time_ms);
-    if (type == RDB_HASH_EXPIRING) {
-        type = RDB_HASH;
-        exporting->counts.expiring_hashes++;
-    }
     if (item->facts.expires_ms != 0) {
         buf_put_u8(out, RDB_EXPIRES_MS);
         buf_put_u64(out, item->facts.expires_ms);
     }
-    buf_put_u8(out, (uint8_t)type);
-    rdb_put_string(out, item->key);
-    dump_value(item, time_ms, type, out);
+    exporting->counts.expiring_hashes +=
+        !dump_key(item, exporting->map->time_ms, exporting->version, out);
     exporting->counts.keys++;
 }
 
@@ -127,18 +121,21 @@ static bool put_database(struct exporting *exporting, unsigned number)
     return true;
 }
 
-bool export_write(const struct kv *kv, int file, export_goes_on_fn goes_on, void *context,
-                  struct export_counts *ret_counts)
+bool export_write(const struct kv *kv, unsigned version, int file, export_goes_on_fn goes_on,
+                  void *context, struct export_counts *ret_counts)
 {
-    struct exporting exporting = {
-        .map = kv_map(kv), .file = file, .goes_on = goes_on, .context = context};
+    struct exporting exporting = {.map = kv_map(kv),
+                                  .version = version,
+                                  .file = file,
+                                  .goes_on = goes_on,
+                                  .context = context};
     const unsigned databases =
         exporting.map->database_count < DATABASES ? exporting.map->database_count : DATABASES;
     bool is_written = true;
     for (unsigned i = 0; i < databases; i++) {
         exporting.counts.keys_max += items_count(&exporting.map->databases[i].items);
     }
-    put_header(&exporting.out);
+    put_header(version, &exporting.out);
     put_functions(&exporting);
     for (unsigned i = 0; i < databases && is_written; i++) {
         is_written = put_database(&exporting, i);

@@ -1,4 +1,4 @@
-/* Writes the state of a cluster as an RDB file of Redis 7.0. */
+/* Writes the state of a cluster as an RDB file. */
 #ifndef APP_TRANSFER_EXPORT_FILE_H
 #define APP_TRANSFER_EXPORT_FILE_H
 
@@ -14,9 +14,10 @@ struct export_counts {
 /* Is called after each MiB. Returns false to end the export. */
 typedef bool (*export_goes_on_fn)(void *context, const struct export_counts *counts);
 
-/* Writes all keys that have not expired, of all databases, and the libraries of functions. Returns
- * false on an error, with errno set; it is EINTR if `goes_on` has returned false. */
-bool export_write(const struct kv *kv, int file, export_goes_on_fn goes_on, void *context,
-                  struct export_counts *ret_counts);
+/* Writes all keys that have not expired, of all databases, and the libraries of functions.
+ * `version` is RDB_VERSION_USUAL, _FIELDS or _VALKEY. Returns false on an error, with errno set; it
+ * is EINTR if `goes_on` has returned false. */
+bool export_write(const struct kv *kv, unsigned version, int file, export_goes_on_fn goes_on,
+                  void *context, struct export_counts *ret_counts);
 
 #endif

@@ -312,6 +312,15 @@ const struct option option_table[OPTION_COUNT] = {
                     "master, and the others are replicas. master: every server is a master, for "
                     "applications that only connect to masters.",
         },
+    [OPTION_REDIS_VERSION] =
+        {
+            OF_SERVER(OPTION_TEXT),
+            NAMES(REDIS_VERSION, "redis-version", "X.Y.Z"),
+            FIELD(redis_version),
+            .initial = "7.0.15",
+            .help = "The Redis version that INFO and HELLO announce, for clients that enable "
+                    "features by version. It changes no command or reply.",
+        },
     [OPTION_ENABLE_DEBUG_COMMAND] =
         {
             OF_SERVER(OPTION_ENUM),
@@ -935,6 +944,17 @@ const struct option option_table[OPTION_COUNT] = {
             .name = "backup",
             .value_name = "FILE",
             .help = "Read the keys from this `kvapp client backup` file instead of a cluster.",
+        },
+    [OPTION_TARGET] =
+        {
+            .type = OPTION_ENUM,
+            .owners = OWNER_EXPORT,
+            .name = "target",
+            .value_name = "VERSION",
+            .initial = "redis-7.0",
+            .choices = "redis-7.0|redis-7.4|valkey-9.0",
+            .help = "The oldest server that must load the file. Every later Redis and every Valkey "
+                    "loads redis-7.0, but only the other two keep the TTLs of hash fields.",
         },
     [OPTION_DAYS] = COUNT(OWNER_CERT, "days", "N", RANGE(1, 3650), "365",
                           "How long new certificates are valid."),

@@ -117,6 +117,8 @@ const struct subcommand subcommand_table[] = {
             "start it without an append-only file. FILE may be - for standard output. While it\n"
             "runs, export needs as much memory as the data uses on a server.\n"
             "\n"
+            "Hash fields keep their TTLs only with --target redis-7.4 or valkey-9.0.\n"
+            "\n"
             "A new file is readable only by you. If the target server runs as another user,\n"
             "change the file's owner:\n"
             "\n"

@@ -3,6 +3,7 @@
 #include "base/memory.h"
 #include "base/number.h"
 #include "base/pause.h"
+#include "rdb/lzf.h"
 #include "rdb/write.h"
 #include "values/element_value.h"
 #include "values/hash_fields.h"
@@ -105,6 +106,31 @@ static void put_large(const struct string_value *string, struct buf *out)
     string_value_read(string, 0, string->size, buf_extend(out, string->size));
 }
 
+/* A match never reaches back before its chunk, so the compressed chunks form one valid string. */
+static void dump_compressed_string(const struct item *item, struct buf *out)
+{
+    enum { CHUNK_SIZE = 256 * 1024, SAVED_MIN = 16 };
+    const struct string_value string = string_value_of(item);
+    struct buf chunk = {0};
+    struct buf compressed = {0};
+    for (size_t at = 0; at < string.size; at += chunk.size) {
+        const size_t size = string.size - at < CHUNK_SIZE ? string.size - at : CHUNK_SIZE;
+        buf_clear(&chunk);
+        string_value_read(&string, at, size, buf_extend(&chunk, size));
+        pause_point(3 * size);
+        CHECK(lzf_compress(buf_slice(&chunk), SIZE_MAX, &compressed));
+    }
+    const bool is_smaller = compressed.size + SAVED_MIN <= string.size;
+    if (is_smaller) {
+        rdb_put_compressed(out, buf_slice(&compressed), string.size);
+    }
+    buf_done(&chunk);
+    buf_done(&compressed);
+    if (!is_smaller) {
+        put_large(&string, out);
+    }
+}
+
 static void put_value(struct element_value value, struct buf *out)
 {
     if (value.is_large) {
@@ -168,6 +194,23 @@ static void dump_hash(const struct collection *hash, bool has_expiries, struct b
         }
         rdb_put_string(out, field.key);
         put_value(field_value(&field), out);
+    }
+}
+
+static void dump_valkey_hash(const struct item *item, uint64_t time_ms, struct buf *out)
+{
+    const struct collection hash = collection_of_item(item, time_ms);
+    struct elements_place place;
+    struct element field;
+    rdb_put_length(out, hash_count(&hash));
+    elements_seek(&hash.elements, 0, &place);
+    while (elements_next(&hash.elements, &place, &field)) {
+        pause_point(DUMP_ELEMENT_WORK);
+        if (hash_has(&hash, &field)) {
+            rdb_put_string(out, field.key);
+            put_value(field_value(&field), out);
+            buf_put_u64(out, field.expires_ms == 0 ? UINT64_MAX : field.expires_ms);
+        }
     }
 }
 
@@ -345,4 +388,22 @@ void dump_value(const struct item *item, uint64_t time_ms, enum rdb_type type, s
     default:
         dump_stream(&collection, out);
     }
+}
+
+bool dump_key(const struct item *item, uint64_t time_ms, unsigned version, struct buf *out)
+{
+    const enum rdb_type own = dump_type(item, time_ms);
+    const bool loses_expiries = own == RDB_HASH_EXPIRING && version < RDB_VERSION_FIELDS;
+    const bool is_valkey_hash = own == RDB_HASH_EXPIRING && version >= RDB_VERSION_VALKEY;
+    const enum rdb_type type = loses_expiries ? RDB_HASH : own;
+    buf_put_u8(out, is_valkey_hash ? (uint8_t)RDB_VALKEY_HASH_EXPIRING : (uint8_t)type);
+    rdb_put_string(out, item->key);
+    if (is_valkey_hash) {
+        dump_valkey_hash(item, time_ms, out);
+    } else if (item->type == TYPE_LARGE_STRING) {
+        dump_compressed_string(item, out);
+    } else {
+        dump_value(item, time_ms, type, out);
+    }
+    return !loses_expiries;
 }

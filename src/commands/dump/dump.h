@@ -16,6 +16,10 @@ enum rdb_type dump_type(const struct item *item, uint64_t time_ms);
  * itself. A hash may also become a RDB_HASH, whose fields do not expire. */
 void dump_value(const struct item *item, uint64_t time_ms, enum rdb_type type, struct buf *out);
 
+/* Appends type, name and value for a file of this RDB version. Unlike DUMP, it also compresses
+ * large strings. Returns false if the key's fields expire, and the version cannot say so. */
+bool dump_key(const struct item *item, uint64_t time_ms, unsigned version, struct buf *out);
+
 /* ---- for dump.c ---- */
 
 enum { DUMP_ELEMENT_WORK = 50 }; /* for pause_point (base/pause.h) */

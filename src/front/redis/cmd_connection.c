@@ -90,7 +90,7 @@ static void cmd_hello(struct client_connection *connection, const struct resp_re
     resp_bulk_string(&reply, "server");
     resp_bulk_string(&reply, "redis");
     resp_bulk_string(&reply, "version");
-    resp_bulk_string(&reply, REDIS_VERSION_SPOKEN);
+    resp_bulk_string(&reply, connection->front->config->redis_version);
     resp_bulk_string(&reply, "proto");
     resp_integer(&reply, (int64_t)redis->version);
     resp_bulk_string(&reply, "id");

@@ -40,10 +40,11 @@ void info_server(struct front *front, struct buf *out)
     const uint64_t uptime_s = view_of(front->node).uptime_ms / 1000;
     const size_t threads = io_threads_count(front->io);
     const uint32_t turns_per_second = 1000 / front->config->timing.event_loop_ms;
-    buf_print(
-        out, "redis_version:%s\r\nredis_mode:%s\r\nkvapp_version:%s\r\n", REDIS_VERSION_SPOKEN,
-        front->options->redis_mode == KVAPP_REDIS_BOTH ? "standalone" : members_redis_mode(front),
-        KVAPP_VERSION);
+    buf_print(out, "redis_version:%s\r\nredis_mode:%s\r\nkvapp_version:%s\r\n",
+              front->config->redis_version,
+              front->options->redis_mode == KVAPP_REDIS_BOTH ? "standalone"
+                                                             : members_redis_mode(front),
+              KVAPP_VERSION);
     buf_print(out, "os:%s\r\narch_bits:%zu\r\nmultiplexing_api:%s\r\n", process.system,
               8 * sizeof(void *), io_backend_name(front->io));
 #ifndef __clang__
