@@ -88,6 +88,13 @@ enum kvapp_redis_role {
     KVAPP_REDIS_MASTER, /* Each server is a master. Needs KVAPP_REDIS_FORWARD. */
 };
 
+/* Who may read keys and values through the HTTP port. */
+enum kvapp_browse {
+    KVAPP_BROWSE_AUTO, /* users who log in; without a password, only clients on this machine */
+    KVAPP_BROWSE_OFF,
+    KVAPP_BROWSE_ANYWHERE, /* Users apply as on the client port, wherever a request comes from. */
+};
+
 /* Who may use the command DEBUG of Redis's protocol, with which tests delay a server and fill it.
  */
 enum kvapp_debug_command {
@@ -269,6 +276,7 @@ struct kvapp_node_options {
     /* The token of an etcd client expires when it has not been used for this long [300000; 0:
      * never]. */
     uint64_t etcd_token_ttl_ms;
+    enum kvapp_browse http_browse; /* who may read keys on the web page [KVAPP_BROWSE_AUTO] */
 };
 
 /* ---- changing options while the node runs ---- */

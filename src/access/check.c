@@ -112,6 +112,28 @@ bool user_may_read_key(const struct user *user, struct slice key)
     return false;
 }
 
+bool user_next_readable(const struct user *user, struct slice key, struct slice *ret_bound)
+{
+    struct slice least = {0};
+    for (size_t i = 0; i < user->selector_count; i++) {
+        struct reader keys = reader_of(buf_slice(&user->selectors[i].keys));
+        while (keys.left > 0) {
+            const bool reads = (reader_u8(&keys) & KEY_READ) != 0;
+            const struct slice prefix = glob_prefix(reader_sized(&keys));
+            if (reads && slice_has_prefix(key, prefix)) {
+                *ret_bound = slice_of(NULL, 0);
+                return true;
+            }
+            if (reads && slice_compare(prefix, key) > 0 &&
+                (least.size == 0 || slice_compare(prefix, least) < 0)) {
+                least = prefix;
+            }
+        }
+    }
+    *ret_bound = least;
+    return least.size > 0;
+}
+
 /* Returns the place of a key that the selector does not allow, or 0. */
 static size_t find_forbidden_key(const struct selector *selector,
                                  const struct access_request *request)

@@ -39,6 +39,10 @@ bool user_check_prefix(const struct user *user, const struct access_commands *co
 /* Whether the user may read the key with some command. */
 bool user_may_read_key(const struct user *user, struct slice key);
 
+/* For a key that the user may not read: finds a bound before which all larger keys are forbidden,
+ * too. It is empty if the next key may be readable. Returns false if no larger key is. */
+bool user_next_readable(const struct user *user, struct slice key, struct slice *ret_bound);
+
 /* Whether the user may do everything, so that its requests need no checks. */
 bool user_may_do_everything(const struct user *user, const struct access_commands *commands);
 

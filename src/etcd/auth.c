@@ -142,6 +142,28 @@ bool auth_permits(const struct items *auth, struct slice user, const struct etcd
              MUTATION(write_without_permission)));
 }
 
+bool auth_next_readable(const struct items *auth, struct slice user, struct slice key,
+                        struct slice *ret_key)
+{
+    struct slice least = {0};
+    struct reader roles = reader_of(user);
+    for (struct slice name; next_repeated(&roles, AUTH_LISTED, &name);) {
+        struct slice role = {0};
+        (void)auth_find(auth, AUTH_ROLE, name, &role);
+        struct reader permissions = reader_of(role);
+        for (struct slice one; next_repeated(&permissions, AUTH_LISTED, &one);) {
+            const struct slice first = protobuf_bytes(one, PERMISSION_KEY);
+            if (protobuf_number(one, PERMISSION_TYPE) != PERMITS_WRITE &&
+                slice_compare(first, key) > 0 &&
+                (least.size == 0 || slice_compare(first, least) < 0)) {
+                least = first;
+            }
+        }
+    }
+    *ret_key = least;
+    return least.size > 0;
+}
+
 struct checked_user {
     const struct items *auth;
     struct slice user;

@@ -84,7 +84,12 @@ bool auth_has_role(struct slice user, struct slice role);
 /* Whether the user's roles together permit this use of a key or range. */
 bool auth_permits(const struct items *auth, struct slice user, const struct etcd_use *use);
 
-/* The same for all keys of a request that has passed its check. A Compact needs the role root. */
+/* Finds the first key after `key` at which a permission to read begins. Returns false if there is
+ * none. */
+bool auth_next_readable(const struct items *auth, struct slice user, struct slice key,
+                        struct slice *ret_key);
+
+/* As auth_permits, for all keys of a checked request. A Compact needs the role root. */
 bool auth_permits_request(const struct items *auth, struct slice user, enum etcd_kind kind,
                           struct slice request);
 

@@ -208,6 +208,19 @@ struct slice history_key_read(struct slice stored, struct key_room *room)
     return slice_of(room->bytes, size);
 }
 
+int64_t history_key_until(struct slice stored, struct slice key)
+{
+    size_t at = key.size + 2; /* after the zero byte, and the size of the number */
+    for (size_t i = 0; i < key.size; i++) {
+        at += key.data[i] == 0;
+    }
+    uint64_t until = 0;
+    for (; at < stored.size; at++) {
+        until = until << 8 | stored.data[at];
+    }
+    return (int64_t)until;
+}
+
 /* ---- changes ---- */
 
 struct slice change_key(int64_t revision, uint64_t sub, uint8_t room[CHANGE_KEY_SIZE_MAX])

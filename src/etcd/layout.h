@@ -95,6 +95,9 @@ struct slice history_key(struct slice key, int64_t until, struct key_room *room)
 /* Returns the key of the keyspace that a key of HISTORY begins with. */
 struct slice history_key_read(struct slice stored, struct key_room *room);
 
+/* Returns `until` of a key of HISTORY that belongs to `key`. */
+int64_t history_key_until(struct slice stored, struct slice key);
+
 /* ---- changes ---- */
 
 enum change_kind { CHANGE_CREATES, CHANGE_REPLACES, CHANGE_DELETES };

@@ -5,6 +5,8 @@ front_lib = static_library(
     'http/http_cluster.c', 'http/http_host.c', 'http/http_pages.c', 'http/http_request.c',
     'http/http_status.c', 'http/metrics.c', 'native/backup.c',
     'native/config.c', 'native/native.c', 'native/native_stats.c', 'http/browser_ports.c',
+    'http/browse/browse.c', 'http/browse/etcd_keys.c', 'http/browse/key_list.c',
+    'http/browse/reply.c', 'http/browse/streams.c', 'http/browse/values.c', 'http/browse/viewer.c',
     'http/http_body.c', 'users/login.c', 'users/login_etcd.c', 'users/login_native.c',
     include_directories: inc,
     dependencies: [base, access, peers, pages, node, storage, kv, wire, redis, io],

@@ -5,7 +5,7 @@ import { drawVerdict, leaderOf, problemsOf, verdictOf } from './cluster_health.j
 import { loadNodes, showLoad } from './cluster_load.js';
 import { linkTo, showMembers } from './cluster_members.js';
 import {
-    element, fetchData, formatAge, formatBytes, formatCount, show, sleep,
+    becomeVisible, element, fetchData, formatAge, formatBytes, formatCount, show, sleep,
 } from './common.js';
 
 const PERIOD_MS = 500;
@@ -121,14 +121,6 @@ async function ask() {
         return {};
     } finally {
         clearTimeout(limit);
-    }
-}
-
-async function becomeVisible() {
-    while (document.hidden) {
-        await new Promise((resolve) => {
-            document.addEventListener('visibilitychange', resolve, { once: true });
-        });
     }
 }
 

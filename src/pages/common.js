@@ -75,12 +75,20 @@ export function sleep(ms) {
     });
 }
 
+export async function becomeVisible() {
+    while (document.hidden) {
+        await new Promise((resolve) => {
+            document.addEventListener('visibilitychange', resolve, { once: true });
+        });
+    }
+}
+
 // Loads data from the server of this page. The header keeps the browser from asking for a password
 // again and again if the login has become wrong. The address of the page may contain a password,
 // with which fetch fails, so the URL is made without it.
 export function fetchData(name, options = {}) {
     return fetch(new URL(name, location.origin + location.pathname),
-        { ...options, headers: { 'X-Requested-With': 'fetch' } });
+        { ...options, headers: { ...options.headers, 'X-Requested-With': 'fetch' } });
 }
 
 // "1 entry", "2 entries".

@@ -338,6 +338,10 @@ static int take_http(const struct kvapp_node_options *options, struct node_confi
         (void)snprintf(error, error_size, "the HTTP port %u is above 65535", options->http_port);
         return KV_ERR_INVALID;
     }
+    if ((size_t)options->http_browse > KVAPP_BROWSE_ANYWHERE) {
+        (void)snprintf(error, error_size, "--http-browse takes auto, off or anywhere");
+        return KV_ERR_INVALID;
+    }
     if (options->http_url != NULL && options->http_url[0] != '\0' &&
         !http_host_take_url(options->http_url, config)) {
         (void)snprintf(error, error_size,

@@ -5,10 +5,8 @@ With KVAPP_PICTURES=1 in the environment, those in docs/pictures are made anew, 
 # packages: chromium chromium-driver
 
 import contextlib
-import itertools
 import os
 import re
-import shutil
 import subprocess
 import sys
 import time
@@ -19,14 +17,13 @@ ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)
 sys.path.insert(0, os.path.join(ROOT, "test", "lib"))
 
 import resp
-from browser import ENTER, ESCAPE, RIGHT, TAB, Browser
+from browser import ENTER, ESCAPE, RIGHT, TAB
 from cluster import die_with_parent
+from pages import HAS_TEXT, SCREENS, opened, take_pictures
 from tap import case, expect, expect_equal, run, wait_until
 
-SCREENS = {"phone": (390, 844), "desktop": (1280, 800)}
 STEPS = "return [...document.querySelectorAll('#steps li')].map((line) => line.innerText)"
 NOW = "return document.querySelector('#now').innerText"
-HAS_TEXT = "return document.querySelector(arguments[0])?.innerText.includes(arguments[1])"
 # Whether an explanation is there. If not, and the page waits at another one, it goes on.
 GO_ON = """const isThere = document.querySelector('#text').innerText.includes(arguments[0]);
     if (!isThere) { document.querySelector('#play').click(); }
@@ -72,23 +69,6 @@ def set_value(browser, selector, value):
         field.dispatchEvent(new Event('change'));""", selector, value)
 
 
-def take_pictures(env, browser, name, manual=None):
-    """Takes one for each screen in both modes, and checks contrast and width. The last one becomes
-    the picture `manual` of the documentation."""
-    folder = os.path.join(os.path.dirname(os.path.abspath(env.binary)), "pictures")
-    os.makedirs(folder, exist_ok=True)
-    for screen, scheme in itertools.product(SCREENS, ("dark", "light")):
-        browser.resize(*SCREENS[screen])
-        browser.media(scheme)
-        path = os.path.join(folder, "%s-%s-%s.png" % (name, screen, scheme))
-        browser.picture(path)
-        expect_equal(browser.low_contrast(), [], "texts with a low contrast in " + path)
-        expect(browser.run("return document.documentElement.scrollWidth") <= SCREENS[screen][0],
-               "the page is not wider than the screen in", path)
-    if manual and os.environ.get("KVAPP_PICTURES"):
-        shutil.copy(path, os.path.join(ROOT, "docs", "pictures", manual))
-
-
 @contextlib.contextmanager
 def simulated_cluster(env, *arguments):
     """The address of the page of `kvapp sim --watch`."""
@@ -105,19 +85,6 @@ def simulated_cluster(env, *arguments):
     finally:
         process.kill()
         process.wait()
-
-
-@contextlib.contextmanager
-def opened(env, address, motion="no-preference", may_fail=False):
-    """A browser with this page, which must write nothing into its console but, with `may_fail`,
-    that requests have failed."""
-    with Browser(env.ports.take()) as browser:
-        browser.resize(*SCREENS["desktop"])
-        browser.media("light", motion)
-        browser.open(address)
-        yield browser
-        expect_equal([line for line in browser.console()
-                      if not (may_fail and "Failed to load resource" in line)], [], "the console")
 
 
 @contextlib.contextmanager

@@ -57,6 +57,9 @@ static int transcribe(struct slice bytes, struct buf *out)
         buf_put_sized(out, request.path);
         buf_put_sized(out, request.host);
         put_login(&request, out);
+        const size_t before = out->size;
+        (void)http_query_find(request.query, "key", out);
+        CHECK(out->size - before <= request.query.size);
     } else if (err == KV_ERR_MALFORMED) {
         CHECK(refusal.status >= 400 && refusal.status < 600);
         buf_put_sized(out, slice_of_string(refusal.sentence));

@@ -11,6 +11,14 @@ test(
 )
 
 test(
+    'http-browse',
+    python,
+    args: [files('test_browse.py'), binaries],
+    protocol: 'tap',
+    suite: 'cases',
+)
+
+test(
     'http-names',
     python,
     args: [files('test_names.py'), binaries],

@@ -177,5 +177,7 @@ class Browser:
             file.write(base64.b64decode(self.call("/screenshot")))
 
     def console(self):
-        """What the page and the browser have written into the console since the last call."""
-        return [line["message"] for line in self.call("/se/log", {"type": "browser"})]
+        """The console messages since the last call, except those of Chromium's own pages. A message
+        begins with the address of its source."""
+        return [line["message"] for line in self.call("/se/log", {"type": "browser"})
+                if not line["message"].startswith(("chrome://", "chrome-untrusted://"))]

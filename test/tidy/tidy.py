@@ -50,7 +50,10 @@ ARROWS = {
              "redis/resp_decode.h", "values/changes.h", "values/usage.h", "values/victims.h"],
     "pages": [],
     "peers": ["node", "scripts/script.h", "storage", "commands", "wire", "io"],
-    "front": FOR_FRONTS + ["pages", "redis", "access", "commands", "wire", "io"],
+    "front": FOR_FRONTS + ["pages", "redis", "access", "commands", "wire", "io",
+                           "front/http/browse/browse.h"],
+    "front/http/browse": FOR_FRONTS + ["front", "redis", "access", "etcd/auth.h", "etcd/keyspace.h",
+                                       "etcd/versions.h", "tree", "values", "io"],
     "front/redis": FOR_FRONTS + ["front", "scripts", "redis", "values/events.h", "commands",
                                  "access", "wire", "io"],
     "front/etcd": FOR_FRONTS + ["front", "etcd", "kv", "storage/snapshot_format.h", "tree",
@@ -151,6 +154,8 @@ def sources(tree, pattern="src/*.[ch]"):
 def room_of(name):
     """Of a file below src: its folder. Redis's and etcd's clients are above the rest of front."""
     parts = name.split("/")
+    if name.startswith("front/http/browse/"):
+        return "front/http/browse"
     return "/".join(parts[:2]) if name.startswith(("front/redis/", "front/etcd/")) else parts[0]
 
 

@@ -544,6 +544,17 @@ const struct option option_table[OPTION_COUNT] = {
                     "db.example.com,*.lb.example.com. * allows every name. IP addresses and the "
                     "names in the other options and in the certificate always work.",
         },
+    [OPTION_HTTP_BROWSE] =
+        {
+            OF_SERVER(OPTION_ENUM),
+            NAMES(HTTP_BROWSE, "http-browse", "WHO"),
+            FIELD(http_browse),
+            .initial = "auto",
+            .choices = "auto|off|anywhere",
+            .help = "Who may read keys on the web page. auto: users who log in, and without a "
+                    "password only this machine. anywhere: also other machines and proxies "
+                    "without a password.",
+        },
     [OPTION_ETCD_PORT] =
         {
             OF_SERVER(OPTION_U64),

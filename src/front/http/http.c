@@ -11,6 +11,7 @@
 
 #include "base/memory.h"
 #include "front/front.h"
+#include "front/http/browse/browse.h"
 #include "front/http/http_host.h"
 #include "front/http/http_pages.h"
 #include "front/http/http_request.h"
@@ -37,6 +38,7 @@ struct http_connection {
     bool needs_reports; /* The reply waits until other servers have answered: http_page_is_ready. */
     uint64_t last_us;   /* when the last request arrived, or the client connected */
     struct io_timer timer;
+    struct browse *browse; /* NULL until the first request of the key browser */
 };
 
 /* ---- replies ---- */
@@ -165,6 +167,10 @@ static bool write_page(struct client_connection *connection, const struct http_r
     } else if (request->path.size == 0) {
         /* Without the slash, a browser would look for the files of the page one level up. */
         write_refusal(307, "the address of the page ends with a slash", ret_page);
+    } else if (browse_has_path(request->path)) {
+        struct http_connection *http = connection->state;
+        http->browse = http->browse != NULL ? http->browse : browse_new(connection);
+        return browse_continue(http->browse, request, ret_page);
     } else {
         return write_allowed_page(connection, request, ret_page);
     }
@@ -194,7 +200,8 @@ static void on_timer(struct io_timer *timer)
     }
 }
 
-/* Returns false if the reply has to wait: after wrong passwords, or for other servers. */
+/* Returns false if the reply has to wait: after wrong passwords, for other servers, or for the
+ * next step of the key browser. */
 static bool handle_request(struct http_connection *http, const struct http_request *request)
 {
     struct http_page page;
@@ -269,7 +276,8 @@ static bool takes_more(const struct client_connection *connection)
 {
     const struct http_connection *http = connection->state;
     const bool is_waiting =
-        http->needs_reports && connection->front->reports->state == REPORTS_ASKING;
+        (http->needs_reports && connection->front->reports->state == REPORTS_ASKING) ||
+        (http->browse != NULL && browse_is_waiting(http->browse));
     return send_buffer_size(&connection->out) == 0 && !is_waiting &&
            front_now_ms(connection->front) >= connection->login_due_ms;
 }
@@ -309,6 +317,7 @@ static void close_state(struct client_connection *connection)
     struct http_connection *http = connection->state;
     login_close(connection);
     io_timer_cancel(connection->front->io, &http->timer);
+    browse_free(http->browse);
     buf_done(&http->unread);
     free(http);
 }
@@ -316,10 +325,8 @@ static void close_state(struct client_connection *connection)
 static void reply_to_request(struct client_connection *connection, const struct request *request,
                              const struct result *result)
 {
-    (void)connection;
-    (void)request;
-    (void)result;
-    CHECK(false); /* HTTP hands no requests to the node. */
+    const struct http_connection *http = connection->state;
+    browse_on_result(http->browse, request, result); /* Only the key browser submits requests. */
 }
 
 /* The port has few connections, and each keeps little, so they need no common limit. */

@@ -127,6 +127,17 @@ bool http_host_is_known(const struct front *front, struct slice host)
            (front->tls->tls != NULL && io_tls_has_name(front->tls->tls, name));
 }
 
+bool http_host_is_loopback(struct slice host)
+{
+    char address[ADDRESS_SIZE_MAX + 4];
+    const size_t size = host_size(host);
+    if (size == 0 || size >= ADDRESS_SIZE_MAX) {
+        return false;
+    }
+    (void)snprintf(address, sizeof address, "%.*s:1", (int)size, (const char *)host.data);
+    return address_is_loopback(address);
+}
+
 bool http_host_take_names(const char *list, struct node_config *config)
 {
     const char *rest = list;

@@ -18,6 +18,9 @@ struct node_config;
 /* `host` is the value of a Host header, with or without a port. */
 bool http_host_is_known(const struct front *front, struct slice host);
 
+/* Whether the header names this machine: localhost, or a loopback address. */
+bool http_host_is_loopback(struct slice host);
+
 /* Notes more names, which commas or spaces separate. Returns false if the list is too long, or a
  * name has a scheme, a port, or a wildcard other than in "*.domain" and "*". */
 bool http_host_take_names(const char *list, struct node_config *config);

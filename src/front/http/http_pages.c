@@ -175,13 +175,15 @@ bool http_page_is_ready(struct front *front, struct slice path)
     return !slice_equal(path, slice_of_string(cluster_path)) || reports_collect(front->reports);
 }
 
-/* Returns a file that the page at "/" loads, or NULL. */
+/* Returns a file of the cluster page or of the key browser, or NULL. */
 static const struct page_file *find_file(struct slice path)
 {
     static const char *const paths[] = {
         "/activity.js",       "/chart.js",        "/cluster.css",        "/cluster.js",
         "/cluster_health.js", "/cluster_load.js", "/cluster_members.js", "/common.css",
-        "/common.js",         "/icon.svg"};
+        "/common.js",         "/icon.svg",        "/keys.css",           "/keys.html",
+        "/keys.js",           "/keys_api.js",     "/keys_bytes.js",      "/keys_list.js",
+        "/keys_value.js"};
     for (size_t i = 0; i < sizeof paths / sizeof paths[0]; i++) {
         if (slice_equal(path, slice_of_string(paths[i]))) {
             return pages_find(path);

@@ -242,6 +242,13 @@ static int take_requested_with(struct head *head, struct slice value)
     return 0;
 }
 
+static int take_forwarded(struct head *head, struct slice value)
+{
+    (void)value;
+    head->request.is_forwarded = true;
+    return 0;
+}
+
 static int take_origin(struct head *head, struct slice value)
 {
     head->request.origin = value;
@@ -329,6 +336,12 @@ static const struct {
     {"Authorization", take_authorization},
     {"X-Requested-With", take_requested_with},
     {"Origin", take_origin},
+    {"Forwarded", take_forwarded},
+    {"Via", take_forwarded},
+    {"X-Forwarded-For", take_forwarded},
+    {"X-Forwarded-Host", take_forwarded},
+    {"X-Forwarded-Proto", take_forwarded},
+    {"X-Real-IP", take_forwarded},
     {"Grpc-Metadata-Hasleader", take_has_leader},
     {"Grpc-Timeout", take_grpc_timeout},
     {"Grpc-Metadata-Token", take_token},
@@ -436,6 +449,41 @@ bool http_request_login(const struct http_request *request, struct buf *out, str
     }
     *ret_password = buf_slice(out);
     return take_until(ret_password, ':', ret_user);
+}
+
+static int hex_digit(uint8_t byte)
+{
+    const int letter = byte | 0x20;
+    return is_digit(byte) ? byte - '0' : letter >= 'a' && letter <= 'f' ? letter - 'a' + 10 : -1;
+}
+
+static void put_unescaped(struct slice text, struct buf *out)
+{
+    for (size_t i = 0; i < text.size; i++) {
+        const int high =
+            text.data[i] == '%' && i + 2 < text.size ? hex_digit(text.data[i + 1]) : -1;
+        const int low = high >= 0 ? hex_digit(text.data[i + 2]) : -1;
+        if (low >= 0) {
+            buf_put_u8(out, (uint8_t)(high * 16 + low));
+            i += 2;
+        } else {
+            buf_put_u8(out, text.data[i] == '+' ? (uint8_t)' ' : text.data[i]);
+        }
+    }
+}
+
+bool http_query_find(struct slice query, const char *name, struct buf *out)
+{
+    while (query.size > 0) {
+        struct slice value;
+        struct slice found;
+        (void)take_until(&query, '&', &value);
+        if (take_until(&value, '=', &found) && slice_equal(found, slice_of_string(name))) {
+            put_unescaped(value, out);
+            return true;
+        }
+    }
+    return false;
 }
 
 const char *http_reason(int status)

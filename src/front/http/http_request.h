@@ -23,7 +23,8 @@ struct http_request {
     bool is_by_script;          /* X-Requested-With: the script of a web page asks, not a person. */
     bool is_post;               /* which is one of HTTP_OTHER */
     bool is_version_1_0;
-    bool has_origin; /* A browser sends the request for a web page. */
+    bool is_forwarded; /* It has a header that proxies add, such as Via. */
+    bool has_origin;   /* A browser sends the request for a web page. */
     struct slice origin;
     /* bytes that follow the headers; UINT64_MAX: not known, because of a Transfer-Encoding */
     uint64_t body_size;
@@ -54,6 +55,10 @@ struct http_refusal {
  */
 int http_request_decode(struct slice bytes, struct http_request *ret_request, size_t *ret_size,
                         struct http_refusal *ret_refusal);
+
+/* Appends the value of a parameter in a query such as "a=1&b=%20". Returns false if the query has
+ * no such parameter. A "%" without two hexadecimal digits stands for itself. */
+bool http_query_find(struct slice query, const char *name, struct buf *out);
 
 /* Returns the words for a status, such as "Not Found". */
 const char *http_reason(int status);

@@ -1,0 +1,263 @@
+/*
+ * Lists keyspaces and keys: one level of the prefix tree, or the keys that match a pattern.
+ *
+ * A folder costs a few searches however many keys it has, because the tree knows ranks. Counts and
+ * progress are reported only for prefixes that the user may read completely. A response ends only
+ * at a visible key, so its cursor never names a hidden one.
+ */
+#include "base/glob.h"
+#include "base/json.h"
+#include "etcd/versions.h"
+#include "front/http/browse/reply.h"
+
+enum {
+    MATCH_SIZE_MAX = 256,
+    STEPS_MAX = 100, /* after which a search reports its progress */
+    /* Work is estimated in nanoseconds. */
+    STEP_WORK = 80 * 1000,
+    KEY_WORK = 30,
+    CHECK_WORK = 150,
+    SEEK_WORK = 1000,
+    ENTRY_WORK = 4000,
+};
+
+/* Returns NULL for a database that was never used. */
+static const struct items *items_of(const struct query *query, unsigned database)
+{
+    if (query->viewer.is_etcd) {
+        return etcd_current_keys(query->map);
+    }
+    return database < query->map->database_count ? &query->map->databases[database].items : NULL;
+}
+
+/* ---- keyspaces ---- */
+
+enum route_step route_keyspaces(struct query *query)
+{
+    const struct viewer *viewer = &query->viewer;
+    const bool may_count = viewer_may_read_all(viewer, slice_of(NULL, 0));
+    json_put_text(&query->out, "user", viewer->name);
+    reply_begin_array(&query->out, "keyspaces");
+    for (unsigned i = 0; i < (viewer->is_etcd ? 1 : DATABASES); i++) {
+        const struct items *items = items_of(query, i);
+        const uint64_t count = items == NULL ? 0 : items_count(items);
+        if (!viewer_may_select(viewer, i) || (may_count && count == 0 && i > 0)) {
+            continue;
+        }
+        reply_begin_object(&query->out);
+        json_put_name(&query->out, "db");
+        if (viewer->is_etcd) {
+            buf_print(&query->out, "\"etcd\"");
+        } else {
+            buf_print(&query->out, "\"%u\"", i);
+        }
+        if (may_count) {
+            json_put_number(&query->out, "keys", count);
+        }
+        buf_put_u8(&query->out, '}');
+    }
+    buf_put_u8(&query->out, ']');
+    return ROUTE_DONE;
+}
+
+/* ---- keys ---- */
+
+/* One step of a listing. */
+struct walk {
+    struct query *query;
+    const struct items *items;
+    struct slice prefix; /* of all keys that it visits */
+    struct glob *glob;   /* NULL: it lists a level of the tree */
+    bool sees_all;
+    struct elements_place place;
+    uint64_t work;
+    struct buf bound; /* scratch space */
+};
+
+static uint64_t rank_of(const struct items *items, struct slice key)
+{
+    struct elements_place place;
+    items_seek(items, key, &place);
+    return elements_rank(&items->elements, &place);
+}
+
+/* Returns the rank of the first key after all that have the prefix. */
+static uint64_t rank_after(struct walk *walk, struct slice prefix)
+{
+    buf_clear(&walk->bound);
+    buf_append_slice(&walk->bound, prefix);
+    return prefix_to_end(&walk->bound) ? rank_of(walk->items, buf_slice(&walk->bound))
+                                       : items_count(walk->items);
+}
+
+static bool is_separator(uint8_t byte)
+{
+    return byte == ':' || byte == '/';
+}
+
+/* Returns the folder of a key below the prefix, or an empty slice. */
+static struct slice folder_of(struct slice key, size_t prefix_size)
+{
+    for (size_t i = prefix_size; i < key.size; i++) {
+        if (is_separator(key.data[i])) {
+            return slice_of(key.data, i + 1);
+        }
+    }
+    return slice_of(NULL, 0);
+}
+
+/* Returns the deepest folder that has both keys, which share a folder. */
+static struct slice common_folder(struct slice first, struct slice last)
+{
+    size_t size = common_prefix_size(first, last);
+    while (!is_separator(first.data[size - 1])) {
+        size--;
+    }
+    return slice_of(first.data, size);
+}
+
+static void put_key(struct query *query, const struct item *item)
+{
+    reply_put_bytes(&query->out, "key", item->key);
+    if (query->viewer.is_etcd) {
+        etcd_keys_put_facts(query, item);
+    } else {
+        values_put_facts(query, item);
+    }
+}
+
+/* Appends the folder that begins with this key, and skips its other keys. To save clicks, a chain
+ * of folders becomes one entry, and a folder with a single key becomes that key. */
+static void put_folder(struct walk *walk, struct slice folder, const struct item *first)
+{
+    struct query *query = walk->query;
+    const uint64_t end = rank_after(walk, folder);
+    const uint64_t count = end - rank_of(walk->items, first->key);
+    if (!walk->sees_all && !viewer_may_read_all(&query->viewer, folder)) {
+        reply_put_bytes(&query->out, "prefix", folder);
+    } else if (count == 1) {
+        put_key(query, first);
+    } else {
+        struct item room;
+        elements_seek(&walk->items->elements, end - 1, &walk->place);
+        const struct item *last = items_at(walk->items, &walk->place, &room);
+        reply_put_bytes(&query->out, "prefix", common_folder(first->key, last->key));
+        json_put_number(&query->out, "keys", count);
+    }
+    elements_seek(&walk->items->elements, end, &walk->place);
+}
+
+static void visit(struct walk *walk, const struct item *item)
+{
+    struct query *query = walk->query;
+    if (walk->glob != NULL) {
+        walk->work += glob_steps(walk->glob, item->key);
+        if (!glob_fits(walk->glob, item->key)) {
+            return;
+        }
+    }
+    const struct slice folder =
+        walk->glob == NULL ? folder_of(item->key, walk->prefix.size) : slice_of(NULL, 0);
+    reply_begin_object(&query->out);
+    if (folder.size > 0) {
+        put_folder(walk, folder, item);
+    } else {
+        put_key(query, item);
+    }
+    buf_put_u8(&query->out, '}');
+    query->scan.entries++;
+    walk->work += ENTRY_WORK;
+}
+
+/* Skips the keys that are certainly hidden like this one. */
+static void skip_hidden(struct walk *walk, struct slice key)
+{
+    struct slice bound;
+    if (!viewer_next_readable(&walk->query->viewer, key, &bound)) {
+        elements_seek(&walk->items->elements, items_count(walk->items), &walk->place);
+    } else if (bound.size > 0) {
+        items_seek(walk->items, bound, &walk->place);
+        walk->work += SEEK_WORK;
+    }
+}
+
+/* Ends the response before the key `next`, or after the last key if that is NULL. */
+static enum route_step finish(struct walk *walk, const struct item *next)
+{
+    struct buf *out = &walk->query->out;
+    buf_put_u8(out, ']');
+    if (next != NULL) {
+        reply_put_bytes(
+            out, "next",
+            slice_of(next->key.data + walk->prefix.size, next->key.size - walk->prefix.size));
+    }
+    if (walk->sees_all) {
+        const uint64_t first = rank_of(walk->items, walk->prefix);
+        const uint64_t end = rank_after(walk, walk->prefix);
+        json_put_number(out, "total", end - first);
+        json_put_number(out, "visited",
+                        (next == NULL ? end : rank_of(walk->items, next->key)) - first);
+    }
+    return ROUTE_DONE;
+}
+
+static enum route_step walk_on(struct walk *walk)
+{
+    struct query *query = walk->query;
+    struct key_scan *scan = &query->scan;
+    struct item room;
+    items_seek(walk->items, buf_slice(&scan->position), &walk->place);
+    for (;;) {
+        const struct item *item = items_next(walk->items, &walk->place, &room);
+        if (item == NULL || !slice_has_prefix(item->key, walk->prefix)) {
+            return finish(walk, NULL);
+        }
+        if (walk->work >= STEP_WORK) {
+            buf_clear(&scan->position);
+            buf_append_slice(&scan->position, item->key);
+            return ROUTE_AGAIN;
+        }
+        walk->work += walk->sees_all ? KEY_WORK : CHECK_WORK + item->key.size;
+        if (!walk->sees_all && !viewer_may_read(&query->viewer, item->key)) {
+            skip_hidden(walk, item->key);
+        } else if (scan->steps > STEPS_MAX || !reply_has_room(query, scan->entries)) {
+            return finish(walk, item);
+        } else if (!map_is_expired(query->map, item)) {
+            visit(walk, item);
+        }
+    }
+}
+
+enum route_step route_keys(struct query *query)
+{
+    const struct slice match = query_text(query, PARAMETER_MATCH);
+    struct walk walk = {
+        .query = query,
+        .items = items_of(query, query->viewer.database),
+        .prefix = match.size > 0 ? glob_prefix(match) : query_text(query, PARAMETER_PREFIX),
+    };
+    if (match.size > MATCH_SIZE_MAX) {
+        return reply_fail(query, 400, "a pattern has at most 256 bytes");
+    }
+    if (match.size > 0 && query_text(query, PARAMETER_PREFIX).size > 0) {
+        return reply_fail(query, 400, "give either prefix or match, not both");
+    }
+    if (!reply_needs(query, "scan", slice_of(NULL, 0))) {
+        return ROUTE_DONE;
+    }
+    if (query->scan.steps++ == 0) {
+        buf_append_slice(&query->scan.position, walk.prefix);
+        buf_append_slice(&query->scan.position, query_text(query, PARAMETER_FROM));
+        reply_begin_array(&query->out, "entries");
+    }
+    if (walk.items == NULL) {
+        buf_put_u8(&query->out, ']');
+        return ROUTE_DONE;
+    }
+    walk.sees_all = viewer_may_read_all(&query->viewer, walk.prefix);
+    walk.glob = match.size > 0 ? glob_new(match) : NULL;
+    const enum route_step result = walk_on(&walk);
+    glob_free(walk.glob);
+    buf_done(&walk.bound);
+    return result;
+}

@@ -1,0 +1,59 @@
+/*
+ * The user of a request, and what that user may see. Redis databases obey the ACL rules. etcd's
+ * keyspace obeys etcd's roles after `auth enable`, and before that needs +kv.etcd.
+ */
+#ifndef FRONT_HTTP_BROWSE_VIEWER_H
+#define FRONT_HTTP_BROWSE_VIEWER_H
+
+#include "etcd/auth.h"
+
+struct client_connection;
+struct http_request;
+
+struct viewer {
+    struct client_connection *connection;
+    bool is_etcd;        /* The request is for etcd's keyspace, */
+    unsigned database;   /* or else for this database. */
+    bool has_etcd_login; /* `name` is one of etcd's users. */
+    char name[AUTH_NAME_SIZE_MAX + 1];
+    uint64_t users_version; /* at the login */
+
+    /* With an etcd login, and only during a step: */
+    const struct items *auth;
+    struct slice etcd_user;
+};
+
+struct viewer_refusal {
+    int status; /* of HTTP; 0: the login has to wait until connection->login_due_ms */
+    const char *sentence;
+};
+
+/* Whether the request may use the key browser at all, whatever its login. */
+bool viewer_admits(const struct client_connection *connection, const struct http_request *request,
+                   struct viewer_refusal *ret_refusal);
+
+/* Checks the login. The map and the server's accounts must be up to date. */
+bool viewer_log_in(struct viewer *viewer, const struct map *map, const struct http_request *request,
+                   struct viewer_refusal *ret_refusal);
+
+/* Call it before each step. Returns false if users or roles have changed since the login. */
+bool viewer_refresh(struct viewer *viewer, const struct map *map);
+
+/* Whether the user may run a Redis command on a key; SCAN takes an empty one. For etcd's
+ * keyspace, the command does not matter. */
+bool viewer_may_run(const struct viewer *viewer, const char *command, struct slice key);
+
+bool viewer_may_select(const struct viewer *viewer, unsigned database);
+
+/* Whether the user may know the name of this key, or of all keys with this prefix. */
+bool viewer_may_read(const struct viewer *viewer, struct slice key);
+bool viewer_may_read_all(const struct viewer *viewer, struct slice prefix);
+
+/* For a hidden key: finds a bound before which all larger keys are hidden, too. It is empty if the
+ * next key may be visible. Returns false if no larger key is. */
+bool viewer_next_readable(const struct viewer *viewer, struct slice key, struct slice *ret_bound);
+
+/* Turns a prefix into the first key after all that have it. Returns false if there is none. */
+bool prefix_to_end(struct buf *prefix);
+
+#endif

@@ -1,0 +1,222 @@
+// The key browser. The fragment of the address holds its state. The list and the value are loaded
+// again every two seconds while somebody sees the page; a search runs only once.
+import { drawVerdict, problemsOf, verdictOf } from './cluster_health.js';
+import { becomeVisible, element, fetchData, formatCount, show, sleep } from './common.js';
+import {
+    Refusal, addressOf, ask, bytesOfText, currentState, link, listState, setLogin,
+} from './keys_api.js';
+import { decodeUtf8 } from './keys_bytes.js';
+import { drawList, loadList } from './keys_list.js';
+import { drawHeading, drawValue, loadValue } from './keys_value.js';
+
+const PERIOD_MS = 2000;
+const TYPING_MS = 300;
+
+const place = (id) => document.getElementById(id);
+const field = place('search').elements.text;
+
+let state = {};
+let page = null; // of the list
+const keyspaces = { 0: { keyspaces: [{ db: '0' }] }, etcd: { keyspaces: [{ db: 'etcd' }] } };
+const tasks = new Map(); // by name: {identity, stop}
+
+function sentenceOf({ message }) {
+    return `${message.charAt(0).toUpperCase()}${message.slice(1)}.`;
+}
+
+function showLogin(refusal) {
+    const wasHidden = place('login').hidden;
+    place('login').hidden = refusal === null;
+    place('panes').hidden = refusal !== null;
+    if (refusal !== null) {
+        show(place('login').querySelector('p'), sentenceOf(refusal));
+    }
+    if (refusal !== null && wasHidden) {
+        place('login').elements.user.focus();
+    }
+}
+
+// ---- tasks ----
+
+// Calls `load` until it returns false or is denied. Denials are not repeated, because the server
+// counts wrong passwords and writes each denial to the audit log.
+async function repeat(load, onRefusal, signal) {
+    for (let goesOn = true; goesOn && !signal.aborted; await becomeVisible()) {
+        try {
+            goesOn = await load(signal);
+        } catch (error) {
+            if (!(error instanceof Refusal)) {
+                throw error;
+            }
+            if (!signal.aborted) {
+                onRefusal(error);
+            }
+            goesOn = ![400, 401, 403].includes(error.status);
+        }
+        await sleep(PERIOD_MS);
+    }
+}
+
+// Replaces the task of this name, unless it already has this identity.
+function keepRunning(name, identity, load, onRefusal) {
+    if (tasks.get(name)?.identity !== identity) {
+        const stop = new AbortController();
+        tasks.get(name)?.stop.abort();
+        tasks.set(name, { identity, stop });
+        repeat(load, onRefusal, stop.signal);
+    }
+}
+
+function showRefusal(id, refusal, heading) {
+    show(place(id), heading, element('p', { role: 'alert' }, sentenceOf(refusal)));
+    if (refusal.status === 401) {
+        showLogin(refusal);
+    }
+}
+
+// ---- the parts of the page ----
+
+function showKeyspaces() {
+    const all = [...keyspaces[0].keyspaces, ...keyspaces.etcd.keyspaces];
+    show(place('keyspaces'), all
+        .filter(({ db, keys }) => keys !== 0 || db === state.db || db === '0')
+        .map(({ db, keys }) => link({ db, search: state.search },
+            { 'aria-current': db === state.db && 'true' }, db === 'etcd' ? 'etcd' : `db ${db}`,
+            keys === undefined ? null : element('small', { class: 'number' }, formatCount(keys)))));
+    const { user } = keyspaces[state.db === 'etcd' ? 'etcd' : 0];
+    show(place('user'), user === undefined ? 'read-only' : `read-only, as ${user}`, ' ',
+        element('button', { type: 'button', click: () => showLogin({ message: 'choose a user' }) },
+            'Switch user'));
+}
+
+async function loadKeyspaces(db, signal) {
+    keyspaces[db] = await ask('keyspaces', { db }, signal);
+    showKeyspaces();
+    return true;
+}
+
+function watchList() {
+    const shown = listState(state);
+    const identity = addressOf(shown);
+    if (tasks.get('list')?.identity !== identity) {
+        page = { entries: [], isDone: false };
+    }
+    if (page !== null) {
+        show(place('list'), drawList(page, state));
+    }
+    keepRunning('list', identity, async (signal) => {
+        await loadList(shown, signal, (part) => {
+            if (!signal.aborted && (part.isDone || !page?.isDone)) {
+                page = part;
+                show(place('list'), drawList(page, state));
+            }
+        });
+        return !shown.search;
+    }, (refusal) => {
+        page = null;
+        showRefusal('list', refusal);
+    });
+}
+
+function watchValue() {
+    const shown = state;
+    const hasKey = shown.key !== undefined;
+    place('panes').classList.toggle('has-key', hasKey);
+    show(place('value'), hasKey ? [drawHeading(shown), element('progress')]
+        : element('p', { class: 'quiet' }, 'Select a key to see its value.'));
+    tasks.get('value')?.stop.abort();
+    tasks.delete('value');
+    if (hasKey) {
+        place('value').scrollTop = 0;
+        keepRunning('value', addressOf(shown), async (signal) => {
+            const answer = await loadValue(shown, signal);
+            if (!signal.aborted) {
+                show(place('value'), drawValue(answer, shown));
+            }
+            return true;
+        }, (refusal) => showRefusal('value', refusal, drawHeading(shown)));
+    }
+}
+
+function showState() {
+    state = { db: '0', ...currentState() };
+    if (bytesOfText(field.value) !== (state.search ?? '')) {
+        field.value = decodeUtf8(state.search ?? '');
+    }
+    if (!place('login').hidden) {
+        tasks.get('list')?.stop.abort();
+        tasks.delete('list');
+        showLogin(null);
+    }
+    showKeyspaces();
+    watchList();
+    watchValue();
+}
+
+// The verdict needs +info, which a user of this page may lack. It is then left out.
+async function watchHealth() {
+    for (;;) {
+        const reply = await fetchData('cluster').catch(() => null);
+        const answer = reply?.ok ? await reply.json().catch(() => null) : null;
+        place('health').hidden = answer === null;
+        if (answer !== null) {
+            show(place('health'), drawVerdict(verdictOf(answer), problemsOf(answer.members)));
+        } else if (reply !== null && reply.status >= 400 && reply.status < 500) {
+            return;
+        }
+        await sleep(PERIOD_MS);
+        await becomeVisible();
+    }
+}
+
+// ---- input ----
+
+function watchKeyspaces(db) {
+    keepRunning(`keyspaces ${db}`, Symbol(db), async (signal) => {
+        await loadKeyspaces(db, signal);
+        // A store that has only etcd's keys opens with those.
+        if (location.hash === '' && keyspaces.etcd.keyspaces[0].keys > 0 &&
+            keyspaces[0].keyspaces.every(({ keys }) => keys === 0)) {
+            location.replace(addressOf({ db: 'etcd' }));
+        }
+        return true;
+    }, () => {});
+}
+
+let typing = 0;
+
+function search() {
+    const address = addressOf({ db: state.db, search: bytesOfText(field.value) || undefined });
+    clearTimeout(typing);
+    if (address === location.hash) {
+        tasks.get('list').identity = null; // Enter repeats a search.
+        watchList();
+    } else if (state.search === undefined) {
+        location.assign(address);
+    } else {
+        location.replace(address);
+    }
+}
+
+field.addEventListener('input', () => {
+    clearTimeout(typing);
+    typing = setTimeout(search, TYPING_MS);
+});
+place('search').addEventListener('submit', (event) => {
+    event.preventDefault();
+    search();
+});
+place('login').addEventListener('submit', (event) => {
+    const { user, password } = event.target.elements;
+    event.preventDefault();
+    setLogin(state.db, user.value, password.value);
+    password.value = '';
+    watchKeyspaces(state.db === 'etcd' ? 'etcd' : '0');
+    showState();
+});
+addEventListener('hashchange', showState);
+
+showState();
+watchKeyspaces('0');
+watchKeyspaces('etcd');
+watchHealth();

@@ -1,0 +1,104 @@
+// Shows bytes as text, as formatted JSON, or in hex. Nothing here creates markup from data.
+import { element } from './common.js';
+
+// A valid UTF-8 sequence, a run of printable ASCII, or any other byte.
+const UNIT = new RegExp('[ -~]+|[\\xc2-\\xdf][\\x80-\\xbf]|' +
+    '(?:\\xe0[\\xa0-\\xbf]|\\xed[\\x80-\\x9f]|[\\xe1-\\xec\\xee\\xef][\\x80-\\xbf])[\\x80-\\xbf]|' +
+    '(?:\\xf0[\\x90-\\xbf]|[\\xf1-\\xf3][\\x80-\\xbf]|\\xf4[\\x80-\\x8f])[\\x80-\\xbf]{2}|[^]',
+'g');
+// Controls, and characters that are invisible or reorder the text around them.
+const HIDDEN = new RegExp('[\\p{Cc}\\p{Cf}\\p{Zl}\\p{Zp}]', 'u');
+const JSON_TOKEN = /"(?:[^"\\]|\\.)*"|\{\s*\}|\[\s*\]|[{}[\],:]|[^\s"{}[\],:]+/g;
+const INDENT_MAX = 40;
+const HEX_ROW = 16;
+
+const decoder = new TextDecoder('utf-8', { ignoreBOM: true });
+const hexOf = (byte) => byte.charCodeAt(0).toString(16).padStart(2, '0');
+
+export function decodeUtf8(bytes) {
+    return decoder.decode(Uint8Array.from(bytes, (byte) => byte.charCodeAt(0)));
+}
+
+// Returns runs of {text, isEscaped}. Bytes that are not visible text become \xNN.
+function runsOf(bytes, keepsLines) {
+    const runs = [];
+    for (const unit of bytes.match(UNIT) ?? []) {
+        const isAscii = unit < '\x80';
+        const text = isAscii || unit.length === 1 ? unit : decodeUtf8(unit);
+        const isEscaped = (!isAscii && unit.length === 1) ||
+            (HIDDEN.test(text) && !(keepsLines && (unit === '\n' || unit === '\t')));
+        if (runs.length === 0 || runs[runs.length - 1].isEscaped !== isEscaped) {
+            runs.push({ text: '', isEscaped });
+        }
+        runs[runs.length - 1].text +=
+            isEscaped ? Array.from(unit, (byte) => `\\x${hexOf(byte)}`).join('') : text;
+    }
+    return runs;
+}
+
+// Escapes have a colour of their own, which tells them from a backslash in the data.
+function drawRuns(runs) {
+    return runs.map(({ text, isEscaped }) =>
+        (isEscaped ? element('span', { class: 'escape' }, text) : text));
+}
+
+export function drawName(bytes) {
+    return element('bdi', { class: 'bytes' },
+        bytes === '' ? element('span', { class: 'escape' }, '(empty)') : drawRuns(runsOf(bytes)));
+}
+
+function isJson(bytes) {
+    try {
+        return /^\s*[{[]/.test(bytes) && JSON.parse(bytes) !== null;
+    } catch {
+        return false;
+    }
+}
+
+// Changes only white space. Parsing would round large numbers and drop duplicate names.
+function indentJson(bytes) {
+    let depth = 0;
+    const newLine = () => `\n${'  '.repeat(Math.min(depth, INDENT_MAX))}`;
+    return bytes.match(JSON_TOKEN).map((token) => {
+        if (token === '{' || token === '[') {
+            depth++;
+            return token + newLine();
+        }
+        if (token === '}' || token === ']') {
+            depth--;
+            return newLine() + token;
+        }
+        return token === ',' ? token + newLine() : token.replace(/^:$/, ': ');
+    }).join('');
+}
+
+function dumpHex(bytes, offset, width) {
+    const rows = [];
+    for (let at = 0; at < bytes.length; at += width) {
+        const row = bytes.slice(at, at + width);
+        const digits = Array.from(row, hexOf).join(' ').padEnd(3 * width - 1);
+        const position = (offset + at).toString(16).padStart(8, '0');
+        rows.push(`${position} ${digits} ${row.replace(/[^ -~]/g, '.')}`);
+    }
+    return rows.join('\n');
+}
+
+// Returns the formats that suit these bytes, the best one first.
+export function formatsOf(bytes) {
+    if (isJson(bytes)) {
+        return ['JSON', 'text', 'hex'];
+    }
+    const escaped = runsOf(bytes.slice(0, 1024), true).filter((run) => run.isEscaped)
+        .reduce((sum, run) => sum + run.text.length / 4, 0);
+    return escaped > Math.min(bytes.length, 1024) / 4 ? ['hex', 'text'] : ['text', 'hex'];
+}
+
+// `offset` is the position of the bytes in their value.
+export function drawBytes(bytes, format = formatsOf(bytes)[0], offset = 0) {
+    if (format === 'hex') {
+        return element('pre', { class: 'bytes hex' },
+            dumpHex(bytes, offset, innerWidth < 700 ? HEX_ROW / 2 : HEX_ROW));
+    }
+    return element('pre', { class: 'bytes' },
+        drawRuns(runsOf(format === 'JSON' ? indentJson(bytes) : bytes, true)));
+}

@@ -1,0 +1,96 @@
+// The list of the key browser: one level of the prefix tree, or the results of a search.
+import { element, formatAge, formatAmount, formatBytes, formatCount } from './common.js';
+import { ask, decode, link, listState } from './keys_api.js';
+import { drawName } from './keys_bytes.js';
+
+const ENTRIES_MIN = 100; // A page continues until it has that many, or the keys end.
+const ELEMENTS = {
+    hash: ['field'], set: ['member'], zset: ['member'], list: ['element'],
+    stream: ['entry', 'entries'],
+};
+
+// Text without wildcards is searched for anywhere in a key.
+function patternOf(search) {
+    return /[*?[]/.test(search) ? search : `*${search.replace(/\\/g, '\\\\')}*`;
+}
+
+// Returns a key's facts as short texts, without those that the user may not know.
+export function factsOf({ type, length, size, ttl_ms: ttl, revision }) {
+    return [
+        length === undefined ? null : formatAmount(length, ...ELEMENTS[type]),
+        size === undefined ? null : formatBytes(size),
+        ttl === undefined ? null : `expires in ${formatAge(ttl)}`,
+        revision === undefined ? null : `revision ${revision}`,
+    ].filter((fact) => fact !== null).join(' · ');
+}
+
+export function drawType(type) {
+    return type === undefined ? null : element('span', { class: 'pill accent' }, type);
+}
+
+function drawEntry(entry, state) {
+    const name = decode(entry.key ?? entry.prefix);
+    const shown = drawName(name.slice(state.prefix?.length ?? 0) || name);
+    if (entry.key === undefined) {
+        return link({ db: state.db, prefix: name }, { class: 'folder' }, shown,
+            element('span', { class: 'quiet number' },
+                entry.keys === undefined ? '›' : `${formatAmount(entry.keys, 'key')} ›`));
+    }
+    return link({ ...listState(state), key: name },
+        { class: 'key', 'aria-current': name === state.key && 'true' }, shown,
+        drawType(entry.type), element('small', { class: 'quiet number' }, factsOf(entry)));
+}
+
+function drawPath({ db, prefix = '', search }) {
+    let path = '';
+    const parts = (prefix.match(/[^:/]*[:/]|[^:/]+/g) ?? []).map((part) => {
+        path += part;
+        return [' › ', link({ db, prefix: path }, {}, drawName(part))];
+    });
+    return element('h2', {}, link({ db }, {}, 'All keys'),
+        search ? [' › ', drawName(patternOf(search))] : parts);
+}
+
+function drawStatus({ entries, total, visited, next, isDone }, state) {
+    const found = formatAmount(entries.length, 'match', 'matches');
+    if (!isDone) {
+        return [element('progress', total ? { max: total, value: visited } : {}),
+            total ? `Searched ${formatCount(visited)} of ${formatAmount(total, 'key')}: ${found}`
+                : 'Searching…'];
+    }
+    if (state.search) {
+        return entries.length === 0 ? 'No key matches. The search is case-sensitive.'
+            : `${found}${next === undefined ? '' : ' on this page'}`;
+    }
+    if (entries.length === 0) {
+        return 'No keys here. This list updates live.';
+    }
+    return total === undefined ? 'Updates live' : `${formatAmount(total, 'key')} · updates live`;
+}
+
+export function drawList(page, state) {
+    const pages = [
+        state.start === undefined ? null
+            : link({ ...listState(state), start: undefined }, {}, '« First page'),
+        page.isDone && page.next !== undefined
+            ? link({ ...listState(state), start: page.next }, {}, 'Next page »') : null,
+    ];
+    return [drawPath(state),
+        element('p', { class: 'quiet status number' }, drawStatus(page, state)),
+        element('ul', {}, page.entries.map((entry) => element('li', {}, drawEntry(entry, state)))),
+        element('p', { class: 'pager' }, pages)];
+}
+
+// Loads a page, in as many requests as that takes. Calls `onProgress` with the page so far.
+export async function loadList({ db, prefix, search, start }, signal, onProgress) {
+    const keys = search ? { match: patternOf(search) } : { prefix };
+    let page = { entries: [], next: start };
+    do {
+        const part = await ask('keys', { db, ...keys, from: page.next }, signal);
+        const entries = [...page.entries, ...part.entries];
+        const next = part.next === undefined ? undefined : decode(part.next);
+        const isDone = next === undefined || entries.length >= ENTRIES_MIN;
+        page = { ...part, entries, next, isDone };
+        onProgress(page);
+    } while (!page.isDone);
+}

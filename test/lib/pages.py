@@ -1,0 +1,43 @@
+"""What the tests of the web pages share: opening a page, and taking checked pictures of it."""
+
+import contextlib
+import itertools
+import os
+import shutil
+
+from browser import Browser
+from tap import expect, expect_equal
+
+ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+SCREENS = {"phone": (390, 844), "desktop": (1280, 800)}
+HAS_TEXT = "return document.querySelector(arguments[0])?.innerText.includes(arguments[1])"
+
+
+def take_pictures(env, browser, name, manual=None):
+    """Takes one for each screen in both modes, and checks contrast and width. The last one becomes
+    the picture `manual` of the documentation."""
+    folder = os.path.join(os.path.dirname(os.path.abspath(env.binary)), "pictures")
+    os.makedirs(folder, exist_ok=True)
+    for screen, scheme in itertools.product(SCREENS, ("dark", "light")):
+        browser.resize(*SCREENS[screen])
+        browser.media(scheme)
+        path = os.path.join(folder, "%s-%s-%s.png" % (name, screen, scheme))
+        browser.picture(path)
+        expect_equal(browser.low_contrast(), [], "texts with a low contrast in " + path)
+        expect(browser.run("return document.documentElement.scrollWidth") <= SCREENS[screen][0],
+               "the page is not wider than the screen in", path)
+    if manual and os.environ.get("KVAPP_PICTURES"):
+        shutil.copy(path, os.path.join(ROOT, "docs", "pictures", manual))
+
+
+@contextlib.contextmanager
+def opened(env, address, motion="no-preference", may_fail=False):
+    """A browser with this page, which must write nothing into its console but, with `may_fail`,
+    that requests have failed."""
+    with Browser(env.ports.take()) as browser:
+        browser.resize(*SCREENS["desktop"])
+        browser.media("light", motion)
+        browser.open(address)
+        yield browser
+        expect_equal([line for line in browser.console()
+                      if not (may_fail and "Failed to load resource" in line)], [], "the console")
