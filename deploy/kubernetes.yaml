@@ -1,5 +1,5 @@
 # Made from deploy/chart by ./dev manifests. docs/KUBERNETES.md explains both.
-# Checksum of the chart: 0d29bc6800e1776ab4cf36a6a27da7660104dba8e74af9c95eff9589c2687ed1
+# Checksum of the chart: 4b554784b4af6407eccc750ccde0eb2a34112e70db80b9e1af5072020d9b6549
 ---
 # Source: kvapp/templates/servers.yaml
 apiVersion: policy/v1

@@ -3,7 +3,7 @@
 import { drawVerdict, problemsOf, verdictOf } from './cluster_health.js';
 import { becomeVisible, element, fetchData, formatCount, show, sleep } from './common.js';
 import {
-    Refusal, addressOf, ask, bytesOfText, currentState, link, listState, setLogin,
+    Refusal, addressOf, ask, bytesOfText, currentState, link, listState, loginHeaders, setLogin,
 } from './keys_api.js';
 import { decodeUtf8 } from './keys_bytes.js';
 import { drawList, loadList } from './keys_list.js';
@@ -57,11 +57,16 @@ async function repeat(load, onRefusal, signal) {
     }
 }
 
+function stopTask(name) {
+    tasks.get(name)?.stop.abort();
+    tasks.delete(name);
+}
+
 // Replaces the task of this name, unless it already has this identity.
 function keepRunning(name, identity, load, onRefusal) {
     if (tasks.get(name)?.identity !== identity) {
         const stop = new AbortController();
-        tasks.get(name)?.stop.abort();
+        stopTask(name);
         tasks.set(name, { identity, stop });
         repeat(load, onRefusal, stop.signal);
     }
@@ -124,8 +129,7 @@ function watchValue() {
     place('panes').classList.toggle('has-key', hasKey);
     show(place('value'), hasKey ? [drawHeading(shown), element('progress')]
         : element('p', { class: 'quiet' }, 'Select a key to see its value.'));
-    tasks.get('value')?.stop.abort();
-    tasks.delete('value');
+    stopTask('value');
     if (hasKey) {
         place('value').scrollTop = 0;
         keepRunning('value', addressOf(shown), async (signal) => {
@@ -144,8 +148,7 @@ function showState() {
         field.value = decodeUtf8(state.search ?? '');
     }
     if (!place('login').hidden) {
-        tasks.get('list')?.stop.abort();
-        tasks.delete('list');
+        stopTask('list');
         showLogin(null);
     }
     showKeyspaces();
@@ -154,25 +157,19 @@ function showState() {
 }
 
 // The verdict needs +info, which a user of this page may lack. It is then left out.
-async function watchHealth() {
-    for (;;) {
-        const reply = await fetchData('cluster').catch(() => null);
-        const answer = reply?.ok ? await reply.json().catch(() => null) : null;
-        place('health').hidden = answer === null;
-        if (answer !== null) {
-            show(place('health'), drawVerdict(verdictOf(answer), problemsOf(answer.members)));
-        } else if (reply !== null && reply.status >= 400 && reply.status < 500) {
-            return;
-        }
-        await sleep(PERIOD_MS);
-        await becomeVisible();
+async function loadHealth(signal) {
+    const reply = await fetchData('cluster', { signal, headers: loginHeaders('0') })
+        .catch(() => null);
+    const answer = reply?.ok ? await reply.json().catch(() => null) : null;
+    place('health').hidden = answer === null;
+    if (answer !== null) {
+        show(place('health'), drawVerdict(verdictOf(answer), problemsOf(answer.members)));
     }
+    return reply === null || reply.ok || reply.status >= 500;
 }
 
-// ---- input ----
-
 function watchKeyspaces(db) {
-    keepRunning(`keyspaces ${db}`, Symbol(db), async (signal) => {
+    keepRunning(`keyspaces ${db}`, db, async (signal) => {
         await loadKeyspaces(db, signal);
         // A store that has only etcd's keys opens with those.
         if (location.hash === '' && keyspaces.etcd.keyspaces[0].keys > 0 &&
@@ -183,13 +180,34 @@ function watchKeyspaces(db) {
     }, () => {});
 }
 
+function start() {
+    showState();
+    watchKeyspaces('0');
+    watchKeyspaces('etcd');
+    keepRunning('health', 'health', loadHealth, () => {});
+}
+
+// ---- input ----
+
+// One request tries the password first, so that a typing error counts as one failed login.
+async function logIn(user, password) {
+    [...tasks.keys()].forEach(stopTask);
+    setLogin(state.db, user, password);
+    const refusal = await ask('keyspaces', { db: state.db }).then(() => null, (error) => error);
+    if (refusal?.status === 401) {
+        showLogin(refusal);
+    } else {
+        start();
+    }
+}
+
 let typing = 0;
 
 function search() {
     const address = addressOf({ db: state.db, search: bytesOfText(field.value) || undefined });
     clearTimeout(typing);
     if (address === location.hash) {
-        tasks.get('list').identity = null; // Enter repeats a search.
+        stopTask('list'); // Enter repeats a search.
         watchList();
     } else if (state.search === undefined) {
         location.assign(address);
@@ -209,14 +227,8 @@ place('search').addEventListener('submit', (event) => {
 place('login').addEventListener('submit', (event) => {
     const { user, password } = event.target.elements;
     event.preventDefault();
-    setLogin(state.db, user.value, password.value);
+    logIn(user.value, password.value);
     password.value = '';
-    watchKeyspaces(state.db === 'etcd' ? 'etcd' : '0');
-    showState();
 });
 addEventListener('hashchange', showState);
-
-showState();
-watchKeyspaces('0');
-watchKeyspaces('etcd');
-watchHealth();
+start();

@@ -58,6 +58,11 @@ export function setLogin(db, user, password) {
     logins[realmOf(db)] = `Basic ${btoa(bytesOfText(`${user}:${password}`))}`;
 }
 
+export function loginHeaders(db) {
+    const login = logins[realmOf(db)];
+    return login === null ? {} : { Authorization: login };
+}
+
 // The server counts each wrong password, so it is not sent again.
 function forgetLogin(realm, login) {
     if (logins[realm] === login) {
@@ -73,7 +78,7 @@ export async function ask(route, parameters, signal) {
     let text;
     try {
         reply = await fetchData(`browse/${route}?${encode(parameters)}`,
-            { signal, headers: login === null ? {} : { Authorization: login } });
+            { signal, headers: loginHeaders(parameters.db) });
         text = await reply.text();
     } catch {
         throw new Refusal(0, 'the server that hosts this page is not responding');

@@ -59,7 +59,8 @@ function drawStatus({ entries, total, visited, next, isDone }, state) {
                 : 'Searching…'];
     }
     if (state.search) {
-        return entries.length === 0 ? 'No key matches. The search is case-sensitive.'
+        return entries.length === 0
+            ? 'No key matches in this keyspace. The search is case-sensitive.'
             : `${found}${next === undefined ? '' : ' on this page'}`;
     }
     if (entries.length === 0) {

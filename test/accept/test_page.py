@@ -19,8 +19,8 @@ sys.path.insert(0, os.path.join(ROOT, "test", "lib"))
 import resp
 from browser import ENTER, ESCAPE, RIGHT, TAB
 from cluster import die_with_parent
-from pages import HAS_TEXT, SCREENS, opened, take_pictures
 from tap import case, expect, expect_equal, run, wait_until
+from web_pages import HAS_TEXT, SCREENS, opened, take_pictures
 
 STEPS = "return [...document.querySelectorAll('#steps li')].map((line) => line.innerText)"
 NOW = "return document.querySelector('#now').innerText"

@@ -8,12 +8,13 @@ import sys
 TESTS = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 sys.path[:0] = [os.path.join(TESTS, "lib"), os.path.join(TESTS, "etcd")]
 
-import etcd
 import resp
 from browser import ENTER, TAB, Browser
 from cluster import Environment
-from pages import HAS_TEXT, opened, take_pictures
 from tap import case, expect, expect_equal, run
+from web_pages import HAS_TEXT, opened, take_pictures
+
+import etcd
 
 CLICK = """const found = [...document.querySelectorAll(arguments[0])]
         .find((node) => node.checkVisibility() && node.innerText.includes(arguments[1]));

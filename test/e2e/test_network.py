@@ -3,12 +3,10 @@ Networks that fail: a silent name server, and connections that break without a w
 network and mounts of its own, in which it says what names and links there are.
 """
 
-import fcntl
 import os
 import re
 import shutil
 import socket
-import struct
 import subprocess
 import sys
 import time
@@ -16,32 +14,13 @@ import time
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
 from cluster import HOST, Environment, environment_of  # pylint: disable=wrong-import-position
+from namespaces import (  # pylint: disable=wrong-import-position
+    add_address, enter_namespaces, need_namespaces)
 from regular_backups import RegularBackups  # pylint: disable=wrong-import-position
 from tap import (  # pylint: disable=wrong-import-position
     Skip, case, expect, expect_equal, run, wait_until)
 
-INSIDE = "KVAPP_TEST_IN_NAMESPACE"
-SIOCSIFFLAGS = 0x8914
-SIOCSIFADDR = 0x8916
-UP_AND_RUNNING = 0x41
 NAME_SERVER = "127.0.0.99"
-
-
-def enter_namespaces():
-    """Starts this program again in namespaces of its own, if the system lets it."""
-    if INSIDE in os.environ or shutil.which("unshare") is None:
-        return
-    command = ["unshare", "--mount", "--net"] + (["--map-root-user"] if os.geteuid() else [])
-    if subprocess.run(command + ["true"], check=False, capture_output=True).returncode == 0:
-        os.environ[INSIDE] = "yes"
-        os.execvp(command[0], command + [sys.executable] + sys.argv)
-
-
-def need_namespaces():
-    if INSIDE not in os.environ:
-        raise Skip("network namespaces are forbidden here")
-    with socket.socket() as any_socket:
-        fcntl.ioctl(any_socket, SIOCSIFFLAGS, struct.pack("16sH14x", b"lo", UP_AND_RUNNING))
 
 
 class Names:
@@ -240,14 +219,6 @@ def dead_connections_are_noticed_by_both_ends(env):
                        "a timer at both ends")
         finally:
             shell.kill()
-
-
-def add_address(number, address):
-    """Gives the loopback interface one more address."""
-    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as any_socket:
-        fcntl.ioctl(any_socket, SIOCSIFADDR,
-                    struct.pack("16sHH4s8x", b"lo:%d" % number, socket.AF_INET, 0,
-                                socket.inet_aton(address)))
 
 
 @case()

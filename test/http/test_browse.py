@@ -12,12 +12,15 @@ import urllib.parse
 TESTS = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 sys.path[:0] = [os.path.join(TESTS, "lib"), os.path.join(TESTS, "etcd")]
 
-import etcd
 import resp
 from certificates import Authority
 from cluster import HOST, HTTP_OFFSET, Environment, Server
+from namespaces import add_address, enter_namespaces, need_namespaces
 from tap import case, expect, expect_equal, run, wait_until
 
+import etcd
+
+REMOTE = "192.0.2.1"  # in the network namespace of the test
 ODD = b"<b>\x00\xff\xc3 %+&#\"\\"
 
 
@@ -246,15 +249,18 @@ def etcd_keys_have_history_and_leases_and_obey_roles(env: Environment):
                  [200, 403, 403])
 
 
-def status_over_http_1_0(server: Server) -> bytes:
-    with socket.create_connection((HOST, server.port + HTTP_OFFSET), 10) as connection:
-        connection.sendall(b"GET /browse/keys HTTP/1.0\r\nHost: localhost\r\n"
-                           b"X-Requested-With: test\r\n\r\n")
-        return connection.makefile("rb").read().split()[1]
+def status_of(server: Server, version: bytes, source: str) -> int:
+    """Of a request that claims to be for localhost."""
+    with socket.create_connection((HOST, server.port + HTTP_OFFSET), 10, (source, 0)) as connection:
+        connection.sendall(b"GET /browse/keys HTTP/%s\r\nHost: localhost\r\n"
+                           b"X-Requested-With: test\r\n\r\n" % version)
+        return int(connection.makefile("rb").readline().split()[1])
 
 
 @case()
 def without_a_password_only_this_machine_may_browse(env: Environment):
+    need_namespaces()
+    add_address(1, REMOTE)
     remote = [{"X-Forwarded-For": "192.0.2.1"}, {"Forwarded": "for=192.0.2.1"}, {"Via": "1.1 p"},
               {"Host": "192.0.2.1"}]
     server = env.cluster(size=1).servers[0]
@@ -264,7 +270,8 @@ def without_a_password_only_this_machine_may_browse(env: Environment):
         {"Host": "rebound.example"})], [200, 200, 200, 403, 421])
     expect_equal({Viewer(server, "alice:pw", headers).status() for headers in remote}, {403},
                  "while the client port listens only on loopback")
-    expect_equal(status_over_http_1_0(server), b"403")
+    expect_equal([status_of(server, b"1.1", HOST), status_of(server, b"1.0", HOST),
+                  status_of(server, b"1.1", REMOTE)], [200, 403, 403])
     for more, expected in ((["--listen", "0.0.0.0:%d" % server.port], [200, 401, 401, 401, 200]),
                            (["--http-url", "https://example.com/"], [403] * 5),
                            (["--http-browse", "anywhere"], [200] * 5),
@@ -275,10 +282,12 @@ def without_a_password_only_this_machine_may_browse(env: Environment):
         expect_equal([Viewer(server).status()] + [
             Viewer(server, login, remote[0]).status()
             for login in ("", "default:any", "guest:any", "alice:pw")], expected, more)
+        expect_equal(status_of(server, b"1.1", REMOTE), expected[1], more)
 
 
 @case()
 def a_certificate_is_a_login_unless_it_is_that_of_a_proxy(env: Environment):
+    need_namespaces()
     authority = Authority(env.folder)
     server = env.cluster(size=1, start=False, arguments=[
         "--tls", "allow", "--tls-clients", "optional", "--tls-cert", authority.sign("server"),
@@ -295,4 +304,5 @@ def a_certificate_is_a_login_unless_it_is_that_of_a_proxy(env: Environment):
 
 
 if __name__ == "__main__":
+    enter_namespaces()  # Some servers listen on all addresses without a password.
     run()
