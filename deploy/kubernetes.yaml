@@ -1,5 +1,5 @@
 # Made from deploy/chart by ./dev manifests. docs/KUBERNETES.md explains both.
-# Checksum of the chart: 64ca49d58be0d0e2388d495aa5a0ecab27bc0981fd3a36c6bb612f30fdaeecae
+# Checksum of the chart: de6e13ac77457656488bfb82af2d2f98ce90c50c7a772c393e8161fdec856a0c
 ---
 # Source: kvapp/templates/servers.yaml
 apiVersion: policy/v1
