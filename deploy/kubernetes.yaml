@@ -1,5 +1,5 @@
 # Made from deploy/chart by ./dev manifests. docs/KUBERNETES.md explains both.
-# Checksum of the chart: 866e3e20ef96d434273e071704e3c74c3fb539cefd4afc2ff9580002f47ddd9c
+# Checksum of the chart: 4edec4ccc4e5050d6ff15f6a1878cbbde3777ebdbdafa0f2c2cfda72c686b3af
 ---
 # Source: kvapp/templates/servers.yaml
 apiVersion: policy/v1
