@@ -274,7 +274,11 @@ static enum exit_status run_once(struct cli *cli, const struct options *options)
         return cli_command_run(cli, options->arguments, count, options);
     }
     const bool takes_rules = options_precede_rules(options->arguments, count);
-    if (!takes_rules && command->prints_value && count > command->arguments_min &&
+    const bool loads_code = count > 1 && command->group != NULL &&
+                            strcmp(command->group, "scripting") == 0 &&
+                            (slice_is_word(options->arguments[1], "load") ||
+                             slice_is_word(options->arguments[1], "restore"));
+    if (!takes_rules && !loads_code && command->prints_value && count > command->arguments_min &&
         count - 1 <= command->arguments_max) {
         return run_exactly(cli, options);
     }

@@ -39,6 +39,9 @@ def each_keyspace_has_its_own_keys(env: Environment) -> None:
     expect_equal(notes.splitlines(), ["Note: database 0 has this key: use 'select 0'",
                                       "Note: database 3 has this key: use 'select 3'"], "notes")
     expect_in(env.client(cluster, "get", "k").stderr.decode(), "--keyspace 3", "--keyspace etcd")
+    library = b"#!lua name=l\nredis.register_function('seven', function() return 7 end)"
+    env.client(cluster, "function", "load", "-x", stdin=library)
+    expect_equal(env.client(cluster, "fcall", "seven", "0").stdout, b"7\n", "a loaded function")
     value = bytes(range(256)) * 4000
     env.client(cluster, "--keyspace", "etcd", "put", "large", "-x", stdin=value)
     expect(env.client(cluster, "--keyspace", "etcd", "get", "large", "-x").stdout == value, "bytes")

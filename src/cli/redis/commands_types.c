@@ -59,6 +59,8 @@ static int call_any(struct cli *cli, const struct cli_call *call, struct kvapp_r
     }
     const struct command_row *row = command_row_named(words[0]);
     row = row != NULL || count == 1 ? row : command_row_of(words[0], words[1]);
+    /* The server compiles a library before it logs it, and only does so for Redis connections. */
+    row = row != NULL && (row->flags & ROW_HAS_LIBRARY) != 0 ? NULL : row;
     int status = row == NULL ? KV_ERR_COMMAND_UNKNOWN : call_natively(cli, words, count, ret_reply);
     if (status == KV_ERR_COMMAND_UNKNOWN && (row == NULL || row->translate != NULL)) {
         const uint8_t database = call->command->keys == KEYS_NONE ? 0 : (uint8_t)cli->keyspace;

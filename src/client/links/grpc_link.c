@@ -89,6 +89,18 @@ static int on_header(nghttp2_session *session, const nghttp2_frame *frame, const
     return 0;
 }
 
+/* A server that refuses the connection gives its reason in a GOAWAY. */
+static int on_frame(nghttp2_session *session, const nghttp2_frame *frame, void *context)
+{
+    struct grpc_link *grpc = context;
+    (void)session;
+    if (frame->hd.type == NGHTTP2_GOAWAY && frame->goaway.opaque_data_len > 0) {
+        client_copy_text(grpc->message, sizeof grpc->message,
+                         slice_of(frame->goaway.opaque_data, frame->goaway.opaque_data_len));
+    }
+    return 0;
+}
+
 static int on_data(nghttp2_session *session, uint8_t flags, int32_t stream, const uint8_t *data,
                    size_t size, void *context)
 {
@@ -211,11 +223,19 @@ static int log_in(struct grpc_link *grpc)
                                                                            : explain(grpc, false);
 }
 
-static int take_any(struct link *link)
+/* A server begins with its SETTINGS. */
+static int take_settings(struct link *link)
 {
-    const bool has_received = link->in.size > 0;
+    enum { TYPE_AT = 3 };
+    const bool has_begun = link->in.size > TYPE_AT;
+    if (has_begun && link->in.data[TYPE_AT] != NGHTTP2_SETTINGS) {
+        return KV_ERR_MALFORMED;
+    }
+    if (link->in.size > 0 && !has_begun) {
+        return KV_ERR_INCOMPLETE;
+    }
     const int status = take_frames(link);
-    return has_received && status == KV_ERR_INCOMPLETE ? 0 : status;
+    return has_begun && status == KV_ERR_INCOMPLETE ? 0 : status;
 }
 
 static int greet(struct link *link)
@@ -224,6 +244,7 @@ static int greet(struct link *link)
     const nghttp2_settings_entry window = {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, WINDOW_SIZE};
     nghttp2_session_callbacks *callbacks;
     CHECK(nghttp2_session_callbacks_new(&callbacks) == 0);
+    nghttp2_session_callbacks_set_on_frame_recv_callback(callbacks, on_frame);
     nghttp2_session_callbacks_set_on_header_callback(callbacks, on_header);
     nghttp2_session_callbacks_set_on_data_chunk_recv_callback(callbacks, on_data);
     nghttp2_session_callbacks_set_on_stream_close_callback(callbacks, on_close);
@@ -236,7 +257,16 @@ static int greet(struct link *link)
     buf_clear(&grpc->token);
     grpc->is_done = false;
     const struct access *access = link->client->access;
-    const int status = link_wait(link, take_any);
+    grpc->message[0] = '\0';
+    const int status = link_wait(link, take_settings);
+    if (status == KV_ERR_MALFORMED) {
+        client_explain(link->client, "%s does not speak etcd's protocol", link->connection.address);
+        return KV_ERR_COMMAND_UNKNOWN;
+    }
+    if (status == 0 && grpc->message[0] != '\0') {
+        client_explain(link->client, "%s: %s", link->connection.address, grpc->message);
+        return KV_ERR_CONNECTION;
+    }
     const bool has_login = access->user[0] != '\0' || access->password[0] != '\0';
     return status == 0 && has_login ? log_in(grpc) : status;
 }

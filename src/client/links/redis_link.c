@@ -108,7 +108,8 @@ static int greet(struct link *link)
         slice_of_string("HELLO"), slice_of_string("3"), slice_of_string("AUTH"),
         slice_of_string(has_user ? access->user : "default"), slice_of_string(access->password)};
     redis->database = 0;
-    return prepare(redis, words, has_user || access->password[0] != '\0' ? 5 : 2);
+    const int status = prepare(redis, words, has_user || access->password[0] != '\0' ? 5 : 2);
+    return status == KV_ERR_INVALID ? KV_ERR_CONNECTION : status; /* The server refuses it. */
 }
 
 static int call_once(struct redis_link *redis, uint8_t database, const struct slice *words,

@@ -43,7 +43,7 @@ def an_unknown_subcommand_prints_the_usage_and_exits_with_1(env):
         expect_refusal(env, words, 1, 'write "server" before the options')
     expect_refusal(env, ("help", "frob"), 1, 'there is no command "frob"', "Usage:")
     for word, sentence in (("get", '"kvapp client get" is one'),
-                           ("set", 'did you mean "kvapp client put <key> <value>"?'),
+                           ("add", 'did you mean "kvapp client put <key> <value>"?'),
                            ("gte", 'did you mean "kvapp client get"?'),
                            ("serve", 'did you mean "kvapp server"?')):
         expect_refusal(env, (word, "k"), 1, sentence)
