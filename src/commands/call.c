@@ -3,6 +3,7 @@
 #include "access/user.h"
 #include "base/limits.h"
 #include "base/number.h"
+#include "commands/admin/etcd_import.h"
 #include "commands/admin/settings.h"
 #include "commands/dump/load.h"
 #include "commands/executor/executor.h"
@@ -46,6 +47,8 @@ static const struct command_rows *const files[] = {
     [27] = &backup_rows,
     [28] = &setting_rows,
     [29] = &follow_rows,
+    [30] = &(const struct command_rows){0},
+    [31] = &etcd_import_rows,
 };
 
 enum { FILES = sizeof files / sizeof files[0], NUMBERS_PER_FILE = 100 };

@@ -3,6 +3,7 @@
 #include "base/protobuf.h"
 #include "etcd/auth.h"
 #include "etcd/execute.h"
+#include "etcd/import.h"
 #include "etcd/messages.h"
 
 /* bytes of a user's roles, or of a role's permissions */
@@ -193,12 +194,17 @@ static int order_permissions(struct slice a, struct slice b)
                                       protobuf_bytes(b, PERMISSION_RANGE_END));
 }
 
+static bool is_permission(struct slice permission)
+{
+    const struct slice key = protobuf_bytes(permission, PERMISSION_KEY);
+    return protobuf_is_message(permission) && key.size > 0 &&
+           protobuf_number(permission, PERMISSION_TYPE) <= PERMITS_BOTH &&
+           etcd_range_has(key, protobuf_bytes(permission, PERMISSION_RANGE_END), key);
+}
+
 static enum etcd_error grant_permission(struct edit *edit)
 {
-    const struct slice key = protobuf_bytes(edit->argument, PERMISSION_KEY);
-    if (!protobuf_is_message(edit->argument) || key.size == 0 ||
-        protobuf_number(edit->argument, PERMISSION_TYPE) > PERMITS_BOTH ||
-        !etcd_range_has(key, protobuf_bytes(edit->argument, PERMISSION_RANGE_END), key)) {
+    if (!is_permission(edit->argument)) {
         return ETCD_ERR_AUTH_MANAGEMENT;
     }
     (void)edit_list(edit->before, edit->argument, true, order_permissions, edit->value);
@@ -288,5 +294,124 @@ enum etcd_error etcd_execute_auth(struct writer *writer, struct slice request)
     if (error == ETCD_OK) {
         store_facts(&edit, offered);
     }
+    return error;
+}
+
+/* ---- during a migration ---- */
+
+/* Older versions of etcd store the least key as an empty one, and ranges that contain no key. */
+static void import_permission(struct edit *edit, struct slice given)
+{
+    const struct slice key = protobuf_bytes(given, PERMISSION_KEY);
+    struct buf permission = {0};
+    protobuf_put_number(&permission, PERMISSION_TYPE, protobuf_number(given, PERMISSION_TYPE));
+    protobuf_put_bytes(&permission, PERMISSION_KEY, key.size > 0 ? key : slice_of("", 1));
+    protobuf_put_bytes(&permission, PERMISSION_RANGE_END,
+                       protobuf_bytes(given, PERMISSION_RANGE_END));
+    if (is_permission(buf_slice(&permission))) {
+        protobuf_put_message(edit->value, AUTH_LISTED, buf_slice(&permission));
+    }
+    buf_done(&permission);
+}
+
+/* An existing user keeps its password. The hash of a locked one matches no password. Unlike an
+ * empty hash, it can be changed. */
+static void import_password(struct edit *edit, struct slice hash)
+{
+    const struct slice locked = slice_of_string("locked");
+    uint64_t stamp = edit->facts.revision;
+    struct slice old;
+    if (auth_find(auth_items(edit->map), AUTH_USER, edit->name, &old) &&
+        !slice_equal(protobuf_bytes(old, AUTH_USER_HASH), locked)) {
+        hash = protobuf_bytes(old, AUTH_USER_HASH);
+        stamp = protobuf_number(old, AUTH_USER_STAMP);
+    } else if (hash.size == 0) {
+        hash = locked;
+    }
+    protobuf_put_bytes(edit->value, AUTH_USER_HASH, hash);
+    protobuf_put_number(edit->value, AUTH_USER_STAMP, stamp);
+}
+
+/* Appends the kind, the name and the value of a role or user to `items`. */
+static enum etcd_error import_item(struct edit *edit, enum auth_kind kind, struct slice given,
+                                   struct buf *items)
+{
+    edit->name = protobuf_bytes(given, IMPORT_NAME);
+    if (edit->name.size == 0 || !protobuf_is_message(given)) {
+        return ETCD_ERR_MALFORMED;
+    }
+    if (edit->name.size > AUTH_NAME_SIZE_MAX || given.size > ITEM_SIZE_MAX) {
+        return ETCD_ERR_REQUEST_TOO_LARGE;
+    }
+    buf_clear(edit->value);
+    struct reader reader = reader_of(given);
+    for (struct slice listed; next_repeated(&reader, AUTH_LISTED, &listed);) {
+        if (kind == AUTH_ROLE) {
+            import_permission(edit, listed);
+        } else if (listed.size > 0) {
+            protobuf_put_message(edit->value, AUTH_LISTED, listed);
+        }
+    }
+    if (kind == AUTH_USER) {
+        import_password(edit, protobuf_bytes(given, IMPORT_PASSWORD_HASH));
+    }
+    buf_put_u8(items, (uint8_t)kind);
+    buf_put_sized(items, edit->name);
+    buf_put_sized(items, buf_slice(edit->value));
+    return edit->value->size > ITEM_SIZE_MAX ? ETCD_ERR_REQUEST_TOO_LARGE : ETCD_OK;
+}
+
+static enum etcd_error import_items(struct edit *edit, struct slice message, struct buf *items)
+{
+    enum etcd_error error = ETCD_OK;
+    bool has_root = false;
+    struct reader reader = reader_of(message);
+    for (struct protobuf_field field; error == ETCD_OK && protobuf_next(&reader, &field);) {
+        if (field.number == IMPORT_ROLE) {
+            error = import_item(edit, AUTH_ROLE, field.bytes, items);
+        } else if (field.number == IMPORT_USER) {
+            error = import_item(edit, AUTH_USER, field.bytes, items);
+            if (slice_equal(edit->name, AUTH_ROOT)) {
+                has_root = auth_has_role(field.bytes, AUTH_ROOT);
+            }
+        }
+    }
+    const bool lacks_root = edit->facts.enabled != 0 && !has_root;
+    return error == ETCD_OK && lacks_root ? ETCD_ERR_ROOT_ROLE_MISSING : error;
+}
+
+/* Never disables auth. Only administrators import, so root administers as it has in etcd. */
+enum etcd_error auth_import(struct writer *writer, struct slice message)
+{
+    struct map *map = &writer->store->map;
+    struct edit edit = {
+        .map = map, .facts = auth_facts(auth_items(map)), .value = &writer->store->value};
+    const struct slice offered = protobuf_bytes(message, IMPORT_SECRET);
+    if (offered.size != AUTH_SECRET_SIZE) {
+        return ETCD_ERR_MALFORMED;
+    }
+    edit.facts.revision++;
+    if (edit.facts.enabled == 0 && protobuf_number(message, IMPORT_ENABLES_AUTH) != 0) {
+        edit.facts.enabled = edit.facts.revision;
+        edit.facts.root_administers = true;
+    }
+    struct buf secret = {0};
+    struct buf items = {0};
+    buf_append_slice(&secret, edit.facts.secret.size > 0 ? edit.facts.secret : offered);
+    const enum etcd_error error = import_items(&edit, message, &items);
+    if (error == ETCD_OK) {
+        map_select(map, ETCD_AUTH_DATABASE);
+        (void)map_clear(map);
+        for (struct reader reader = reader_of(buf_slice(&items)); reader.left > 0;) {
+            const enum auth_kind kind = (enum auth_kind)reader_u8(&reader);
+            const struct slice name = reader_sized(&reader);
+            buf_clear(edit.value);
+            buf_append_slice(edit.value, reader_sized(&reader));
+            (void)store(&edit, kind, name);
+        }
+        store_facts(&edit, buf_slice(&secret));
+    }
+    buf_done(&secret);
+    buf_done(&items);
     return error;
 }

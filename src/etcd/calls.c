@@ -35,7 +35,11 @@ static void execute_call(struct store *store, struct reader *arguments, struct r
         .execute = (function),                                                                     \
     }
 
-enum { GROWS = ROW_WRITES | ROW_DENYOOM };
+enum {
+    GROWS = ROW_WRITES | ROW_DENYOOM,
+    /* The call changes no key and no lease, so it also works while the keyspace follows an etcd. */
+    MAINTAINS = ROW_WRITES | ROW_ADMIN,
+};
 
 static const struct call calls[ETCD_CALL_END - ETCD_CALL_FIRST] = {
     CALL(ETCD_CALL_PUT, "put", GROWS, ETCD_PUT, etcd_execute_put),
@@ -45,16 +49,16 @@ static const struct call calls[ETCD_CALL_END - ETCD_CALL_FIRST] = {
     CALL(ETCD_CALL_TXN_WITHOUT_PUTS, "txn-delete", ROW_WRITES, ETCD_TXN, etcd_execute_txn),
     CALL(ETCD_CALL_TXN_READ, "txn-read", ROW_READS, ETCD_TXN, etcd_execute_txn),
     /* Watches first get a turn for the changes that it will remove. */
-    CALL(ETCD_CALL_COMPACT, "compact", ROW_WRITES | ROW_BEGINS_BATCH, ETCD_COMPACT,
+    CALL(ETCD_CALL_COMPACT, "compact", MAINTAINS | ROW_BEGINS_BATCH, ETCD_COMPACT,
          etcd_execute_compact),
     CALL(ETCD_CALL_LEASE_GRANT, "grant", GROWS, ETCD_LEASE_GRANT, etcd_execute_grant),
     CALL(ETCD_CALL_LEASE_REVOKE, "revoke", ROW_WRITES, ETCD_LEASE_REVOKE, etcd_execute_revoke),
     CALL(ETCD_CALL_LEASE_KEEP_ALIVE, "keep-alive", ROW_WRITES, ETCD_LEASE_KEEP_ALIVE,
          etcd_execute_keep_alive),
     CALL(ETCD_CALL_END_LEASES, "end-leases", ROW_WRITES, ETCD_INTERNAL, etcd_execute_end_leases),
-    CALL(ETCD_CALL_SWEEP, "sweep", ROW_WRITES, ETCD_INTERNAL, etcd_execute_sweep),
+    CALL(ETCD_CALL_SWEEP, "sweep", MAINTAINS, ETCD_INTERNAL, etcd_execute_sweep),
     /* A full cluster can still take rights away. */
-    CALL(ETCD_CALL_AUTH, "auth", ROW_WRITES, ETCD_INTERNAL, etcd_execute_auth),
+    CALL(ETCD_CALL_AUTH, "auth", MAINTAINS, ETCD_INTERNAL, etcd_execute_auth),
 };
 
 const struct command_row *internal_call_row(int64_t number)

@@ -3,8 +3,11 @@
  * end has passed exists until an entry ends it, and a keepalive before that entry renews it.
  */
 #include "base/mutation.h"
+#include "base/pause.h"
 #include "base/protobuf.h"
+#include "commands/admin/etcd_import.h"
 #include "etcd/execute.h"
+#include "etcd/messages.h"
 
 enum { TTL_MIN = 2 }; /* seconds */
 
@@ -135,10 +138,9 @@ static struct slice end_key(const struct etcd_lease *lease, struct key_room *roo
     return lease_key(LEASE_ENDS, lease->end_ms, slice_of(id, sizeof id), room);
 }
 
-/* Stores the lease with its whole time from now on, and responds with it. */
-static void renew(struct store *store, struct etcd_lease lease)
+/* Stores the lease with its whole time from now on. */
+static void store_lease(struct map *map, struct etcd_lease lease)
 {
-    struct map *map = &store->map;
     struct key_room room;
     uint8_t value[16];
     lease.end_ms = map->time_ms + (MUTATION(lease_ends_early) ? 1 : 1000) * (uint64_t)lease.ttl;
@@ -148,6 +150,20 @@ static void renew(struct store *store, struct etcd_lease lease)
                lease_key(LEASE_FACTS, (uint64_t)lease.id, nothing, &room),
                slice_of(value, sizeof value), 1);
     layout_put(map, ETCD_LEASES_DATABASE, end_key(&lease, &room), nothing, 1);
+}
+
+static void remove_lease(struct map *map, const struct etcd_lease *lease)
+{
+    struct key_room room;
+    layout_remove(map, ETCD_LEASES_DATABASE, end_key(lease, &room));
+    layout_remove(map, ETCD_LEASES_DATABASE,
+                  lease_key(LEASE_FACTS, (uint64_t)lease->id, nothing, &room));
+}
+
+/* Stores the lease, and responds with it. */
+static void renew(struct store *store, struct etcd_lease lease)
+{
+    store_lease(&store->map, lease);
     protobuf_put_number(&store->page, RESPONSE_ID, (uint64_t)lease.id);
     protobuf_put_number(&store->page, RESPONSE_TTL, (uint64_t)lease.ttl);
 }
@@ -165,9 +181,7 @@ static uint64_t revoke(struct writer *writer, const struct etcd_lease *lease)
         writer_delete(writer, key);
         etcd_lease_keys_begin(&walk, map, lease->id, key);
     }
-    layout_remove(map, ETCD_LEASES_DATABASE, end_key(lease, &room));
-    layout_remove(map, ETCD_LEASES_DATABASE,
-                  lease_key(LEASE_FACTS, (uint64_t)lease->id, nothing, &room));
+    remove_lease(map, lease);
     const uint64_t count = writer->changes;
     writer_commit(writer);
     return count;
@@ -233,4 +247,41 @@ enum etcd_error etcd_execute_end_leases(struct writer *writer, struct slice requ
         work += 1 + revoke(writer, &lease);
     }
     return ETCD_OK;
+}
+
+/* ---- during a migration ---- */
+
+void lease_import(struct map *map, int64_t id, uint64_t ttl)
+{
+    const uint64_t ttl_max = (uint64_t)ETCD_LEASE_TTL_MAX;
+    struct etcd_lease old;
+    if (etcd_lease_find(map, id, &old)) {
+        remove_lease(map, &old);
+    }
+    ttl = ttl < TTL_MIN ? TTL_MIN : ttl > ttl_max ? ttl_max : ttl;
+    store_lease(map, (struct etcd_lease){.id = id, .ttl = (int64_t)ttl});
+}
+
+void lease_remove_if_unused(struct map *map, int64_t id)
+{
+    struct etcd_lease lease;
+    struct etcd_lease_walk walk;
+    struct slice key;
+    if (id != 0 && etcd_lease_find(map, id, &lease)) {
+        etcd_lease_keys_begin(&walk, map, id, nothing);
+        if (!etcd_lease_keys_next(&walk, &key)) {
+            remove_lease(map, &lease);
+        }
+    }
+}
+
+void etcd_restart_leases(struct map *map)
+{
+    struct etcd_lease_walk walk;
+    struct etcd_lease lease;
+    for (etcd_leases_begin(&walk, map, 0); etcd_leases_next(&walk, &lease);
+         etcd_leases_begin(&walk, map, lease.id)) {
+        pause_point(PAUSE_COMPARE);
+        lease_import(map, lease.id, (uint64_t)lease.ttl);
+    }
 }

@@ -7,6 +7,8 @@
 
 #include "etcd/request.h"
 
+static const int64_t ETCD_LEASE_TTL_MAX = 9000000000; /* seconds */
+
 /* The keys that a request names: see etcd_range_has. */
 struct span {
     struct slice key;

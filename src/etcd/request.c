@@ -5,8 +5,6 @@
 #include "etcd/messages.h"
 #include "etcd/txn_writes.h"
 
-static const int64_t LEASE_TTL_MAX = 9000000000;
-
 const struct etcd_limits etcd_default_limits = {ETCD_REQUEST_SIZE_MAX, ETCD_OPERATIONS_MAX};
 const struct etcd_limits etcd_largest_limits = {ETCD_LARGE_REQUEST_SIZE_MAX,
                                                 ETCD_LARGE_OPERATIONS_MAX};
@@ -70,8 +68,9 @@ static enum etcd_error check_single(enum etcd_kind kind, struct slice request,
     case ETCD_DELETE_RANGE:
         return delete_request_of(request).span.key.size == 0 ? ETCD_ERR_KEY_EMPTY : ETCD_OK;
     case ETCD_LEASE_GRANT:
-        return (int64_t)protobuf_number(request, 1) > LEASE_TTL_MAX ? ETCD_ERR_LEASE_TTL_TOO_LARGE
-                                                                    : ETCD_OK;
+        return (int64_t)protobuf_number(request, 1) > ETCD_LEASE_TTL_MAX
+                   ? ETCD_ERR_LEASE_TTL_TOO_LARGE
+                   : ETCD_OK;
     default:
         return ETCD_OK;
     }

@@ -57,31 +57,54 @@ static void add_change(struct writer *writer, enum change_kind kind, struct slic
     change_store(&writer->store->map, &change, &writer->store->value);
 }
 
-void writer_put(struct writer *writer, struct slice key, struct slice value, int64_t lease)
+/* Stores the newest version of a key. If its version is 0, its facts follow from the previous one.
+ * Returns whether the key existed. */
+static bool store_pair(struct writer *writer, const struct pair *pair, bool keeps_history)
 {
     struct map *map = &writer->store->map;
     struct buf *stored = &writer->store->value;
     buf_clear(stored);
-    protobuf_put_varint(stored, (uint64_t)lease);
-    buf_append_slice(stored, value);
-    pause_point(value.size / PAUSE_COPIED_BYTES);
-    writer->put_size += key.size + value.size;
+    protobuf_put_varint(stored, (uint64_t)pair->lease);
+    buf_append_slice(stored, pair->value);
+    pause_point(pair->value.size / PAUSE_COPIED_BYTES);
+    writer->put_size += pair->key.size + pair->value.size;
 
-    const uint64_t revision = (uint64_t)writer->before + 1;
-    struct item item = {.key = key,
+    struct item item = {.key = pair->key,
                         .value = buf_slice(stored),
-                        .facts = {.create = revision, .modify = revision, .version = 1}};
+                        .facts = {.create = (uint64_t)pair->create,
+                                  .modify = (uint64_t)pair->modify,
+                                  .version = (uint64_t)pair->version}};
     struct item_place place;
-    const struct item *old = layout_locate(map, ETCD_KEYS_DATABASE, key, &place);
+    const struct item *old = layout_locate(map, ETCD_KEYS_DATABASE, pair->key, &place);
     const int64_t old_lease = lease_of(old);
-    if (old != NULL) {
-        item.facts.create = old->facts.create;
-        item.facts.version = old->facts.version + 1;
+    if (pair->version == 0) {
+        item.facts.create = old == NULL ? item.facts.modify : old->facts.create;
+        item.facts.version = old == NULL ? 1 : old->facts.version + 1;
+    }
+    if (old != NULL && keeps_history) {
         retire(writer, old);
     }
     map_put_with_facts(map, &place, &item);
-    move_to_lease(map, key, old_lease, lease);
-    add_change(writer, old == NULL ? CHANGE_CREATES : CHANGE_REPLACES, key);
+    move_to_lease(map, pair->key, old_lease, pair->lease);
+    return old != NULL;
+}
+
+void writer_put_pair(struct writer *writer, const struct pair *pair)
+{
+    const bool replaces = store_pair(writer, pair, true);
+    add_change(writer, replaces ? CHANGE_REPLACES : CHANGE_CREATES, pair->key);
+}
+
+void writer_put(struct writer *writer, struct slice key, struct slice value, int64_t lease)
+{
+    const struct pair pair = {
+        .key = key, .value = value, .modify = writer->before + 1, .lease = lease};
+    writer_put_pair(writer, &pair);
+}
+
+void writer_load(struct writer *writer, const struct pair *pair)
+{
+    (void)store_pair(writer, pair, false);
 }
 
 void writer_delete(struct writer *writer, struct slice key)

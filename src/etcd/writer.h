@@ -25,6 +25,12 @@ struct writer writer_begin(struct store *store);
 /* The lease exists, or is 0. `value` may point into the map, but `key` must not. */
 void writer_put(struct writer *writer, struct slice key, struct slice value, int64_t lease);
 
+/* The same with the revisions and the version of an imported pair. */
+void writer_put_pair(struct writer *writer, const struct pair *pair);
+
+/* Stores a pair of an earlier revision in a keyspace without history. It cannot be undone. */
+void writer_load(struct writer *writer, const struct pair *pair);
+
 /* Does nothing if the key is absent. `key` must not point into the map. */
 void writer_delete(struct writer *writer, struct slice key);
 

@@ -38,7 +38,7 @@ ARROWS = {
     "values": ["tree"],
     "rdb": [],
     "etcd": ["tree", "values", "commands/command.h", "commands/internal_call.h",
-             "commands/reply_value.h", "commands/store.h"],
+             "commands/reply_value.h", "commands/store.h", "commands/admin/etcd_import.h"],
     "commands": ["access", "tree", "values", "rdb"],
     "kv": ["access", "tree", "values", "etcd", "commands"],
     "io": [],

@@ -1,5 +1,6 @@
 #include "commands/admin/follow.h"
 
+#include "commands/admin/etcd_import.h"
 #include "commands/arguments.h"
 #include "commands/call.h"
 #include "commands/internal_call.h"
@@ -11,11 +12,11 @@
 /* Returns the keyspace that a write changes, or 0 for users, settings, uploads and the like. */
 static unsigned keyspace_written(const struct command *command)
 {
-    if (command_is_internal(command)) {
-        return FOLLOWED_ETCD;
-    }
     if (command->operation == OPERATION_CALL) {
         const bool is_admin = (call_row(command->number)->flags & ROW_ADMIN) != 0;
+        if (command->number == ETCD_IMPORT_NUMBER || (command_is_internal(command) && !is_admin)) {
+            return FOLLOWED_ETCD;
+        }
         return is_admin && command->number != EVICT_NUMBER ? 0 : FOLLOWED_REDIS;
     }
     const bool is_upload =
@@ -23,11 +24,22 @@ static unsigned keyspace_written(const struct command *command)
     return is_upload ? 0 : FOLLOWED_REDIS;
 }
 
+/* Whether the link of a followed entry belongs to another keyspace. */
+static bool follows_other(const struct store *store, unsigned keyspace)
+{
+    struct source_link link;
+    return store->map.followed != keyspace &&
+           link_find(&store->map, store->following.link, &link) && link.keyspace != keyspace;
+}
+
 bool follow_admits(const struct store *store, const struct command *command)
 {
     const unsigned keyspace = keyspace_written(command);
-    if (keyspace == 0 || store->following.state == ENTRY_FOLLOWED) {
+    if (keyspace == 0) {
         return true;
+    }
+    if (store->following.state == ENTRY_FOLLOWED) {
+        return !follows_other(store, keyspace);
     }
     return store->following.state != ENTRY_FENCED && (store->map.followed & keyspace) == 0;
 }
@@ -173,12 +185,16 @@ static void stop(struct store *store, struct reader *arguments)
 {
     const bool stops_all = arguments->left == 0;
     const struct slice name = stops_all ? slice_of(NULL, 0) : reader_sized(arguments);
+    const unsigned followed = store->map.followed;
     int64_t count = 0;
     for (struct source_link link = {0}; link_next(&store->map, &link);) {
         if (stops_all || slice_equal(name, slice_of_string(link.name))) {
             link_remove(&store->map, link.name);
             count++;
         }
+    }
+    if ((followed & ~store->map.followed & FOLLOWED_ETCD) != 0) {
+        etcd_restart_leases(&store->map); /* Their holders have been renewing them in etcd. */
     }
     reply_put_integer(&store->page, count);
 }

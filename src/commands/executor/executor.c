@@ -181,10 +181,10 @@ write_while_following(struct store *store, const struct command *command, struct
 {
     if (follow_admits(store, command)) {
         write_and_check(store, command, reply);
-        follow_check_result(store, command, reply);
     } else {
         reply->status = KV_ERR_READ_ONLY;
     }
+    follow_check_result(store, command, reply);
 }
 
 void executor_write(struct store *store, const struct command *command, struct reply *reply)

@@ -181,7 +181,9 @@ void etcd_duties_step(struct kvapp_node *node)
     if (map == NULL || !etcd_is_used(map) || view_expiry_us(front->node) > io_now_us(front->io)) {
         return;
     }
-    if (duties->outage.is_unhandled) {
+    if ((kv_followed(view_keys(front->node)) & FOLLOWED_ETCD) != 0) {
+        duties->outage.is_unhandled = false; /* The cut-over restarts all leases. */
+    } else if (duties->outage.is_unhandled) {
         if (kv_applied_index(view_keys(front->node)) >= duties->restart.index &&
             may_begin(front, DUTY_RESTART_LEASES)) {
             restart_leases(front, map);

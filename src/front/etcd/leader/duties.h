@@ -7,6 +7,8 @@
  *     compacted history is still stored              ─► sweep
  *     history takes much memory, and some is old     ─► Compact
  *
+ * While the keyspace follows an etcd (etcd/import.h), leases are left alone.
+ *
  * The state machine decides what a call ends or removes. So a leader whose state is behind, or that
  * has been deposed, does no harm.
  */

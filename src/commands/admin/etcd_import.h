@@ -1,0 +1,16 @@
+/* What following (follow.h) needs of etcd's keyspace. src/etcd defines these: see its import.h. */
+#ifndef COMMANDS_ADMIN_ETCD_IMPORT_H
+#define COMMANDS_ADMIN_ETCD_IMPORT_H
+
+#include "commands/call.h"
+
+struct map;
+
+enum { ETCD_IMPORT_NUMBER = 3101 };
+
+extern const struct command_rows etcd_import_rows;
+
+/* Gives every lease its full TTL, from the cluster time on. */
+void etcd_restart_leases(struct map *map);
+
+#endif

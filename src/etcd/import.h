@@ -1,0 +1,56 @@
+/*
+ * The commands through which `kvapp migrate` copies an etcd with its revisions.
+ *
+ *     KV.ETCDIMPORT action revision [chunk...]
+ *
+ * works only in a followed entry of an ETCD link (commands/admin/follow.h). The chunks together are
+ * a Protocol Buffers message. An action that fails changes nothing.
+ *
+ *     action   message                 effect
+ *     BEGIN                            empties the keyspace, and moves it up to the revision
+ *     LOAD     events                  stores keys as they were at that revision
+ *     APPLY    events                  adds the next revision, with its history
+ *     OPEN                             makes the loaded revision readable
+ *     LEASES   leases                  stores leases, also those without keys
+ *     USERS    roles, users, secret    replaces all roles and users, but keeps their passwords
+ *
+ * All actions but BEGIN and APPLY name the keyspace's present revision. After BEGIN, the compacted
+ * revision is one higher than that, so no client can read an incomplete copy. The first APPLY ends
+ * this state. If etcd has no next revision, OPEN does.
+ *
+ *     KV.ETCDSCAN revision cursor
+ *
+ * returns the revision (for 0: the newest), the number of keys in the newest one, the next cursor
+ * (empty at both ends), and then pairs of a key and its digest.
+ */
+#ifndef ETCD_IMPORT_H
+#define ETCD_IMPORT_H
+
+#include "base/bytes.h"
+
+/* The fields of the message. Events, leases, roles and users are repeated. */
+enum {
+    IMPORT_EVENT = 1,
+    IMPORT_LEASE,
+    IMPORT_ROLE,
+    IMPORT_USER,
+    IMPORT_SECRET,
+    IMPORT_ENABLES_AUTH,
+};
+
+/* etcd's Event, and the TTL of the key's lease. */
+enum { IMPORT_EVENT_DELETES = 1, IMPORT_EVENT_KV, IMPORT_EVENT_TTL = 15 };
+enum { KV_KEY = 1, KV_CREATE_REVISION, KV_MOD_REVISION, KV_VERSION, KV_VALUE, KV_LEASE };
+enum { IMPORT_LEASE_TTL = 1, IMPORT_LEASE_ID };
+
+/* A role lists Permissions and a user names of roles, as fields AUTH_LISTED (auth.h). A user
+ * without a hash accepts no password until it is given one. */
+enum { IMPORT_NAME = 1, IMPORT_PASSWORD_HASH = 3 };
+
+/* Returns the digest that KV.ETCDSCAN has for this KeyValue. */
+int64_t etcd_import_digest(struct slice key_value);
+
+/* Returns why the keyspace cannot store this KeyValue at this revision, or NULL. */
+const char *etcd_import_flaw(struct slice key_value, int64_t revision);
+
+#endif
