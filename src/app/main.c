@@ -2,6 +2,7 @@
 #include "app/cert.h"
 #include "app/config_check.h"
 #include "app/inspect/inspect.h"
+#include "app/migrate/migrate.h"
 #include "app/recover.h"
 #include "app/restore.h"
 #include "app/server.h"
@@ -74,6 +75,8 @@ static int run_subcommand(const struct options *options)
         return cli_client_main(options, &backup_functions);
     case OWNER_BENCH:
         return cli_bench_main(options);
+    case OWNER_MIGRATE:
+        return migrate_main(options);
     case OWNER_IMPORT:
         return import_main(options);
     case OWNER_EXPORT:

@@ -12,3 +12,4 @@ app_sources = files(
     'inspect/inspect_snapshots.c',
     'config_reload.c', 'machine_check.c', 'new_revisions.c',
 )
+subdir('migrate')

@@ -1,7 +1,8 @@
 # One page for each row of src/cli/options/subcommand_table.c; the program complains if one is missing.
 man_pages = ['kvapp.1', 'kvapp.conf.5']
 foreach name : [
-    'server', 'client', 'config', 'cert', 'import', 'export', 'bench', 'sim', 'inspect', 'verify', 'restore', 'recover',
+    'server', 'client', 'config', 'cert', 'migrate', 'import', 'export', 'bench', 'sim',
+    'inspect', 'verify', 'restore', 'recover',
 ]
     man_pages += 'kvapp-@0@.1'.format(name)
 endforeach

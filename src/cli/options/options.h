@@ -56,6 +56,7 @@ enum option_owner {
     OWNER_EXPORT = 1 << 20,
     OWNER_WATCH = 1 << 21,      /* the client's watch */
     OWNER_QUARANTINE = 1 << 22, /* the client's quarantine */
+    OWNER_MIGRATE = 1 << 23,
     /* All commands of `kvapp client` that have their own options. */
     OWNERS_OF_COMMANDS = OWNER_CLIENT_CONFIG | OWNER_RANGE | OWNER_LIST | OWNER_MEMBER |
                          OWNER_BACKUP | OWNER_PUT | OWNER_PUT_IF | OWNER_TOP | OWNER_WATCH |
@@ -163,6 +164,17 @@ enum option_id {
     OPTION_PASSWORD_FILE,
     OPTION_REPLACE_KEYS,
     OPTION_SKIP_MODULES,
+    OPTION_CHECK,
+    OPTION_VERIFY,
+    OPTION_CUT_OVER,
+    OPTION_ONE_WAY,
+    OPTION_ROLL_BACK,
+    OPTION_SOURCE_USER,
+    OPTION_SOURCE_PASSWORD_FILE,
+    OPTION_SOURCE_TLS_CA,
+    OPTION_SOURCE_TLS_CERT,
+    OPTION_SOURCE_TLS_KEY,
+    OPTION_PSYNC_COMMAND,
     OPTION_BACKUP,
     OPTION_DAYS,
     OPTION_NAMES,

@@ -13,9 +13,9 @@
 enum {
     OWNERS_ALL = OWNER_SERVER | OWNER_CLIENT | OWNER_BENCH | OWNER_SIM | OWNER_INSPECT |
                  OWNER_VERIFY | OWNER_RESTORE | OWNER_RECOVER | OWNER_CONFIG | OWNER_CERT |
-                 OWNER_IMPORT | OWNER_EXPORT | OWNER_PROGRAM,
+                 OWNER_IMPORT | OWNER_EXPORT | OWNER_MIGRATE | OWNER_PROGRAM,
     /* What connects to a cluster. */
-    OWNERS_CONNECTED = OWNER_CLIENT | OWNER_BENCH | OWNER_IMPORT | OWNER_EXPORT,
+    OWNERS_CONNECTED = OWNER_CLIENT | OWNER_BENCH | OWNER_IMPORT | OWNER_EXPORT | OWNER_MIGRATE,
 };
 
 #define OF_SERVER(kind) .type = (kind), .owners = OWNER_SERVER
@@ -921,13 +921,74 @@ const struct option option_table[OPTION_COUNT] = {
             NAMES(PASSWORD_FILE, "password-file", "FILE"),
             .help = "Read the password from the first line of this file.",
         },
-    [OPTION_REPLACE_KEYS] = FLAG(
-        OWNER_IMPORT, "replace",
-        "Overwrite existing keys and function libraries. By default, they are left unchanged."),
+    [OPTION_REPLACE_KEYS] =
+        {
+            .type = OPTION_FLAG,
+            .owners = OWNER_IMPORT | OWNER_MIGRATE,
+            .name = "replace",
+            .help = "Overwrite existing keys and function libraries. By default, they are left "
+                    "unchanged.",
+            .other_owners = OWNER_MIGRATE,
+            .other_help = "Delete the cluster's data and start with a full copy. Required if the "
+                          "cluster is not empty, or if an earlier migration has failed.",
+        },
     [OPTION_SKIP_MODULES] =
         FLAG(OWNER_IMPORT, "skip-modules",
              "Skip keys of Redis module types, such as JSON documents, without an error. Without "
              "it, import still loads the other keys, but exits with status 3."),
+    [OPTION_CHECK] =
+        FLAG(OWNER_MIGRATE, "check", "List what would prevent the migration, and change nothing."),
+    [OPTION_VERIFY] =
+        FLAG(OWNER_MIGRATE, "verify", "Compare the source with the cluster. Writes can continue."),
+    [OPTION_CUT_OVER] =
+        FLAG(OWNER_MIGRATE, "cut-over",
+             "Finish a running migration: the cluster accepts writes instead of the source."),
+    [OPTION_ONE_WAY] =
+        FLAG(OWNER_MIGRATE, "one-way",
+             "With --cut-over: only block writes at the old Redis, instead of making it a replica "
+             "of the cluster. Use it if Redis cannot connect to the cluster."),
+    [OPTION_ROLL_BACK] =
+        FLAG(OWNER_MIGRATE, "roll-back",
+             "Reverse a cut-over: the old Redis accepts writes, and the cluster follows it again."),
+    [OPTION_SOURCE_USER] =
+        {
+            .type = OPTION_TEXT,
+            .owners = OWNER_MIGRATE,
+            NAMES(SOURCE_USER, "source-user", "NAME"),
+            .help = "Log in to the source as this user, unless the URL names one.",
+        },
+    [OPTION_SOURCE_PASSWORD_FILE] =
+        {
+            .type = OPTION_PATH,
+            .owners = OWNER_MIGRATE,
+            NAMES(SOURCE_PASSWORD_FILE, "source-password-file", "FILE"),
+            .help = "Read the source's password from the first line of this file, instead of the "
+                    "URL or $KVAPP_SOURCE_PASSWORD.",
+        },
+    [OPTION_SOURCE_TLS_CA] =
+        {
+            .type = OPTION_PATH,
+            .owners = OWNER_MIGRATE,
+            NAMES(SOURCE_TLS_CA, "source-tls-ca", "FILE"),
+            .help = "The CA certificates for verifying the source. Defaults to the system trust "
+                    "store.",
+        },
+    [OPTION_SOURCE_TLS_CERT] =
+        {
+            .type = OPTION_PATH,
+            .owners = OWNER_MIGRATE,
+            NAMES(SOURCE_TLS_CERT, "source-tls-cert", "FILE"),
+            .help = "The client certificate for the source.",
+        },
+    [OPTION_SOURCE_TLS_KEY] =
+        {
+            .type = OPTION_PATH,
+            .owners = OWNER_MIGRATE,
+            NAMES(SOURCE_TLS_KEY, "source-tls-key", "FILE"),
+            .help = "The unencrypted private key for --source-tls-cert.",
+        },
+    [OPTION_PSYNC_COMMAND] = TEXT(OWNER_MIGRATE, "psync-command", "NAME", "PSYNC",
+                                  "The name of PSYNC at a source that has renamed it."),
     [OPTION_BACKUP] =
         {
             .type = OPTION_PATH,

@@ -87,6 +87,26 @@ const struct subcommand subcommand_table[] = {
             "other files; 2 wrong usage.\n",
     },
     {
+        .owner = OWNER_MIGRATE,
+        .name = "migrate",
+        .usage = " URL",
+        .summary = "move the data of a running Redis, Valkey or etcd into a cluster",
+        .about =
+            "Copies the source's data, and then follows its writes until the cut-over. Meanwhile\n"
+            "the cluster serves reads and refuses other writes. If migrate is interrupted, run it\n"
+            "again to resume. URL is redis://[USER[:PASSWORD]@]HOST[:PORT] or etcd://..., or\n"
+            "rediss:// or etcds:// for TLS.\n"
+            "\n"
+            "    kvapp migrate redis://old:6379 --check\n"
+            "    kvapp migrate redis://old:6379              # keeps running\n"
+            "    kvapp migrate redis://old:6379 --verify     # in another terminal\n"
+            "    kvapp migrate redis://old:6379 --cut-over\n"
+            "\n"
+            "Exit status: 0 success; 1 a failure, or --check or --verify found a problem; 2 wrong\n"
+            "usage.\n",
+        .takes_arguments = true,
+    },
+    {
         .owner = OWNER_IMPORT,
         .name = "import",
         .usage = " FILE",

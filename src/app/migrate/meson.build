@@ -1,0 +1,1 @@
+app_sources += files('channel.c', 'migrate.c', 'response.c', 'target.c', 'url.c')

@@ -1,0 +1,38 @@
+/* `kvapp migrate`: the entry point, and what all its modes and sources share. */
+#ifndef APP_MIGRATE_MIGRATE_H
+#define APP_MIGRATE_MIGRATE_H
+
+#include "app/migrate/target.h"
+#include "app/migrate/url.h"
+
+enum migrate_exit { MIGRATE_DONE = 0, MIGRATE_FAILED = 1, MIGRATE_USAGE = 2 };
+
+enum migrate_mode {
+    MIGRATE_FOLLOW,
+    MIGRATE_CHECK,
+    MIGRATE_VERIFY,
+    MIGRATE_CUT_OVER,
+    MIGRATE_ROLL_BACK,
+};
+
+struct migration {
+    const struct options *options;
+    enum migrate_mode mode;
+    bool replaces;         /* --replace */
+    struct source_url url; /* with the login, wherever it came from */
+    struct cli_connection connection;
+    struct io *io;
+    struct io_tls *source_tls; /* NULL: plain TCP */
+    struct target target;
+};
+
+/* Returns the exit status. SIGINT, SIGTERM and SIGHUP are held: see cli/interrupt.h. */
+int migrate_main(const struct options *options);
+
+/* Prints a line of progress or a result to standard output. */
+void migrate_say(const char *format, ...) __attribute__((format(printf, 1, 2)));
+
+/* Prints an error, unless Ctrl-C has caused it. Returns false. */
+bool migrate_fail(const char *format, ...) __attribute__((format(printf, 1, 2)));
+
+#endif

@@ -1,0 +1,66 @@
+/*
+ * The cluster that receives the data: a channel to one of its servers, preferably the leader, and
+ * the KV.FOLLOW commands (commands/admin/follow.h). Functions that return false leave the reason in
+ * `channel.error`.
+ */
+#ifndef APP_MIGRATE_TARGET_H
+#define APP_MIGRATE_TARGET_H
+
+#include "app/migrate/channel.h"
+#include "base/address_list.h"
+#include "cli/cli.h"
+
+struct target {
+    struct channel channel;
+    struct address_list servers; /* with their client ports */
+    size_t next;                 /* the server to try first */
+    struct io_tls *tls;
+};
+
+/* Does not connect yet. `connection` must outlive the target. */
+bool target_init(struct target *target, struct io *io, const struct cli_connection *connection);
+void target_done(struct target *target);
+
+/* Connects to the next server that responds. Tries each server once. */
+bool target_connect(struct target *target);
+
+/* Whether the error is caused by a failover or a restart, so that a retry can succeed. */
+bool target_is_transient(const struct response *reply);
+
+/* Sends a command that is safe to repeat. Reconnects and retries until the timeout. Other error
+ * replies are returned as replies. */
+bool target_call(struct target *target, const char *const *words, struct response *ret_reply);
+/* The same, but an error reply is a failure. */
+bool target_demand(struct target *target, const char *const *words, struct response *ret_reply);
+
+enum { TARGET_TEXT_SIZE = 256 };
+
+struct target_link {
+    char name[TARGET_TEXT_SIZE];
+    bool is_etcd;
+    char source[TARGET_TEXT_SIZE];
+    char epoch[24]; /* in decimal, as commands need it */
+    char position[TARGET_TEXT_SIZE];
+    char phase[TARGET_TEXT_SIZE];
+    uint64_t lag;
+    uint64_t noted_ms;
+    char error[TARGET_TEXT_SIZE];
+};
+
+/* Lists the links of one keyspace. The caller frees *ret_links. */
+bool target_list(struct target *target, bool is_etcd, struct target_link **ret_links,
+                 size_t *ret_count);
+
+/* Reloads the link called link->name. If it does not exist, link->epoch becomes empty. */
+bool target_find(struct target *target, struct target_link *link);
+
+/* Creates or takes over the link with this name, keyspace and source, and fills in the rest. */
+bool target_start(struct target *target, struct target_link *link, bool resets);
+
+/* The reply is OK, or an error: NOLINK after a cut-over, FENCED after a takeover. */
+bool target_note(struct target *target, const struct target_link *link, const char *phase,
+                 uint64_t lag, struct response *ret_reply);
+
+bool target_stop(struct target *target, const char *name);
+
+#endif

@@ -1,0 +1,20 @@
+/* The URL of a source: SCHEME://[USER[:PASSWORD]@]HOST[:PORT], with %XX escapes in the login. */
+#ifndef APP_MIGRATE_URL_H
+#define APP_MIGRATE_URL_H
+
+#include "base/limits.h"
+#include "cli/password.h"
+
+struct source_url {
+    bool is_etcd;
+    bool uses_tls;
+    char address[ADDRESS_SIZE_MAX];    /* host:port */
+    char shown[ADDRESS_SIZE_MAX + 16]; /* the URL without the login, for messages and links */
+    char user[PASSWORD_SIZE];          /* empty: none */
+    char password[PASSWORD_SIZE];
+};
+
+/* Returns NULL, or what is wrong. The message never quotes the URL, which may have a password. */
+const char *source_url_parse(const char *text, struct source_url *ret_url);
+
+#endif
