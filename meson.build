@@ -127,7 +127,7 @@ subdir('src/cli')
 subdir('src/app')
 subdir('src/manual')
 
-kvapp_dependencies = [base, server, cli, sim, watch, pages, storage, kv, wire, io, openssl]
+kvapp_dependencies = [base, server, cli, sim, watch, pages, storage, kv, wire, io, openssl, nghttp2]
 kvapp_link_args = is_static ? ['-static-pie'] + editor_static_args : []
 # Tests start thousands of processes, and relocating the sanitizers' tables would slow each start.
 if get_option('b_sanitize') == 'address,undefined'

@@ -13,6 +13,7 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "io/backend.h"
+#include "io/tls_alpn.h"
 #include "io/tls_check.h"
 #include "io/tls_files.h"
 #include "io/tls_stream.h"
@@ -452,4 +453,10 @@ SSL *tls_session_new(const struct io_tls *tls)
     CHECK(session != NULL);
     X509_VERIFY_PARAM_set_time(SSL_get0_param(session), (time_t)(io_wall_ms(tls->io) / 1000));
     return session;
+}
+
+void io_tls_offer_http2(struct io_tls *tls)
+{
+    const int err = SSL_CTX_set_alpn_protos(tls->context, (const uint8_t *)"\2h2", 3);
+    CHECK(err == 0);
 }

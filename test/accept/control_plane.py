@@ -64,6 +64,7 @@ class ControlPlane:
         self.authority = Authority(folder)
         self.token = secrets.token_hex()
         self.port = None
+        self.api_options = {}
         self.processes = []
         self.nodes = Nodes(self)
 
@@ -106,13 +107,13 @@ class ControlPlane:
                 "server": "https://127.0.0.1:%d" % self.port,
                 "certificate-authority": self.authority.path}}]}))
         if self.store is None:
+            self.store = clients
             self.launch("etcd", {
                 "data-dir": os.path.join(self.folder, "etcd"), "unsafe-no-fsync": "true",
                 "listen-client-urls": clients, "advertise-client-urls": clients,
                 "listen-peer-urls": peers, "initial-advertise-peer-urls": peers,
                 "initial-cluster": "default=" + peers})
-        self.launch("kube-apiserver", {
-            "etcd-servers": self.store or clients,
+        self.api_options = {
             "bind-address": "127.0.0.1", "secure-port": self.port,
             "advertise-address": "127.0.0.1", "endpoint-reconciler-type": "none",
             "tls-cert-file": certificate, "tls-private-key-file": certificate,
@@ -120,13 +121,29 @@ class ControlPlane:
             "authorization-mode": "RBAC", "service-cluster-ip-range": "10.96.0.0/16",
             "service-account-issuer": "test", "service-account-key-file": certificate,
             "service-account-signing-key-file": certificate,
-            "disable-admission-plugins": "TaintNodesByCondition"})
-        wait_until(self.is_ready, 180, "the API server is ready")
+            "disable-admission-plugins": "TaintNodesByCondition"}
+        self.launch_api_server()
         both = {"kubeconfig": self.kubeconfig, "secure-port": 0, "leader-elect": "false"}
         # The nodes send no heartbeats.
         self.launch("kube-controller-manager", {**both, "controllers": "*,-nodelifecycle"})
         # If the scheduler misses that a claim was bound, it tries again only after five minutes.
         self.launch("kube-scheduler", {**both, "pod-max-in-unschedulable-pods-duration": "5s"})
+        self.nodes.start()
+
+    def launch_api_server(self) -> None:
+        self.launch("kube-apiserver", {**self.api_options, "etcd-servers": self.store})
+        wait_until(self.is_ready, 180, "the API server is ready")
+
+    def move_to(self, store: str) -> None:
+        """Stops etcd, and restarts the API server with another store. The controllers continue."""
+        self.nodes.stop()
+        for process in [one for one in self.processes if one.args[0] in ("etcd", "kube-apiserver")]:
+            process.kill()
+            process.wait()
+            self.processes.remove(process)
+        self.store = store
+        self.launch_api_server()
+        self.nodes = Nodes(self)
         self.nodes.start()
 
     def is_ready(self):

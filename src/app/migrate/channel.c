@@ -210,7 +210,8 @@ void channel_close(struct channel *channel)
     channel->taken = 0;
 }
 
-void address_split(const char *address, char ret_host[ADDRESS_SIZE_MAX], const char **ret_port)
+void channel_split_address(const char *address, char ret_host[ADDRESS_SIZE_MAX],
+                           const char **ret_port)
 {
     const char *colon = strrchr(address, ':');
     const int brackets = address[0] == '[';
@@ -243,7 +244,7 @@ static bool log_in(struct channel *channel)
     return channel_fail(channel, "%.*s", SHOWN(sentence));
 }
 
-bool channel_open(struct channel *channel, const char *address)
+bool channel_connect(struct channel *channel, const char *address)
 {
     const uint64_t since_us = io_clock_us(channel->io);
     channel_close(channel);
@@ -264,9 +265,14 @@ bool channel_open(struct channel *channel, const char *address)
     if (channel->tls != NULL) {
         char host[ADDRESS_SIZE_MAX];
         const char *port;
-        address_split(address, host, &port);
+        channel_split_address(address, host, &port);
         io_tls_connect(channel->io, channel->stream, channel->tls, host);
     }
     io_receive_start(channel->io, channel->stream, &channel->receive);
-    return log_in(channel);
+    return true;
+}
+
+bool channel_open(struct channel *channel, const char *address)
+{
+    return channel_connect(channel, address) && log_in(channel);
 }

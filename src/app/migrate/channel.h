@@ -39,6 +39,8 @@ struct channel {
 
 /* Closes the previous connection, connects to host:port and logs in. */
 bool channel_open(struct channel *channel, const char *address);
+/* The same without a login, for other protocols than RESP. */
+bool channel_connect(struct channel *channel, const char *address);
 /* Also frees the buffers. `error` remains. */
 void channel_close(struct channel *channel);
 
@@ -69,6 +71,7 @@ bool channel_demand(struct channel *channel, const char *const *words, struct re
 bool channel_sleep(struct io *io, uint32_t ms);
 
 /* Splits a valid host:port. The host has no brackets. */
-void address_split(const char *address, char ret_host[ADDRESS_SIZE_MAX], const char **ret_port);
+void channel_split_address(const char *address, char ret_host[ADDRESS_SIZE_MAX],
+                           const char **ret_port);
 
 #endif

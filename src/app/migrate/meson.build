@@ -1,1 +1,2 @@
 app_sources += files('channel.c', 'migrate.c', 'response.c', 'target.c', 'url.c')
+subdir('etcd')

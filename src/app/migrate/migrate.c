@@ -1,5 +1,6 @@
 #include "app/migrate/migrate.h"
 
+#include "app/migrate/etcd/etcd.h"
 #include "cli/interrupt.h"
 
 #include <stdlib.h>
@@ -106,7 +107,7 @@ static bool read_source_tls(struct migration *migration)
 static bool run(struct migration *migration)
 {
     if (migration->url.is_etcd) {
-        return migrate_fail("this version cannot follow etcd");
+        return migrate_etcd(migration);
     }
     return migrate_fail("this version cannot follow Redis");
 }

@@ -2,12 +2,15 @@
 #include "state.h"
 
 #include "base/protobuf.h"
+#include "commands/admin/etcd_import.h"
 #include "etcd/auth.h"
 #include "etcd/calls.h"
+#include "etcd/import.h"
 #include "etcd/keyspace.h"
 #include "etcd/messages.h"
 #include "etcd/range.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 
 enum { LEASES = 4, TXN_NESTING_MAX = 3, COMPARE_RANGE_END = 64 };
@@ -254,8 +257,98 @@ static void submit_request(struct run *run)
     buf_done(&request);
 }
 
+/* ---- imports ---- */
+
+/* Most events are valid for LOAD and APPLY at this revision. */
+static void put_event(struct run *run, size_t revision, struct buf *out)
+{
+    struct generator *generator = &run->generator;
+    const size_t event = protobuf_begin(out, IMPORT_EVENT);
+    put_rarely(run, IMPORT_EVENT_DELETES, 1, out);
+    protobuf_put_number(out, IMPORT_EVENT_TTL, (uint64_t)generate_integer(generator));
+    const size_t pair = protobuf_begin(out, IMPORT_EVENT_KV);
+    put_key(run, KV_KEY, out);
+    protobuf_put_number(out, KV_CREATE_REVISION, 1 + generate_below(generator, revision));
+    protobuf_put_number(out, KV_MOD_REVISION, revision + generate_one_in(generator, 32));
+    protobuf_put_number(out, KV_VERSION, 1 + generate_below(generator, 2));
+    protobuf_put_bytes(out, KV_VALUE, slice_of("value", generate_below(generator, 6)));
+    put_rarely(run, KV_LEASE, LEASES, out);
+    protobuf_end(out, pair);
+    protobuf_end(out, event);
+}
+
+/* Has the fields of all actions. */
+static void put_import(struct run *run, size_t revision, struct buf *out)
+{
+    static const uint8_t secret[AUTH_SECRET_SIZE] = {1};
+    struct generator *generator = &run->generator;
+    for (size_t left = generate_below(generator, 5); left > 0; left--) {
+        put_event(run, revision, out);
+    }
+    for (uint32_t field = IMPORT_LEASE; field <= IMPORT_USER; field++) {
+        const size_t begin = protobuf_begin(out, field);
+        if (field == IMPORT_LEASE) {
+            put_request(run, ETCD_CALL_LEASE_GRANT, out);
+        } else {
+            protobuf_put_bytes(out, IMPORT_NAME, slice_of("root", generate_below(generator, 5)));
+            protobuf_put_bytes(out, AUTH_LISTED, AUTH_ROOT);
+        }
+        protobuf_end(out, begin);
+    }
+    protobuf_put_bytes(out, IMPORT_SECRET, slice_of(secret, sizeof secret));
+    put_rarely(run, IMPORT_ENABLES_AUTH, 1, out);
+}
+
+/* Adds a call with these words, of which "-" is an empty one, and perhaps a last argument. */
+static void add_call(struct batch *batch, const char *name, const char *words, struct slice last)
+{
+    struct buf arguments = {0};
+    for (struct slice word; slice_next_word(&words, &word);) {
+        buf_put_sized(&arguments, slice_is_word(word, "-") ? slice_of(NULL, 0) : word);
+    }
+    if (last.size > 0) {
+        buf_put_sized(&arguments, last);
+    }
+    const struct command call = {.operation = OPERATION_CALL,
+                                 .number = command_row_named(slice_of_string(name))->number,
+                                 .arguments = buf_slice(&arguments)};
+    batch_add_command(batch, &call);
+    buf_done(&arguments);
+}
+
+/* One entry starts a link, imports, and removes the link. Its index is the link's epoch. */
+static void submit_import(struct run *run)
+{
+    static const char *const actions[] = {"apply", "begin", "load", "open", "leases", "users"};
+    const size_t before = next_revision(run) - 1;
+    struct batch batch = {0};
+    struct buf message = {0};
+    char words[64];
+    add_call(&batch, "kv.follow", "start import etcd source reset", slice_of(NULL, 0));
+    (void)snprintf(words, sizeof words, "at import %" PRIu64 " - -",
+                   kv_applied_index(run->leader) + 1);
+    add_call(&batch, "kv.follow", words, slice_of(NULL, 0));
+    for (size_t count = 0, revision = before; count < 4; count++) {
+        const size_t choice = generate_below(&run->generator, sizeof actions / sizeof actions[0]);
+        revision += choice <= 1;
+        (void)snprintf(words, sizeof words, "%s %zu", actions[choice], revision);
+        buf_clear(&message);
+        put_import(run, revision, &message);
+        add_call(&batch, "kv.etcdimport", words, buf_slice(&message));
+    }
+    add_call(&batch, "kv.follow", "stop import", slice_of(NULL, 0));
+    submit_and_render(run, &batch, batch_command(&batch, 0));
+    if (next_revision(run) - 1 > before) {
+        run_succeeded(run, call_row(ETCD_IMPORT_NUMBER)->name);
+    }
+    buf_done(&message);
+}
+
 void step_etcd(struct run *run)
 {
+    if (run->level >= LEVEL_MIGRATION && generate_one_in(&run->generator, 8)) {
+        submit_import(run);
+    }
     const size_t most = generate_one_in(&run->generator, 8) ? 32 : 2;
     for (size_t left = 1 + generate_below(&run->generator, most); left > 0; left--) {
         submit_request(run);

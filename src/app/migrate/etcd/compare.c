@@ -1,0 +1,208 @@
+#include "app/migrate/etcd/compare.h"
+
+#include "base/protobuf.h"
+#include "cli/escape.h"
+#include "etcd/import.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+enum {
+    LISTED_MAX = 20,
+    SHOWN_KEY_SIZE = 120,
+    KEY_OVERHEAD = 30, /* bytes of memory: see etcd/README.md */
+    LEASE_OVERHEAD = 110,
+};
+
+/* Counts a finding, and prints the first ones. */
+static void list_key(uint64_t *count, const char *finding, struct slice key)
+{
+    if ((*count)++ < LISTED_MAX) {
+        struct buf shown = {0};
+        escape_text(slice_of(key.data, key.size < SHOWN_KEY_SIZE ? key.size : SHOWN_KEY_SIZE),
+                    &shown);
+        migrate_say("%s: %.*s%s", finding, SHOWN(shown), key.size > SHOWN_KEY_SIZE ? "..." : "");
+        buf_done(&shown);
+    }
+}
+
+/* ---- --check ---- */
+
+struct survey {
+    uint64_t keys;
+    uint64_t memory;
+    uint64_t problems;
+    size_t largest;
+};
+
+static bool survey_keys(struct etcd_source *source, struct survey *survey)
+{
+    struct etcd_scan scan = {.revision = source->revision};
+    struct slice key_value;
+    bool is_read;
+    while ((is_read = source_scan(source, &scan, &key_value)) && key_value.size > 0) {
+        const char *flaw = etcd_import_flaw(key_value, scan.revision);
+        const struct slice key = protobuf_bytes(key_value, KV_KEY);
+        if (flaw != NULL) {
+            list_key(&survey->problems, flaw, key);
+        }
+        survey->keys++;
+        survey->memory +=
+            key_value.size + KEY_OVERHEAD +
+            (protobuf_number(key_value, KV_LEASE) != 0 ? key.size + LEASE_OVERHEAD : 0);
+        survey->largest = key_value.size > survey->largest ? key_value.size : survey->largest;
+    }
+    etcd_scan_done(&scan);
+    return is_read;
+}
+
+static bool check_memory(struct follower *follower, struct survey *survey)
+{
+    struct response reply;
+    if (!target_demand(&follower->migration->target, WORDS("INFO", "memory"), &reply)) {
+        return follower_lose_target(follower);
+    }
+    const uint64_t limit = info_number(reply.text, "maxmemory");
+    const bool is_first_copy = follower->link.epoch[0] == '\0' && !follower->migration->replaces;
+    const uint64_t used = is_first_copy ? info_number(reply.text, "used_memory") : 0;
+    if (limit != 0 && used + survey->memory > limit) {
+        survey->problems++;
+        migrate_say("The keys do not fit: the cluster uses %" PRIu64 " of %" PRIu64
+                    " MiB. Raise --maxmemory.",
+                    used >> 20, limit >> 20);
+    }
+    return true;
+}
+
+bool etcd_check(struct follower *follower)
+{
+    struct survey survey = {0};
+    struct buf users = {0};
+    const bool is_read =
+        survey_keys(&follower->source, &survey) && source_put_users(&follower->source, &users);
+    if (is_read) {
+        migrate_say("etcd has %" PRIu64 " keys at revision %" PRId64 ". They need about %" PRIu64
+                    " MiB of memory, without history.",
+                    survey.keys, follower->source.revision, (survey.memory >> 20) + 1);
+        say_users_without_password(buf_slice(&users));
+    }
+    buf_done(&users);
+    if (!is_read || !follower_check_target(follower) || !check_memory(follower, &survey)) {
+        return false;
+    }
+    if (survey.largest > ETCD_REQUEST_SIZE_MAX) {
+        migrate_say("The largest key and value have %zu bytes. Clients can only rewrite them if "
+                    "--etcd-max-request-bytes is higher.",
+                    survey.largest);
+    }
+    if (survey.problems > 0) {
+        return follower_fail(follower, SETBACK_FINAL, "problems found: %" PRIu64, survey.problems);
+    }
+    migrate_say("No problems found.");
+    return true;
+}
+
+/* ---- --verify ---- */
+
+/* The cluster's side of the comparison. */
+struct copy_scan {
+    char revision[24];
+    struct buf page;
+    struct response rest; /* of the page */
+    struct slice cursor;  /* in the page */
+    struct slice key;     /* the present one; empty at the end */
+    int64_t digest;
+};
+
+static bool read_copy_page(struct follower *follower, struct copy_scan *scan)
+{
+    struct channel *channel = &follower->migration->target.channel;
+    struct response reply;
+    request_begin(&channel->out, 3);
+    request_add(&channel->out, slice_of_string("KV.ETCDSCAN"));
+    request_add(&channel->out, slice_of_string(scan->revision));
+    request_add(&channel->out, scan->cursor);
+    if (!channel_read(channel, &reply)) {
+        return follower_lose_target(follower);
+    }
+    if (reply.type != '*') {
+        return follower_fail(follower, SETBACK_FINAL,
+                             "the cluster cannot list revision %s, perhaps because its copy is "
+                             "not complete yet: %.*s",
+                             scan->revision, SHOWN(reply.text));
+    }
+    buf_clear(&scan->page);
+    buf_append_slice(&scan->page, reply.text);
+    scan->rest = reply;
+    scan->rest.text = buf_slice(&scan->page);
+    (void)response_next(&scan->rest); /* the revision */
+    (void)response_next(&scan->rest); /* the number of keys */
+    scan->cursor = response_next(&scan->rest).text;
+    return true;
+}
+
+static bool next_copied(struct follower *follower, struct copy_scan *scan)
+{
+    while (scan->rest.text.size == 0 && (scan->cursor.size > 0 || scan->page.size == 0)) {
+        if (!read_copy_page(follower, scan)) {
+            return false;
+        }
+    }
+    scan->key = response_next(&scan->rest).text;
+    scan->digest = response_next(&scan->rest).number;
+    return true;
+}
+
+static bool compare_keys(struct follower *follower, struct etcd_scan *original,
+                         struct copy_scan *copy, uint64_t *differences)
+{
+    struct slice key_value;
+    bool is_read =
+        source_scan(&follower->source, original, &key_value) && next_copied(follower, copy);
+    while (is_read && (key_value.size > 0 || copy->key.size > 0)) {
+        const struct slice key = protobuf_bytes(key_value, KV_KEY);
+        const int order = key_value.size == 0   ? 1
+                          : copy->key.size == 0 ? -1
+                                                : slice_compare(key, copy->key);
+        if (order != 0) {
+            list_key(differences, order < 0 ? "only in etcd" : "only in kvapp",
+                     order < 0 ? key : copy->key);
+        } else if (etcd_import_digest(key_value) != copy->digest) {
+            list_key(differences, "differs", key);
+        }
+        is_read = (order > 0 || source_scan(&follower->source, original, &key_value)) &&
+                  (order < 0 || next_copied(follower, copy));
+    }
+    return is_read;
+}
+
+bool etcd_verify(struct follower *follower)
+{
+    int64_t revision = 0;
+    uint64_t keys;
+    if (!follower_read_keyspace(follower, &revision, &keys) ||
+        !source_probe(&follower->source, 0)) {
+        return false;
+    }
+    const int64_t newest = follower->source.revision;
+    struct etcd_scan original = {.revision = revision < newest ? revision : newest};
+    struct copy_scan copy = {0};
+    uint64_t differences = 0;
+    if (revision == 1 && newest > 1) {
+        return follower_fail(follower, SETBACK_FINAL, "the cluster has no copy of etcd yet");
+    }
+    (void)snprintf(copy.revision, sizeof copy.revision, "%" PRId64, original.revision);
+    const bool is_read = compare_keys(follower, &original, &copy, &differences);
+    etcd_scan_done(&original);
+    buf_done(&copy.page);
+    if (is_read && differences > 0) {
+        return follower_fail(follower, SETBACK_FINAL, "keys that differ at revision %s: %" PRIu64,
+                             copy.revision, differences);
+    }
+    if (is_read) {
+        migrate_say("All %" PRIu64 " keys are equal at revision %s, with their revisions, versions "
+                    "and leases. etcd is at revision %" PRId64 ".",
+                    original.count, copy.revision, newest);
+    }
+    return is_read;
+}

@@ -1,0 +1,13 @@
+/* --check and --verify for etcd. They change nothing. The source must be connected. */
+#ifndef APP_MIGRATE_ETCD_COMPARE_H
+#define APP_MIGRATE_ETCD_COMPARE_H
+
+#include "app/migrate/etcd/follower.h"
+
+/* Lists what will not fit. */
+bool etcd_check(struct follower *follower);
+
+/* Compares all keys at the newest revision that both sides have. */
+bool etcd_verify(struct follower *follower);
+
+#endif

@@ -1,0 +1,78 @@
+/*
+ * Keeps the cluster's etcd keyspace equal to an etcd: a copy at one revision, and then the events
+ * of a watch. Each transaction has whole revisions, and moves the link's position:
+ *
+ *     "CLUSTER REVISION"         the cluster has all of etcd up to this revision
+ *     "CLUSTER REVISION KEYS"    the copy has so many keys. Another run starts it again
+ *
+ * CLUSTER is etcd's cluster id, in hexadecimal.
+ */
+#ifndef APP_MIGRATE_ETCD_FOLLOWER_H
+#define APP_MIGRATE_ETCD_FOLLOWER_H
+
+#include "app/migrate/etcd/source.h"
+#include "app/migrate/migrate.h"
+
+/* What a function that returns false has met. */
+enum setback {
+    SETBACK_AT_SOURCE, /* see source.failure */
+    SETBACK_TEMPORARY, /* the others: see `problem` */
+    SETBACK_FINAL,
+    SETBACK_TAKEN_OVER, /* Another program owns the link, or has removed it. */
+};
+
+struct follower {
+    struct migration *migration;
+    struct etcd_source source;
+    struct target_link link;
+    enum setback setback;
+    char problem[768];
+
+    int64_t revision;    /* the newest one in `requests` or in the cluster */
+    struct buf requests; /* of the next transaction */
+    size_t request_count;
+    struct buf events; /* of the revision after it, so far */
+    uint64_t noted_us; /* when the lag was last reported */
+    uint64_t moved_us; /* when the watch last had an event, or had no reason to have one */
+    uint64_t shown_us;
+};
+
+void follower_done(struct follower *follower);
+
+/* Sets the setback and the problem. Returns false. */
+bool follower_fail(struct follower *follower, enum setback setback, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
+
+/* The same with the error of the connection to the cluster. */
+bool follower_lose_target(struct follower *follower);
+
+/* Returns the text of the last setback. */
+const char *follower_problem(struct follower *follower);
+
+/* Reads the newest revision and the number of keys of the cluster's keyspace. */
+bool follower_read_keyspace(struct follower *follower, int64_t *ret_revision, uint64_t *ret_keys);
+
+/* Loads the link, if there is one, and checks that this etcd may be copied into the cluster. */
+bool follower_check_target(struct follower *follower);
+
+/* Creates the link, or takes it over. */
+bool follower_start(struct follower *follower);
+
+/* Copies etcd unless the position is still in its history, and starts the watch. */
+bool follower_resume(struct follower *follower);
+
+/* Follows until the cluster has this revision. */
+bool follower_advance(struct follower *follower, int64_t revision, const char *phase);
+
+/* Adds KV.ETCDIMPORT at the present revision to the next transaction. */
+void follower_queue(struct follower *follower, const char *action, struct slice message);
+
+/* Adds etcd's roles and users to the next transaction, and lists who needs a password. */
+bool follower_queue_users(struct follower *follower);
+
+bool follower_commit(struct follower *follower);
+
+/* Lists the users of a USERS message whose passwords cannot be copied. */
+void say_users_without_password(struct slice message);
+
+#endif

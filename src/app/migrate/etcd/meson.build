@@ -1,0 +1,1 @@
+app_sources += files('compare.c', 'etcd.c', 'follower.c', 'grpc.c', 'source.c')

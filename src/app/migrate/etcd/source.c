@@ -1,0 +1,328 @@
+#include "app/migrate/etcd/source.h"
+
+#include "access/user.h"
+#include "base/hash.h"
+#include "base/memory.h"
+#include "base/protobuf.h"
+#include "etcd/auth.h"
+#include "etcd/import.h"
+#include "etcd/messages.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+enum {
+    PAGE_SIZE_WANTED = 4 * 1024 * 1024,
+    PAGE_KEYS_MIN = 16,
+    PAGE_KEYS_MAX = 10000,
+    KNOWN_TTLS = 256 * 1024,
+};
+
+/* The fields of etcd's messages. */
+enum { FIELD_HEADER = 1, HEADER_CLUSTER_ID = 1, HEADER_REVISION = 3 };
+enum { RANGE_KEY = 1, RANGE_END, RANGE_LIMIT, RANGE_REVISION, RANGE_COUNT_ONLY = 9 };
+enum { PAGE_KVS = 2, PAGE_MORE, PAGE_COUNT };
+enum { WATCH_CREATE = 1, CREATE_START_REVISION = 3, CREATE_FRAGMENT = 8 };
+enum { WATCH_CANCELED = 4, WATCH_COMPACTED, WATCH_REASON, WATCH_FRAGMENT, WATCH_EVENTS = 11 };
+enum { LEASE_ID = 1, LEASE_GRANTED_TTL = 4, LEASES_LISTED = 2 };
+enum { ASKED_NAME = 1, ASKED_PASSWORD, LOGIN_TOKEN = 2 };
+enum { ALARM_ACTION = 1, ALARM_MEMBER_ID, ALARM_TYPE };
+enum { ALARM_ACTIVATE = 1, ALARM_DEACTIVATE = 2, ALARM_CORRUPT = 2 };
+
+/* "kvapp" in ASCII. No member has this id, so clearing the fence never clears a real alarm. */
+static const uint64_t FENCE_MEMBER_ID = 0x6b76617070;
+
+struct known_ttl {
+    int64_t id;
+    uint64_t ttl;
+};
+
+/* As a key, it is the least one. As the end of a range, it means that there is no end. */
+static const struct slice ZERO_BYTE = {(const uint8_t *)"", 1};
+
+/* Consumes the request. */
+static bool call(struct etcd_source *source, const char *method, struct buf *request)
+{
+    const bool is_done = grpc_call(source->calls, method, buf_slice(&source->token),
+                                   buf_slice(request), &source->response);
+    buf_done(request);
+    return is_done;
+}
+
+static bool has_failed_with(const struct etcd_source *source, enum etcd_error error)
+{
+    return strstr(source->failure.text, etcd_error_text(error)) != NULL;
+}
+
+bool source_has_compacted(const struct etcd_source *source)
+{
+    return has_failed_with(source, ETCD_ERR_COMPACTED);
+}
+
+/* ---- connecting ---- */
+
+static bool log_in(struct etcd_source *source)
+{
+    struct buf request = {0};
+    protobuf_put_bytes(&request, ASKED_NAME, slice_of_string(source->user));
+    protobuf_put_bytes(&request, ASKED_PASSWORD, slice_of_string(source->password));
+    if (!call(source, "Auth/Authenticate", &request)) {
+        return has_failed_with(source, ETCD_ERR_AUTH_NOT_ENABLED);
+    }
+    buf_append_slice(&source->token, protobuf_bytes(buf_slice(&source->response), LOGIN_TOKEN));
+    return true;
+}
+
+bool source_connect(struct etcd_source *source)
+{
+    source->calls = grpc_connect(source->peer, &source->failure);
+    return source->calls != NULL && (source->user == NULL || log_in(source)) &&
+           source_probe(source, 0);
+}
+
+void source_disconnect(struct etcd_source *source)
+{
+    grpc_close(source->calls);
+    grpc_close(source->watch);
+    source->calls = source->watch = NULL;
+    buf_done(&source->token);
+    buf_done(&source->response);
+    source_forget_ttls(source);
+}
+
+bool source_probe(struct etcd_source *source, int64_t revision)
+{
+    struct buf request = {0};
+    protobuf_put_bytes(&request, RANGE_KEY, ZERO_BYTE);
+    protobuf_put_number(&request, RANGE_REVISION, (uint64_t)revision);
+    protobuf_put_number(&request, RANGE_COUNT_ONLY, true);
+    if (!call(source, "KV/Range", &request)) {
+        return false;
+    }
+    const struct slice header = protobuf_bytes(buf_slice(&source->response), FIELD_HEADER);
+    source->cluster_id = protobuf_number(header, HEADER_CLUSTER_ID);
+    source->revision = (int64_t)(protobuf_number(header, HEADER_REVISION) & INT64_MAX / 2);
+    return true;
+}
+
+/* ---- keys ---- */
+
+static bool read_page(struct etcd_source *source, struct etcd_scan *scan)
+{
+    const bool is_first = scan->limit == 0;
+    const uint64_t limit = scan->page.size > PAGE_SIZE_WANTED ? scan->limit / 2 : scan->limit * 2;
+    scan->limit = limit < PAGE_KEYS_MIN   ? PAGE_KEYS_MIN
+                  : limit > PAGE_KEYS_MAX ? PAGE_KEYS_MAX
+                                          : limit;
+    buf_put_u8(&scan->start, 0);
+    struct buf request = {0};
+    protobuf_put_bytes(&request, RANGE_KEY, buf_slice(&scan->start));
+    protobuf_put_bytes(&request, RANGE_END, ZERO_BYTE);
+    protobuf_put_number(&request, RANGE_LIMIT, scan->limit);
+    protobuf_put_number(&request, RANGE_REVISION, (uint64_t)scan->revision);
+    if (!call(source, "KV/Range", &request)) {
+        return false;
+    }
+    const struct buf page = source->response;
+    source->response = scan->page;
+    scan->page = page;
+    scan->rest = reader_of(buf_slice(&page));
+    scan->is_last_page = protobuf_number(buf_slice(&page), PAGE_MORE) == 0;
+    scan->count = is_first ? protobuf_number(buf_slice(&page), PAGE_COUNT) : scan->count;
+    return true;
+}
+
+bool source_scan(struct etcd_source *source, struct etcd_scan *scan, struct slice *ret_key_value)
+{
+    while (!next_repeated(&scan->rest, PAGE_KVS, ret_key_value)) {
+        if (scan->is_last_page) {
+            *ret_key_value = slice_of(NULL, 0);
+            return true;
+        }
+        if (!read_page(source, scan)) {
+            return false;
+        }
+    }
+    buf_clear(&scan->start);
+    buf_append_slice(&scan->start, protobuf_bytes(*ret_key_value, KV_KEY));
+    return true;
+}
+
+void etcd_scan_done(struct etcd_scan *scan)
+{
+    buf_done(&scan->start);
+    buf_done(&scan->page);
+}
+
+bool source_watch(struct etcd_source *source, int64_t revision)
+{
+    grpc_close(source->watch);
+    source->watch = grpc_connect(source->peer, &source->failure);
+    source->events = (struct reader){0};
+    source->is_fragment = false;
+    struct buf request = {0};
+    const size_t begin = protobuf_begin(&request, WATCH_CREATE);
+    protobuf_put_bytes(&request, RANGE_KEY, ZERO_BYTE);
+    protobuf_put_bytes(&request, RANGE_END, ZERO_BYTE);
+    protobuf_put_number(&request, CREATE_START_REVISION, (uint64_t)revision);
+    protobuf_put_number(&request, CREATE_FRAGMENT, true);
+    protobuf_end(&request, begin);
+    const bool is_open =
+        source->watch != NULL && grpc_open_stream(source->watch, "Watch/Watch",
+                                                  buf_slice(&source->token), buf_slice(&request));
+    buf_done(&request);
+    return is_open;
+}
+
+static bool fail_canceled(struct etcd_source *source, struct slice response)
+{
+    const struct slice reason = protobuf_number(response, WATCH_COMPACTED) != 0
+                                    ? slice_of_string(etcd_error_text(ETCD_ERR_COMPACTED))
+                                    : protobuf_bytes(response, WATCH_REASON);
+    grpc_set_failure(&source->failure, "the watch was canceled: ", reason);
+    source->failure.is_temporary = !has_failed_with(source, ETCD_ERR_PERMISSION_DENIED);
+    return false;
+}
+
+bool source_next_event(struct etcd_source *source, bool waits, struct slice *ret_event)
+{
+    if (next_repeated(&source->events, WATCH_EVENTS, ret_event)) {
+        return true;
+    }
+    struct slice response;
+    if (!grpc_receive(source->watch, waits, &response)) {
+        return false;
+    }
+    if (protobuf_number(response, WATCH_CANCELED) != 0) {
+        return fail_canceled(source, response);
+    }
+    source->events = reader_of(response);
+    if (response.size > 0) {
+        source->is_fragment = protobuf_number(response, WATCH_FRAGMENT) != 0;
+    }
+    if (!next_repeated(&source->events, WATCH_EVENTS, ret_event)) {
+        *ret_event = slice_of(NULL, 0);
+    }
+    return true;
+}
+
+/* ---- leases ---- */
+
+bool source_lease_ttl(struct etcd_source *source, int64_t id, uint64_t *ret_ttl)
+{
+    if (source->ttls == NULL) {
+        source->ttls = memory_new(KNOWN_TTLS, sizeof *source->ttls);
+    }
+    struct known_ttl *known = &source->ttls[hash_bytes(&id, sizeof id) % KNOWN_TTLS];
+    if (known->id != id) {
+        struct buf request = {0};
+        protobuf_put_number(&request, LEASE_ID, (uint64_t)id);
+        if (!call(source, "Lease/LeaseTimeToLive", &request)) {
+            return false;
+        }
+        known->id = id;
+        known->ttl = protobuf_number(buf_slice(&source->response), LEASE_GRANTED_TTL);
+    }
+    *ret_ttl = known->ttl;
+    return true;
+}
+
+void source_forget_ttls(struct etcd_source *source)
+{
+    free(source->ttls);
+    source->ttls = NULL;
+}
+
+/* Calls a method without arguments. The caller frees the response. */
+static bool list(struct etcd_source *source, const char *method, struct buf *ret_response)
+{
+    const bool is_done = call(source, method, &(struct buf){0});
+    *ret_response = source->response;
+    source->response = (struct buf){0};
+    return is_done;
+}
+
+bool source_put_leases(struct etcd_source *source, struct buf *out)
+{
+    struct buf leases;
+    bool is_done = list(source, "Lease/LeaseLeases", &leases);
+    struct reader reader = reader_of(buf_slice(&leases));
+    for (struct slice lease; is_done && next_repeated(&reader, LEASES_LISTED, &lease);) {
+        const uint64_t id = protobuf_number(lease, LEASE_ID);
+        uint64_t ttl = 0;
+        is_done = source_lease_ttl(source, (int64_t)id, &ttl);
+        const size_t begin = protobuf_begin(out, IMPORT_LEASE);
+        protobuf_put_number(out, IMPORT_LEASE_TTL, ttl);
+        protobuf_put_number(out, IMPORT_LEASE_ID, id);
+        protobuf_end(out, begin);
+    }
+    buf_done(&leases);
+    return is_done;
+}
+
+/* ---- users ---- */
+
+/* Appends the role or user that the last response describes. */
+static void put_described(const struct etcd_source *source, uint32_t field, struct slice name,
+                          struct buf *out)
+{
+    const size_t begin = protobuf_begin(out, field);
+    protobuf_put_bytes(out, IMPORT_NAME, name);
+    struct reader reader = reader_of(buf_slice(&source->response));
+    for (struct slice listed; next_repeated(&reader, AUTH_LISTED, &listed);) {
+        protobuf_put_message(out, AUTH_LISTED, listed);
+    }
+    if (field == IMPORT_USER && source->token.size > 0 &&
+        slice_equal(name, slice_of_string(source->user))) {
+        char hash[PASSWORD_HASH_SIZE + 1];
+        password_hash(slice_of_string(source->password), hash);
+        protobuf_put_bytes(out, IMPORT_PASSWORD_HASH, slice_of_string(hash));
+    }
+    protobuf_end(out, begin);
+}
+
+static bool put_all(struct etcd_source *source, uint32_t field, struct buf *out)
+{
+    const bool is_role = field == IMPORT_ROLE;
+    struct buf names;
+    bool is_done = list(source, is_role ? "Auth/RoleList" : "Auth/UserList", &names);
+    struct reader reader = reader_of(buf_slice(&names));
+    for (struct slice name; is_done && next_repeated(&reader, AUTH_LISTED, &name);) {
+        struct buf request = {0};
+        protobuf_put_bytes(&request, ASKED_NAME, name);
+        if (call(source, is_role ? "Auth/RoleGet" : "Auth/UserGet", &request)) {
+            put_described(source, field, name, out);
+        } else {
+            is_done = has_failed_with(source, ETCD_ERR_ROLE_NOT_FOUND) ||
+                      has_failed_with(source, ETCD_ERR_USER_NOT_FOUND);
+        }
+    }
+    buf_done(&names);
+    return is_done;
+}
+
+/* etcd 3.4 lacks AuthStatus, but every version tells by how it refuses a login without a name. */
+static bool put_whether_enabled(struct etcd_source *source, struct buf *out)
+{
+    const bool is_enabled = source->token.size > 0 ||
+                            call(source, "Auth/Authenticate", &(struct buf){0}) ||
+                            has_failed_with(source, ETCD_ERR_AUTH_FAILED);
+    protobuf_put_number(out, IMPORT_ENABLES_AUTH, is_enabled);
+    return is_enabled || has_failed_with(source, ETCD_ERR_AUTH_NOT_ENABLED);
+}
+
+bool source_put_users(struct etcd_source *source, struct buf *out)
+{
+    const size_t begin = out->size;
+    return put_all(source, IMPORT_ROLE, out) && put_all(source, IMPORT_USER, out) &&
+           (out->size == begin || put_whether_enabled(source, out));
+}
+
+bool source_fence(struct etcd_source *source, bool is_raised)
+{
+    struct buf request = {0};
+    protobuf_put_number(&request, ALARM_ACTION, is_raised ? ALARM_ACTIVATE : ALARM_DEACTIVATE);
+    protobuf_put_number(&request, ALARM_MEMBER_ID, FENCE_MEMBER_ID);
+    protobuf_put_number(&request, ALARM_TYPE, ALARM_CORRUPT);
+    return call(source, "Maintenance/Alarm", &request);
+}

@@ -1,0 +1,78 @@
+/*
+ * The calls that a migration makes to etcd. A function that returns false has left the cause in
+ * source->failure. Slices are valid until the next call; those of a watch until its next event.
+ */
+#ifndef APP_MIGRATE_ETCD_SOURCE_H
+#define APP_MIGRATE_ETCD_SOURCE_H
+
+#include "app/migrate/etcd/grpc.h"
+
+struct etcd_source {
+    const struct grpc_peer *peer;
+    const char *user; /* NULL: no login */
+    const char *password;
+    struct grpc_failure failure;
+    struct grpc *calls;
+    struct grpc *watch; /* has its own connection, so that unread events hold up no call */
+    struct buf token;
+    struct buf response;
+    uint64_t cluster_id;
+    int64_t revision; /* the newest one that etcd has named */
+    struct known_ttl *ttls;
+    struct reader events; /* the rest of the watch's last response */
+    bool is_fragment;
+};
+
+/* Connects, logs in, and reads the ids and the revision. */
+bool source_connect(struct etcd_source *source);
+void source_disconnect(struct etcd_source *source);
+
+/* Whether the last failure is that etcd has compacted a revision. */
+bool source_has_compacted(const struct etcd_source *source);
+
+/* Reads source->revision, linearizably. With a revision, also checks that it is not compacted. */
+bool source_probe(struct etcd_source *source, int64_t revision);
+
+/* ---- keys ---- */
+
+/* Begin with the revision and zeros. `start` must be freed. */
+struct etcd_scan {
+    int64_t revision;
+    uint64_t count; /* of all keys; known after the first key */
+    struct buf start;
+    struct buf page;
+    struct reader rest;
+    uint64_t limit;
+    bool is_last_page;
+};
+
+/* Returns the next KeyValue in the order of keys; an empty one at the end. */
+bool source_scan(struct etcd_source *source, struct etcd_scan *scan, struct slice *ret_key_value);
+void etcd_scan_done(struct etcd_scan *scan);
+
+/* Watches all keys from this revision on. */
+bool source_watch(struct etcd_source *source, int64_t revision);
+
+/* Returns the next Event, or an empty one if none has arrived. For `waits`, see grpc_receive. */
+bool source_next_event(struct etcd_source *source, bool waits, struct slice *ret_event);
+
+/* Whether the last event is known to be the last one of its revision. */
+static inline bool source_is_between_revisions(const struct etcd_source *source)
+{
+    return source->events.left == 0 && !source->is_fragment;
+}
+
+/* ---- leases, users and alarms ---- */
+
+/* Returns the granted TTL of a lease; 0 if it has ended. The result may come from a cache. */
+bool source_lease_ttl(struct etcd_source *source, int64_t id, uint64_t *ret_ttl);
+void source_forget_ttls(struct etcd_source *source);
+
+/* These two append the fields of a message of etcd/import.h. */
+bool source_put_leases(struct etcd_source *source, struct buf *out);
+bool source_put_users(struct etcd_source *source, struct buf *out);
+
+/* Raises or clears the alarm CORRUPT. While it is raised, etcd changes no key and no lease. */
+bool source_fence(struct etcd_source *source, bool is_raised);
+
+#endif

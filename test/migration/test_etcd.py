@@ -1,0 +1,335 @@
+"""kvapp migrate etcd://...: copies a real etcd with its revisions, follows it, and cuts over."""
+
+import contextlib
+import os
+import shutil
+import socket
+import subprocess
+import sys
+import tempfile
+import threading
+import time
+from collections.abc import Iterator
+from typing import Any
+
+HERE = os.path.dirname(os.path.abspath(__file__))
+sys.path[:0] = [os.path.join(HERE, "..", "lib"), os.path.join(HERE, "..", "etcd")]
+
+import resp
+import rpc
+from certificates import Authority, openssl
+from cluster import HOST, REPORTS, Cluster, Environment, die_with_parent, environment_of
+from tap import Skip, case, expect, expect_equal, run, wait_until
+
+import etcd
+
+ETCD = os.environ.get("KVAPP_TEST_ETCD", "etcd")
+ALL = {1: b"\0", 2: b"\0"}
+FOLLOWING = "the cluster follows a source, and takes no other writes"
+COMPACTED = "etcdserver: mvcc: required revision has been compacted"
+
+
+class Etcd:
+    """An etcd of one member, which runs within a `with` statement."""
+
+    def __init__(self, env: Environment, *arguments: str, scheme: str = "http") -> None:
+        if shutil.which(ETCD) is None:
+            raise Skip("there is no etcd; Debian's package is etcd-server")
+        self.client_address = f"{HOST}:{env.ports.take()}"
+        self.url = "etcd://" + self.client_address
+        clients, peers = f"{scheme}://{self.client_address}", f"http://{HOST}:{env.ports.take()}"
+        self.command = [
+            ETCD, "--data-dir", tempfile.mkdtemp(dir=env.folder), "--listen-client-urls", clients,
+            "--advertise-client-urls", clients, "--listen-peer-urls", peers,
+            "--initial-advertise-peer-urls", peers, "--initial-cluster", "default=" + peers,
+            "--heartbeat-interval", "20", "--election-timeout", "200", *arguments]
+        self.process: Any = None
+
+    def start(self) -> None:
+        self.process = subprocess.Popen(self.command, stderr=subprocess.DEVNULL,
+                                        preexec_fn=die_with_parent)
+        wait_until(self.is_listening, 30, "etcd listens")
+
+    def is_listening(self) -> bool:
+        with socket.socket() as probe:
+            return probe.connect_ex((HOST, int(self.client_address.split(":")[1]))) == 0
+
+    def kill(self) -> None:
+        self.process.kill()
+        self.process.wait()
+
+    def __enter__(self) -> "Etcd":
+        self.start()
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.kill()
+
+
+def migrate(env: Environment, cluster: Cluster, *words: str, status: int = 0) -> str:
+    done = env.run("migrate", "--cluster", cluster.text, *words, timeout=60)
+    output = (done.stdout + done.stderr).decode()
+    expect_equal(done.returncode, status, f"the exit status after {output!r}")
+    return output
+
+
+class Follower:
+    """kvapp migrate in the background."""
+
+    def __init__(self, env: Environment, cluster: Cluster, *words: str) -> None:
+        handle, self.path = tempfile.mkstemp(dir=env.folder)
+        self.process = subprocess.Popen(
+            [env.binary, "migrate", "--cluster", cluster.text, *words], stdout=handle,
+            stderr=handle, env=environment_of(), preexec_fn=die_with_parent)
+        os.close(handle)
+
+    def output(self) -> str:
+        with open(self.path, encoding="utf-8") as file:
+            return file.read()
+
+
+@contextlib.contextmanager
+def following(env: Environment, cluster: Cluster, *words: str) -> Iterator[Follower]:
+    follower = Follower(env, cluster, *words)
+    try:
+        wait_until(lambda: "Following" in follower.output() or follower.process.poll() is not None,
+                   40, "kvapp migrate has caught up")
+        expect("Following" in follower.output(), "kvapp migrate has failed", follower.output())
+        yield follower
+    finally:
+        follower.process.kill()
+        follower.process.wait()
+    expect(not REPORTS.search(follower.output()), "a report", follower.output())
+
+
+def contents(client: rpc.Client) -> tuple[int, list[bytes]]:
+    """The revision, and the encoded KeyValues."""
+    response = client.call("KV/Range", ALL)
+    return response.revision, response.fields.get(2, [])
+
+
+def wait_equal(old: rpc.Client, new: rpc.Client) -> None:
+    revision = old.call("KV/Range", {1: b"a"}).revision
+    wait_until(lambda: rpc.error_of(new.call, "KV/Range", {1: b"a", 4: revision}) is None, 40,
+               f"kvapp has revision {revision}")
+    expect(contents(old) == contents(new), "the keyspaces differ")
+
+
+def history(client: rpc.Client, first: int, last: int) -> list[bytes]:
+    """The encoded events of these revisions, with their previous values."""
+    stream = client.stream("Watch/Watch")
+    stream.ask({1: {**ALL, 3: first, 6: 1}})
+    events: list[rpc.Message] = []
+    while not events or events[-1].part(2).number(3) < last:
+        events += stream.receive().parts(11)
+    stream.call.cancel()
+    return [event.data for event in events if event.part(2).number(3) <= last]
+
+
+def put_many(client: rpc.Client, prefix: bytes, count: int, size: int) -> None:
+    for first in range(0, count, 100):
+        client.call("KV/Txn", {2: [{2: {1: b"%s%05d" % (prefix, number), 2: b"v" * size}}
+                                   for number in range(first, first + 100)]})
+
+
+@case(timeout=90)
+def revisions_leases_and_acknowledged_writes_survive_the_cut_over(env: Environment) -> None:
+    cluster = env.cluster()
+    with Etcd(env) as source:
+        old, new = rpc.Client(source), rpc.Client(cluster.followers()[0])
+        put_many(old, b"jobs/", 1500, 1000)
+        lock, idle = old.grant(300), old.grant(400)
+        old.put(b"large", b"x" * 1500000)
+        old.put(b"\0binary\xff", b"")
+        old.put(b"lock", b"first", lock)
+        first = old.put(b"lock", b"second", lock)
+        expect("1503 keys" in migrate(env, cluster, source.url, "--check"), "the check's count")
+        acknowledged = []
+
+        def write() -> None:
+            while rpc.error_of(lambda: acknowledged.append(old.put(b"counter", b"1"))) is None:
+                time.sleep(0.005)
+
+        with following(env, cluster, source.url) as follower:
+            expect_equal(rpc.error_of(new.put, b"a", b"1"), ("FAILED_PRECONDITION", FOLLOWING))
+            old.put(b"large", b"y" * 1500000)
+            revoked = old.grant(500)
+            old.put(b"session", b"", revoked)
+            old.call("Lease/LeaseRevoke", {1: revoked})
+            old.call("KV/DeleteRange", rpc.prefix(b"jobs/00"))
+            writer = threading.Thread(target=write, daemon=True)
+            writer.start()
+            wait_until(lambda: acknowledged, 20, "a write")
+            expect("keys are equal" in migrate(env, cluster, source.url, "--verify"), "--verify")
+            output = migrate(env, cluster, source.url, "--cut-over")
+            expect_equal(follower.process.wait(20), 0, "the exit status of the follower")
+            writer.join()
+        last = acknowledged[-1]
+        expect(f"at revision {last}." in output and "in 300 seconds" in output, "output", output)
+        expect(contents(old) == contents(new), "the keyspaces differ")
+        expect(history(old, first + 1, last) == history(new, first + 1, last), "histories differ")
+        expect(rpc.error_of(old.call, "KV/DeleteRange", ALL) is not None, "etcd takes deletes")
+        expect_equal(len(history(new, first, first)), 1, "events of the oldest revision")
+        expect_equal(rpc.error_of(new.call, "KV/Range", {1: b"a", 4: first - 1}),
+                     ("OUT_OF_RANGE", COMPACTED))
+        expect_equal([new.call("Lease/LeaseTimeToLive", {1: lease}).number(4)
+                      for lease in (lock, idle, revoked)], [300, 400, 0], "granted TTLs")
+        expect_equal(new.put(b"a", b"1"), last + 1, "the next revision")
+        new.call("Lease/LeaseRevoke", {1: lock})
+        expect_equal(new.call("KV/Range", {1: b"lock"}).number(4), 0, "keys of a revoked lease")
+        expect("--replace" in migrate(env, cluster, source.url, status=1), "a second migration")
+        etcd.ctl(source.client_address, "alarm", "disarm")
+        old.put(b"b", b"1")
+        expect_equal(migrate(env, cluster, source.url, "--verify", status=1).splitlines()[:2],
+                     ["only in kvapp: a", "only in etcd: b"])
+    cluster.wait_equal()
+
+
+@case(timeout=120)
+def following_resumes_after_failures_and_copies_again_after_a_compaction(env: Environment) -> None:
+    cluster = env.cluster()
+    with Etcd(env) as source:
+        old = rpc.Client(source)
+        with following(env, cluster, source.url):
+            put_many(old, b"a", 300, 10)
+            new = rpc.Client(cluster.followers()[0])
+            cluster.wait_leader().kill()
+            put_many(old, b"a", 200, 20)
+            source.kill()
+            source.start()
+            old = rpc.Client(source)
+            put_many(old, b"b", 200, 20)
+            wait_equal(old, new)
+        # etcd lets a Txn change a key twice if the range of a delete has no end.
+        rpc.error_of(old.call, "KV/Txn", {2: [{3: {1: b"b", 2: b"\0"}}, {2: {1: b"b00001"}}]})
+        with following(env, cluster, source.url) as follower:
+            expect("Copying" not in follower.output(), "a needless copy", follower.output())
+            wait_equal(old, new)
+        watch = new.stream("Watch/Watch")
+        watch.ask({1: ALL})
+        old.call("KV/DeleteRange", rpc.prefix(b"a001"))
+        old.call("KV/Compact", {1: old.put(b"c", b"1")})
+        with following(env, cluster, source.url) as follower:
+            expect("a new copy" in follower.output(), "no new copy", follower.output())
+            wait_equal(old, new)
+        expect(watch.receive().number(5) > 0, "a watch that has missed events continues")
+    with Etcd(env) as other:
+        rpc.Client(other).put(b"a", b"1")
+        expect("another etcd" in migrate(env, cluster, other.url, status=1), "another source")
+        expect("never go back" in migrate(env, cluster, other.url, "--replace", status=1),
+               "a lower revision")
+    cluster.wait_equal()
+
+
+@case(timeout=90)
+def users_come_along_over_tls(env: Environment) -> None:
+    authority = Authority(env.folder)
+    server, client = authority.sign("etcd"), authority.sign("nobody")
+    trusted = os.path.join(env.folder, "ca.pem")  # etcd rejects a CA file that also has the key.
+    openssl("x509", "-in", authority.path, "-out", trusted)
+    cluster = env.cluster(size=1)
+    target = cluster.servers[0].client_address
+    with Etcd(env, "--cert-file", server, "--key-file", server, "--client-cert-auth",
+              "--trusted-ca-file", trusted, scheme="https") as source:
+        def ctl(line: str) -> str:
+            return etcd.ctl("https://" + source.client_address, "--cacert", trusted,
+                            "--cert", client, "--key", client, *line.split())
+
+        for line in ("put app/a 1", "put other 2", "user add root:secret", "user add app:old",
+                     "user grant-role root root", "user add gone:old", "role add reader",
+                     "role grant-permission reader read app/ --prefix",
+                     "user grant-role app reader", "auth enable"):
+            ctl(line)
+        tls = ("--source-tls-ca", trusted, "--source-tls-cert", client)
+        url = "etcds://root:secret@" + source.client_address
+        for login, error in (("", "role root"), ("root:wrong@", "authentication failed")):
+            output = migrate(env, cluster, url.replace("root:secret@", login), *tls, status=1)
+            expect(error in output, "the error", output)
+        with following(env, cluster, url, *tls) as follower:
+            expect("at kvapp: app gone\n" in follower.output(), "the list", follower.output())
+            expect("user name is empty" in etcd.ctl_error(target, "get", "other"), "no login")
+            expect("failed" in etcd.ctl_error(target, "--user", "app:old", "get", "app/a"), "login")
+            etcd.ctl(target, "--user", "root:secret", "user", "passwd", "app",
+                     "--interactive=false", stdin="new\n")
+            ctl("--user root:secret user delete gone")
+            migrate(env, cluster, url, *tls, "--cut-over")
+    expect_equal(etcd.ctl(target, "--user", "root:secret", "user", "list"), "app\nroot\n")
+    expect_equal(etcd.ctl(target, "--user", "app:new", "get", "app/a"), "app/a\n1\n")
+    expect("denied" in etcd.ctl_error(target, "--user", "app:new", "get", "other"), "permissions")
+
+
+@case(timeout=60)
+def what_does_not_fit_is_named(env: Environment) -> None:
+    cluster = env.cluster(size=1)
+    with Etcd(env) as source:
+        old = rpc.Client(source)
+        old.put(b"k" * 4001, b"")
+        old.put(b"a", b"")
+        expect("counting each zero byte twice: kkk" in
+               migrate(env, cluster, source.url, "--check", status=1), "the check")
+        expect("must first run" in migrate(env, cluster, source.url, "--cut-over", status=1),
+               "an early cut-over")
+        expect("longer than 4000" in migrate(env, cluster, source.url, status=1), "the copy")
+        expect("longer than 4000" in migrate(env, cluster, source.url, "--cut-over", status=1),
+               "a cut-over without a complete copy")
+        expect_equal(rpc.error_of(contents, rpc.Client(cluster.servers[0])),
+                     ("OUT_OF_RANGE", COMPACTED), "a read of the incomplete copy")
+        old.put(b"a", b"etcd still takes writes")
+
+
+# ---- the server's side ----
+
+def imported(redis: resp.Connection, kind: str, *writes: tuple[Any, ...]) -> list[Any]:
+    epoch = redis.ask("KV.FOLLOW", "START", kind, kind, "old", "RESET")
+    head = [("MULTI",), ("KV.FOLLOW", "AT", kind, epoch, "", "1")]
+    return redis.pipeline([*head, *writes, ("EXEC",)])[-1][1:]
+
+
+def action(name: str, revision: int, *pairs: dict[int, Any]) -> tuple[Any, ...]:
+    """All leases have a TTL of two seconds."""
+    return ("KV.ETCDIMPORT", name, revision, rpc.encode({1: [{2: pair, 15: 2} for pair in pairs]}))
+
+
+@case()
+def an_import_needs_its_link_and_possible_revisions(env: Environment) -> None:
+    good = {1: b"a", 2: 5, 3: 10, 4: 2}
+    with resp.Connection(env.cluster(size=1).servers[0].client_address) as redis:
+        expect(isinstance(redis.ask(*action("BEGIN", 9)), resp.Error), "an import without a link")
+        for kind, write in (("REDIS", action("BEGIN", 9)), ("ETCD", ("SET", "a", 1))):
+            expect(imported(redis, kind, write)[0].startswith(b"READONLY"), "the other keyspace")
+        redis.ask("KV.FOLLOW", "STOP", "REDIS")
+        expect_equal(imported(redis, "ETCD", action("BEGIN", 9)), [b"OK"])
+        for bad in (action("BEGIN", 8), action("BEGIN", 2**62), action("LOAD", 9, good),
+                    action("APPLY", 11), action("APPLY", 10, good, {**good, 4: 7}),
+                    action("APPLY", 10, {**good, 1: b""}), action("APPLY", 10, {**good, 2: 0}),
+                    action("USERS", 9), ("KV.ETCDIMPORT", "APPLY", 10, b"\xff")):
+            expect(isinstance(imported(redis, "ETCD", bad)[0], resp.Error), "accepted", bad)
+            expect(b"kv.etcdimport: " in redis.ask("KV.FOLLOWING")[0][-1], "the link works", bad)
+            expect_equal(redis.ask("KV.ETCDSCAN", 0, ""), [9, 0, b""], "the keyspace")
+
+
+@case()
+def leases_wait_for_the_cut_over_and_history_is_compacted_meanwhile(env: Environment) -> None:
+    cluster = env.cluster(size=1)
+    lock = {1: b"lock", 2: 5, 3: 5, 4: 1, 6: 77}
+    with resp.Connection(cluster.servers[0].client_address) as redis:
+        updates = [action("APPLY", 10 + i, {1: b"a", 2: 10, 3: 10 + i, 4: 1 + i})
+                   for i in range(1000)]
+        imported(redis, "ETCD", action("BEGIN", 9), action("LOAD", 9, lock), *updates)
+        expect_equal(redis.ask("SAVE"), b"OK", "a snapshot")
+    cluster.stop()
+    server = cluster.start().servers[0]
+    client = rpc.Client(server)
+    client.call("KV/Compact", {1: 1009, 2: 1})
+    wait_until(lambda: client.call("Lease/LeaseTimeToLive", {1: 77}).number(3) == 0, 10, "the TTL")
+    time.sleep(1.5)  # TimeToLive rounds down.
+    expect_equal(len(contents(client)[1]), 2, "keys after the TTL")
+    with resp.Connection(server.client_address) as redis:
+        stopped = time.monotonic()
+        redis.ask("KV.FOLLOW", "STOP")
+    wait_until(lambda: len(contents(client)[1]) == 1, 20, "the lease ends")
+    expect(time.monotonic() - stopped > 1.9, "the lease has ended before its full TTL")
+
+
+if __name__ == "__main__":
+    run()
