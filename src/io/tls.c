@@ -13,7 +13,6 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "io/backend.h"
-#include "io/tls_alpn.h"
 #include "io/tls_check.h"
 #include "io/tls_files.h"
 #include "io/tls_stream.h"

@@ -64,7 +64,7 @@ ARROWS = {
     "app": ["node", "server", "cli", "client", "rdb", "values/hash_fields.h", "scripts/library.h",
             "sim", "watch", "pages", "etcd", "storage", "commands", "kv", "kvapp/raft.h",
             "wire/membership.h", "wire/quarantine.h", "front/http/http_request.h",
-            "front/http/browser_ports.h", "io/crash.h", "io/io.h", "io/tls.h", "io/tls_alpn.h",
+            "front/http/browser_ports.h", "io/crash.h", "io/io.h", "io/tls.h", "io/tls_stream.h",
             "front/etcd/grpc/framing.h", "access/user.h"],
     "sim": ["server", "front", "peers", "node", "client", "io", "commands", "kv", "storage", "raft",
             "wire", "redis", "values", "front/redis/connection.h", "etcd/calls.h", "rdb/write.h"],
