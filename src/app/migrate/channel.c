@@ -210,7 +210,8 @@ void channel_close(struct channel *channel)
     channel->taken = 0;
 }
 
-void address_split(const char *address, char ret_host[ADDRESS_SIZE_MAX], const char **ret_port)
+void address_host_and_port(const char *address, char ret_host[ADDRESS_SIZE_MAX],
+                           const char **ret_port)
 {
     const char *colon = strrchr(address, ':');
     const int brackets = address[0] == '[';
@@ -264,7 +265,7 @@ bool channel_open(struct channel *channel, const char *address)
     if (channel->tls != NULL) {
         char host[ADDRESS_SIZE_MAX];
         const char *port;
-        address_split(address, host, &port);
+        address_host_and_port(address, host, &port);
         io_tls_connect(channel->io, channel->stream, channel->tls, host);
     }
     io_receive_start(channel->io, channel->stream, &channel->receive);

@@ -69,6 +69,7 @@ bool channel_demand(struct channel *channel, const char *const *words, struct re
 bool channel_sleep(struct io *io, uint32_t ms);
 
 /* Splits a valid host:port. The host has no brackets. */
-void address_split(const char *address, char ret_host[ADDRESS_SIZE_MAX], const char **ret_port);
+void address_host_and_port(const char *address, char ret_host[ADDRESS_SIZE_MAX],
+                           const char **ret_port);
 
 #endif
