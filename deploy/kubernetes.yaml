@@ -1,5 +1,5 @@
 # Made from deploy/chart by ./dev manifests. docs/KUBERNETES.md explains both.
-# Checksum of the chart: 0d29bc6800e1776ab4cf36a6a27da7660104dba8e74af9c95eff9589c2687ed1
+# Checksum of the chart: 0b163c892f9e81231d69fac57673960fbcf6512fac477661c556a52100692a0c
 ---
 # Source: kvapp/templates/servers.yaml
 apiVersion: policy/v1

@@ -269,6 +269,8 @@ struct kvapp_node_options {
     /* The token of an etcd client expires when it has not been used for this long [300000; 0:
      * never]. */
     uint64_t etcd_token_ttl_ms;
+    /* Bytes of recent writes that are kept so that Redis replicas can resume [16 MiB]. */
+    uint64_t repl_backlog_size;
 };
 
 /* ---- changing options while the node runs ---- */
@@ -306,8 +308,8 @@ struct kvapp_settings {
  * Changes options of a running node. It uses these fields and ignores all others: log_level,
  * memory_max, priority, clients_max, client_timeout_ms, redis_writes, redis_mode, redis_role,
  * slowlog_us, slowlog_entries, tracking_keys, latency_monitor_ms, snapshot_entries, snapshot_bytes,
- * snapshot_rate, cluster_settings, hold_feature_level, all fields whose names begin with tls, and
- * network_delay_ms and client_delay_ms of `timing`.
+ * snapshot_rate, cluster_settings, hold_feature_level, repl_backlog_size, all fields whose names
+ * begin with tls, and network_delay_ms and client_delay_ms of `timing`.
  *
  * A change of `tls` applies to new connections. KVAPP_TLS_REQUIRE also makes the node connect to
  * the other servers again, with TLS; it is refused unless TLS was allowed before.

@@ -4,6 +4,7 @@
 #include "base/limits.h"
 #include "base/number.h"
 #include "commands/admin/settings.h"
+#include "commands/admin/source.h"
 #include "commands/dump/load.h"
 #include "commands/executor/executor.h"
 #include "commands/internal_call.h"
@@ -46,6 +47,7 @@ static const struct command_rows *const files[] = {
     [27] = &backup_rows,
     [28] = &setting_rows,
     [29] = &follow_rows,
+    [30] = &source_rows,
 };
 
 enum { FILES = sizeof files / sizeof files[0], NUMBERS_PER_FILE = 100 };

@@ -5,6 +5,7 @@ commands_sources = files(
     'keyspace.c', 'largest_keys.c', 'list/list.c', 'list/list_positions.c', 'member_heap.c', 'operations.c',
     'ranges.c', 'rendering.c', 'reply.c', 'scan.c', 'set.c', 'set_algebra.c', 'sort.c', 'translation.c',
     'admin/backups.c', 'admin/follow.c', 'admin/settings.c',
+    'admin/source.c', 'dump/dump_file.c',
     'admin/users.c', 'dump/dump.c', 'dump/dump_stream.c', 'dump/load.c', 'dump/load_arguments.c',
     'dump/restore.c', 'sorted_set/sorted_set.c', 'sorted_set/sorted_set_algebra.c',
     'sorted_set/sorted_set_combine.c', 'sorted_set/sorted_set_range.c',

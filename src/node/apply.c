@@ -124,6 +124,11 @@ void observe_written_keys(struct kvapp_node *node, bool are_listed)
     kv_note_written(node->machine.kv, WRITES_FOR_COPIES, are_listed);
 }
 
+void observe_effects(struct kvapp_node *node, bool are_noted)
+{
+    kv_note_effects(node->machine.kv, are_noted);
+}
+
 static void tell_observers(struct kvapp_node *node, const struct applied_entry *applied,
                            bool has_replied)
 {

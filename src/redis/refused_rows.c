@@ -6,9 +6,6 @@
 #define HAS_NO_MASTER                                                                              \
     "kvapp's servers elect their leader and connect to no address that a client names. FAILOVER "  \
     "changes the leader, `kvapp client member` the members, and `kvapp import` reads Redis's data"
-#define HAS_NO_STREAM                                                                              \
-    "kvapp does not replicate to servers and tools of Redis. `kvapp client backup` and `kvapp "    \
-    "export` copy the data"
 #define HAS_NO_MODULES "kvapp has no modules. Scripts and functions can add commands"
 
 static const struct command_row rows[] = {
@@ -59,15 +56,6 @@ static const struct command_row rows[] = {
      .summary = "Not supported: there are no modules",
      .syntax = "name",
      .redis = REFUSED(HAS_NO_MODULES)},
-    {.name = "psync",
-     .arity = -3,
-     .flags = ROW_ADMIN | ROW_NOSCRIPT | ROW_NO_MULTI,
-     .group = "server",
-     .since = "2.8.0",
-     .complexity = "O(1)",
-     .summary = "Not supported: Redis replicas cannot replicate from kvapp",
-     .syntax = "replicationid offset:integer",
-     .redis = REFUSED(HAS_NO_STREAM)},
     {.name = "replicaof",
      .arity = 3,
      .flags = ROW_ADMIN | ROW_NOSCRIPT | ROW_STALE,
@@ -86,14 +74,6 @@ static const struct command_row rows[] = {
      .summary = "Not supported: the servers elect their leader",
      .syntax = "host port:integer",
      .redis = REFUSED(HAS_NO_MASTER)},
-    {.name = "sync",
-     .arity = 1,
-     .flags = ROW_ADMIN | ROW_NOSCRIPT | ROW_NO_MULTI,
-     .group = "server",
-     .since = "1.0.0",
-     .complexity = "O(1)",
-     .summary = "Not supported: Redis replicas cannot replicate from kvapp",
-     .redis = REFUSED(HAS_NO_STREAM)},
 };
 
 const struct command_rows redis_refused_rows = COMMAND_ROWS(rows);

@@ -89,6 +89,7 @@ int kvapp_node_change_options(struct kvapp_node *node, const struct kvapp_node_o
     node->options.slowlog_us = options->slowlog_us;
     node->options.slowlog_entries = options->slowlog_entries;
     node->options.tracking_keys = options->tracking_keys;
+    node->options.repl_backlog_size = options->repl_backlog_size;
     node->options.latency_monitor_ms = options->latency_monitor_ms;
     node->options.snapshot_entries = options->snapshot_entries;
     node->options.snapshot_bytes = options->snapshot_bytes;

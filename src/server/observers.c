@@ -6,6 +6,7 @@
     OBSERVER(keyspace_events_observer) /* keyspace notifications */                                \
     OBSERVER(script_messages_observer) /* what scripts have published */                           \
     OBSERVER(tracking_observer)        /* client-side caches */                                    \
+    OBSERVER(replication_observer)     /* the stream for Redis replicas */                         \
     OBSERVER(etcd_users_observer)      /* etcd's users and roles */
 
 #define DECLARE(name) extern const struct observer name;

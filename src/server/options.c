@@ -70,6 +70,7 @@ void kvapp_node_options_init(struct kvapp_node_options *ret_options)
         .etcd_max_txn_ops = ETCD_OPERATIONS_MAX,
         .etcd_max_request_bytes = ETCD_REQUEST_SIZE_MAX,
         .etcd_token_ttl_ms = 5 * 60 * 1000,
+        .repl_backlog_size = 16 * 1024 * 1024,
     };
 }
 

@@ -1,6 +1,7 @@
 # Live migration from Redis and etcd, and back.
 foreach file : [
     'test_follow.py',
+    'test_source.py',
 ]
     test(
         'migration-' + fs.stem(file).substring(5),

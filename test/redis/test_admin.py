@@ -187,7 +187,6 @@ REFUSED = {
     "SLAVEOF NO ONE": "FAILOVER changes the leader",
     "MIGRATE 127.0.0.1 1 key 0 1": "with RESTORE",
     "MODULE LOAD /tmp/a.so": "Scripts and functions",
-    "PSYNC ? -1": "kvapp client backup",
 }
 
 

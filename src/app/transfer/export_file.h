@@ -11,7 +11,7 @@ struct export_counts {
     uint64_t expiring_hashes; /* whose fields do not expire in the file */
 };
 
-/* Is called after each MiB. Returns false to end the export. */
+/* Is called after each chunk. Returns false to end the export. */
 typedef bool (*export_goes_on_fn)(void *context, const struct export_counts *counts);
 
 /* Writes all keys that have not expired, of all databases, and the libraries of functions. Returns

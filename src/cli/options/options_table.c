@@ -703,6 +703,17 @@ const struct option option_table[OPTION_COUNT] = {
             .help = "The maximum number of keys that this server tracks for client-side caching "
                     "(CLIENT TRACKING). Beyond that, the oldest keys are invalidated. 0: no limit.",
         },
+    [OPTION_REPL_BACKLOG_SIZE] =
+        {
+            OF_SERVER(OPTION_BYTES),
+            NAMES(REPL_BACKLOG_SIZE, "repl-backlog-size", "BYTES"),
+            FIELD(repl_backlog_size),
+            .at_run_time = true,
+            RANGE(1, INT64_MAX),
+            .initial = "16M",
+            .help = "How much of the replication stream this server keeps, so that Redis replicas "
+                    "can resume without a full copy. Unused while the cluster has no replicas.",
+        },
     [OPTION_LATENCY_MONITOR_THRESHOLD] =
         {
             OF_SERVER(OPTION_MS),

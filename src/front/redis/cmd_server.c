@@ -6,6 +6,7 @@
 #include "front/front.h"
 #include "front/redis/execute.h"
 #include "front/redis/members.h"
+#include "front/redis/replication/replication.h"
 #include "front/redis/sentinel.h"
 
 /* ---- ROLE ---- */
@@ -23,19 +24,22 @@ static void cmd_role(struct client_connection *connection, const struct resp_req
         resp_bulk_string(writer, MASTER_NAME_USUAL);
         return;
     }
+    const uint64_t offset = replication_offset_of(front, view_of(front->node).commit_index);
     if (role == TOLD_MASTER) {
         struct member_address replicas[RAFT_MEMBERS_MAX];
         size_t count = members_list_replicas(front, replicas);
         resp_array(writer, 3);
         resp_bulk_string(writer, "master");
-        resp_integer(writer, (int64_t)view_of(front->node).commit_index);
-        resp_array(writer, count);
+        resp_integer(writer, (int64_t)offset);
+        resp_array(writer, count + replication_count(front));
         for (size_t i = 0; i < count; i++) {
             resp_array(writer, 3);
             resp_bulk_string(writer, replicas[i].host);
             put_number_string(writer, replicas[i].port);
-            put_number_string(writer, view_of_member(front->node, replicas[i].id).match_index);
+            const uint64_t match = view_of_member(front->node, replicas[i].id).match_index;
+            put_number_string(writer, replication_offset_of(front, match));
         }
+        replication_put_role(front, writer);
         return;
     }
     struct member_address leader = {0};
@@ -45,7 +49,7 @@ static void cmd_role(struct client_connection *connection, const struct resp_req
     resp_bulk_string(writer, leader.host);
     resp_integer(writer, leader.port);
     resp_bulk_string(writer, has_leader ? "connected" : "connect");
-    resp_integer(writer, (int64_t)view_of(front->node).commit_index);
+    resp_integer(writer, (int64_t)offset);
 }
 
 /* ---- TIME ---- */

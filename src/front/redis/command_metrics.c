@@ -4,6 +4,7 @@
 
 #include "front/front.h"
 #include "front/http/metrics.h"
+#include "front/redis/replication/replication.h"
 #include "wire/activity.h"
 
 #include <stdlib.h>
@@ -39,6 +40,7 @@ void redis_write_metrics(struct front *front, struct buf *out)
         }
     }
     free(durations);
+    replication_write_metrics(front, out);
 }
 
 uint32_t redis_put_commands(const struct front *front, struct buf *out)

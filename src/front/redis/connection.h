@@ -141,6 +141,7 @@ struct redis_connection {
     struct list monitor; /* in redis_server.monitors, after MONITOR */
     struct pubsub_client *pubsub;     /* NULL: it has never subscribed, nor got other messages */
     struct tracking_client *tracking; /* NULL: CLIENT TRACKING is off */
+    struct replica *replica;          /* NULL: it has sent no REPLCONF, PSYNC or SYNC */
     uint64_t behind_since_ms;         /* for output_limit_is_broken */
     bool sees_sentinel; /* ROLE has told the client that this is a sentinel: sentinel_role.c. */
     bool is_delay_over; /* The next answer to AUTH has waited long enough: login_redis.c. */
@@ -201,6 +202,7 @@ struct redis_server {
     struct pubsub pubsub;
     struct sentinel sentinel;
     struct replicas replicas;
+    struct replication *replication;
     struct caller uploads_caller; /* drops uploads: large/upload.c */
     struct buf dropped_uploads;   /* their ids */
 };

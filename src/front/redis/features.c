@@ -4,6 +4,7 @@
 extern const struct redis_feature rights_feature;
 extern const struct redis_feature uploads_feature;
 extern const struct redis_feature monitor_feature;
+extern const struct redis_feature replication_feature;
 extern const struct redis_feature pause_feature;
 extern const struct redis_feature debug_feature;
 extern const struct redis_feature cluster_config_feature;
@@ -24,6 +25,7 @@ const struct redis_feature *const redis_features[FEATURES_MAX + 1] = {
     &rights_feature,         /* rejects what the user may not do */
     &uploads_feature,        /* rejects a request whose large value did not reach the store */
     &monitor_feature,        /* MONITOR */
+    &replication_feature,    /* PSYNC and SYNC */
     &pause_feature,          /* CLIENT PAUSE */
     &debug_feature,          /* DEBUG SLEEP, and the DEBUG commands that are scripts */
     &cluster_config_feature, /* the CONFIG SET that is a write */

@@ -2,6 +2,7 @@
 
 #include "front/front.h"
 #include "front/redis/members.h"
+#include "front/redis/replication/replication.h"
 #include "node/health.h"
 
 #include <inttypes.h>
@@ -23,7 +24,7 @@ static void put_replica(const struct front *front, size_t number,
     /* A new leader does not know yet how much a member has stored. */
     const uint64_t match = view_of_member(front->node, member->id).match_index;
     if (match != 0) {
-        buf_print(out, ",offset=%" PRIu64, match);
+        buf_print(out, ",offset=%" PRIu64, replication_offset_of(front, match));
     }
     if (peer.heard_us != 0) {
         buf_print(out, ",lag=%" PRIu64, (io_now_us(front->io) - peer.heard_us) / 1000000);
@@ -31,7 +32,7 @@ static void put_replica(const struct front *front, size_t number,
     buf_print(out, "\r\n");
 }
 
-/* Lists the connected members first, because clients may try as many replicas as are connected. */
+/* Lists disconnected members last, because clients may try as many replicas as are connected. */
 static void put_replicas(struct front *front, struct buf *out)
 {
     struct member_address members[RAFT_MEMBERS_MAX];
@@ -40,13 +41,16 @@ static void put_replicas(struct front *front, struct buf *out)
     for (size_t i = 0; i < count; i++) {
         connected += view_of_member(front->node, members[i].id).takes_part;
     }
-    buf_print(out, "connected_slaves:%zu\r\n", connected);
+    buf_print(out, "connected_slaves:%zu\r\n", connected + replication_count(front));
     size_t number = 0;
     for (int round = 0; round < 2; round++) {
         for (size_t i = 0; i < count; i++) {
             if (view_of_member(front->node, members[i].id).takes_part == (round == 0)) {
                 put_replica(front, number++, &members[i], out);
             }
+        }
+        if (round == 0) {
+            number = replication_put_replicas(front, number, out);
         }
     }
 }
@@ -69,9 +73,11 @@ static void put_leader(struct front *front, struct buf *out)
     }
     buf_print(out,
               "slave_repl_offset:%" PRIu64 "\r\nslave_priority:%" PRIu32
-              "\r\nslave_read_only:%d\r\nconnected_slaves:0\r\n",
-              view_of(front->node).last_index, front->options->priority,
-              front->options->redis_writes != KVAPP_REDIS_FORWARD);
+              "\r\nslave_read_only:%d\r\nconnected_slaves:%zu\r\n",
+              replication_offset_of(front, view_of(front->node).last_index),
+              front->options->priority, front->options->redis_writes != KVAPP_REDIS_FORWARD,
+              replication_count(front));
+    (void)replication_put_replicas(front, 0, out);
 }
 
 void info_replication(struct front *front, struct buf *out)
@@ -83,8 +89,7 @@ void info_replication(struct front *front, struct buf *out)
     } else {
         put_leader(front, out);
     }
-    buf_print(out, "master_replid:%016" PRIx64 "%024x\r\nmaster_repl_offset:%" PRIu64 "\r\n",
-              view_of(front->node).cluster_id, 0u, view_of(front->node).commit_index);
+    replication_put_stream(front, out);
 }
 
 /* ---- raft, cluster ---- */

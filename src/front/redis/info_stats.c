@@ -2,6 +2,7 @@
 
 #include "front/front.h"
 #include "front/redis/connection.h"
+#include "front/redis/replication/replication.h"
 
 #include <inttypes.h>
 
@@ -39,6 +40,7 @@ void info_stats(struct front *front, struct buf *out)
     /* kvapp never forks. */
     buf_print(out, "latest_fork_usec:0\r\ntotal_forks:0\r\ntotal_error_replies:%" PRIu64 "\r\n",
               errors);
+    replication_put_stats(front, out);
     const size_t *channels = front->redis->pubsub.subscriptions.active_count;
     buf_print(out, "pubsub_channels:%zu\r\npubsub_patterns:%zu\r\npubsubshard_channels:%zu\r\n",
               channels[CHANNEL_PLAIN], channels[CHANNEL_PATTERN], channels[CHANNEL_SHARD]);

@@ -44,4 +44,8 @@ void observe_entries(struct kvapp_node *node, const struct observer *observer);
 /* Sets whether entries list the keys that they write. Loading a snapshot turns this off. */
 void observe_written_keys(struct kvapp_node *node, bool are_listed);
 
+/* Sets whether entries have effects for replicas: kv_last_effects. Loading a snapshot turns this
+ * off. */
+void observe_effects(struct kvapp_node *node, bool are_noted);
+
 #endif

@@ -6,6 +6,7 @@
 
 #include "front/front.h"
 #include "front/redis/execute.h"
+#include "front/redis/replication/replication.h"
 
 #include "base/memory.h"
 #include "base/number.h"
@@ -150,8 +151,8 @@ bool client_read_type(struct slice name, const struct resp_writer *writer,
         const char *name;
         enum client_type type;
     } types[] = {
-        {"normal", CLIENT_NORMAL},  {"pubsub", CLIENT_PUBSUB}, {"master", CLIENT_SERVER},
-        {"replica", CLIENT_SERVER}, {"slave", CLIENT_SERVER},
+        {"normal", CLIENT_NORMAL},   {"pubsub", CLIENT_PUBSUB}, {"master", CLIENT_MASTER},
+        {"replica", CLIENT_REPLICA}, {"slave", CLIENT_REPLICA},
     };
     for (size_t i = 0; i < sizeof types / sizeof types[0]; i++) {
         if (redis_argument_is(name, types[i].name)) {
@@ -165,8 +166,10 @@ bool client_read_type(struct slice name, const struct resp_writer *writer,
 
 bool client_has_type(const struct redis_connection *redis, enum client_type type)
 {
-    return type == CLIENT_ANY ||
-           type == (pubsub_has_subscriptions(redis) ? CLIENT_PUBSUB : CLIENT_NORMAL);
+    const enum client_type own = is_replica(redis)                 ? CLIENT_REPLICA
+                                 : pubsub_has_subscriptions(redis) ? CLIENT_PUBSUB
+                                                                   : CLIENT_NORMAL;
+    return type == CLIENT_ANY || type == own;
 }
 
 bool client_is_open(const struct client_connection *client)

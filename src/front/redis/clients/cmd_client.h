@@ -8,7 +8,8 @@ enum client_type {
     CLIENT_ANY,
     CLIENT_NORMAL,
     CLIENT_PUBSUB,
-    CLIENT_SERVER, /* In Redis, other servers are clients, too. Here there are none. */
+    CLIENT_REPLICA,
+    CLIENT_MASTER, /* matches no client */
 };
 
 /* Returns false if there is no such type; then it has appended an error. */

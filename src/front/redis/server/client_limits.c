@@ -4,9 +4,12 @@
  *     timeout                     no request for so long; who waits, subscribes or monitors stays
  *     client-output-buffer-limit  unread replies; pubsub.c checks the messages of subscribers
  *     maxmemory-clients           the buffers of all clients together; the largest ones go first
+ *
+ * Replicas have limits of their own: replication/replica.c.
  */
 #include "front/front.h"
 #include "front/redis/execute.h"
+#include "front/redis/replication/replication.h"
 
 #include <stdlib.h>
 
@@ -76,7 +79,7 @@ static void check_all(struct front *front)
     for (struct list *at = connections->next; at != connections; at = at->next) {
         struct client_connection *connection = CONTAINER_OF(at, struct client_connection, link);
         if (connection->protocol != &redis_protocol || connection->stream == NULL ||
-            connection->closing) {
+            connection->closing || is_replica(redis_of(connection))) {
             continue;
         }
         struct redis_connection *redis = redis_of(connection);

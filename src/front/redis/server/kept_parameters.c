@@ -293,8 +293,10 @@ static void apply_buffer_limits(struct front *front, const char *value)
 {
     const struct buffer_limits limits = read_limits(value);
     const uint64_t *normal = limits.numbers[0];
+    const uint64_t *replica = limits.numbers[1];
     const uint64_t *pubsub = limits.numbers[2];
     front->redis->kept.normal = (struct output_limit){normal[0], normal[1], normal[2]};
+    front->redis->kept.replica = (struct output_limit){replica[0], replica[1], replica[2]};
     front->redis->kept.pubsub = (struct output_limit){pubsub[0], pubsub[1], pubsub[2]};
 }
 
@@ -460,7 +462,6 @@ static const struct kept_row rows[] = {
     YES_NO("rdb-save-incremental-fsync", "yes"),
     YES_NO("rdbchecksum", "yes"),
     YES_NO("rdbcompression", "yes"),
-    SIZE("repl-backlog-size", "1048576", 1),
     NUMBER("repl-backlog-ttl", "3600", 0, INT64_MAX),
     YES_NO("repl-disable-tcp-nodelay", "no"),
     YES_NO("repl-diskless-sync", "yes"),
@@ -540,6 +541,11 @@ const char *kept_old_name(size_t place)
 const char *kept_value(const struct kept_parameters *kept, size_t place)
 {
     return kept->values[place] != NULL ? kept->values[place] : rows[place].initial;
+}
+
+uint64_t kept_number(const struct kept_parameters *kept, const char *name)
+{
+    return strtoull(kept_value(kept, kept_find(slice_of_string(name))), NULL, 10);
 }
 
 bool kept_check(const struct front *front, size_t place, struct slice value,

@@ -3,12 +3,13 @@
  * them, so a server keeps the value that a client sets, until it restarts. Most change nothing
  * here. These do:
  *
- *     client-output-buffer-limit         pubsub.c, client_limits.c
+ *     client-output-buffer-limit         pubsub.c, client_limits.c, replication/replica.c
  *     maxmemory-clients                  client_limits.c
  *     latency-tracking                   whether INFO latencystats and LATENCY HISTOGRAM show any
  *     latency-tracking-info-percentiles  what INFO latencystats shows
  *     acllog-max-len                     how many entries ACL LOG has
  *     proto-max-bulk-len                 the size of an argument in a request
+ *     repl-timeout, repl-backlog-ttl     replication/replica.c, replication/stream.c
  */
 #ifndef FRONT_REDIS_SERVER_KEPT_PARAMETERS_H
 #define FRONT_REDIS_SERVER_KEPT_PARAMETERS_H
@@ -38,6 +39,7 @@ bool output_limit_is_broken(const struct output_limit *limit, size_t unread, uin
 struct kept_parameters {
     char *values[KEPT_MAX]; /* NULL: the initial one */
     struct output_limit normal;
+    struct output_limit replica;
     struct output_limit pubsub;
     int64_t clients_memory; /* bytes; negative: percent of maxmemory; 0: no limit */
     size_t bulk_max;        /* bytes of an argument */
@@ -60,6 +62,8 @@ const char *kept_name(size_t place);
 /* Returns the name that it had in older versions of Redis, or NULL. */
 const char *kept_old_name(size_t place);
 const char *kept_value(const struct kept_parameters *kept, size_t place);
+/* Returns the value of a parameter that is a number. */
+uint64_t kept_number(const struct kept_parameters *kept, const char *name);
 
 /* Checks a new value, and writes it as CONFIG GET shows it. If it is wrong, returns false with a
  * sentence in `ret_problem`. */

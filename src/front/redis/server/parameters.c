@@ -69,6 +69,19 @@ static const char *parse_memory(struct slice value, char ret_value[PARAMETER_SIZ
     return NULL;
 }
 
+static void format_backlog_size(const struct front *front, char ret_value[PARAMETER_SIZE_MAX])
+{
+    (void)snprintf(ret_value, PARAMETER_SIZE_MAX, "%" PRIu64, front->options->repl_backlog_size);
+}
+
+static const char *parse_backlog_size(struct slice value, char ret_value[PARAMETER_SIZE_MAX])
+{
+    const char *problem = parse_memory(value, ret_value);
+    return problem == NULL && strcmp(ret_value, "0") == 0
+               ? "argument must be between 1 and 9223372036854775807 inclusive"
+               : problem;
+}
+
 static void format_slowlog_time(const struct front *front, char ret_value[PARAMETER_SIZE_MAX])
 {
     (void)snprintf(ret_value, PARAMETER_SIZE_MAX, "%" PRId64, front->options->slowlog_us);
@@ -210,6 +223,8 @@ static const struct parameter parameters[] = {
      .refusal = "start the server with another --bind or --client-port-offset"},
     {"protected-mode", .value = "no",
      .refusal = "users (ACL SETUSER) and certificates (--tls-clients) say who may connect"},
+    {"repl-backlog-size", .format = format_backlog_size, .option = "repl-backlog-size",
+     .parse = parse_backlog_size},
     {"requirepass", .format = format_password},
     {"slowlog-log-slower-than", .format = format_slowlog_time, .option = "slowlog-log-slower-than",
      .parse = parse_number_or_minus_one},

@@ -1,0 +1,152 @@
+#include "front/redis/replication/full_copy.h"
+
+#include "base/memory.h"
+#include "base/pause.h"
+#include "commands/dump/dump_file.h"
+#include "front/front.h"
+#include "front/redis/replication/stream.h"
+#include "io/fiber.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+enum {
+    STEP_BUDGET = 1000 * 1000, /* in units of pause_point */
+    FREE_NODES = 256,
+    VALUE_COPIES = 3, /* of a list or stream while it is serialized, at worst */
+};
+
+struct full_copy {
+    struct front *front;
+    struct kv *frozen;
+    struct dump_file file;
+    char mark[SOURCE_ID_SIZE + 1]; /* empty: the size precedes the file */
+    struct fiber *fiber;
+    struct pauser pauser;
+    struct slice pending; /* what the fiber has paused for */
+    bool has_started;
+    bool has_spoken;
+    bool is_stopped;
+    enum copy_result result;
+};
+
+/* ---- on the fiber ---- */
+
+static void on_budget_spent(struct pauser *pauser)
+{
+    fiber_pause(CONTAINER_OF(pauser, struct full_copy, pauser)->fiber);
+}
+
+static bool yield_bytes(struct dump_file *file, struct slice bytes)
+{
+    struct full_copy *copy = CONTAINER_OF(file, struct full_copy, file);
+    copy->pending = bytes;
+    copy->has_spoken = true;
+    fiber_pause(copy->fiber);
+    return !copy->is_stopped;
+}
+
+static bool discard_bytes(struct dump_file *file, struct slice bytes)
+{
+    (void)bytes;
+    return !CONTAINER_OF(file, struct full_copy, file)->is_stopped;
+}
+
+static bool admits(struct dump_file *file, uint64_t weight)
+{
+    const struct full_copy *copy = CONTAINER_OF(file, struct full_copy, file);
+    return !copy->is_stopped &&
+           weight <= client_memory_request_room(copy->front->memory) / VALUE_COPIES;
+}
+
+static bool write_with_size(struct full_copy *copy)
+{
+    const struct dump_file fresh = copy->file;
+    copy->file.write = discard_bytes;
+    if (!dump_file_write(&copy->file)) {
+        return false;
+    }
+    char head[32];
+    (void)snprintf(head, sizeof head, "$%" PRIu64 "\r\n", copy->file.bytes);
+    copy->file = fresh;
+    return yield_bytes(&copy->file, slice_of_string(head)) && dump_file_write(&copy->file);
+}
+
+static bool write_with_mark(struct full_copy *copy)
+{
+    char head[SOURCE_ID_SIZE + 16];
+    (void)snprintf(head, sizeof head, "$EOF:%s\r\n", copy->mark);
+    return yield_bytes(&copy->file, slice_of_string(head)) && dump_file_write(&copy->file) &&
+           yield_bytes(&copy->file, slice_of_string(copy->mark));
+}
+
+static void write_file(void *context)
+{
+    struct full_copy *copy = context;
+    const bool is_written = copy->mark[0] == '\0' ? write_with_size(copy) : write_with_mark(copy);
+    copy->result = is_written ? COPY_COMPLETE : COPY_LACKS_MEMORY;
+}
+
+/* ---- beside it ---- */
+
+struct full_copy *full_copy_new(struct front *front, const struct copy_options *options)
+{
+    struct full_copy *copy = memory_new(1, sizeof *copy);
+    copy->front = front;
+    copy->frozen = kv_fork(view_keys(front->node));
+    /* A replica gets a DEL for each expired key later, and a followed source may still renew it. */
+    copy->file = (struct dump_file){
+        .map = kv_map(copy->frozen),
+        .created_s = io_wall_ms(front->io) / 1000,
+        .omits_keys = options->omits_keys,
+        .omits_functions = options->omits_functions,
+        .keeps_expired =
+            !options->is_rdb_only || (kv_map(copy->frozen)->followed & FOLLOWED_REDIS) != 0,
+        .write = yield_bytes,
+        .admits = admits,
+    };
+    if (options->takes_eof_mark) {
+        replication_id_choose(front, copy->mark);
+    }
+    copy->fiber = fiber_new();
+    copy->pauser = (struct pauser){.pause = on_budget_spent, .allocations = INT64_MAX};
+    return copy;
+}
+
+enum copy_result full_copy_next(struct full_copy *copy, struct slice *ret_bytes)
+{
+    copy->pending = slice_of(NULL, 0);
+    copy->pauser.budget = STEP_BUDGET;
+    pause_begin(&copy->pauser);
+    if (copy->has_started) {
+        (void)fiber_resume(copy->fiber);
+    } else {
+        copy->has_started = true;
+        (void)fiber_start(copy->fiber, write_file, copy);
+    }
+    pause_end();
+    *ret_bytes = copy->pending;
+    return copy->result;
+}
+
+bool full_copy_is_silent(const struct full_copy *copy)
+{
+    return !copy->has_spoken;
+}
+
+bool full_copy_free_step(struct full_copy *copy)
+{
+    copy->is_stopped = true;
+    if (copy->has_started && copy->result == COPY_CONTINUES) {
+        struct slice unused;
+        (void)full_copy_next(copy, &unused); /* The fiber must return, to free its buffers. */
+        return false;
+    }
+    if (!kv_free_step(copy->frozen, FREE_NODES)) {
+        return false;
+    }
+    fiber_free(copy->fiber);
+    free(copy);
+    return true;
+}

@@ -1,0 +1,313 @@
+/* Sends replicas their copy and the stream, and disconnects those that fall behind. */
+#include "front/redis/replication/replica.h"
+
+#include "base/amounts.h"
+#include "base/memory.h"
+#include "front/redis/clients/cmd_client.h"
+
+#include <stdlib.h>
+
+enum {
+    WINDOW_SIZE = 1024 * 1024, /* bytes in the send buffer of a replica */
+    KEEPALIVE_MS = 1000,
+};
+
+static struct replication *replication_of(const struct replica *replica)
+{
+    return replica->connection->front->redis->replication;
+}
+
+bool is_replica(const struct redis_connection *redis)
+{
+    return redis->replica != NULL && redis->replica->state != REPLICA_CONFIGURING;
+}
+
+struct replica *replica_of(struct client_connection *connection)
+{
+    struct redis_connection *redis = redis_of(connection);
+    if (redis->replica == NULL) {
+        struct replica *replica = memory_new(1, sizeof *replica);
+        list_init(&replica->link);
+        replica->connection = connection;
+        char peer[ADDRESS_SIZE_MAX];
+        io_stream_peer(connection->stream, peer);
+        const char *colon = strrchr(peer, ':');
+        const size_t bracket = peer[0] == '['; /* IPv6 */
+        if (colon != NULL) {
+            memcpy(replica->host, peer + bracket, (size_t)(colon - peer) - 2 * bracket);
+        }
+        redis->replica = replica;
+    }
+    return redis->replica;
+}
+
+void replica_send(struct replica *replica, struct slice bytes)
+{
+    struct buf *out = connection_reply_begin(replica->connection);
+    if (out != NULL) {
+        buf_append_slice(out, bytes);
+        connection_reply_end(replica->connection);
+    }
+}
+
+/* ---- the end ---- */
+
+static void release_copy(struct replica *replica)
+{
+    if (replica->copy != NULL) {
+        buf_append(&replication_of(replica)->old_copies, &replica->copy,
+                   sizeof(struct full_copy *));
+        replica->copy = NULL;
+    }
+}
+
+/* Frees a part of the newest copy that is no longer sent. */
+static void free_old_copy(struct replication *replication)
+{
+    struct buf *old = &replication->old_copies;
+    struct full_copy *copy;
+    memcpy(&copy, old->data + old->size - sizeof(void *), sizeof(void *));
+    if (full_copy_free_step(copy)) {
+        old->size -= sizeof(void *);
+        replication->copy_count--;
+    }
+}
+
+static void leave(struct replica *replica)
+{
+    release_copy(replica);
+    list_remove(&replica->link);
+    replica->state = REPLICA_ENDED;
+}
+
+void replica_end(struct replica *replica)
+{
+    leave(replica);
+    connection_end(replica->connection);
+}
+
+static void drop(struct replica *replica, const char *reason)
+{
+    TRACE(replica->connection->front->trace, TRACE_WARN, "disconnecting the replica %s:%u: %s",
+          replica->host, replica->port, reason);
+    replication_of(replica)->dropped++;
+    leave(replica);
+    connection_abort(replica->connection);
+}
+
+static bool is_too_far_behind(struct replica *replica)
+{
+    const struct front *front = replica->connection->front;
+    const struct backlog *backlog = &replication_of(replica)->stream.backlog;
+    const uint64_t unsent = backlog->end - replica->offset;
+    return replica->offset < backlog->begin ||
+           output_limit_is_broken(&front->redis->kept.replica,
+                                  unsent > backlog_size(front) ? unsent : 0, front_now_ms(front),
+                                  &replica->behind_since_ms);
+}
+
+/* Returns why a replica that has joined must be disconnected, or NULL. */
+static const char *find_problem(struct replica *replica)
+{
+    const struct front *front = replica->connection->front;
+    const struct replication *replication = replication_of(replica);
+    const bool gets_stream = !replica->options.is_rdb_only;
+    if (view_map(front->node) == NULL && !view_of(front->node).has_keys) {
+        return "this server is loading a snapshot";
+    }
+    if (gets_stream && replica->generation != replication->stream.generation) {
+        return "its replication stream has ended on this server";
+    }
+    if (gets_stream && is_too_far_behind(replica)) {
+        return "it is too far behind. Raise the replica class of client-output-buffer-limit, or "
+               "give this server more memory";
+    }
+    if (replica->copy != NULL && client_memory_is_needed(front->node)) {
+        return "memory is short, and its full copy keeps old values in memory";
+    }
+    const uint64_t alive_ms = larger(replica->progress_ms, replica->connection->active_us / 1000);
+    if (front_now_ms(front) > alive_ms + replication->timeout_ms) {
+        return "it has not responded within repl-timeout";
+    }
+    return NULL;
+}
+
+/* ---- sending ---- */
+
+static size_t room_of(const struct replica *replica)
+{
+    const uint64_t window = memory_limit_share(replica->connection->front->limit, WINDOW_SIZE);
+    return minus(window, send_buffer_size(&replica->connection->out));
+}
+
+static void keep_alive(struct replica *replica)
+{
+    const uint64_t now_ms = front_now_ms(replica->connection->front);
+    if (now_ms >= replica->keepalive_ms && room_of(replica) > 0) {
+        replica->keepalive_ms = now_ms + KEEPALIVE_MS;
+        replica_send(replica, slice_of_string("\n"));
+    }
+}
+
+static void send_copy(struct replica *replica)
+{
+    struct front *front = replica->connection->front;
+    if (room_of(replica) == 0) {
+        return;
+    }
+    if (full_copy_is_silent(replica->copy)) {
+        keep_alive(replica);
+    }
+    struct slice bytes;
+    const enum copy_result result = full_copy_next(replica->copy, &bytes);
+    if (bytes.size > 0) {
+        replica_send(replica, bytes);
+    }
+    replica->progress_ms = front_now_ms(front);
+    node_wake(front->node);
+    if (result == COPY_LACKS_MEMORY) {
+        drop(replica, "a value is too large to copy with the free memory of this server");
+    } else if (result == COPY_COMPLETE && replica->options.is_rdb_only) {
+        replica_end(replica);
+    } else if (result == COPY_COMPLETE) {
+        release_copy(replica);
+        replica->state = replica->options.takes_eof_mark ? REPLICA_LOADING : REPLICA_ONLINE;
+    }
+}
+
+static void send_stream(struct replica *replica)
+{
+    const struct backlog *backlog = &replication_of(replica)->stream.backlog;
+    if (!replica->is_psync && room_of(replica) > 0) {
+        replica->progress_ms = front_now_ms(replica->connection->front);
+    }
+    while (replica->offset < backlog->end && room_of(replica) > 0) {
+        const struct slice bytes = backlog_at(backlog, replica->offset);
+        replica_send(replica, bytes);
+        replica->offset += bytes.size;
+    }
+}
+
+static void step_replica(struct replica *replica)
+{
+    if (!client_is_open(replica->connection) || replica->connection->ended) {
+        leave(replica);
+        return;
+    }
+    if (replica->state == REPLICA_JOINING) {
+        keep_alive(replica);
+        handshake_step(replica);
+        return;
+    }
+    const char *problem = find_problem(replica);
+    if (problem != NULL) {
+        drop(replica, problem);
+    } else if (replica->state == REPLICA_COPYING) {
+        send_copy(replica);
+    } else if (replica->state == REPLICA_ONLINE) {
+        send_stream(replica);
+    }
+}
+
+static void step_replicas(struct front *front)
+{
+    struct replication *replication = front->redis->replication;
+    const uint64_t now_ms = front_now_ms(front);
+    if (now_ms >= replication->timeout_read_ms) {
+        replication->timeout_read_ms = now_ms + KEEPALIVE_MS;
+        replication->timeout_ms = 1000 * kept_number(&front->redis->kept, "repl-timeout");
+    }
+    uint64_t needed_offset = UINT64_MAX;
+    for (struct list *at = replication->replicas.next; at != &replication->replicas;) {
+        struct replica *replica = REPLICA_OF(at);
+        at = at->next;
+        step_replica(replica);
+        if (replica->state != REPLICA_JOINING && replica->state != REPLICA_ENDED &&
+            !replica->options.is_rdb_only) {
+            needed_offset = least(needed_offset, replica->offset);
+        }
+    }
+    replication->stream.needed_offset = needed_offset;
+}
+
+/* ---- the feature ---- */
+
+static void step(struct front *front)
+{
+    struct replication *replication = front->redis->replication;
+    replication_stream_step(front);
+    if (!list_empty(&replication->replicas) || replication->stream.needed_offset != UINT64_MAX) {
+        step_replicas(front);
+    }
+    if (replication->old_copies.size > 0) {
+        free_old_copy(replication);
+        node_wake(front->node);
+    }
+}
+
+static enum redis_taken before(struct client_connection *connection, struct resp_request *request,
+                               const struct resp_writer *writer)
+{
+    const struct redis_connection *redis = redis_of(connection);
+    (void)request;
+    if (!is_replica(redis) || strcmp(redis->request.form.row->name, "replconf") == 0) {
+        return REDIS_NOT_HANDLED;
+    }
+    resp_error(writer, "ERR Replica can't interact with the keyspace");
+    return REDIS_REJECTED;
+}
+
+static char listens(const struct redis_connection *redis)
+{
+    return is_replica(redis) ? 'S' : 0;
+}
+
+static bool may_listen(const struct redis_connection *redis, const struct account *account)
+{
+    return !is_replica(redis) ||
+           ((redis->connection->has_logged_in || user_is_open(account->user)) &&
+            replica_is_permitted(redis->replica, account));
+}
+
+static void closed(struct client_connection *connection)
+{
+    struct redis_connection *redis = redis_of(connection);
+    if (redis->replica != NULL) {
+        leave(redis->replica);
+        free(redis->replica);
+        redis->replica = NULL;
+    }
+}
+
+static void init(struct front *front)
+{
+    struct replication *replication = memory_new(1, sizeof *replication);
+    front->redis->replication = replication;
+    list_init(&replication->replicas);
+    caller_init(&replication->caller, front->node, handshake_on_result);
+    replication_stream_init(front);
+}
+
+static void done(struct front *front)
+{
+    struct replication *replication = front->redis->replication;
+    while (replication->old_copies.size > 0) {
+        free_old_copy(replication);
+    }
+    buf_done(&replication->old_copies);
+    replication_stream_done(front);
+    caller_done(&replication->caller);
+    free(replication);
+}
+
+const struct redis_feature replication_feature = {
+    .init = init,
+    .step = step,
+    .done = done,
+    .reset = closed,
+    .closed = closed,
+    .listens = listens,
+    .may_listen = may_listen,
+    .watches = is_replica,
+    .before = before,
+};

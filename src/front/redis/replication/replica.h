@@ -1,0 +1,96 @@
+/*
+ * The connection of a replica.
+ *
+ *     CONFIGURING ─ PSYNC ─► JOINING ─┬─ +FULLRESYNC ─► COPYING ─► LOADING ─ ACK ─┬─► ONLINE
+ *      (REPLCONF)                     └─ +CONTINUE ───────────────────────────────┘
+ *
+ * From PSYNC or SYNC on, its requests get no replies, and only this directory writes to it.
+ */
+#ifndef FRONT_REDIS_REPLICATION_REPLICA_H
+#define FRONT_REDIS_REPLICATION_REPLICA_H
+
+#include "front/redis/replication/full_copy.h"
+#include "front/redis/replication/replication.h"
+#include "front/redis/replication/stream.h"
+
+enum replica_state {
+    REPLICA_CONFIGURING,
+    REPLICA_JOINING,
+    REPLICA_COPYING,
+    REPLICA_LOADING, /* It finds the EOF mark only if no bytes follow, so the stream waits. */
+    REPLICA_ONLINE,
+    REPLICA_ENDED,
+};
+
+/* A replica that is JOINING: handshake.c. */
+struct handshake {
+    char id[SOURCE_ID_SIZE + 1]; /* of the stream that it has; empty: none */
+    uint64_t offset;
+    bool wants_takeover; /* It has sent FAILOVER, and the takeover is not confirmed yet. */
+    bool may_be_logged;  /* An attempt to take over had an unknown outcome. */
+    bool is_submitting;
+    bool is_current; /* This server has applied all that was committed before the last request. */
+    uint64_t retry_ms;
+};
+
+struct replica {
+    struct list link; /* in replication.replicas, from JOINING until ENDED */
+    struct client_connection *connection;
+    enum replica_state state;
+    bool is_psync; /* A client that has sent SYNC learns no offset, and need not acknowledge. */
+    char host[ADDRESS_SIZE_MAX];
+    unsigned port;
+    struct copy_options options;
+    struct handshake handshake;
+    struct full_copy *copy; /* while COPYING */
+    uint64_t generation;    /* of the stream */
+    uint64_t offset;        /* of the next byte to send */
+    uint64_t acked_offset;
+    uint64_t acked_ms;
+    uint64_t progress_ms;     /* when it was last known to read */
+    uint64_t keepalive_ms;    /* when the next newline is due */
+    uint64_t behind_since_ms; /* for output_limit_is_broken */
+};
+
+/* What the replicas of a server share: front->redis->replication. */
+struct replication {
+    struct replication_stream stream;
+    struct list replicas;
+    struct caller caller;  /* for handshakes; the id of a request is that of its client */
+    struct buf old_copies; /* pointers to copies that are being freed */
+    size_t copy_count;     /* including these */
+    uint64_t timeout_ms;   /* repl-timeout */
+    uint64_t timeout_read_ms;
+    uint64_t full_syncs;
+    uint64_t partial_syncs;
+    uint64_t refused_partial_syncs;
+    uint64_t dropped;
+};
+
+static inline uint64_t larger(uint64_t one, uint64_t other)
+{
+    return one > other ? one : other;
+}
+
+#define REPLICA_OF(at) CONTAINER_OF(at, struct replica, link)
+
+/* Returns the connection's struct, which is created if it has none. */
+struct replica *replica_of(struct client_connection *connection);
+
+void replica_send(struct replica *replica, struct slice bytes);
+
+/* Closes the connection after its last bytes. */
+void replica_end(struct replica *replica);
+
+/* ---- handshake.c ---- */
+
+void handshake_step(struct replica *replica);
+void handshake_on_result(struct caller *caller, const struct request *request,
+                         const struct result *result);
+
+/* ---- cmd_replication.c ---- */
+
+/* Whether the user may get the data that this replica has asked for. */
+bool replica_is_permitted(const struct replica *replica, const struct account *account);
+
+#endif

@@ -1,0 +1,31 @@
+/* What the rest of the Redis front knows of replicas: see ../README.md. */
+#ifndef FRONT_REDIS_REPLICATION_REPLICATION_H
+#define FRONT_REDIS_REPLICATION_REPLICATION_H
+
+#include "front/redis/connection.h"
+
+/* Whether the client has sent PSYNC or SYNC. */
+bool is_replica(const struct redis_connection *redis);
+
+/* ---- report.c: INFO, ROLE and metrics ---- */
+
+/* Returns the number of this server's replicas, without clients that only fetch an RDB file. */
+size_t replication_count(const struct front *front);
+
+/* Returns the offset that clients see for a log index. That is the index, unless there is a stream.
+ * Then the commit index has the stream's offset, and differences remain numbers of entries. */
+uint64_t replication_offset_of(const struct front *front, uint64_t index);
+
+/* Appends a line "slaveN:..." for each replica, from `number` on. Returns the next number. */
+size_t replication_put_replicas(const struct front *front, size_t number, struct buf *out);
+
+/* Appends the fields of INFO replication from master_replid on, and those of INFO stats. */
+void replication_put_stream(const struct front *front, struct buf *out);
+void replication_put_stats(const struct front *front, struct buf *out);
+
+/* Appends an array for each replica, as ROLE has them. */
+void replication_put_role(const struct front *front, const struct resp_writer *writer);
+
+void replication_write_metrics(const struct front *front, struct buf *out);
+
+#endif

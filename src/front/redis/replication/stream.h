@@ -1,0 +1,74 @@
+/*
+ * This server's copy of the replication stream: the effects of all entries since KV.SOURCE START
+ * (commands/admin/source.h). Every server has the same bytes, so a replica can resume at any one.
+ *
+ *     OFF ── START, TAKEOVER ──► IN_STEP ── a checkpoint has another offset ──► DIVERGED
+ *                                  ▲  │ a snapshot is loaded
+ *                     a checkpoint │  ▼
+ *                                UNANCHORED
+ *
+ * A mark is an entry of KV.SOURCE with the offset after it. A server with replicas logs its newest
+ * mark as a checkpoint each second, and the others compare it with their own.
+ */
+#ifndef FRONT_REDIS_REPLICATION_STREAM_H
+#define FRONT_REDIS_REPLICATION_STREAM_H
+
+#include "commands/admin/source.h"
+#include "front/redis/replication/backlog.h"
+#include "node/request.h"
+
+struct front;
+
+enum stream_state {
+    STREAM_OFF,
+    STREAM_IN_STEP,
+    STREAM_UNANCHORED, /* The backlog has the right bytes, but their offsets are unknown. */
+    STREAM_DIVERGED,   /* Only a stream with a new id can serve replicas here. */
+};
+
+enum { STREAM_MARKS = 16 };
+
+struct stream_mark {
+    uint64_t index;
+    uint64_t offset;
+};
+
+struct replication_stream {
+    enum stream_state state;
+    uint64_t generation; /* changes when earlier offsets become invalid */
+    struct source source;
+    uint64_t source_digest;
+    uint64_t index; /* of the last entry that was observed */
+    struct backlog backlog;
+    uint64_t needed_offset; /* Replicas have yet to get the bytes from here on; UINT64_MAX: none */
+    struct stream_mark marks[STREAM_MARKS]; /* the newest first */
+
+    struct caller caller; /* for CHECKPOINT and STOP */
+    bool is_submitting;
+    uint64_t submit_ms; /* when the next of these is due */
+};
+
+void replication_stream_init(struct front *front);
+void replication_stream_done(struct front *front);
+
+/* Logs checkpoints, and ends a stream that nobody uses. Call it once a turn. */
+void replication_stream_step(struct front *front);
+
+/* Whether a checkpoint will soon tell this server its offset. */
+bool replication_stream_awaits_checkpoint(struct front *front);
+
+/* Whether a replica that has a stream up to this offset can get the rest from the backlog. */
+bool replication_stream_continues(const struct front *front, const char *id, uint64_t offset);
+
+/* Returns the bytes that the backlog keeps for replicas that may come, and the most that it keeps
+ * for connected ones. */
+uint64_t backlog_size(const struct front *front);
+uint64_t backlog_size_max(const struct front *front);
+
+/* Writes a random replication id. */
+void replication_id_choose(struct front *front, char ret_id[SOURCE_ID_SIZE + 1]);
+
+/* Submits KV.SOURCE with these arguments, which end with NULL. */
+void source_submit(struct request request, const char *const words[]);
+
+#endif

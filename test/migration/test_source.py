@@ -1,0 +1,252 @@
+"""kvapp as the primary of a real redis-server, and of redis-cli --rdb."""
+
+import contextlib
+import json
+import os
+import random
+import subprocess
+import sys
+from typing import Any, Iterator
+
+HERE = os.path.dirname(os.path.abspath(__file__))
+sys.path[:0] = [os.path.join(HERE, "..", "lib"), os.path.join(HERE, "..", "redis")]
+
+import resp
+from cluster import Environment, Server
+from differential import RedisServer
+from tap import case, expect, expect_equal, run, wait_until
+
+LIBRARY = "#!lua name=greetings\nredis.register_function('hello', function() return 1 end)"
+READS = {b"string": ("GET",), b"list": ("LRANGE", 0, -1), b"set": ("SORT_RO", "ALPHA"),
+         b"zset": ("ZRANGE", 0, -1, "WITHSCORES"), b"hash": ("HGETALL",),
+         b"stream": ("XRANGE", "-", "+")}
+
+
+def info(address: str) -> dict[str, str]:
+    lines = resp.ask(address, "INFO").decode().splitlines()
+    return dict(line.split(":", 1) for line in lines if ":" in line)
+
+
+def contents(address: str) -> dict[tuple[int, bytes], Any]:
+    found = {}
+    with resp.Connection(address) as redis:
+        for database in 0, 3:
+            redis.ask("SELECT", database)
+            for key in redis.ask("KEYS", "*"):
+                name, *rest = READS[bytes(redis.ask("TYPE", key))]
+                found[database, key] = (redis.ask(name, key, *rest), redis.ask("PEXPIRETIME", key))
+    return found
+
+
+def write(address: str, tag: str) -> None:
+    """Writes every type, also with commands whose effect depends on time or chance."""
+    requests = [("SET", tag, 1, "EX", 1000), ("INCR", "counter"), ("RPUSH", "list", tag),
+                ("SADD", "set", tag + "a", tag + "b", tag + "c"), ("SPOP", "set"),
+                ("HINCRBY", "hash", "field", 2), ("XADD", "stream", "*", "tag", tag),
+                ("SELECT", 3), ("ZADD", "zset", 1, tag),
+                ("EVAL", "return redis.call('INCR', 'scripted')", 0)]
+    with resp.Connection(address) as redis:
+        replies = redis.pipeline(requests)
+    expect(not any(isinstance(reply, resp.Error) for reply in replies), "the writes", replies)
+
+
+@contextlib.contextmanager
+def redis_server(env: Environment, *arguments: str) -> Iterator[str]:
+    server = RedisServer(env.ports.take(), env.folder, *arguments)
+    try:
+        yield server.address
+    finally:
+        server.stop()
+
+
+def replicate(replica: str, server: Server) -> None:
+    expect_equal(resp.ask(replica, "REPLICAOF", *server.client_address.split(":")), b"OK")
+
+
+def expect_copy(replica: str, server: Server) -> None:
+    resp.ask(server.client_address, "DBSIZE")  # A follower has applied all writes after a read.
+    wait_until(lambda: info(replica)["master_link_status"] == "up", 15, "the replica's link")
+    offset = int(info(server.client_address)["master_repl_offset"])
+    wait_until(lambda: int(info(replica)["slave_repl_offset"]) >= offset, 10, "the same offset")
+    expect_equal(contents(replica), contents(server.client_address), "the replica's data")
+    expect_equal(info(replica)["unexpected_error_replies"], "0", "commands that failed there")
+
+
+def syncs(server: Server) -> tuple[int, int]:
+    fields = info(server.client_address)
+    return int(fields["sync_full"]), int(fields["sync_partial_ok"])
+
+
+def raw_replica(server: Server, *request: Any) -> tuple[resp.Connection, Any]:
+    connection = resp.Connection(server.client_address)
+    connection.send(resp.encode(*request))
+    wait_until(lambda: "state=online" in info(server.client_address).get("slave0", ""), 10,
+               "the end of the copy")
+    return connection, info(server.client_address)["master_replid"]
+
+
+@case(timeout=60)
+def a_replica_resumes_after_a_failover_and_at_a_restarted_server(env: Environment) -> None:
+    cluster = env.cluster()
+    first = cluster.wait_leader()
+    write(first.client_address, "before")
+    resp.ask(first.client_address, "FUNCTION", "LOAD", LIBRARY)
+    expect_equal(info(first.client_address)["repl_backlog_active"], "0", "without replicas")
+    with redis_server(env) as replica:
+        replicate(replica, first)
+        expect_copy(replica, first)
+        write(first.client_address, "streamed")
+        expect_copy(replica, first)
+        expect(b"greetings" in resp.ask(replica, "FUNCTION", "LIST")[0], "the library")
+        host, port = replica.encode().split(b":")
+        expect_equal(resp.ask(first.client_address, "ROLE")[2][-1][:2], [host, port], "ROLE")
+        expect_equal(info(first.client_address)["connected_slaves"], "3", "members and replicas")
+
+        resp.ask(first.client_address, "SAVE")
+        first.kill()
+        write(cluster.wait_leader().client_address, "missed")
+        second = cluster.followers()[0]
+        replicate(replica, second)
+        expect_copy(replica, second)
+        expect_equal(syncs(second), (0, 1), "full and partial syncs at a follower")
+
+        first.start()
+        cluster.wait_settled()
+        wait_until(lambda: info(first.client_address)["repl_backlog_active"] == "1", 15,
+                   "a checkpoint tells the restarted server its offset")
+        write(second.client_address, "later")
+        expect_copy(replica, second)
+        replicate(replica, first)
+        write(second.client_address, "last")
+        expect_copy(replica, first)
+        expect_equal(syncs(first), (0, 1), "full and partial syncs at the restarted server")
+    cluster.wait_equal()
+
+
+@case()
+def a_stream_that_starts_from_a_snapshot_has_a_new_id(env: Environment) -> None:
+    cluster = env.cluster(size=1)
+    server = cluster.wait_leader()
+    connection, before = raw_replica(server, "PSYNC", "?", -1)
+    connection.close()
+    resp.ask(server.client_address, "SAVE")
+    cluster.stop()
+    cluster.start()
+    connection, after = raw_replica(server, "PSYNC", before, 1)
+    connection.close()
+    expect(after != before, "a new id", after)
+    expect_equal(syncs(server), (1, 0), "full and partial syncs")
+    resp.ask(server.client_address, "CONFIG", "SET", "repl-backlog-ttl", 1)
+    wait_until(lambda: info(server.client_address)["repl_backlog_active"] == "0", 15,
+               "the end of the unused stream")
+
+
+def follow_by_hand(old: str, server: Server) -> resp.Connection:
+    """Plays `kvapp migrate` for an empty Redis, which it leaves with kvapp as its replica."""
+    link = resp.Connection(old)
+    link.ask("REPLCONF", "listening-port", server.client_address.split(":")[1])
+    link.send(resp.encode("PSYNC", "?", -1))
+    wait_until(lambda: "state=online" in info(old).get("slave0", ""), 10, "the copy")
+    return link
+
+
+def move_link(server: Server, position: str) -> None:
+    with resp.Connection(server.client_address) as redis:
+        epoch = redis.ask("KV.FOLLOW", "START", "old", "REDIS", "redis://old", "RESET")
+        expect_equal(redis.ask("KV.FOLLOW", "AT", "old", epoch, "", position), b"OK", "the link")
+
+
+@case()
+def redis_hands_over_with_failover_only_at_the_position_of_the_link(env: Environment) -> None:
+    cluster = env.cluster()
+    server = cluster.followers()[0]
+    quiet = ["--repl-diskless-sync", "no", "--repl-ping-replica-period", "1000"]
+    with redis_server(env, *quiet) as old, follow_by_hand(old, server) as link:
+        resp.ask(old, "PUBLISH", "channel", "moves the offset")
+        replid, offset = info(old)["master_replid"], int(info(old)["master_repl_offset"])
+        link.send(resp.encode("REPLCONF", "ACK", offset))
+
+        move_link(server, f"{replid} {offset - 1} 0")
+        reply = resp.ask(server.client_address, "PSYNC", replid, offset + 1, "FAILOVER")
+        expect(b"would lose writes" in reply, "a link that lags", reply)
+        expect(b"READONLY" in resp.ask(server.client_address, "SET", "a", 1), "a write")
+
+        move_link(server, f"{replid} {offset} 0")
+        expect_equal(resp.ask(old, "FAILOVER", "TO", *server.client_address.split(":")), b"OK")
+        wait_until(lambda: info(old).get("master_link_status") == "up", 10, "the handover")
+        expect_equal(resp.ask(server.client_address, "KV.FOLLOWING"), [], "links")
+        write(server.client_address, "after")
+        expect_copy(old, server)
+        expect_equal(syncs(server), (0, 1), "full and partial syncs")
+        reply = resp.ask(cluster.wait_leader().client_address, "PSYNC", replid, offset + 1,
+                         "FAILOVER")
+        expect_equal(reply, b"CONTINUE " + info(old)["master_replid"].encode(), "a second attempt")
+
+
+@case()
+def redis_cli_fetches_keys_or_only_functions(env: Environment) -> None:
+    server = env.cluster().followers()[0]
+    write(server.client_address, "saved")
+    with resp.Connection(server.client_address) as redis:
+        redis.ask("FUNCTION", "LOAD", LIBRARY)
+        redis.ask("SET", "large", random.randbytes(3_000_000))
+    host, port = server.client_address.split(":")
+    for option, wanted in ("--rdb", contents(server.client_address)), ("--functions-rdb", {}):
+        subprocess.run(["redis-cli", "-h", host, "-p", port, option, "dump.rdb"], cwd=env.folder,
+                       check=True, capture_output=True, timeout=20)
+        with redis_server(env) as loaded:
+            wait_until(lambda address=loaded: info(address)["loading"] == "0", 10, "the load")
+            expect(contents(loaded) == wanted, "the keys of " + option)
+            expect_equal(len(resp.ask(loaded, "FUNCTION", "LIST")), 1, "libraries")
+    expect_equal(info(server.client_address)["repl_backlog_active"], "0", "the stream")
+
+
+@case()
+def a_replica_that_does_not_read_is_dropped(env: Environment) -> None:
+    server = env.cluster(size=1, arguments=["--repl-backlog-size", "64K"]).wait_leader()
+    with resp.Connection(server.client_address) as redis:
+        redis.ask("CONFIG", "SET", "client-output-buffer-limit", "replica 1mb 0 0")
+        connection, replid = raw_replica(server, "PSYNC", "?", -1)
+
+        def is_dropped() -> bool:
+            redis.pipeline([("SET", "key", b"x" * 100_000)] * 10)
+            fields = info(server.client_address)
+            expect(int(fields["repl_backlog_histlen"]) < 1_200_000, "a bounded backlog", fields)
+            return fields["connected_slaves"] == "0"
+
+        with connection:
+            wait_until(is_dropped, 20, "the replica is dropped")
+    expect("too far behind" in server.log(), "the log says why")
+    raw_replica(server, "PSYNC", replid, 1)[0].close()
+    expect_equal(syncs(server), (2, 0), "full and partial syncs")
+
+
+@case()
+def a_replica_needs_its_commands_and_all_keys(env: Environment) -> None:
+    audit = os.path.join(env.folder, "audit.log")
+    server = env.cluster(size=1, arguments=["--audit", audit]).wait_leader()
+    address = server.client_address
+    refused = [("+@all ~some:*", "SYNC"), ("+@all ~some:*", "PSYNC ? -1"),
+               ("+@all %W~*", "PSYNC ? -1"), ("+@all -sync ~*", "PSYNC ? -1"),
+               ("+@all -@admin ~*", "SYNC"), ("+psync +sync ~*", f"PSYNC {'0' * 40} 1 FAILOVER")]
+    for rules, request in refused:
+        resp.ask(address, "ACL", "SETUSER", "other", "reset", "on", ">secret", *rules.split())
+        with resp.Connection(address) as redis:
+            redis.ask("AUTH", "other", "secret")
+            expect(redis.ask(*request.split()).startswith(b"NOPERM"), rules, request)
+    resp.ask(address, *"ACL SETUSER replica on >secret +ping +replconf +psync +sync %R~*".split())
+    with redis_server(env, "--masteruser", "replica", "--masterauth", "secret") as replica:
+        replicate(replica, server)
+        write(address, "permitted")
+        expect_copy(replica, server)
+        expect(b"flags=S" in resp.ask(address, "CLIENT", "LIST", "TYPE", "replica"), "CLIENT LIST")
+        resp.ask(address, "ACL", "SETUSER", "replica", "resetkeys", "~some:*")
+        wait_until(lambda: info(replica)["master_link_status"] == "down", 10, "the disconnection")
+    with open(audit, encoding="utf-8") as file:
+        records = [json.loads(line) for line in file]
+    expect_equal([record["user"] for record in records if record["event"] == "replica"],
+                 ["replica"], "the audit log")
+
+
+if __name__ == "__main__":
+    run()
