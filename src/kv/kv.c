@@ -20,6 +20,7 @@
 #include "base/memory.h"
 #include "commands/admin/follow.h"
 #include "commands/call.h"
+#include "commands/effects/effects.h"
 #include "commands/executor/fork_notes.h"
 #include "commands/operations.h"
 #include "kv/state.h"
@@ -77,6 +78,7 @@ bool kv_free_step(struct kv *kv, size_t nodes)
     buf_done(&kv->store.replies);
     buf_done(&kv->series);
     fork_notes_free(kv->store.notes);
+    effects_free(kv->store.effects);
     free(kv);
     return true;
 }
@@ -169,19 +171,43 @@ static void count_note(struct kv *kv)
     kv->last_note = kv->store.map.applied;
 }
 
+static void purge(struct store *store, uint64_t count_max)
+{
+    const bool has_effects =
+        store->effects != NULL && map_next_expiry(&store->map) <= store->map.time_ms;
+    if (has_effects) {
+        effects_before_change(store);
+    }
+    (void)map_purge(&store->map, count_max);
+    if (has_effects) {
+        effects_after_change(store);
+    }
+}
+
+static bool append_changes(struct store *store)
+{
+    if (store->effects == NULL || !map_has_change_stream(&store->map)) {
+        return changes_append(&store->map);
+    }
+    effects_before_change(store);
+    const bool has_appended = changes_append(&store->map);
+    effects_after_change(store);
+    return has_appended;
+}
+
 /* Removes expired keys before it executes the command. A PURGE does nothing else. */
 static void apply_command(struct kv *kv, struct slice bytes, struct reply *reply)
 {
     struct command command;
     int err = decode_write(bytes, &command);
     if (err == 0 && command.operation == OPERATION_PURGE) {
-        (void)map_purge(&kv->store.map, PURGE_LIMIT_MAX);
+        purge(&kv->store, PURGE_LIMIT_MAX);
         reply->count = kv->store.map.counts.expired;
         reply->more = map_next_expiry(&kv->store.map) <= kv->store.map.time_ms;
         reply->revision = kv->store.map.applied;
         return;
     }
-    (void)map_purge(&kv->store.map, EXPIRED_PER_ENTRY);
+    purge(&kv->store, EXPIRED_PER_ENTRY);
     if (err == 0) {
         if (command.number == BACKUP_NUMBER && command.operation == OPERATION_CALL) {
             count_note(kv);
@@ -207,15 +233,21 @@ void kv_apply(struct kv *kv, uint64_t index, uint64_t time_ms, struct slice comm
     kv->store.wait = 0;
     kv->store.map.counts = (struct map_counts){0};
     buf_clear(&kv->store.map.events);
+    if (kv->store.effects != NULL) {
+        effects_begin_entry(kv->store.effects);
+    }
     if (command.size > 0) {
         apply_command(kv, command, &reply);
     } else {
-        (void)map_purge(&kv->store.map, EXPIRED_PER_ENTRY);
+        purge(&kv->store, EXPIRED_PER_ENTRY);
     }
     follow_end_entry(&kv->store);
     series_end(kv);
     /* The commands of a series must find the stream as the script has found it. */
-    kv->has_new_changes = !kv_is_in_series(kv) && changes_append(&kv->store.map);
+    kv->has_new_changes = !kv_is_in_series(kv) && append_changes(&kv->store);
+    if (kv->store.effects != NULL) {
+        effects_end_entry(&kv->store);
+    }
     kv->applied_work = kv->store.work.spent;
     *ret_reply = reply;
 }
@@ -377,6 +409,22 @@ const struct map_counts *kv_last_counts(const struct kv *kv)
 struct slice kv_last_events(const struct kv *kv)
 {
     return buf_slice(&kv->store.map.events);
+}
+
+void kv_note_effects(struct kv *kv, bool notes)
+{
+    CHECK(!kv->is_suspended);
+    if (!notes) {
+        effects_free(kv->store.effects);
+        kv->store.effects = NULL;
+    } else if (kv->store.effects == NULL) {
+        kv->store.effects = effects_new();
+    }
+}
+
+struct slice kv_last_effects(const struct kv *kv)
+{
+    return effects_bytes(kv->store.effects);
 }
 
 bool kv_has_new_changes(const struct kv *kv)

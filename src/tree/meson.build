@@ -1,6 +1,6 @@
 tree_sources = files(
     'elements.c', 'elements_check.c', 'elements_digest.c', 'elements_node.c', 'elements_write.c',
-    'elements_pack.c', 'item_record.c', 'items.c', 'large_element.c', 'tree_memory.c',
+    'elements_diff.c', 'elements_pack.c', 'item_record.c', 'items.c', 'large_element.c', 'tree_memory.c',
 )
 tree_lib = static_library(
     'tree',

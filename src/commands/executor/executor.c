@@ -4,6 +4,7 @@
 #include "base/pause.h"
 #include "commands/admin/follow.h"
 #include "commands/call.h"
+#include "commands/effects/effects.h"
 #include "commands/executor/fork_notes.h"
 #include "commands/internal_call.h"
 #include "commands/large/uploads.h"
@@ -189,12 +190,18 @@ write_while_following(struct store *store, const struct command *command, struct
 
 void executor_write(struct store *store, const struct command *command, struct reply *reply)
 {
+    if (store->effects != NULL) {
+        effects_before_write(store, command);
+    }
     if (follow_is_active(store)) {
         write_while_following(store, command, reply);
     } else if (command->operation == OPERATION_PUT && !store->map.keeps_old_root) {
         operation_write(store, command, reply); /* the shortest path for the commonest write */
     } else {
         write_and_check(store, command, reply);
+    }
+    if (store->effects != NULL) {
+        effects_after_write(store, command, reply);
     }
     if (reply->data.size > store->room) {
         /* The reply overflowed without a savepoint: the effect stays, but the result is lost. */
@@ -219,9 +226,15 @@ run_transaction(struct store *store, const struct command *batch, struct reply *
     store->map.allocated = 0;
     store->map.keeps_old_root = true;
     savepoint_begin(&savepoint, &store->map);
+    if (store->effects != NULL) {
+        effects_begin_transaction(store->effects);
+    }
     batch_execute(store, batch, reply);
     if (reply_lacks_memory(reply) || reply->status == KV_ERR_TOO_MUCH_WORK) {
         savepoint_rollback(&savepoint, &store->map);
+        if (store->effects != NULL) {
+            effects_roll_back(store->effects);
+        }
     } else {
         savepoint_release(&savepoint, &store->map);
     }

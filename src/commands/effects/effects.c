@@ -1,0 +1,205 @@
+#include "commands/effects/effects.h"
+
+#include "base/memory.h"
+#include "base/number.h"
+#include "commands/call.h"
+#include "commands/effects/compare.h"
+#include "commands/effects/verbatim.h"
+#include "commands/internal_call.h"
+#include "commands/reply_value.h"
+#include "values/savepoint.h"
+
+#include <stdlib.h>
+
+struct effects {
+    struct output out;
+    struct output_state transaction; /* where it has begun */
+    /* the present write */
+    verbatim_function *emit; /* NULL: the states are compared */
+    uint64_t digest_before;  /* with `emit` */
+    struct savepoint before; /* without it */
+};
+
+struct effects *effects_new(void)
+{
+    struct effects *effects = memory_new(1, sizeof *effects);
+    effects->out.limit = EFFECTS_LIMIT_DEFAULT;
+    return effects;
+}
+
+void effects_free(struct effects *effects)
+{
+    if (effects != NULL) {
+        output_done(&effects->out);
+        free(effects);
+    }
+}
+
+void effects_set_limit(struct effects *effects, size_t size)
+{
+    effects->out.limit = size;
+}
+
+struct slice effects_bytes(const struct effects *effects)
+{
+    if (effects == NULL || effects->out.bytes.size == 0) {
+        return slice_of(NULL, 0);
+    }
+    const struct output *out = &effects->out;
+    return slice_of(out->bytes.data + out->start, out->bytes.size - out->start);
+}
+
+bool effects_are_lost(const struct effects *effects)
+{
+    return effects != NULL && effects->out.state.is_lost;
+}
+
+/* ---- entries and transactions ---- */
+
+void effects_begin_entry(struct effects *effects)
+{
+    output_begin_entry(&effects->out);
+}
+
+void effects_end_entry(struct store *store)
+{
+    output_end_entry(&store->effects->out, &store->map);
+}
+
+void effects_begin_transaction(struct effects *effects)
+{
+    effects->transaction = output_mark(&effects->out);
+}
+
+void effects_roll_back(struct effects *effects)
+{
+    output_rewind(&effects->out, &effects->transaction);
+}
+
+/* ---- comparing states ---- */
+
+/* The keys that a replica has in each database, borrowed from the savepoint. NULL: none. */
+struct replica {
+    const struct items *databases[STORED_DATABASES];
+};
+
+static struct replica replica_of(const struct savepoint *before)
+{
+    struct replica replica = {0};
+    for (unsigned i = 0; i < before->database_count; i++) {
+        replica.databases[i] = &before->databases[i].items;
+    }
+    return replica;
+}
+
+/* Emits whatever the replica still lacks, and releases the savepoint. */
+static void end_comparison(struct store *store, const struct replica *replica)
+{
+    static const struct items none = {
+        .elements = {.is_sorted = true, .has_values = true, .has_items = true}};
+    struct map *map = &store->map;
+    for (unsigned i = 0; i < map->database_count; i++) {
+        const struct items *before = replica->databases[i];
+        compare_database(&store->effects->out, i, before != NULL ? before : &none,
+                         &map->databases[i].items);
+    }
+    savepoint_release(&store->effects->before, map);
+}
+
+void effects_before_change(struct store *store)
+{
+    savepoint_begin(&store->effects->before, &store->map);
+}
+
+void effects_after_change(struct store *store)
+{
+    const struct replica replica = replica_of(&store->effects->before);
+    end_comparison(store, &replica);
+}
+
+/* ---- whole databases ---- */
+
+/* The change stream survives these commands here, but not at a replica. The comparison that follows
+ * them sends it again. */
+
+static void emit_flush(struct output *out, uint8_t database, struct replica *replica)
+{
+    if (database == ALL_DATABASES) {
+        output_command(out, "FLUSHALL");
+    } else {
+        output_command_in(out, database, "FLUSHDB");
+    }
+    for (unsigned i = 0; i < DATABASES; i++) {
+        if (database == ALL_DATABASES || database == i) {
+            replica->databases[i] = NULL;
+        }
+    }
+}
+
+static bool has_swapped(const struct command *command, const struct reply *reply)
+{
+    return command->operation == OPERATION_CALL && reply->status == 0 &&
+           strcmp(call_row(command->number)->name, "swapdb") == 0 &&
+           reply->data.data[0] == VALUE_OK;
+}
+
+static void emit_swap(struct output *out, struct reader arguments, struct replica *replica)
+{
+    int64_t numbers[2];
+    output_command(out, "SWAPDB");
+    for (size_t i = 0; i < 2; i++) {
+        CHECK(number_parse(reader_sized(&arguments), &numbers[i]));
+        output_number(out, numbers[i]);
+    }
+    output_note_swap(out, (uint8_t)numbers[0], (uint8_t)numbers[1]);
+    const struct items *first = replica->databases[numbers[0]];
+    replica->databases[numbers[0]] = replica->databases[numbers[1]];
+    replica->databases[numbers[1]] = first;
+}
+
+/* ---- writes ---- */
+
+/* Whether the write is to uploads or to etcd's keyspace. */
+static bool is_invisible(const struct command *command)
+{
+    return command->operation == OPERATION_PART || command->operation == OPERATION_DROP_PARTS ||
+           command_is_internal(command);
+}
+
+/* Returns a number that changes if the command changes a key. */
+static uint64_t digest_of_keys(const struct map *map, const struct command *command)
+{
+    const uint8_t target = command_target_database(command);
+    return map->databases[command->database].items_digest +
+           (target != command->database ? 2 * map->databases[target].items_digest : 0);
+}
+
+void effects_before_write(struct store *store, const struct command *command)
+{
+    struct effects *effects = store->effects;
+    effects->emit = verbatim_find(&store->map, command);
+    if (effects->emit != NULL) {
+        effects->digest_before = digest_of_keys(&store->map, command);
+    } else if (!is_invisible(command)) {
+        effects_before_change(store);
+    }
+}
+
+void effects_after_write(struct store *store, const struct command *command,
+                         const struct reply *reply)
+{
+    struct effects *effects = store->effects;
+    if (effects->emit != NULL) {
+        if (digest_of_keys(&store->map, command) != effects->digest_before) {
+            effects->emit(&effects->out, &(struct executed_write){&store->map, command, reply});
+        }
+    } else if (!is_invisible(command)) {
+        struct replica replica = replica_of(&effects->before);
+        if (command->operation == OPERATION_CLEAR && reply->status == 0) {
+            emit_flush(&effects->out, command->database, &replica);
+        } else if (has_swapped(command, reply)) {
+            emit_swap(&effects->out, reader_of(command->arguments), &replica);
+        }
+        end_comparison(store, &replica);
+    }
+}

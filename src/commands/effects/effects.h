@@ -1,0 +1,60 @@
+/*
+ * Effects: RESP commands that repeat a log entry's changes on a replica, which may be Redis 7.0.
+ *
+ *     [SELECT db] │ [MULTI] │ commands, with further SELECTs │ [EXEC] │ HPEXPIREAT ...
+ *
+ * They depend only on the state and the entry, and never on the effects of earlier entries. An
+ * entry that changes no key and no function library has none. A replica mirrors what is stored: it
+ * keeps an expired key or field until an entry removes or overwrites it.
+ *
+ * A write is translated in one of two ways:
+ *
+ * - The commands listed in verbatim.c are passed on, since Redis executes them identically.
+ * - For everything else, compare.c compares the state with a savepoint from before the write, and
+ *   emits the difference. So a new command or option needs no code here.
+ *
+ * The expiries of hash fields come after EXEC. Redis before 7.4 counts them as errors, and would
+ * discard a transaction that contains one.
+ *
+ * Effects that exceed their limit are lost: kv_last_effects is empty, effects_are_lost is true, and
+ * every replica needs a full copy. The next entry has its effects again.
+ */
+#ifndef COMMANDS_EFFECTS_EFFECTS_H
+#define COMMANDS_EFFECTS_EFFECTS_H
+
+#include "commands/store.h"
+
+enum { EFFECTS_LIMIT_DEFAULT = 64 * 1024 * 1024 }; /* bytes */
+
+struct effects *effects_new(void);
+void effects_free(struct effects *effects); /* takes NULL */
+
+/* ---- for the consumer, which gets store->effects from kv_store ---- */
+
+/* Sets how many bytes the effects of one entry may have. Their buffer may take twice as much
+ * memory, until the next entry. Servers with equal limits lose the same entries. */
+void effects_set_limit(struct effects *effects, size_t size);
+
+/* These two are about the last entry, and take NULL. */
+struct slice effects_bytes(const struct effects *effects);
+bool effects_are_lost(const struct effects *effects);
+
+/* ---- for the state machine, only if store->effects is set ---- */
+
+void effects_begin_entry(struct effects *effects);
+void effects_end_entry(struct store *store);
+
+/* Call these around each write that is no batch. The pairs do not nest. */
+void effects_before_write(struct store *store, const struct command *command);
+void effects_after_write(struct store *store, const struct command *command,
+                         const struct reply *reply);
+
+/* The same around changes that no command makes, such as a purge. */
+void effects_before_change(struct store *store);
+void effects_after_change(struct store *store);
+
+/* The second function drops the effects since the first one. */
+void effects_begin_transaction(struct effects *effects);
+void effects_roll_back(struct effects *effects);
+
+#endif

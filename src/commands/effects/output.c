@@ -1,0 +1,265 @@
+#include "commands/effects/output.h"
+
+#include "base/number.h"
+#include "base/pause.h"
+#include "values/hash_fields.h"
+
+enum {
+    PREFIX_ROOM = 64,     /* for the first SELECT and MULTI, which are known last */
+    HEADER_SIZE_MAX = 24, /* of an array or a bulk string */
+    SHORT_HEADER_SIZE = sizeof "*9\r\n" - 1,
+    KEPT_SIZE = 1024 * 1024, /* of the buffers, between entries */
+    /* A variadic command is split when it has reached either limit. */
+    VARIADIC_COUNT_MAX = LIMIT(1024, 16),
+    VARIADIC_SIZE_MAX = LIMIT(64 * 1024, 512),
+};
+
+static const char multi[] = "*1\r\n$5\r\nMULTI\r\n";
+
+void output_done(struct output *out)
+{
+    buf_done(&out->bytes);
+    buf_done(&out->fields);
+}
+
+bool output_fits(struct output *out, uint64_t size)
+{
+    if (out->bytes.size + out->fields.size + size > out->limit) {
+        out->state.is_lost = true;
+    }
+    return !out->state.is_lost;
+}
+
+struct output_state output_mark(struct output *out)
+{
+    output_end_command(out);
+    struct output_state mark = out->state;
+    mark.size = out->bytes.size;
+    mark.fields_size = out->fields.size;
+    return mark;
+}
+
+void output_rewind(struct output *out, const struct output_state *mark)
+{
+    out->name = NULL;
+    out->state = *mark;
+    out->bytes.size = mark->size;
+    out->fields.size = mark->fields_size;
+}
+
+/* ---- arguments ---- */
+
+/* Returns the header of an array or a bulk string, such as "$5\r\n". */
+static struct slice format_header(char kind, size_t size, char room[HEADER_SIZE_MAX])
+{
+    char *end = room + HEADER_SIZE_MAX;
+    end[-2] = '\r';
+    end[-1] = '\n';
+    char *start = number_write_before(end - 2, (int64_t)size);
+    *--start = kind;
+    return slice_of(start, (size_t)(end - start));
+}
+
+void output_string(struct output *out, const struct string_value *string, size_t from, size_t size)
+{
+    char room[HEADER_SIZE_MAX];
+    const struct slice header = format_header('$', size, room);
+    if (!output_fits(out, header.size + size + 2)) {
+        return;
+    }
+    uint8_t *at = buf_extend(&out->bytes, header.size + size + 2);
+    memcpy(at, header.data, header.size);
+    at += header.size;
+    if (size > 0) {
+        string_value_read(string, from, size, at);
+    }
+    at[size] = '\r';
+    at[size + 1] = '\n';
+    out->argument_count++;
+    pause_point(size / PAUSE_COPIED_BYTES);
+}
+
+void output_bytes(struct output *out, struct slice bytes)
+{
+    const struct string_value string = string_value_of_bytes(bytes);
+    output_string(out, &string, 0, string.size);
+}
+
+void output_element(struct output *out, struct element_value value)
+{
+    const struct string_value string = element_value_string(value);
+    output_string(out, &string, 0, string.size);
+}
+
+void output_word(struct output *out, const char *word)
+{
+    output_bytes(out, slice_of_string(word));
+}
+
+void output_number(struct output *out, int64_t number)
+{
+    char room[HEADER_SIZE_MAX];
+    const char *start = number_write_before(room + sizeof room, number);
+    output_bytes(out, slice_of(start, (size_t)(room + sizeof room - start)));
+}
+
+/* ---- commands ---- */
+
+void output_end_command(struct output *out)
+{
+    if (out->name != NULL && !out->state.is_lost) {
+        char room[HEADER_SIZE_MAX];
+        const struct slice header = format_header('*', out->argument_count, room);
+        const size_t size = out->bytes.size - out->command_at - SHORT_HEADER_SIZE;
+        (void)buf_extend(&out->bytes, header.size - SHORT_HEADER_SIZE);
+        uint8_t *at = out->bytes.data + out->command_at;
+        if (header.size > SHORT_HEADER_SIZE) {
+            memmove(at + header.size, at + SHORT_HEADER_SIZE, size);
+        }
+        memcpy(at, header.data, header.size);
+    }
+    out->name = NULL;
+}
+
+static void begin_command(struct output *out, const char *name)
+{
+    output_end_command(out);
+    out->name = name;
+    out->command_at = out->bytes.size;
+    out->argument_count = 0;
+    if (output_fits(out, SHORT_HEADER_SIZE)) {
+        (void)buf_extend(&out->bytes, SHORT_HEADER_SIZE);
+        output_word(out, name);
+    }
+}
+
+static void put_select(struct output *out, uint8_t database)
+{
+    begin_command(out, "SELECT");
+    output_number(out, database);
+    output_end_command(out);
+}
+
+void output_command(struct output *out, const char *name)
+{
+    out->state.count++;
+    begin_command(out, name);
+}
+
+void output_command_in(struct output *out, uint8_t database, const char *name)
+{
+    if (!out->state.has_selected) {
+        out->state.has_selected = true;
+        out->state.first_selected = database;
+    } else if (out->state.selected != database) {
+        put_select(out, database);
+    }
+    out->state.selected = database;
+    output_command(out, name);
+}
+
+void output_key_command(struct output *out, const char *name, struct output_key key)
+{
+    output_command_in(out, key.database, name);
+    output_bytes(out, key.name);
+}
+
+void output_variadic(struct output *out, const char *name, struct output_key key)
+{
+    if (out->name == NULL || strcmp(out->name, name) != 0 ||
+        out->argument_count >= VARIADIC_COUNT_MAX ||
+        out->bytes.size - out->command_at >= VARIADIC_SIZE_MAX + key.name.size) {
+        output_key_command(out, name, key);
+    }
+}
+
+/* ---- expiries of fields ---- */
+
+void output_note_field(struct output *out, struct output_key key, struct slice field)
+{
+    if (output_fits(out, key.name.size + field.size)) {
+        buf_put_u8(&out->fields, out->state.origins[key.database]);
+        buf_put_sized(&out->fields, key.name);
+        buf_put_sized(&out->fields, field);
+    }
+}
+
+void output_note_swap(struct output *out, uint8_t first, uint8_t second)
+{
+    const uint8_t origin = out->state.origins[first];
+    out->state.origins[first] = out->state.origins[second];
+    out->state.origins[second] = origin;
+}
+
+static void put_field_expiry(struct output *out, const struct map *map, struct output_key key,
+                             struct slice name)
+{
+    struct item room;
+    struct element field;
+    const struct item *item = map_find_stored(map, key.database, key.name, &room);
+    if (item == NULL || item->fields_ms == 0) {
+        return;
+    }
+    const struct collection hash = collection_of_item(item, 0);
+    if (hash_get(&hash, name, &field) && field.expires_ms != 0) {
+        output_key_command(out, "HPEXPIREAT", key);
+        output_number(out, (int64_t)field.expires_ms);
+        output_word(out, "FIELDS");
+        output_number(out, 1);
+        output_bytes(out, name);
+    }
+}
+
+static void put_field_expiries(struct output *out, const struct map *map)
+{
+    for (struct reader fields = reader_of(buf_slice(&out->fields)); fields.left > 0;) {
+        const uint8_t origin = reader_u8(&fields);
+        struct output_key key = {.name = reader_sized(&fields)};
+        while (out->state.origins[key.database] != origin) {
+            key.database++;
+        }
+        put_field_expiry(out, map, key, reader_sized(&fields));
+    }
+}
+
+/* ---- entries ---- */
+
+void output_begin_entry(struct output *out)
+{
+    buf_clear(&out->bytes);
+    buf_shrink(&out->bytes, KEPT_SIZE);
+    buf_clear(&out->fields);
+    buf_shrink(&out->fields, KEPT_SIZE);
+    (void)buf_extend(&out->bytes, PREFIX_ROOM);
+    out->start = PREFIX_ROOM;
+    out->state = (struct output_state){0};
+    for (uint8_t i = 0; i < DATABASES; i++) {
+        out->state.origins[i] = i;
+    }
+}
+
+static void prepend(struct output *out, struct slice bytes)
+{
+    out->start -= bytes.size;
+    memcpy(out->bytes.data + out->start, bytes.data, bytes.size);
+}
+
+void output_end_entry(struct output *out, const struct map *map)
+{
+    if (out->state.count > 1) {
+        prepend(out, slice_of_string(multi));
+        output_command(out, "EXEC");
+    }
+    put_field_expiries(out, map);
+    output_end_command(out);
+    if (out->state.has_selected) {
+        const size_t end = out->bytes.size;
+        put_select(out, out->state.first_selected);
+        prepend(out, slice_of(out->bytes.data + end, out->bytes.size - end));
+        out->bytes.size = end;
+    }
+    if (out->state.is_lost) {
+        output_done(out);
+        out->start = 0;
+    }
+}
