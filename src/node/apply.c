@@ -7,6 +7,7 @@
 #include "node/node.h"
 
 #include "base/mutation.h"
+#include "commands/effects/effects.h"
 #include "commands/executor/executor.h"
 #include "commands/internal_call.h"
 
@@ -181,6 +182,8 @@ static void end_entry(struct kvapp_node *node, struct reply reply)
         .reply = &reply,
         .events = kv_last_events(kv),
         .written = kv_take_written(kv, WRITES_FOR_COPIES),
+        .effects = kv_last_effects(kv),
+        .are_effects_lost = effects_are_lost(kv_store(kv)->effects),
         .is_own = node->core.role == RAFT_LEADER && entry.term == raft_term(node->core.raft),
         .is_replayed = entry.index <= node->replay.marked_index,
         .is_old = replay_is_old(&node->replay, &entry),

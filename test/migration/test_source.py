@@ -202,7 +202,7 @@ def redis_cli_fetches_keys_or_only_functions(env: Environment) -> None:
 
 
 @case()
-def a_replica_that_does_not_read_is_dropped(env: Environment) -> None:
+def a_slow_replica_or_a_huge_write_causes_a_full_copy(env: Environment) -> None:
     server = env.cluster(size=1, arguments=["--repl-backlog-size", "64K"]).wait_leader()
     with resp.Connection(server.client_address) as redis:
         redis.ask("CONFIG", "SET", "client-output-buffer-limit", "replica 1mb 0 0")
@@ -219,6 +219,12 @@ def a_replica_that_does_not_read_is_dropped(env: Environment) -> None:
     expect("too far behind" in server.log(), "the log says why")
     raw_replica(server, "PSYNC", replid, 1)[0].close()
     expect_equal(syncs(server), (2, 0), "full and partial syncs")
+    with redis_server(env) as replica:
+        replicate(replica, server)
+        expect_copy(replica, server)
+        resp.ask(server.client_address, "SET", "large", b"x" * 2_000_000)
+        expect_copy(replica, server)
+    expect("too large for the replication stream" in server.log(), "the log says why")
 
 
 @case()

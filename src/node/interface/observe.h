@@ -20,6 +20,8 @@ struct applied_entry {
     struct slice events;   /* for keyspace notifications: kv_last_events */
     struct slice messages; /* what a script has published */
     struct slice written;  /* its keys, as from kv_take_written: see observe_written_keys */
+    struct slice effects;  /* commands for replicas: see observe_effects */
+    bool are_effects_lost; /* They were too large. */
     bool is_own;           /* This server has logged it, and still leads. */
     bool is_replayed;      /* This server had applied it before its restart. */
     bool is_old; /* It was logged before this process heard of a leader, so before any client came.

@@ -118,6 +118,9 @@ static const char *find_problem(struct replica *replica)
     if (gets_stream && replica->generation != replication->stream.generation) {
         return "its replication stream has ended on this server";
     }
+    if (gets_stream && replica->offset < replication->stream.gap_end) {
+        return "a write was too large for the replication stream, so it needs a full copy";
+    }
     if (gets_stream && is_too_far_behind(replica)) {
         return "it is too far behind. Raise the replica class of client-output-buffer-limit, or "
                "give this server more memory";

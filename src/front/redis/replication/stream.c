@@ -46,12 +46,19 @@ static void trim(const struct front *front)
                  least(larger(needed, backlog_size(front)), backlog_size_max(front)));
 }
 
+/* Advances the offset without bytes, so that no replica can get past this place. */
+static void add_gap(struct replication_stream *stream, uint64_t size)
+{
+    backlog_reset(&stream->backlog, stream->backlog.end + size);
+    stream->gap_end = stream->backlog.end;
+}
+
 static void append(const struct front *front, struct slice bytes)
 {
     struct backlog *backlog = &stream_at(front)->backlog;
     if (bytes.size > backlog_size_max(front)) {
-        backlog_reset(backlog, backlog->end + bytes.size);
-    } else if (bytes.size > 0) {
+        add_gap(stream_at(front), bytes.size);
+    } else {
         backlog_append(backlog, bytes);
         trim(front);
     }
@@ -82,6 +89,7 @@ static void restart(struct front *front, enum stream_state state, uint64_t offse
     struct replication_stream *stream = stream_at(front);
     stream->state = stream->source.id[0] == '\0' ? STREAM_OFF : state;
     stream->generation++;
+    stream->gap_end = 0;
     stream->needed_offset = UINT64_MAX;
     memset(stream->marks, 0, sizeof stream->marks);
     backlog_reset(&stream->backlog, offset);
@@ -167,14 +175,15 @@ static void on_applied(struct kvapp_node *node, const struct applied_entry *entr
 {
     struct front *front = front_of(node);
     struct replication_stream *stream = stream_at(front);
-    const struct kv *kv = view_keys(node);
-    const struct map *map = kv_map(kv);
+    const struct map *map = kv_map(view_keys(node));
     if (entry->index != ++stream->index) {
         skip_to(front, map);
         return;
     }
-    if (is_recorded(stream)) {
-        append(front, kv_last_effects(kv));
+    if (entry->are_effects_lost) {
+        add_gap(stream, 1); /* All servers lose the same entries, so their offsets stay equal. */
+    } else if (entry->effects.size > 0) {
+        append(front, entry->effects);
     }
     if (source_digest(map) != stream->source_digest) {
         read_source(front, map);

@@ -40,6 +40,7 @@ struct replication_stream {
     uint64_t source_digest;
     uint64_t index; /* of the last entry that was observed */
     struct backlog backlog;
+    uint64_t gap_end;       /* the offset after the last entry whose effects were too large */
     uint64_t needed_offset; /* Replicas have yet to get the bytes from here on; UINT64_MAX: none */
     struct stream_mark marks[STREAM_MARKS]; /* the newest first */
 
