@@ -77,8 +77,12 @@ static bool write_with_mark(struct full_copy *copy)
 {
     char head[SOURCE_ID_SIZE + 16];
     (void)snprintf(head, sizeof head, "$EOF:%s\r\n", copy->mark);
-    return yield_bytes(&copy->file, slice_of_string(head)) && dump_file_write(&copy->file) &&
-           yield_bytes(&copy->file, slice_of_string(copy->mark));
+    if (!yield_bytes(&copy->file, slice_of_string(head)) || !dump_file_write(&copy->file)) {
+        return false;
+    }
+    /* The mark comes with COPY_COMPLETE, so that the replica's ACK cannot arrive before that. */
+    copy->pending = slice_of_string(copy->mark);
+    return true;
 }
 
 static void write_file(void *context)
