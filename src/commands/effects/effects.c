@@ -5,6 +5,7 @@
 #include "commands/call.h"
 #include "commands/effects/compare.h"
 #include "commands/effects/verbatim.h"
+#include "commands/executor/executor.h"
 #include "commands/internal_call.h"
 #include "commands/reply_value.h"
 #include "values/savepoint.h"
@@ -190,7 +191,9 @@ void effects_after_write(struct store *store, const struct command *command,
 {
     struct effects *effects = store->effects;
     if (effects->emit != NULL) {
-        if (digest_of_keys(&store->map, command) != effects->digest_before) {
+        /* A write that lacks memory may have changed keys, but its transaction is rolled back. */
+        if (digest_of_keys(&store->map, command) != effects->digest_before &&
+            !reply_lacks_memory(reply)) {
             effects->emit(&effects->out, &(struct executed_write){&store->map, command, reply});
         }
     } else if (!is_invisible(command)) {

@@ -12,7 +12,7 @@
 
 /* ---- requests ---- */
 
-static void trace_request(const struct slice *arguments, size_t count, uint8_t database)
+void trace_request(const struct slice *arguments, size_t count, uint8_t database)
 {
     enum { SHOWN_MAX = 48 };
     printf("# db %u:", database);

@@ -31,6 +31,7 @@ void replicas_init(struct run *run)
     tree_memory_count(&run->tree_memory);
     run->leader = kv_new(&options);
     run->follower = kv_new(&options);
+    run->mirror = kv_new(&options);
     kv_note_written(run->leader, WAITS_FOR_ELEMENTS, true);
 }
 
@@ -44,6 +45,7 @@ void replicas_done(struct run *run)
     step_snapshot(run);
     kv_free(run->leader);
     kv_free(run->follower);
+    kv_free(run->mirror);
     CHECK(run->tree_memory == 0);
     tree_memory_count(NULL);
 }
@@ -147,6 +149,7 @@ struct reply apply_bytes(struct run *run, struct slice entry)
         printf("# entry %" PRIu64 " at %" PRIu64 " ms: %s, %zu bytes\n", index, run->time_ms,
                entry.size == 0 ? "empty" : operation_name(entry.data[0]), entry.size);
     }
+    mirror_before_entry(run, index);
     kv_apply(run->leader, index, run->time_ms, entry, &reply);
     kv_apply(run->follower, index, run->time_ms, entry, &second);
     if (run->traces) {
@@ -156,6 +159,7 @@ struct reply apply_bytes(struct run *run, struct slice entry)
     CHECK(kv_digest(run->leader) == kv_digest(run->follower));
     CHECK(kv_weight(run->leader) == kv_weight(run->follower));
     CHECK(kv_applied_work(run->leader) == kv_applied_work(run->follower));
+    mirror_after_entry(run, keys_digest(run->leader) != before);
     (void)kv_take_written(run->leader, WAITS_FOR_ELEMENTS);
     if (kv_has_new_changes(run->leader)) {
         run_reached(run, EVENT_CHANGES);

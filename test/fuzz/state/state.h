@@ -30,6 +30,7 @@
     X(RETRIED, "a write that is retried in its session")                                           \
     X(SESSION_LOST, "a session that is evicted")                                                   \
     X(ETCD_TOO_LARGE, "a response of etcd that does not fit")                                      \
+    X(EFFECTS_LOST, "an entry whose effects exceed their limit")                                   \
     X(CHANGES, "an entry that appends to the change stream")
 
 enum state_event {
@@ -53,6 +54,7 @@ struct run {
 
     struct kv *leader;            /* also executes reads and scripts */
     struct kv *follower;          /* is sometimes restored from a snapshot, or packed */
+    struct kv *mirror;            /* executes the effects of the entries */
     struct kv_snapshot *snapshot; /* of the leader, while it is being written; or NULL */
     uint64_t snapshot_memory;     /* kv_memory when it was frozen */
     uint64_t tree_memory;         /* bytes that the trees of all states have allocated */
@@ -103,6 +105,13 @@ bool upload_bytes(struct run *run, struct slice bytes, struct upload *ret_upload
 void step_snapshot(struct run *run);
 void step_pack(struct run *run);
 
+/* ---- mirror.c ---- */
+
+void mirror_before_entry(struct run *run, uint64_t index);
+
+/* Executes and checks the entry's effects. `has_changed`: the entry has changed an item. */
+void mirror_after_entry(struct run *run, bool has_changed);
+
 /* ---- replies.c ---- */
 
 /* Checks the form and size of a reply. Returns whether the command may have changed a key. */
@@ -123,6 +132,8 @@ struct batch {
     bool writes;
     bool has_uploads;
 };
+
+void trace_request(const struct slice *arguments, size_t count, uint8_t database);
 
 /* Where a request comes from. */
 enum origin { FROM_CLIENT, FROM_SCRIPT, FROM_CLIENT_WITHOUT_UPLOADS };

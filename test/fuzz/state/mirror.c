@@ -1,0 +1,251 @@
+/*
+ * The mirror stands for a Redis replica: it executes the effects of each entry, and must then have
+ * the leader's keys. Like a replica, it sees expired keys and purges nothing. Function libraries
+ * need Lua, so test/migration/test_effects.py covers them.
+ */
+#include "state.h"
+
+#include "base/memory.h"
+#include "base/number.h"
+#include "commands/call.h"
+#include "commands/effects/effects.h"
+#include "commands/operations.h"
+#include "commands/reply_value.h"
+#include "values/element_value.h"
+#include "values/stream_groups.h"
+#include "wire/peer.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+/* ---- executing effects ---- */
+
+struct replay {
+    struct run *run;
+    int64_t database; /* -1 before SELECT */
+    bool is_in_transaction;
+};
+
+/* Reads "*5\r\n" or "$5\r\n". */
+static size_t read_header(struct reader *effects, char kind)
+{
+    uint64_t size = 0;
+    CHECK(reader_u8(effects) == kind);
+    const uint8_t *end = memchr(effects->at, '\r', effects->left);
+    CHECK(end != NULL);
+    CHECK(number_parse_digits(reader_bytes(effects, (size_t)(end - effects->at)), &size));
+    CHECK(slice_equal(reader_bytes(effects, 2), slice_of_string("\r\n")));
+    return size;
+}
+
+static void execute_all(struct store *store, struct slice commands)
+{
+    struct reader reader = reader_of(commands);
+    for (struct command command; command_next(&reader, &command);) {
+        struct reply reply = {0};
+        store->room = UINT32_MAX;
+        store->work = (struct work_budget){0};
+        if (operation_is_write(command.operation)) {
+            executor_run(store, &command, &reply);
+        }
+        CHECK(reply.status == 0);
+        CHECK(command.operation != OPERATION_CALL || reply.data.data[0] != VALUE_ERROR);
+    }
+}
+
+static void execute(const struct replay *replay, const struct slice *arguments, size_t count)
+{
+    struct store *store = kv_store(replay->run->mirror);
+    const struct command_row *row = slice_is_word(arguments[0], "xgroup")
+                                        ? command_row_of(arguments[0], arguments[1])
+                                        : command_row_named(arguments[0]);
+    CHECK(row != NULL && command_row_fits_arity(row, count));
+    /* An unknown command would make Redis 7.0 discard the transaction. */
+    CHECK(strcmp(row->name, "hpexpireat") == 0 ? !replay->is_in_transaction
+                                               : strcmp(row->since, "7.0.0") <= 0);
+    CHECK(replay->database >= 0 || strcmp(row->name, "flushall") == 0 ||
+          strcmp(row->name, "swapdb") == 0);
+    const struct translation_context context = {
+        .level = PEER_PROTOCOL_MAX,
+        .database = replay->database < 0 ? 0 : (uint8_t)replay->database,
+        .map = &store->map,
+    };
+    struct buf commands = {0};
+    struct buf notes = {0};
+    struct translation translation = {.row = row,
+                                      .arguments = arguments,
+                                      .count = count,
+                                      .context = &context,
+                                      .commands = &commands,
+                                      .notes = &notes};
+    CHECK(command_translate(&translation));
+    execute_all(store, buf_slice(&commands));
+    buf_done(&translation.error);
+    buf_done(&commands);
+    buf_done(&notes);
+}
+
+static void replay_command(struct replay *replay, struct reader *effects)
+{
+    const size_t count = read_header(effects, '*');
+    struct slice *arguments = memory_new(count, sizeof *arguments);
+    for (size_t i = 0; i < count; i++) {
+        arguments[i] = reader_bytes(effects, read_header(effects, '$'));
+        CHECK(slice_equal(reader_bytes(effects, 2), slice_of_string("\r\n")));
+    }
+    if (replay->run->traces) {
+        printf("#   effect:\n");
+        trace_request(arguments, count, (uint8_t)replay->database);
+    }
+    if (slice_is_word(arguments[0], "select")) {
+        CHECK(number_parse(arguments[1], &replay->database));
+    } else if (slice_is_word(arguments[0], "multi") || slice_is_word(arguments[0], "exec")) {
+        CHECK(replay->is_in_transaction == slice_is_word(arguments[0], "exec"));
+        replay->is_in_transaction = !replay->is_in_transaction;
+    } else if (!slice_is_word(arguments[0], "function")) {
+        execute(replay, arguments, count);
+    }
+    free(arguments);
+}
+
+/* ---- comparing keys ---- */
+
+static void describe_entries(const struct stream *stream, struct buf *out)
+{
+    struct stream_walk walk;
+    struct stream_entry entry;
+    struct buf large = {0};
+    stream_walk_begin(stream, STREAM_ID_ZERO, false, &walk);
+    while (stream_walk_next(&walk, &entry)) {
+        buf_append(out, &entry.id, sizeof entry.id);
+        for (uint64_t i = 0; i < entry.field_count; i++) {
+            struct slice name;
+            struct slice value;
+            if (!stream_entry_field(&entry, &name, &value)) {
+                value = element_value_flatten(stream_entry_large_value(stream, &entry), &large);
+            }
+            buf_put_sized(out, name);
+            buf_put_sized(out, value);
+        }
+    }
+    buf_done(&large);
+}
+
+static void describe_group(const struct stream *stream, const struct stream_group *group,
+                           struct buf *out)
+{
+    struct slice name;
+    struct stream_consumer consumer;
+    struct stream_pending pending;
+    buf_append(out, &group->last, sizeof group->last);
+    buf_put_u64(out, (uint64_t)group->entries_read);
+    for (struct record_range consumers = consumers_of(stream, group);
+         next_consumer(&consumers, &name, &consumer);) {
+        buf_put_sized(out, name);
+        for (struct record_range owned = pending_of(stream, group, consumer.number, STREAM_ID_ZERO);
+             next_pending(stream, group, &owned, &pending);) {
+            buf_append(out, &pending.id, sizeof pending.id);
+            buf_put_u64(out, pending.delivered_ms);
+            buf_put_u64(out, pending.deliveries);
+        }
+    }
+}
+
+/* Leaves out what effects/compare_stream.c allows to differ, and how entries are packed. */
+static void describe_stream(const struct item *item, struct buf *out)
+{
+    const struct collection collection = collection_of_item(item, 0);
+    const struct stream stream = stream_of(&collection);
+    const struct stream_id max_deleted =
+        stream_id_is_zero(stream.max_deleted) ? (struct stream_id){0, 1} : stream.max_deleted;
+    struct slice name;
+    struct stream_group group;
+    buf_append(out, &stream.last, sizeof stream.last);
+    buf_append(out, &max_deleted, sizeof max_deleted);
+    buf_put_u64(out, stream.added);
+    describe_entries(&stream, out);
+    for (struct record_range groups = groups_of(&stream); next_group(&groups, &name, &group);) {
+        buf_put_sized(out, name);
+        describe_group(&stream, &group, out);
+    }
+}
+
+static void describe_database(const struct map *map, unsigned number, struct buf *out)
+{
+    if (number >= map->database_count) {
+        return;
+    }
+    const struct items *items = &map->databases[number].items;
+    struct elements_place place;
+    struct item item;
+    for (items_seek(items, slice_of(NULL, 0), &place); items_next(items, &place, &item) != NULL;) {
+        buf_put_u8(out, (uint8_t)number);
+        buf_put_sized(out, item.key);
+        buf_put_u8(out, item.type & ITEM_TYPE);
+        buf_put_u64(out, item.facts.expires_ms);
+        if (item.type == TYPE_STRING) {
+            buf_put_sized(out, item.value);
+        } else if ((item.type & ITEM_TYPE) == TYPE_STREAM) {
+            describe_stream(&item, out);
+        } else {
+            buf_put_u64(out, collection_digest(item.type, item.value));
+        }
+    }
+}
+
+static void check_same_keys(const struct run *run)
+{
+    struct buf wanted = {0};
+    struct buf found = {0};
+    for (unsigned i = 0; i < DATABASES; i++) {
+        describe_database(kv_map(run->leader), i, &wanted);
+        describe_database(kv_map(run->mirror), i, &found);
+    }
+    CHECK(slice_equal(buf_slice(&wanted), buf_slice(&found)));
+    buf_done(&wanted);
+    buf_done(&found);
+}
+
+/* ---- entries ---- */
+
+enum { LOW_LIMIT = 300 };
+
+static bool has_low_limit(uint64_t index)
+{
+    return index % 4 == 1;
+}
+
+/* The follower often has no effects, so equal digests show that effects change nothing. */
+void mirror_before_entry(struct run *run, uint64_t index)
+{
+    kv_note_effects(run->leader, true);
+    kv_note_effects(run->follower, index % 4 != 0);
+    if (index % 4 != 0) {
+        effects_set_limit(kv_store(run->follower)->effects,
+                          has_low_limit(index) ? LOW_LIMIT : EFFECTS_LIMIT_DEFAULT);
+    }
+}
+
+void mirror_after_entry(struct run *run, bool has_changed)
+{
+    const struct slice effects = kv_last_effects(run->leader);
+    const struct effects *second = kv_store(run->follower)->effects;
+    if (effects_are_lost(second)) {
+        CHECK(has_low_limit(kv_applied_index(run->leader)) && effects_bytes(second).size == 0);
+        run_reached(run, EVENT_EFFECTS_LOST);
+    } else if (second != NULL) {
+        CHECK(slice_equal(effects, effects_bytes(second)));
+    }
+    struct map *map = &kv_store(run->mirror)->map;
+    map->applied++;
+    map->time_ms = run->time_ms;
+    map->keeps_expired = true;
+    struct replay replay = {.run = run, .database = -1};
+    for (struct reader rest = reader_of(effects); rest.left > 0;) {
+        replay_command(&replay, &rest);
+    }
+    CHECK(!replay.is_in_transaction);
+    if (has_changed || effects.size > 0) {
+        check_same_keys(run);
+    }
+}
