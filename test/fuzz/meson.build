@@ -9,13 +9,14 @@ decoders = {
     ),
     'fuzz_grpc': files('../../src/front/etcd/grpc/framing.c'),
     'fuzz_http': files('../../src/front/http/http_request.c'),
+    'fuzz_migrate': files('../../src/app/migrate/response.c', '../../src/app/migrate/url.c'),
     'fuzz_streams': files(
         '../../src/front/etcd/gateway/websocket_frames.c', '../../src/front/etcd/grpc/gzip.c',
     ),
 }
 foreach name : [
     'fuzz_config', 'fuzz_gateway', 'fuzz_grpc', 'fuzz_http', 'fuzz_native', 'fuzz_rdb', 'fuzz_resp',
-    'fuzz_s3', 'fuzz_streams',
+    'fuzz_migrate', 'fuzz_s3', 'fuzz_streams',
 ]
     fuzz_targets += executable(
         get_option('fuzz') ? name : name + '_replay',

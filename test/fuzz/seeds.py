@@ -117,6 +117,14 @@ def streams() -> Iterator[bytes]:
     yield gzip.compress(bytes(50000), mtime=0)
 
 
+def migrate() -> Iterator[bytes]:
+    """Replies, and URLs of sources."""
+    yield b"*4\r\n$4\r\nlink\r\n*2\r\n:-1\r\n$-1\r\n+OK\r\n*-1\r\n-ERR no\r\n"
+    yield b"$16\r\nrole:a\r\noffset:7\r\n"
+    yield b"rediss://me:p%40ss@[::1]:6380/"
+    yield b"etcd://old"
+
+
 def state() -> Iterator[bytes]:
     """Runs of 128 random steps: every 8 bytes seed one step."""
     for seed in range(64):
@@ -128,7 +136,7 @@ def write(target, folder):
     os.makedirs(folder, exist_ok=True)
     seeds = {"fuzz_config": config, "fuzz_http": http, "fuzz_native": native, "fuzz_resp": resp,
              "fuzz_rdb": rdb, "fuzz_grpc": grpc, "fuzz_gateway": gateway, "fuzz_state": state,
-             "fuzz_s3": bucket, "fuzz_streams": streams}
+             "fuzz_s3": bucket, "fuzz_streams": streams, "fuzz_migrate": migrate}
     for seed in seeds[target]():
         with open(os.path.join(folder, hashlib.sha1(seed).hexdigest()), "wb") as file:
             file.write(seed)

@@ -1,6 +1,7 @@
 # Live migration from Redis and etcd, and back.
 foreach file : [
     'test_follow.py',
+    'test_redis.py',
     'test_source.py',
 ]
     test(

@@ -1,5 +1,6 @@
 #include "app/migrate/migrate.h"
 
+#include "app/migrate/redis/source.h"
 #include "cli/interrupt.h"
 
 #include <stdlib.h>
@@ -32,6 +33,11 @@ bool migrate_fail(const char *format, ...)
         va_end(arguments);
     }
     return false;
+}
+
+bool migrate_fail_at_target(const struct migration *migration)
+{
+    return migrate_fail("the cluster: %s", migration->target.channel.error);
 }
 
 /* ---- options ---- */
@@ -103,18 +109,41 @@ static bool read_source_tls(struct migration *migration)
 
 /* ---- running ---- */
 
+bool migration_open(struct migration *migration)
+{
+    const bool is_portable = migration->connection.options.portable_io;
+    char reason[512];
+    migration->io = NULL;
+    migration->source_tls = NULL;
+    migration->target = (struct target){0};
+    if (io_new(is_portable ? IO_BACKEND_PORTABLE : IO_BACKEND_AUTO, reason, sizeof reason,
+               &migration->io) != 0) {
+        return migrate_fail("%s", reason);
+    }
+    if (!target_init(&migration->target, migration->io, &migration->connection)) {
+        return migrate_fail_at_target(migration);
+    }
+    return read_source_tls(migration);
+}
+
+void migration_close(struct migration *migration)
+{
+    target_done(&migration->target);
+    io_tls_free(migration->source_tls);
+    io_free(migration->io);
+}
+
 static bool run(struct migration *migration)
 {
     if (migration->url.is_etcd) {
         return migrate_fail("this version cannot follow etcd");
     }
-    return migrate_fail("this version cannot follow Redis");
+    return migrate_redis(migration);
 }
 
 int migrate_main(const struct options *options)
 {
     struct migration migration = {.options = options};
-    char reason[512];
     if (!read_mode(&migration) || !read_source(&migration)) {
         return MIGRATE_USAGE;
     }
@@ -123,21 +152,11 @@ int migrate_main(const struct options *options)
         return MIGRATE_USAGE;
     }
     interrupt_hold_all();
-    const bool is_portable = migration.connection.options.portable_io;
     int exit_status = MIGRATE_USAGE;
-    if (io_new(is_portable ? IO_BACKEND_PORTABLE : IO_BACKEND_AUTO, reason, sizeof reason,
-               &migration.io) != 0) {
-        (void)migrate_fail("%s", reason);
-        return MIGRATE_FAILED;
-    }
-    if (!target_init(&migration.target, migration.io, &migration.connection)) {
-        (void)migrate_fail("%s", migration.target.channel.error);
-    } else if (read_source_tls(&migration)) {
+    if (migration_open(&migration)) {
         exit_status = run(&migration) ? MIGRATE_DONE : MIGRATE_FAILED;
     }
-    target_done(&migration.target);
-    io_tls_free(migration.source_tls);
-    io_free(migration.io);
+    migration_close(&migration);
     interrupt_release();
     return exit_status;
 }

@@ -29,10 +29,18 @@ struct migration {
 /* Returns the exit status. SIGINT, SIGTERM and SIGHUP are held: see cli/interrupt.h. */
 int migrate_main(const struct options *options);
 
+/* Creates the io, the target and the TLS context, which belong to one thread. Another thread opens
+ * its own copy of the struct. Close it after a failure, too. */
+bool migration_open(struct migration *migration);
+void migration_close(struct migration *migration);
+
 /* Prints a line of progress or a result to standard output. */
 void migrate_say(const char *format, ...) __attribute__((format(printf, 1, 2)));
 
 /* Prints an error, unless Ctrl-C has caused it. Returns false. */
 bool migrate_fail(const char *format, ...) __attribute__((format(printf, 1, 2)));
+
+/* The same for the error of the target. */
+bool migrate_fail_at_target(const struct migration *migration);
 
 #endif

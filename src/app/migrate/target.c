@@ -75,8 +75,7 @@ bool target_connect(struct target *target)
 
 bool target_is_transient(const struct response *reply)
 {
-    static const char *const codes[] = {"TRYAGAIN", "CLUSTERDOWN", "LOADING", "MASTERDOWN",
-                                        "TIMEOUT",  "UNKNOWN",     "MOVED",   "BUSY "};
+    static const char *const codes[] = {"TRYAGAIN", "CLUSTERDOWN", "LOADING", "UNKNOWN", "MOVED"};
     for (size_t i = 0; i < sizeof codes / sizeof codes[0]; i++) {
         if (response_is_error(reply, codes[i])) {
             return true;

@@ -1,0 +1,345 @@
+#include "app/migrate/redis/applier.h"
+
+#include "cli/escape.h"
+#include "cli/interrupt.h"
+
+#include <inttypes.h>
+
+enum {
+    TRANSACTION_SIZE = 256 * 1024,
+    TRANSACTION_COUNT = 2000,
+    SELECTS_MAX = 16,      /* A transaction may have 64, so a source's MULTI still has room. */
+    LARGE_REPLIES_MAX = 3, /* The replies of a transaction may have 4 MiB. */
+    FLIGHT_SIZE_MAX = 4 * 1024 * 1024,
+    APPLIED_BYTES_PER_MS = 4096, /* at least; extends the timeout for large values */
+    NOTE_US = 1000 * 1000,
+    RETRY_MS = 50,
+    SHOWN_SIZE_MAX = 100,
+};
+
+void applier_init(struct applier *applier, struct target *target, const struct target_link *link)
+{
+    *applier =
+        (struct applier){.target = target, .link = link, .timeout_ms = target->channel.timeout_ms};
+    memcpy(applier->committed, link->position, sizeof applier->committed);
+}
+
+void applier_done(struct applier *applier)
+{
+    applier->target->channel.timeout_ms = applier->timeout_ms;
+    buf_done(&applier->commands);
+    for (size_t i = 0; i < APPLIER_WINDOW; i++) {
+        buf_done(&applier->flights[i].request);
+    }
+}
+
+bool applier_end(struct applier *applier, enum link_end end)
+{
+    applier->end = applier->end == LINK_RUNS ? end : applier->end;
+    return false;
+}
+
+bool applier_fail(struct applier *applier, const char *format, ...)
+{
+    if (applier->end == LINK_RUNS) {
+        struct buf text = {0};
+        va_list arguments;
+        va_start(arguments, format);
+        buf_vprint(&text, format, arguments);
+        va_end(arguments);
+        (void)migrate_fail("%.*s", SHOWN(text));
+        buf_done(&text);
+    }
+    return applier_end(applier, LINK_FAILED);
+}
+
+static bool runs(struct applier *applier)
+{
+    if (interrupt_pending() || (applier->stops != NULL && atomic_load(applier->stops))) {
+        return applier_end(applier, LINK_INTERRUPTED);
+    }
+    return applier->end == LINK_RUNS;
+}
+
+/* ---- building a transaction ---- */
+
+struct buf *applier_add(struct applier *applier, uint64_t database)
+{
+    if (applier->count == 0 || applier->database != database) {
+        char number[24];
+        (void)snprintf(number, sizeof number, "%" PRIu64, database);
+        request_put(&applier->commands, WORDS("SELECT", number));
+        applier->database = database;
+        applier->select_count++;
+        applier->count++;
+    }
+    applier->count++;
+    return &applier->commands;
+}
+
+void applier_add_flush(struct applier *applier)
+{
+    request_put(applier_add(applier, 0), WORDS("FLUSHALL"));
+    request_put(applier_add(applier, 0), WORDS("FUNCTION", "FLUSH"));
+}
+
+bool applier_is_full(const struct applier *applier)
+{
+    return applier->commands.size >= TRANSACTION_SIZE || applier->count >= TRANSACTION_COUNT ||
+           applier->select_count >= SELECTS_MAX || applier->large_reply_count >= LARGE_REPLIES_MAX;
+}
+
+/* ---- transactions in flight ---- */
+
+static struct flight *flight_at(struct applier *applier, size_t index)
+{
+    return &applier->flights[(applier->first + index) % APPLIER_WINDOW];
+}
+
+static const char *last_position(struct applier *applier)
+{
+    return applier->flight_count == 0 ? applier->committed
+                                      : flight_at(applier, applier->flight_count - 1)->position;
+}
+
+static void commit_first(struct applier *applier)
+{
+    struct flight *flight = flight_at(applier, 0);
+    memcpy(applier->committed, flight->position, sizeof applier->committed);
+    applier->flight_size -= flight->request.size;
+    buf_clear(&flight->request);
+    buf_shrink(&flight->request, FLIGHT_SIZE_MAX);
+    applier->first++;
+    applier->flight_count--;
+    applier->reply_count = 0;
+}
+
+/* Drops the transactions up to the stored position, and sends the others again. */
+static bool resend(struct applier *applier, const struct target_link *stored)
+{
+    if (stored->epoch[0] == '\0') {
+        return applier_end(applier, LINK_REMOVED);
+    }
+    if (strcmp(stored->epoch, applier->link->epoch) != 0) {
+        return applier_fail(applier, "another kvapp migrate has taken over");
+    }
+    if (stored->error[0] != '\0') {
+        return applier_fail(applier,
+                            "a write of the source has failed (%s); fix the cause, and "
+                            "start again with --replace",
+                            stored->error);
+    }
+    while (applier->flight_count > 0 && strcmp(applier->committed, stored->position) != 0) {
+        commit_first(applier);
+    }
+    if (strcmp(applier->committed, stored->position) != 0) {
+        return applier_fail(applier,
+                            "the cluster is at the unexpected position '%s'; run this "
+                            "command again to resume from there",
+                            stored->position);
+    }
+    for (size_t i = 0; i < applier->flight_count; i++) {
+        buf_append_slice(&applier->target->channel.out, buf_slice(&flight_at(applier, i)->request));
+    }
+    applier->reply_count = 0;
+    applier->progress_us = io_clock_us(applier->target->channel.io);
+    channel_flush(&applier->target->channel);
+    return true;
+}
+
+static bool recover(struct applier *applier)
+{
+    struct channel *channel = &applier->target->channel;
+    struct target_link stored = *applier->link;
+    if (runs(applier)) {
+        migrate_say("Reconnecting to the cluster (%s)", channel->error);
+    }
+    channel_close(channel);
+    channel->timeout_ms = applier->timeout_ms;
+    while (channel_sleep(channel->io, RETRY_MS) && runs(applier)) {
+        if (target_find(applier->target, &stored)) {
+            return resend(applier, &stored);
+        }
+        if (channel->is_refused) {
+            return applier_fail(applier, "the cluster: %s", channel->error);
+        }
+    }
+    return applier_end(applier, LINK_INTERRUPTED);
+}
+
+/* ---- replies ---- */
+
+/* Reports the command with this index in the first transaction, with its first argument. */
+static bool fail_command(struct applier *applier, size_t index, struct slice error,
+                         const char *remedy)
+{
+    struct slice request = buf_slice(&flight_at(applier, 0)->request);
+    struct response command = {0};
+    struct buf shown = {0};
+    for (size_t i = 0; i <= index; i++) {
+        (void)response_decode(&request, &command);
+    }
+    for (int i = 0; i < 2 && command.text.size > 0; i++) {
+        struct slice word = response_next(&command).text;
+        word.size = word.size < SHOWN_SIZE_MAX ? word.size : SHOWN_SIZE_MAX;
+        buf_put_u8(&shown, ' ');
+        escape_text(word, &shown);
+    }
+    (void)applier_fail(applier, "the cluster cannot apply%.*s: %.*s\n%s", SHOWN(shown),
+                       SHOWN(error), remedy);
+    buf_done(&shown);
+    return false;
+}
+
+/* The transaction is committed without this command. An error in the arguments never reaches the
+ * state machine and does not break the link, so a note records the failure. */
+static bool fail_divergence(struct applier *applier, size_t index, struct slice error)
+{
+    struct response reply;
+    (void)fail_command(applier, index, error,
+                       "The copy now differs from the source. Fix the cause, and start again with "
+                       "--replace.");
+    channel_close(&applier->target->channel);
+    (void)target_note(applier->target, applier->link, PHASE_FAILED, 0, &reply);
+    return false;
+}
+
+/* Closing the channel leads to `recover`, which finds out what has happened. */
+static bool retry(struct applier *applier, const struct response *error)
+{
+    return channel_fail(&applier->target->channel, "%.*s", SHOWN(error->text));
+}
+
+static bool handle_exec(struct applier *applier, struct response results)
+{
+    const struct response at = response_next(&results);
+    if (response_is_error(&at, "NOLINK")) {
+        return applier_end(applier, LINK_REMOVED);
+    }
+    if (response_is_error(&at, "POSITION") || response_is_error(&at, "FENCED") ||
+        response_is_error(&at, "BROKEN") || target_is_transient(&at)) {
+        return retry(applier, &at);
+    }
+    if (at.type != '+') {
+        return fail_command(applier, 1, at.text, "Fix the cause, and run this command again.");
+    }
+    for (size_t index = 2; results.text.size > 0; index++) {
+        const struct response result = response_next(&results);
+        if (result.type == '-') {
+            return fail_divergence(applier, index, result.text);
+        }
+    }
+    commit_first(applier);
+    return true;
+}
+
+static bool handle_reply(struct applier *applier, const struct response *reply)
+{
+    const size_t index = applier->reply_count++;
+    if (target_is_transient(reply) || response_is_error(reply, "READONLY")) {
+        return retry(applier, reply);
+    }
+    if (reply->type == '-') {
+        return fail_command(applier, index, reply->text,
+                            "Fix the cause, and run this command again to resume. If the cluster "
+                            "can never apply the command, stop using it and add --replace.");
+    }
+    return applier->reply_count < flight_at(applier, 0)->count || handle_exec(applier, *reply);
+}
+
+static bool read_replies(struct applier *applier)
+{
+    struct channel *channel = &applier->target->channel;
+    struct response reply;
+    while (applier->end == LINK_RUNS && applier->flight_count > 0 &&
+           channel_poll(channel, &reply) && handle_reply(applier, &reply)) {
+        applier->progress_us = io_now_us(channel->io);
+    }
+    const uint64_t last_us =
+        channel->active_us > applier->progress_us ? channel->active_us : applier->progress_us;
+    channel->timeout_ms =
+        applier->timeout_ms + (uint32_t)(applier->flight_size / APPLIED_BYTES_PER_MS);
+    if (applier->flight_count > 0 &&
+        io_now_us(channel->io) > last_us + channel->timeout_ms * 1000ULL) {
+        (void)channel_fail(channel, "no response for %u ms", channel->timeout_ms);
+    }
+    return runs(applier) && (channel_is_up(channel) || recover(applier));
+}
+
+static bool wait_for_window(struct applier *applier, size_t count_max)
+{
+    while (read_replies(applier) &&
+           (applier->flight_count > count_max || applier->flight_size > FLIGHT_SIZE_MAX)) {
+        (void)channel_wait(&applier->target->channel, applier->progress_us);
+    }
+    return applier->end == LINK_RUNS;
+}
+
+/* ---- sending ---- */
+
+static bool is_note_due(const struct applier *applier)
+{
+    return applier->phase != NULL &&
+           (applier->phase != applier->noted_phase ||
+            io_now_us(applier->target->channel.io) >= applier->noted_us + NOTE_US);
+}
+
+static void send_transaction(struct applier *applier, const char *position, struct slice commands,
+                             size_t count)
+{
+    const struct target_link *link = applier->link;
+    struct channel *channel = &applier->target->channel;
+    struct flight *flight = flight_at(applier, applier->flight_count);
+    request_put(&flight->request, WORDS("MULTI"));
+    request_put(&flight->request, WORDS("KV.FOLLOW", "AT", link->name, link->epoch,
+                                        last_position(applier), position));
+    flight->count = count + 3;
+    if (is_note_due(applier)) {
+        char lag[24];
+        (void)snprintf(lag, sizeof lag, "%" PRIu64, applier->lag);
+        request_put(&flight->request,
+                    WORDS("KV.FOLLOW", "NOTE", link->name, link->epoch, applier->phase, lag));
+        flight->count++;
+        applier->noted_us = io_now_us(channel->io);
+        applier->noted_phase = applier->phase;
+    }
+    buf_append_slice(&flight->request, commands);
+    request_put(&flight->request, WORDS("EXEC"));
+    (void)snprintf(flight->position, sizeof flight->position, "%s", position);
+    if (applier->flight_count++ == 0) {
+        applier->progress_us = io_clock_us(channel->io);
+    }
+    applier->flight_size += flight->request.size;
+    buf_append_slice(&channel->out, buf_slice(&flight->request));
+    channel_flush(channel);
+}
+
+bool applier_submit(struct applier *applier, const char *position)
+{
+    if (!wait_for_window(applier, APPLIER_WINDOW - 1)) {
+        return false;
+    }
+    send_transaction(applier, position, buf_slice(&applier->commands), applier->count);
+    buf_clear(&applier->commands);
+    buf_shrink(&applier->commands, FLIGHT_SIZE_MAX);
+    applier->count = 0;
+    applier->select_count = 0;
+    applier->large_reply_count = 0;
+    return true;
+}
+
+bool applier_poll(struct applier *applier)
+{
+    if (!read_replies(applier)) {
+        return false;
+    }
+    if (applier->flight_count == 0 && is_note_due(applier)) {
+        send_transaction(applier, applier->committed, slice_of(NULL, 0), 0);
+    }
+    return true;
+}
+
+bool applier_drain(struct applier *applier)
+{
+    return wait_for_window(applier, 0);
+}

@@ -1,0 +1,91 @@
+/*
+ * Applies commands to the cluster exactly once, in pipelined transactions:
+ *
+ *     MULTI │ KV.FOLLOW AT link epoch previous next │ [KV.FOLLOW NOTE] │ commands │ EXEC
+ *
+ * A transaction is kept until its reply arrives. After a failover, the link's position tells which
+ * ones were applied, and the rest are sent again. So transactions with commands need distinct
+ * positions.
+ */
+#ifndef APP_MIGRATE_REDIS_APPLIER_H
+#define APP_MIGRATE_REDIS_APPLIER_H
+
+#include "app/migrate/migrate.h"
+
+#include <stdatomic.h>
+
+/* Why following has ended. If links end for several reasons, the last one in this list counts. */
+enum link_end {
+    LINK_RUNS,
+    LINK_INTERRUPTED,  /* by Ctrl-C, or because another link has ended */
+    LINK_LOST_PRIMARY, /* of a Redis Cluster; another node may have taken over */
+    LINK_NEEDS_COPY,   /* All shards of a Redis Cluster must be copied again. */
+    LINK_REMOVED,      /* by a cut-over */
+    LINK_FAILED,       /* The reason was printed. */
+};
+
+enum { APPLIER_WINDOW = 16 };
+
+struct applier {
+    struct target *target;
+    const struct target_link *link;
+    const atomic_bool *stops; /* NULL: only Ctrl-C interrupts */
+    enum link_end end;
+    char committed[TARGET_TEXT_SIZE]; /* the position */
+    const char *phase;                /* for the next note; NULL: no notes */
+    uint64_t lag;
+
+    /* The transaction that is being built. */
+    struct buf commands;
+    size_t count;
+    size_t select_count;
+    size_t large_reply_count; /* The caller counts commands that may return 1 MiB. */
+    uint64_t database;
+
+    /* Transactions in flight, in a ring. */
+    struct flight {
+        struct buf request;
+        size_t count; /* of commands, with MULTI and EXEC */
+        char position[TARGET_TEXT_SIZE];
+    } flights[APPLIER_WINDOW];
+    size_t first;
+    size_t flight_count;
+    size_t flight_size; /* bytes of all requests */
+    size_t reply_count; /* for the first one */
+    uint64_t progress_us;
+    uint64_t noted_us;
+    const char *noted_phase;
+    uint32_t timeout_ms;
+};
+
+void applier_init(struct applier *applier, struct target *target, const struct target_link *link);
+void applier_done(struct applier *applier);
+
+/* Adds a command for this database. The caller appends it to the returned buffer. */
+struct buf *applier_add(struct applier *applier, uint64_t database);
+/* Adds commands that delete all keys and functions. */
+void applier_add_flush(struct applier *applier);
+
+/* Whether the transaction should be submitted before more commands are added. */
+bool applier_is_full(const struct applier *applier);
+
+/* The functions below return false once `end` is set. They outwait any outage of the cluster. */
+
+/* Sends the transaction. Waits while the window is full. */
+bool applier_submit(struct applier *applier, const char *position);
+/* Handles the replies that have arrived, and sends a note if one is due. Never waits for replies.
+ */
+bool applier_poll(struct applier *applier);
+/* Waits until all submitted transactions are committed. */
+bool applier_drain(struct applier *applier);
+
+/* Both set `end` and return false. */
+bool applier_end(struct applier *applier, enum link_end end);
+bool applier_fail(struct applier *applier, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
+
+/* The phase of a link whose copy differs from the source. */
+#define PHASE_FAILED "failed"
+#define PHASE_FOLLOWING "following"
+
+#endif

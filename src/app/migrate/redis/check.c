@@ -1,0 +1,293 @@
+/* --check lists what would stop the migration (problems) or endanger it (warnings). It only reads.
+ */
+#include "app/migrate/redis/source.h"
+
+#include "app/migrate/redis/scan.h"
+#include "base/number.h"
+
+#include <inttypes.h>
+
+enum {
+    REPORTED_MAX = 20,
+    MIB = 1024 * 1024,
+    BACKLOG_MIB_MIN = 64,
+    OUTPUT_BUFFER_MIB_MIN = 256,
+};
+
+struct check {
+    struct scan scan;
+    struct source *source;
+    struct shard *shard;
+    uint64_t problem_count;
+    uint64_t bad_key_count;
+    uint64_t key_count;
+    uint64_t memory;
+};
+
+/* ---- keys ---- */
+
+static void report_key(struct check *check, struct slice key, const char *problem)
+{
+    if (check->bad_key_count++ < REPORTED_MAX) {
+        scan_report(&check->scan, key, problem);
+    }
+}
+
+/* The types, and how to list the elements that are limited to 1 MiB: every `step`th string. */
+static const struct key_type {
+    const char *name;
+    const char *scan;
+    int step;
+} key_types[] = {
+    {"none", NULL, 0},   {"string", NULL, 0},  {"list", NULL, 0},    {"stream", NULL, 0},
+    {"set", "SSCAN", 1}, {"zset", "ZSCAN", 2}, {"hash", "HSCAN", 2},
+};
+
+static const struct key_type *find_type(struct slice name)
+{
+    for (size_t i = 0; i < sizeof key_types / sizeof key_types[0]; i++) {
+        if (slice_is_word(name, key_types[i].name)) {
+            return &key_types[i];
+        }
+    }
+    return NULL;
+}
+
+static bool check_members(struct check *check, struct slice key, const struct key_type *type)
+{
+    struct channel *channel = check->scan.channel;
+    char cursor[64] = "0";
+    do {
+        struct response reply;
+        request_begin(&channel->out, 5);
+        request_add(&channel->out, slice_of_string(type->scan));
+        request_add(&channel->out, key);
+        request_add(&channel->out, slice_of_string(cursor));
+        request_add(&channel->out, slice_of_string("COUNT"));
+        request_add(&channel->out, slice_of_string("1000"));
+        if (!channel_read(channel, &reply)) {
+            return false;
+        }
+        const struct slice next = response_next(&reply).text;
+        (void)snprintf(cursor, sizeof cursor, "%.*s", SHOWN(next));
+        struct response members = response_next(&reply);
+        for (int64_t i = 0; members.text.size > 0; i++) {
+            if (response_next(&members).text.size > VALUE_SIZE_MAX && i % type->step == 0) {
+                report_key(check, key, "a member or field name is larger than 1 MiB");
+                return true;
+            }
+        }
+    } while (cursor[0] != '\0' && strcmp(cursor, "0") != 0);
+    return true;
+}
+
+struct large_key {
+    struct slice name;
+    const struct key_type *type;
+};
+
+/* Reads the key's TYPE and MEMORY USAGE, and appends it to `large` if its members need a look. */
+static bool check_key(struct check *check, struct slice key, struct buf *large)
+{
+    struct response reply;
+    uint64_t database = 0;
+    if (!channel_read(check->scan.channel, &reply)) {
+        return false;
+    }
+    const struct key_type *type = find_type(reply.text);
+    char unknown[128];
+    (void)snprintf(unknown, sizeof unknown, "kvapp does not have the type %.*s", SHOWN(reply.text));
+    if (!channel_read(check->scan.channel, &reply)) {
+        return false;
+    }
+    (void)number_parse_digits(slice_of_string(check->scan.database), &database);
+    const char *problem = type == NULL ? unknown : source_key_problem(key, database);
+    check->key_count++;
+    if (problem != NULL) {
+        report_key(check, key, problem);
+    } else if (type->scan != NULL && (reply.type != ':' || reply.number > VALUE_SIZE_MAX)) {
+        buf_append(large, &(struct large_key){key, type}, sizeof(struct large_key));
+    }
+    return true;
+}
+
+static bool on_page(struct scan *scan, struct response keys)
+{
+    struct check *check = CONTAINER_OF(scan, struct check, scan);
+    for (struct response rest = keys; rest.text.size > 0;) {
+        const struct slice key = response_next(&rest).text;
+        scan_request(scan->channel, WORDS("TYPE"), key);
+        scan_request(scan->channel, WORDS("MEMORY", "USAGE"), key);
+    }
+    struct buf large = {0};
+    bool is_read = true;
+    while (is_read && keys.text.size > 0) {
+        is_read = check_key(check, response_next(&keys).text, &large);
+    }
+    for (size_t at = 0; is_read && at < large.size; at += sizeof(struct large_key)) {
+        struct large_key key;
+        memcpy(&key, large.data + at, sizeof key);
+        is_read = check_members(check, key.name, key.type);
+    }
+    buf_done(&large);
+    return is_read || shard_fail(check->shard);
+}
+
+/* ---- servers ---- */
+
+/* The reply to COMMAND INFO has null for an unknown command. */
+static bool is_described(struct response reply)
+{
+    return response_next(&reply).number > 0;
+}
+
+static bool is_write(struct response reply)
+{
+    struct response command = response_next(&reply);
+    (void)response_next(&command);
+    (void)response_next(&command);
+    for (struct response flags = response_next(&command);
+         flags.type == '*' && flags.text.size > 0;) {
+        if (slice_is_word(response_next(&flags).text, "write")) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool check_command(struct check *check, const char *name)
+{
+    struct response reply;
+    if (!target_demand(&check->source->migration->target, WORDS("COMMAND", "INFO", name), &reply)) {
+        return migrate_fail_at_target(check->source->migration);
+    }
+    if (is_described(reply)) {
+        return true;
+    }
+    if (!shard_call(check->shard, WORDS("COMMAND", "INFO", name), &reply)) {
+        return false;
+    }
+    if (is_write(reply)) {
+        migrate_say("Warning: clients of %s have used %s, which kvapp does not have",
+                    check->shard->address, name);
+    }
+    return true;
+}
+
+static bool check_commands(struct check *check)
+{
+    const struct slice prefix = slice_of_string("cmdstat_");
+    struct response info;
+    struct buf statistics = {0};
+    bool is_checked = shard_demand(check->shard, WORDS("INFO", "commandstats"), &info);
+    if (is_checked) {
+        buf_append_slice(&statistics, info.text);
+    }
+    for (struct slice lines = buf_slice(&statistics); is_checked && lines.size > 0;) {
+        struct slice line = text_split(&lines, '\n');
+        const struct slice field = text_split(&line, ':');
+        if (slice_has_prefix(field, prefix)) {
+            char name[128];
+            (void)snprintf(name, sizeof name, "%.*s", (int)(field.size - prefix.size),
+                           (const char *)field.data + prefix.size);
+            is_checked = check_command(check, name);
+        }
+    }
+    buf_done(&statistics);
+    return is_checked;
+}
+
+/* The setting is "normal 0 0 0 slave HARD SOFT SECONDS pubsub ...". Returns 0 without a limit. */
+static uint64_t replica_buffer_limit(struct slice setting)
+{
+    uint64_t limit = 0;
+    while (setting.size > 0) {
+        const struct slice word = text_split(&setting, ' ');
+        if (slice_is_word(word, "slave") || slice_is_word(word, "replica")) {
+            (void)number_parse_digits(text_split(&setting, ' '), &limit);
+        }
+    }
+    return limit;
+}
+
+static bool check_replication(struct check *check)
+{
+    struct shard *shard = check->shard;
+    const char *psync = options_string(check->source->migration->options, OPTION_PSYNC_COMMAND);
+    struct response reply;
+    /* Without arguments, the command fails whether or not it exists, and starts nothing. */
+    if (!shard_call(shard, WORDS(psync), &reply)) {
+        return false;
+    }
+    if (!response_is_error(&reply, "ERR wrong number")) {
+        check->problem_count++;
+        migrate_say("Problem: %s refuses %s (%.*s). If it was renamed, use --psync-command.",
+                    shard->address, psync, SHOWN(reply.text));
+    }
+    if (!shard_call(shard, WORDS("CONFIG", "GET", "client-output-buffer-limit"), &reply)) {
+        return false;
+    }
+    const uint64_t limit =
+        replica_buffer_limit(response_field(reply, "client-output-buffer-limit").text);
+    if (limit != 0 && limit / MIB < OUTPUT_BUFFER_MIB_MIN) {
+        migrate_say("Warning: %s drops a replica with %" PRIu64 " MiB of unread writes, which a "
+                    "full copy may exceed. Increase its client-output-buffer-limit.",
+                    shard->address, limit / MIB);
+    }
+    if (!shard_demand(shard, WORDS("INFO"), &reply)) {
+        return false;
+    }
+    const uint64_t backlog = info_number(reply.text, "repl_backlog_size");
+    if (backlog / MIB < BACKLOG_MIB_MIN) {
+        migrate_say("Warning: the backlog of %s has only %" PRIu64 " MiB, so a short interruption "
+                    "may need a new full copy. Fix: CONFIG SET repl-backlog-size 256mb",
+                    shard->address, backlog / MIB);
+    }
+    check->memory += info_number(reply.text, "used_memory_dataset");
+    return true;
+}
+
+static bool check_cluster(struct check *check)
+{
+    struct migration *migration = check->source->migration;
+    struct response info;
+    if (!target_demand(&migration->target, WORDS("INFO", "memory"), &info)) {
+        return migrate_fail_at_target(migration);
+    }
+    const uint64_t limit = info_number(info.text, "maxmemory");
+    if (limit != 0 && check->memory > limit) {
+        check->problem_count++;
+        migrate_say("Problem: the source's data uses %" PRIu64 " MiB, but the cluster's limit is "
+                    "%" PRIu64 " MiB",
+                    check->memory / MIB, limit / MIB);
+    }
+    bool is_empty = true;
+    if (!migration->replaces && check->source->link_count == 0 &&
+        !source_cluster_is_empty(check->source, &is_empty)) {
+        return false;
+    }
+    if (!is_empty) {
+        check->problem_count++;
+        migrate_say("Problem: the cluster is not empty; --replace deletes its data");
+    }
+    return true;
+}
+
+bool source_check(struct source *source)
+{
+    struct check check = {.source = source};
+    for (size_t i = 0; i < source->count; i++) {
+        check.shard = &source->shards[i];
+        check.scan = (struct scan){.channel = &check.shard->channel, .on_page = on_page};
+        if (!check_replication(&check) || !check_commands(&check) || !scan_all(&check.scan)) {
+            return false;
+        }
+    }
+    if (!check_cluster(&check)) {
+        return false;
+    }
+    migrate_say("Checked %" PRIu64 " keys (%" PRIu64 " MiB): %" PRIu64 " do not fit, %" PRIu64
+                " other problems.",
+                check.key_count, check.memory / MIB, check.bad_key_count, check.problem_count);
+    return check.bad_key_count + check.problem_count == 0;
+}

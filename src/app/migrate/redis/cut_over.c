@@ -1,0 +1,245 @@
+/*
+ * --cut-over. The follower has announced a kvapp server as its address, so Redis's FAILOVER pauses
+ * writes, waits for the follower's ACK, and becomes a replica of that server, which removes the
+ * link.
+ *
+ * Without FAILOVER, the cut-over is one-way: block the source's writes, drain, remove the links.
+ */
+#include "app/migrate/redis/source.h"
+
+#include "app/migrate/redis/applier.h"
+#include "app/migrate/redis/position.h"
+#include "base/memory.h"
+
+#include <stdlib.h>
+
+enum { POLL_MS = 5, SETTING_SIZE = 24 };
+
+static bool check_links(struct source *source)
+{
+    if (source->link_count == 0) {
+        return migrate_fail("the cluster follows no Redis: either the cut-over is done, or "
+                            "`kvapp migrate %s` was never started",
+                            source->migration->url.shown);
+    }
+    for (size_t i = 0; i < source->count; i++) {
+        const struct target_link *link = &source->shards[i].link;
+        if (link->epoch[0] == '\0' || source->link_count != source->count) {
+            return migrate_fail("the cluster follows a source with other shards");
+        }
+        if (link->error[0] != '\0' || strcmp(link->phase, PHASE_FAILED) == 0) {
+            return migrate_fail("a write of the source has failed, so the copy differs; start the "
+                                "migration again with --replace");
+        }
+        if (position_parse(link->position).id[0] == '\0') {
+            return migrate_fail("the full copy is not finished; wait until it has caught up");
+        }
+        if (!shard_await_cluster(source, &source->shards[i])) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static void announce(const struct source *source, const char *old_state)
+{
+    const struct address_list *servers = &source->migration->target.servers;
+    struct buf addresses = {0};
+    for (size_t i = 0; i < servers->count; i++) {
+        buf_print(&addresses, "%s%s", i == 0 ? "" : ",", servers->at[i].address);
+    }
+    migrate_say("The cluster accepts writes. %s\nPoint your applications at %.*s now.", old_state,
+                SHOWN(addresses));
+    buf_done(&addresses);
+}
+
+/* ---- one way ---- */
+
+/* How a primary's writes were blocked. */
+struct block {
+    enum { BLOCK_NONE, BLOCK_BY_SETTING, BLOCK_BY_PAUSE } kind;
+    char replicas[SETTING_SIZE]; /* the previous min-replicas-to-write */
+};
+
+/* A primary that requires more replicas than it has replies NOREPLICAS to all writes. That is
+ * better than a pause, in which clients hang. The setting only works with a maximum lag. */
+static bool block_writes(struct shard *shard, struct block *block)
+{
+    struct response reply;
+    if (!shard_call(shard, WORDS("CONFIG", "GET", "min-replicas-*"), &reply)) {
+        return false;
+    }
+    const struct slice replicas = response_field(reply, "min-replicas-to-write").text;
+    (void)snprintf(block->replicas, sizeof block->replicas, "%.*s", SHOWN(replicas));
+    if (replicas.size > 0 &&
+        !slice_is_word(response_field(reply, "min-replicas-max-lag").text, "0")) {
+        if (!shard_call(shard, WORDS("CONFIG", "SET", "min-replicas-to-write", "1000000"),
+                        &reply)) {
+            return false;
+        }
+        if (reply.type == '+') {
+            block->kind = BLOCK_BY_SETTING;
+            return true;
+        }
+    }
+    if (!shard_call(shard, WORDS("CLIENT", "PAUSE", "31536000000", "WRITE"), &reply)) {
+        return false;
+    }
+    block->kind = reply.type == '+' ? BLOCK_BY_PAUSE : BLOCK_NONE;
+    return reply.type == '+' ||
+           migrate_fail("%s allows neither CONFIG SET nor CLIENT PAUSE, so its writes cannot be "
+                        "blocked. Stop your applications, run --verify, and send KV.FOLLOW STOP to "
+                        "the cluster.",
+                        shard->address);
+}
+
+static void unblock_writes(struct shard *shard, const struct block *block)
+{
+    struct response reply;
+    if (block->kind != BLOCK_NONE &&
+        shard_demand(shard,
+                     block->kind == BLOCK_BY_PAUSE
+                         ? WORDS("CLIENT", "UNPAUSE")
+                         : WORDS("CONFIG", "SET", "min-replicas-to-write", block->replicas),
+                     &reply)) {
+        migrate_say("%s accepts writes again", shard->address);
+    }
+}
+
+static bool block_and_drain(struct source *source)
+{
+    struct block *blocks = memory_new(source->count, sizeof *blocks);
+    bool is_drained = true;
+    for (size_t i = 0; i < source->count && is_drained; i++) {
+        is_drained = block_writes(&source->shards[i], &blocks[i]);
+    }
+    for (size_t i = 0; i < source->count && is_drained; i++) {
+        is_drained = shard_await_cluster(source, &source->shards[i]);
+    }
+    for (size_t i = 0; i < source->count && !is_drained; i++) {
+        unblock_writes(&source->shards[i], &blocks[i]);
+    }
+    free(blocks);
+    return is_drained;
+}
+
+static bool cut_over_one_way(struct source *source)
+{
+    if (!block_and_drain(source)) {
+        return false;
+    }
+    for (size_t i = 0; i < source->count; i++) {
+        if (!target_stop(&source->migration->target, source->shards[i].link.name)) {
+            return migrate_fail("the cluster: %s\nIt has all writes, and the source's writes stay "
+                                "blocked. Send KV.FOLLOW STOP to the cluster to finish.",
+                                source->migration->target.channel.error);
+        }
+    }
+    announce(source, "The source's writes are blocked until it restarts. It gets no new data.");
+    return true;
+}
+
+/* ---- with FAILOVER ---- */
+
+/* Finds the follower among the replicas in "slaveN:ip=HOST,port=PORT,...". */
+static const char *find_announced(const struct source *source, struct slice info)
+{
+    const struct address_list *servers = &source->migration->target.servers;
+    for (size_t i = 0; i < servers->count; i++) {
+        char host[ADDRESS_SIZE_MAX];
+        char line[ADDRESS_SIZE_MAX + 64];
+        const char *port;
+        address_host_and_port(servers->at[i].address, host, &port);
+        (void)snprintf(line, sizeof line, ":ip=%s,port=%s,state=online", host, port);
+        if (info.size > 0 && memmem(info.data, info.size, line, strlen(line)) != NULL) {
+            return servers->at[i].address;
+        }
+    }
+    return NULL;
+}
+
+/* Redis's own timeout only covers the wait for the ACK. It would try to connect forever. */
+static bool await_failover(struct source *source, bool *ret_is_replica)
+{
+    struct shard *shard = &source->shards[0];
+    struct io *io = source->migration->io;
+    const uint64_t until_us = io_clock_us(io) + shard->channel.timeout_ms * 2000ULL;
+    struct response info;
+    do {
+        if (!shard_demand(shard, WORDS("INFO", "replication"), &info)) {
+            return false;
+        }
+        if (slice_is_word(info_field(info.text, "master_failover_state"), "no-failover")) {
+            *ret_is_replica = slice_is_word(info_field(info.text, "role"), "slave");
+            return true;
+        }
+    } while (io_clock_us(io) < until_us && channel_sleep(io, POLL_MS));
+    *ret_is_replica = false;
+    return source_load_links(source) &&
+           (source->link_count == 0 || shard_call(shard, WORDS("FAILOVER", "ABORT"), &info));
+}
+
+static bool conclude_failover(struct source *source, const char *server)
+{
+    bool is_replica = false;
+    if (!await_failover(source, &is_replica) || !source_load_links(source)) {
+        return migrate_fail("the outcome is unknown; INFO replication at the source and "
+                            "KV.FOLLOWING at the cluster show who accepts writes");
+    }
+    if (source->link_count > 0) {
+        return migrate_fail(
+            "FAILOVER did not succeed; the source's log says why. The source must be able to "
+            "connect to %s: check its masteruser, masterauth and tls-replication, or add "
+            "--one-way.",
+            server);
+    }
+    if (!is_replica) {
+        struct block block = {0};
+        (void)block_writes(&source->shards[0], &block);
+        announce(source, "The source did not become its replica.");
+        return migrate_fail("the source missed the cluster's reply to FAILOVER, and may have "
+                            "accepted writes that the cluster lacks");
+    }
+    announce(source, "The source is now its read-only replica, so --roll-back is possible.");
+    return true;
+}
+
+bool source_cut_over(struct source *source)
+{
+    struct shard *shard = &source->shards[0];
+    struct response reply;
+    if (!check_links(source) || !source_copy_users(source) ||
+        !shard_demand(shard, WORDS("INFO", "replication"), &reply)) {
+        return false;
+    }
+    if (slice_is_word(info_field(reply.text, "role"), "slave")) {
+        return migrate_fail("%s is a replica; follow its primary, and cut over there",
+                            shard->address);
+    }
+    if (source->is_cluster || options_number(source->migration->options, OPTION_ONE_WAY) != 0) {
+        return cut_over_one_way(source);
+    }
+    const char *server = find_announced(source, reply.text);
+    if (server == NULL) {
+        return migrate_fail("the source has no replica with an address of the cluster; check that "
+                            "`kvapp migrate` is running with the same --cluster");
+    }
+    char host[ADDRESS_SIZE_MAX];
+    char timeout[24];
+    const char *port;
+    address_host_and_port(server, host, &port);
+    (void)snprintf(timeout, sizeof timeout, "%u", shard->channel.timeout_ms);
+    if (!shard_call(shard, WORDS("FAILOVER", "TO", host, port, "TIMEOUT", timeout), &reply)) {
+        return false;
+    }
+    if (response_is_error(&reply, "ERR unknown command")) {
+        migrate_say("The source has no FAILOVER, so the cut-over is one-way.");
+        return cut_over_one_way(source);
+    }
+    if (reply.type == '-') {
+        return migrate_fail("FAILOVER failed: %.*s\nNothing has changed. --one-way works without "
+                            "FAILOVER.",
+                            SHOWN(reply.text));
+    }
+    return conclude_failover(source, server);
+}

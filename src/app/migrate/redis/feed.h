@@ -1,0 +1,60 @@
+/*
+ * The replication connection to a Redis. Everything that arrives goes to a temporary file
+ * immediately, so the source's output buffer stays small however slow the cluster is:
+ *
+ *     PSYNC ─► +FULLRESYNC id offset ─► the RDB file ─► the stream
+ *          └─► +CONTINUE [id] ──────────────────────► the stream
+ *
+ * The file's unread bytes survive a reconnection, unless the source demands a full copy.
+ */
+#ifndef APP_MIGRATE_REDIS_FEED_H
+#define APP_MIGRATE_REDIS_FEED_H
+
+#include "app/migrate/redis/position.h"
+#include "cli/spool.h"
+
+enum { FEED_MARK_SIZE = 40 };
+
+struct feed {
+    struct channel channel;
+    const char *psync; /* the command's name */
+    /* Called during long waits of feed_connect, which fails if this returns false. */
+    bool (*on_idle)(struct feed *feed);
+    struct position received; /* Its database is not used. */
+    struct position start;    /* of the stream after the RDB file */
+    uint64_t acknowledged;
+    struct io_timer timer;
+
+    struct spool spool;
+    int spool_error; /* an errno */
+    uint64_t written;
+    uint64_t read;
+    uint64_t freed; /* The disk space before this was released. */
+
+    bool awaits_rdb;   /* Its last byte has not arrived. */
+    uint64_t rdb_size; /* UINT64_MAX: unknown until `mark` arrives */
+    uint8_t mark[FEED_MARK_SIZE];
+    uint8_t tail[FEED_MARK_SIZE]; /* the last bytes that have arrived */
+};
+
+/* The caller has prepared the channel and opened the spool. */
+void feed_init(struct feed *feed);
+void feed_done(struct feed *feed);
+
+enum feed_start { FEED_CONTINUES, FEED_COPIES, FEED_UNAVAILABLE, FEED_REFUSED };
+
+/* Connects, and asks for the stream after `received`. The source lists this replica under the
+ * address `announced`. The last two results come with `channel.error`. */
+enum feed_start feed_connect(struct feed *feed, const char *address, const char *announced);
+
+/* Append up to 1 MiB that have arrived, without waiting. They return false if there was nothing. */
+bool feed_read_rdb(struct feed *feed, struct buf *out);
+bool feed_read_stream(struct feed *feed, struct buf *out);
+
+/* Skips the rest of a complete RDB file, so that the stream can be read. */
+void feed_end_rdb(struct feed *feed);
+
+/* Tells the source that everything up to `offset` is committed. WAIT and FAILOVER rely on it. */
+void feed_acknowledge(struct feed *feed, uint64_t offset);
+
+#endif

@@ -1,0 +1,52 @@
+/*
+ * Follows one primary:
+ *
+ *     feed ─► temporary file ─► full_copy.c, then stream.c ─► applier ─► the cluster
+ *       ▲                                                        │
+ *       └────────────── ACK of the committed offset ◄────────────┘
+ */
+#ifndef APP_MIGRATE_REDIS_FOLLOWER_H
+#define APP_MIGRATE_REDIS_FOLLOWER_H
+
+#include "app/migrate/redis/applier.h"
+#include "app/migrate/redis/feed.h"
+#include "app/migrate/redis/source.h"
+
+/* The part of the stream that was read from the feed, but not applied yet. */
+struct stream_input {
+    struct buf bytes;
+    size_t scanned; /* the size of the complete commands of an incomplete MULTI */
+};
+
+struct follower {
+    const struct shard *shard;
+    bool is_one_of_many;  /* a shard of a Redis Cluster, which must not delete the others' keys */
+    bool loads_functions; /* All shards have the same libraries, so only one copies them. */
+    struct feed feed;
+    struct applier applier;
+    struct position position; /* of the commands given to the applier */
+    struct stream_input input;
+    uint64_t key_count;  /* of the current full copy */
+    uint64_t copy_count; /* transactions of all full copies, for their positions */
+    char announced[ADDRESS_SIZE_MAX];
+    bool has_caught_up;
+    bool is_quiet;
+    uint64_t reported_us;
+    uint64_t reported_offset;
+};
+
+/* Follows the shard's link until it ends. The other flags of `follower` are set by the caller. */
+enum link_end follower_run(struct follower *follower, struct migration *migration,
+                           const atomic_bool *stops);
+
+/* Handles replies, acknowledges and reports progress. Returns false if the link has ended. */
+bool follower_poll(struct follower *follower);
+
+/* full_copy.c: replaces the cluster's data with the RDB file that the feed receives. Returns false
+ * if the link has ended or the source's connection was lost. */
+bool follower_copy(struct follower *follower);
+
+/* stream.c: submits all complete commands and transactions of `input`. */
+bool follower_apply_stream(struct follower *follower);
+
+#endif

@@ -1,0 +1,24 @@
+/* Visits all keys of a Redis or of the cluster, a page at a time. */
+#ifndef APP_MIGRATE_REDIS_SCAN_H
+#define APP_MIGRATE_REDIS_SCAN_H
+
+#include "app/migrate/channel.h"
+
+/* The caller embeds this struct. */
+struct scan {
+    struct channel *channel;
+    /* Gets an array of keys. The channel has their database selected, and is free for requests. */
+    bool (*on_page)(struct scan *scan, struct response keys);
+    char database[24];
+};
+
+/* Returns false if on_page did, or after printing the channel's error. */
+bool scan_all(struct scan *scan);
+
+/* Appends "COMMAND key" to the channel's requests. `words` are the words before the key. */
+void scan_request(struct channel *channel, const char *const *words, struct slice key);
+
+/* Prints a finding about a key of the current database. */
+void scan_report(const struct scan *scan, struct slice key, const char *finding);
+
+#endif

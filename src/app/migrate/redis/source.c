@@ -1,0 +1,244 @@
+#include "app/migrate/redis/source.h"
+
+#include "app/migrate/redis/position.h"
+#include "base/memory.h"
+
+#include <stdlib.h>
+
+enum { POLL_MS = 5 };
+
+struct channel source_channel(const struct migration *migration, uint32_t timeout_ms)
+{
+    return (struct channel){.io = migration->io,
+                            .tls = migration->source_tls,
+                            .user = migration->url.user,
+                            .password = migration->url.password,
+                            .timeout_ms = timeout_ms};
+}
+
+const char *source_key_problem(struct slice name, uint64_t database)
+{
+    if (name.size == 0 || name.size > KEY_SIZE_MAX) {
+        return "its name must have 1 to 4,096 bytes";
+    }
+    return database >= DATABASES ? "kvapp only has the databases 0 to 15" : NULL;
+}
+
+/* ---- talking to a primary ---- */
+
+bool shard_fail(const struct shard *shard)
+{
+    return migrate_fail("the source: %s%s", shard->channel.error,
+                        shard->channel.is_refused
+                            ? " (see `kvapp help migrate` for the source's login and TLS)"
+                            : "");
+}
+
+static bool reach(struct shard *shard)
+{
+    return channel_is_up(&shard->channel) || channel_open(&shard->channel, shard->address);
+}
+
+bool shard_call(struct shard *shard, const char *const *words, struct response *ret_reply)
+{
+    return (reach(shard) && channel_call(&shard->channel, words, ret_reply)) || shard_fail(shard);
+}
+
+bool shard_demand(struct shard *shard, const char *const *words, struct response *ret_reply)
+{
+    return (reach(shard) && channel_demand(&shard->channel, words, ret_reply)) || shard_fail(shard);
+}
+
+bool shard_await_cluster(struct source *source, struct shard *shard)
+{
+    struct migration *migration = source->migration;
+    struct response info;
+    struct position wanted = {0};
+    if (!shard_demand(shard, WORDS("INFO", "replication"), &info)) {
+        return false;
+    }
+    (void)position_set_id(&wanted, info_field(info.text, "master_replid"));
+    wanted.offset = info_number(info.text, "master_repl_offset");
+    const uint64_t until_us = io_clock_us(migration->io) + shard->channel.timeout_ms * 1000ULL;
+    do {
+        if (!target_find(&migration->target, &shard->link)) {
+            return migrate_fail_at_target(migration);
+        }
+        const struct position at = position_parse(shard->link.position);
+        if (strcmp(at.id, wanted.id) == 0 && at.offset >= wanted.offset &&
+            shard->link.epoch[0] != '\0' && shard->link.error[0] == '\0') {
+            return true;
+        }
+    } while (io_clock_us(migration->io) < until_us && channel_sleep(migration->io, POLL_MS));
+    return migrate_fail("the cluster has not caught up with %s within --timeout; check that "
+                        "`kvapp migrate %s` is running, and wait until its lag is small",
+                        shard->address, migration->url.shown);
+}
+
+bool shard_replicates_cluster(struct source *source, struct shard *shard, bool *ret_replicates)
+{
+    struct response info;
+    struct position stream = {0};
+    if (!shard_demand(shard, WORDS("INFO", "replication"), &info)) {
+        return false;
+    }
+    const bool is_replica = slice_is_word(info_field(info.text, "role"), "slave") &&
+                            position_set_id(&stream, info_field(info.text, "master_replid"));
+    if (!target_demand(&source->migration->target, WORDS("INFO", "replication"), &info)) {
+        return migrate_fail_at_target(source->migration);
+    }
+    *ret_replicates =
+        is_replica && slice_is_word(info_field(info.text, "master_replid"), stream.id);
+    return true;
+}
+
+bool source_cluster_is_empty(struct source *source, bool *ret_is_empty)
+{
+    struct migration *migration = source->migration;
+    struct response reply;
+    if (!target_demand(&migration->target, WORDS("INFO", "keyspace"), &reply)) {
+        return migrate_fail_at_target(migration);
+    }
+    const bool has_keys = memmem(reply.text.data, reply.text.size, "keys=", 5) != NULL;
+    if (!target_demand(&migration->target, WORDS("FUNCTION", "LIST"), &reply)) {
+        return migrate_fail_at_target(migration);
+    }
+    *ret_is_empty = !has_keys && reply.number == 0;
+    return true;
+}
+
+/* ---- finding the primaries ---- */
+
+static struct shard shard_of(const struct migration *migration, const char *address,
+                             const char *name)
+{
+    struct shard shard = {.channel =
+                              source_channel(migration, migration->connection.options.timeout_ms)};
+    (void)snprintf(shard.address, sizeof shard.address, "%s", address);
+    (void)snprintf(shard.link.name, sizeof shard.link.name, "%s", name);
+    return shard;
+}
+
+static void free_shards(struct source *source)
+{
+    for (size_t i = 0; i < source->count; i++) {
+        channel_close(&source->shards[i].channel);
+    }
+    free(source->shards);
+}
+
+static int compare_shards(const void *a, const void *b)
+{
+    return strcmp(((const struct shard *)a)->link.name, ((const struct shard *)b)->link.name);
+}
+
+/* Reads one range of CLUSTER SLOTS. A link is named after the lowest slot of its shard, which a
+ * failover does not change. */
+static struct shard shard_of_range(const struct source *source, const struct shard *asked,
+                                   struct response range)
+{
+    char own_host[ADDRESS_SIZE_MAX];
+    char address[ADDRESS_SIZE_MAX];
+    char name[32];
+    const char *own_port;
+    (void)snprintf(name, sizeof name, "redis-slot-%05" PRId64, response_next(&range).number);
+    (void)response_next(&range);
+    struct response primary = response_next(&range);
+    struct slice host = response_next(&primary).text;
+    address_host_and_port(asked->address, own_host, &own_port);
+    host = host.size > 0 ? host : slice_of_string(own_host);
+    const bool is_ipv6 = memchr(host.data, ':', host.size) != NULL;
+    (void)snprintf(address, sizeof address, "%s%.*s%s:%" PRId64, is_ipv6 ? "[" : "", SHOWN(host),
+                   is_ipv6 ? "]" : "", response_next(&primary).number);
+    return shard_of(source->migration, address, name);
+}
+
+static bool discover(struct source *source, struct shard *asked)
+{
+    struct response ranges;
+    if (!reach(asked) || !channel_demand(&asked->channel, WORDS("CLUSTER", "SLOTS"), &ranges)) {
+        return false;
+    }
+    if (ranges.type != '*' || ranges.number < 1) {
+        return channel_fail(&asked->channel, "no slots are assigned");
+    }
+    struct shard *shards = NULL;
+    size_t count = 0;
+    size_t capacity = 0;
+    while (ranges.text.size > 0) {
+        const struct shard shard = shard_of_range(source, asked, response_next(&ranges));
+        size_t i = 0;
+        while (i < count && strcmp(shards[i].address, shard.address) != 0) {
+            i++;
+        }
+        if (i == count) {
+            shards = memory_make_room(shards, count, &capacity, sizeof *shards);
+            shards[count++] = shard;
+        } else if (compare_shards(&shard, &shards[i]) < 0) {
+            shards[i] = shard;
+        }
+    }
+    CHECK(shards != NULL);
+    qsort(shards, count, sizeof *shards, compare_shards);
+    free_shards(source);
+    source->shards = shards;
+    source->count = count;
+    return true;
+}
+
+bool source_rediscover(struct source *source)
+{
+    for (size_t i = 0; i < source->count; i++) {
+        if (discover(source, &source->shards[i])) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool source_load_links(struct source *source)
+{
+    struct target_link *links;
+    if (!target_list(&source->migration->target, false, &links, &source->link_count)) {
+        return migrate_fail_at_target(source->migration);
+    }
+    for (size_t i = 0; i < source->count; i++) {
+        struct target_link *link = &source->shards[i].link;
+        link->epoch[0] = '\0';
+        for (size_t j = 0; j < source->link_count; j++) {
+            if (strcmp(links[j].name, link->name) == 0) {
+                *link = links[j];
+            }
+        }
+    }
+    free(links);
+    return true;
+}
+
+static bool open_source(struct source *source)
+{
+    struct response info;
+    if (!shard_demand(&source->shards[0], WORDS("INFO", "cluster"), &info)) {
+        return false;
+    }
+    source->is_cluster = info_number(info.text, "cluster_enabled") == 1;
+    if (source->is_cluster && !discover(source, &source->shards[0])) {
+        return shard_fail(&source->shards[0]);
+    }
+    return source_load_links(source);
+}
+
+bool migrate_redis(struct migration *migration)
+{
+    static bool (*const modes[])(struct source * source) = {
+        [MIGRATE_FOLLOW] = source_follow,       [MIGRATE_CHECK] = source_check,
+        [MIGRATE_VERIFY] = source_verify,       [MIGRATE_CUT_OVER] = source_cut_over,
+        [MIGRATE_ROLL_BACK] = source_roll_back,
+    };
+    struct source source = {
+        .migration = migration, .shards = memory_new(1, sizeof *source.shards), .count = 1};
+    source.shards[0] = shard_of(migration, migration->url.address, "redis");
+    const bool succeeded = open_source(&source) && modes[migration->mode](&source);
+    free_shards(&source);
+    return succeeded;
+}

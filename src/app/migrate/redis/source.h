@@ -1,0 +1,63 @@
+/* A Redis, Valkey or Redis Cluster as the source of a migration: its primaries, and their links. */
+#ifndef APP_MIGRATE_REDIS_SOURCE_H
+#define APP_MIGRATE_REDIS_SOURCE_H
+
+#include "app/migrate/migrate.h"
+
+/* A primary. A source without cluster mode has one. */
+struct shard {
+    char address[ADDRESS_SIZE_MAX];
+    struct channel channel;  /* for ordinary commands; opened on demand */
+    struct target_link link; /* Its epoch is empty if the cluster does not follow the shard. */
+};
+
+struct source {
+    struct migration *migration;
+    bool is_cluster;
+    struct shard *shards; /* ordered by their first slot */
+    size_t count;
+    size_t link_count; /* of all Redis links, including those that match no shard */
+};
+
+/* Runs the mode that the options select. */
+bool migrate_redis(struct migration *migration);
+
+/* Returns a channel with the source's login and TLS. */
+struct channel source_channel(const struct migration *migration, uint32_t timeout_ms);
+
+/* Asks the primaries of a Redis Cluster who the primaries are now. Prints nothing. */
+bool source_rediscover(struct source *source);
+
+/* Returns why kvapp cannot store a key with this name and database, or NULL. */
+const char *source_key_problem(struct slice name, uint64_t database);
+
+/* The functions below print why they fail. */
+
+/* Reloads the shards' links from the cluster. */
+bool source_load_links(struct source *source);
+
+/* Whether the cluster has neither Redis keys nor functions. */
+bool source_cluster_is_empty(struct source *source, bool *ret_is_empty);
+
+/* Sends a command to a primary. shard_demand also fails after an error reply. */
+bool shard_call(struct shard *shard, const char *const *words, struct response *ret_reply);
+bool shard_demand(struct shard *shard, const char *const *words, struct response *ret_reply);
+bool shard_fail(const struct shard *shard);
+
+/* Waits until the cluster has committed everything that the primary has executed so far. */
+bool shard_await_cluster(struct source *source, struct shard *shard);
+
+/* Whether the primary's stream is that of the cluster, as after a cut-over. */
+bool shard_replicates_cluster(struct source *source, struct shard *shard, bool *ret_replicates);
+
+/* The modes, each in its own file. */
+bool source_follow(struct source *source);
+bool source_check(struct source *source);
+bool source_verify(struct source *source);
+bool source_cut_over(struct source *source);
+bool source_roll_back(struct source *source);
+
+/* users.c: creates the source's users that the cluster lacks. */
+bool source_copy_users(struct source *source);
+
+#endif

@@ -1,0 +1,144 @@
+"""
+Redis servers and `kvapp migrate` processes for tests. The server is Debian's, unless
+$KVAPP_TEST_REDIS has the path of another redis-server or valkey-server.
+"""
+
+import os
+import subprocess
+import tempfile
+from typing import Any
+
+import resp
+from cluster import HOST, REPORTS, Cluster, Environment, die_with_parent, environment_of
+from tap import expect, expect_equal, wait_until
+
+# Debian's redis-tools has the server under this name; argv[0] selects what the program does.
+SERVER = os.environ.get("KVAPP_TEST_REDIS", "/usr/bin/redis-check-rdb")
+PATIENCE_S = 30
+
+
+class Process:
+    """A process that is killed at the end of the case."""
+
+    def __init__(self, env: Environment, words: list[str], binary: str, **variables: str) -> None:
+        self.folder = tempfile.mkdtemp(dir=env.folder)
+        with open(os.path.join(self.folder, "output"), "wb") as output:
+            self.process = subprocess.Popen(
+                words, executable=binary, cwd=self.folder, stdin=subprocess.DEVNULL, stdout=output,
+                stderr=output, env=environment_of(TMPDIR=self.folder, LC_ALL="C", **variables),
+                preexec_fn=die_with_parent)
+        env.load.append(self)
+
+    def output(self) -> str:
+        with open(os.path.join(self.folder, "output"), encoding="utf-8", errors="replace") as file:
+            return file.read()
+
+    def stop_quietly(self) -> None:
+        self.process.kill()
+        self.process.wait()
+
+
+class Redis(Process):
+    """A server without persistence."""
+
+    def __init__(self, env: Environment, *arguments: str) -> None:
+        self.port = env.ports.take()
+        self.address = f"{HOST}:{self.port}"
+        self.url = f"redis://{self.address}"
+        super().__init__(env, ["redis-server", "--port", str(self.port), "--bind", HOST, "--save",
+                               "", "--hz", "100", "--repl-diskless-sync-delay", "0",
+                               "--repl-backlog-size", "64mb", "--enable-debug-command", "yes",
+                               *arguments], SERVER)
+        wait_until(self.responds, PATIENCE_S, "the start of redis-server")
+
+    def responds(self) -> bool:
+        expect(self.process.poll() is None, "redis-server has exited", self.output())
+        try:
+            return bool(self.ask("PING"))
+        except OSError:
+            return False
+
+    def ask(self, *words: Any) -> Any:
+        return resp.ask(self.address, *words)
+
+    def send(self, *requests: tuple[Any, ...]) -> None:
+        with resp.Connection(self.address, timeout=PATIENCE_S) as connection:
+            errors = [r for r in connection.pipeline(requests) if isinstance(r, resp.Error)]
+        expect_equal(errors, [], "errors of redis-server")
+
+    def info(self, name: str) -> str:
+        lines = self.ask("INFO").decode().splitlines()
+        return next(line.split(":", 1)[1] for line in lines if line.startswith(name + ":"))
+
+
+class Migrate(Process):
+    """`kvapp migrate` in the background."""
+
+    def __init__(self, env: Environment, cluster: Cluster, *words: str, **variables: str) -> None:
+        super().__init__(env, ["kvapp", "migrate", "--cluster", cluster.text, "--io", env.io,
+                               "--timeout", f"{PATIENCE_S}s", *words], env.binary, **variables)
+
+    def wait_for(self, text: str, count: int = 1) -> "Migrate":
+        def has_printed() -> bool:
+            has_exited = self.process.poll() is not None
+            is_there = self.output().count(text) >= count
+            expect(is_there or not has_exited, "migrate has exited", self.output())
+            return is_there
+        wait_until(has_printed, PATIENCE_S, f"the output {text!r}")
+        return self
+
+    def expect_exit(self, status: int, *texts: str) -> str:
+        self.process.wait(4 * PATIENCE_S)
+        output = self.output()
+        expect(self.process.returncode == status and all(text in output for text in texts)
+               and not REPORTS.search(output), f"expected status {status} with {texts}",
+               self.process.returncode, output)
+        return output
+
+
+def read_value(connection: resp.Connection, key: bytes) -> Any:
+    kind = connection.ask("TYPE", key)
+    if kind == b"stream":
+        groups = [(group[1], group[7], connection.ask("XPENDING", key, group[1]))
+                  for group in connection.ask("XINFO", "GROUPS", key)]
+        return connection.ask("XRANGE", key, "-", "+"), groups
+    if kind == b"hash":
+        fields = connection.ask("HGETALL", key)
+        return dict(zip(fields[::2], fields[1::2]))
+    if kind == b"zset":
+        members = connection.ask("ZRANGE", key, 0, -1, "WITHSCORES")
+        return list(zip(members[::2], map(float, members[1::2])))
+    if kind == b"set":
+        return set(connection.ask("SMEMBERS", key))
+    return connection.ask("LRANGE", key, 0, -1) if kind == b"list" else connection.ask("GET", key)
+
+
+def contents(address: str, databases: int = 16) -> dict[tuple[int, bytes], Any]:
+    """All keys with their values and expiries."""
+    found = {}
+    with resp.Connection(address, timeout=PATIENCE_S) as connection:
+        for database in range(databases):
+            connection.ask("SELECT", database)
+            for key in connection.ask("KEYS", "*"):
+                found[database, key] = (read_value(connection, key),
+                                        connection.ask("PEXPIRETIME", key))
+    return found
+
+
+def wait_committed(redis: Redis, cluster: Cluster) -> None:
+    """Waits until the cluster has everything that the server has executed."""
+    stream, offset = redis.info("master_replid").encode(), int(redis.info("master_repl_offset"))
+
+    def is_committed() -> bool:
+        links = resp.ask(cluster.running[0].client_address, "KV.FOLLOWING")
+        positions = [dict(zip(link[::2], link[1::2]))[b"position"].split()
+                     for link in (links if isinstance(links, list) else [])]
+        return any(at[:1] == [stream] and int(at[1]) >= offset for at in positions)
+    wait_until(is_committed, PATIENCE_S, "the source's offset")
+
+
+def expect_same(redis: Redis, cluster: Cluster) -> None:
+    wanted, found = contents(redis.address), contents(cluster.running[0].client_address)
+    different = [(key, wanted.get(key), found.get(key)) for key in wanted.keys() | found.keys()
+                 if wanted.get(key) != found.get(key)]
+    expect(not different, "keys differ", str(different[:3])[:1500])

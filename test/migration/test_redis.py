@@ -1,0 +1,272 @@
+"""kvapp migrate follows a real Redis, cuts over, and rolls back."""
+
+import os
+import re
+import shlex
+import sys
+import threading
+import time
+
+HERE = os.path.dirname(os.path.abspath(__file__))
+sys.path[:0] = [os.path.join(HERE, "..", "lib")]
+
+import resp
+from certificates import Authority
+from cluster import HOST, Environment
+from migrating import Migrate, Redis, contents, expect_same, wait_committed
+from tap import case, expect, expect_equal, run, wait_until
+
+LIBRARY = "#!lua name={0}\nredis.register_function('{0}', function() return 7 end)"
+
+
+def write_all_types(redis: Redis, prefix: str) -> None:
+    p = prefix
+    redis.send(("SET", p + "s", "v", "EX", 1000), ("RPUSH", p + "l", *range(9)),
+               ("HSET", p + "h", "f", 1), ("SADD", p + "set", 1, "a"),
+               ("ZADD", p + "z", *range(12)), ("XADD", p + "x", "*", "f", 1),
+               ("XGROUP", "CREATE", p + "x", "g", 0),
+               ("XREADGROUP", "GROUP", "g", "c", "STREAMS", p + "x", ">"),
+               ("LPOP", p + "l"), ("RPOP", p + "l", 2), ("LMOVE", p + "l", p + "m", "LEFT", "LEFT"),
+               ("ZPOPMIN", p + "z", 2), ("ZPOPMAX", p + "z"),
+               ("SET", p + "large", "x" * 3_000_000),
+               ("RPUSH", p + "jobs", *["j" * 500_000] * 12), ("LPOP", p + "jobs", 11),
+               ("FUNCTION", "LOAD", LIBRARY.format(p)),
+               ("MULTI",), ("INCR", p + "n"), ("SELECT", 5), ("INCR", p + "n"), ("EXEC",))
+
+
+class Transfers(threading.Thread):
+    """Increments two keys in large transactions, until the server refuses writes."""
+
+    def __init__(self, env: Environment, address: str) -> None:
+        super().__init__(daemon=True)
+        self.address, self.acknowledged, self.stops = address, 0, False
+        env.load.append(self)
+        self.start()
+
+    def run(self) -> None:
+        filler = [("SET", "filler", "x" * 1000)] * 20
+        with resp.Connection(self.address, timeout=60) as connection:
+            while not self.stops:
+                reply = connection.pipeline(
+                    [("MULTI",), ("INCR", "{t}a"), *filler, ("INCR", "{t}b"), ("EXEC",)])[-1]
+                if isinstance(reply, resp.Error):
+                    return
+                self.acknowledged += 1
+                time.sleep(0.002)
+
+    def advance(self) -> None:
+        goal = self.acknowledged + 20
+        wait_until(lambda: self.acknowledged >= goal, 30, "more writes")
+
+    def stop_quietly(self) -> None:
+        self.stops = True
+        self.join()
+
+
+@case()
+def the_copy_and_the_stream_carry_all_types_functions_and_users(env: Environment) -> None:
+    cluster = env.cluster(size=1)
+    address = cluster.servers[0].client_address
+    for diskless in ("yes", "no"):
+        redis = Redis(env, "--repl-diskless-sync", diskless)
+        write_all_types(redis, "old")
+        redis.send(("ACL", "SETUSER", "app" + diskless, "on", ">secret", "+get", "(~o* +get)"),
+                   ("DEBUG", "SET-ACTIVE-EXPIRE", 0), ("SET", "expired", 1, "PX", 1))
+        migrate = Migrate(env, cluster, redis.url, "--replace").wait_for("caught up")
+        expect(b"db0:keys=%d," % redis.ask("DBSIZE") in resp.ask(address, "INFO", "keyspace"),
+               "the expired key is kept")
+        write_all_types(redis, "new")
+        with resp.Connection(redis.address) as connection:
+            expect_equal(connection.pipeline([("SET", "w", 1), ("WAIT", 1, 0)])[1], 1, "WAIT")
+        expect_same(redis, cluster)
+        with resp.Connection(address) as connection:
+            expect_equal(len(connection.ask("FUNCTION", "LIST")), 2, "libraries")
+            expect_equal(connection.ask("SET", "a", 1).code, "READONLY", "a write")
+            expect_equal(connection.pipeline([("AUTH", "app" + diskless, "secret"),
+                                              ("GET", "olds")]), [b"OK", b"v"], "the user")
+        migrate.process.terminate()
+        migrate.wait_for("Run this command again to resume")
+
+
+@case(timeout=60)
+def it_resumes_after_failures_and_no_write_is_lost_in_either_direction(env: Environment) -> None:
+    cluster, redis = env.cluster(), Redis(env)
+    migrate = Migrate(env, cluster, redis.url).wait_for("caught up")
+    load = Transfers(env, redis.address)
+    load.advance()
+    migrate.stop_quietly()
+    migrate = Migrate(env, cluster, redis.url).wait_for("resuming")
+    leader = cluster.wait_leader()
+    leader.kill()
+    migrate.wait_for("resuming", 2)
+    redis.ask("CLIENT", "KILL", "TYPE", "replica")
+    migrate.wait_for("resuming", 3)
+    for _ in range(50):
+        a, b = resp.ask(cluster.running[0].client_address, "MGET", "{t}a", "{t}b")
+        expect_equal(a, b, "the two halves of a transaction")
+    expect_equal(redis.info("sync_full"), "1", "full copies")
+
+    Migrate(env, cluster, redis.url, "--cut-over").expect_exit(0, "--roll-back is possible")
+    migrate.expect_exit(0, "no longer follows")
+    load.join()
+    address, total = cluster.running[0].client_address, load.acknowledged
+    expect_equal(resp.ask(address, "GET", "{t}b"), b"%d" % total, "writes at the cut-over")
+    Migrate(env, cluster, redis.url, "--replace").expect_exit(1, "is a replica of this cluster")
+
+    load = Transfers(env, address)
+    load.advance()
+    migrate = Migrate(env, cluster, redis.url, "--roll-back").wait_for("resuming")
+    load.join()
+    expect_equal(redis.ask("INCR", "{t}b"), total + load.acknowledged + 1, "writes at the rollback")
+    wait_committed(redis, cluster)
+    expect_same(redis, cluster)
+    expect_equal((redis.info("sync_full"), redis.info("unexpected_error_replies")), ("1", "0"))
+
+
+@case()
+def a_lost_backlog_causes_a_new_copy_and_a_promoted_replica_does_not(env: Environment) -> None:
+    cluster, redis = env.cluster(size=1), Redis(env)
+    redis.send(("SET", "stale", 1))
+    Migrate(env, cluster, redis.url).wait_for("caught up").stop_quietly()
+    redis.send(("DEL", "stale"), ("DEBUG", "CHANGE-REPL-ID"), ("SELECT", 3), ("SET", "a", 1))
+    migrate = Migrate(env, cluster, redis.url).wait_for("cannot resume").wait_for("caught up")
+    expect_same(redis, cluster)
+    replica = Redis(env)
+    Migrate(env, cluster, replica.url).expect_exit(1, "follows another source")
+    replica.send(("REPLICAOF", HOST, redis.port))
+    wait_until(lambda: replica.info("master_link_status") == "up", 30, "the replica")
+    redis.send(("SET", "b", 1), ("WAIT", 2, 0))
+    redis.stop_quietly()
+    replica.send(("REPLICAOF", "NO", "ONE"), ("SET", "c", 1))
+    Migrate(env, cluster, replica.url).wait_for("resuming")
+    migrate.expect_exit(1, "has taken over")
+    wait_committed(replica, cluster)
+    expect_same(replica, cluster)
+
+
+@case()
+def it_stops_at_what_it_cannot_apply_and_check_predicts_that(env: Environment) -> None:
+    cluster, redis = env.cluster(size=1), Redis(env, "--databases", "20")
+    resp.ask(cluster.servers[0].client_address, "SET", "precious", 1)
+    redis.send(("SADD", "wide", "m" * 2_000_000), ("CONFIG", "SET", "repl-backlog-size", "1mb"),
+               ("SELECT", 17), ("SET", "far", 1))
+    Migrate(env, cluster, redis.url, "--check").expect_exit(
+        1, '"wide" in database 0', '"far" in database 17', "not empty", "repl-backlog-size")
+    Migrate(env, cluster, redis.url).expect_exit(1, "not empty")
+    Migrate(env, cluster, redis.url, "--replace").expect_exit(1, '"wide"', "size limits")
+    Migrate(env, cluster, redis.url, "--cut-over").expect_exit(1, "not finished")
+    redis.send(("FLUSHALL",))
+    migrate = Migrate(env, cluster, redis.url).wait_for("caught up")
+    redis.send(("SET", "k" * 5000, 1))
+    migrate.expect_exit(1, "cannot apply SET kkk")
+    Migrate(env, cluster, redis.url).expect_exit(1)
+
+
+@case()
+def verify_finds_differences_and_a_source_without_failover_is_blocked(env: Environment) -> None:
+    cluster = env.cluster(size=1)
+    redis = Redis(env, "--rename-command", "FAILOVER", "", "--rename-command", "PSYNC", "xsync")
+    write_all_types(redis, "a")
+    Migrate(env, cluster, redis.url, "--check").expect_exit(1, "--psync-command")
+    Migrate(env, cluster, redis.url).expect_exit(1, "--psync-command")
+    migrate = Migrate(env, cluster, redis.url, "--psync-command", "xsync").wait_for("caught up")
+    load = Transfers(env, redis.address)
+    load.advance()
+    Migrate(env, cluster, redis.url, "--verify").expect_exit(0, " 0 differ")
+    Migrate(env, cluster, redis.url, "--cut-over").expect_exit(0, "one-way", "Point your")
+    migrate.expect_exit(0)
+    load.join()
+    expect_same(redis, cluster)
+    Migrate(env, cluster, redis.url, "--roll-back").expect_exit(1, "not a replica")
+    with resp.Connection(cluster.servers[0].client_address) as connection:
+        connection.pipeline([("PERSIST", "as"), ("DEL", "ah"), ("SET", "extra", 1),
+                             ("LMOVE", "al", "al", "LEFT", "RIGHT"), ("ZINCRBY", "az", 0.5, 5)])
+    Migrate(env, cluster, redis.url, "--verify").expect_exit(
+        1, "expiries differ", "missing in the cluster", "only in the cluster", " 5 differ")
+
+
+@case()
+def it_logs_in_over_tls_and_never_prints_the_password(env: Environment) -> None:
+    cluster, authority, port = env.cluster(size=1), Authority(env.folder), env.ports.take()
+    certificate = authority.sign("redis")
+    redis = Redis(env, "--tls-port", str(port), "--tls-cert-file", certificate, "--tls-key-file",
+                  certificate, "--tls-ca-cert-file", authority.path)
+    redis.send(("ACL", "SETUSER", "mover", "on", ">hunter@2", "+@all", "~*"), ("SET", "a", 1))
+    tls = ["--source-tls-ca", authority.path, "--source-tls-cert", authority.sign("mover")]
+    outputs = [
+        Migrate(env, cluster, f"rediss://mover:hunter@{HOST}:{port}", *tls).expect_exit(
+            1, "WRONGPASS"),
+        Migrate(env, cluster, f"rediss://mover:hunter%402@{HOST}:{port}", "--check",
+                *tls).expect_exit(0),
+        Migrate(env, cluster, f"rediss://:hunter@{HOST}:{port}").expect_exit(1, "certificate"),
+        Migrate(env, cluster, f"redis://:hunter@{HOST}:{port}/3").expect_exit(2, "all databases"),
+        Migrate(env, cluster, f"rediss://mover@{HOST}:{port}", *tls,
+                KVAPP_SOURCE_PASSWORD="hunter@2").wait_for("caught up").output(),
+        str(resp.ask(cluster.servers[0].client_address, "KV.FOLLOWING")),
+    ]
+    expect("hunter" not in "".join(outputs), "a password was printed", outputs)
+    expect_same(redis, cluster)
+
+
+def redis_cluster(env: Environment) -> list[Redis]:
+    buses = [env.ports.take(), env.ports.take()]
+    shards = [Redis(env, "--cluster-enabled", "yes", "--cluster-port", str(bus)) for bus in buses]
+    shards[0].send(("CLUSTER", "ADDSLOTSRANGE", 0, 4000, 9000, 16383))
+    shards[1].send(("CLUSTER", "ADDSLOTSRANGE", 4001, 8999),
+                   ("CLUSTER", "MEET", HOST, shards[0].port, buses[0]))
+    wait_until(lambda: all(b"state:ok" in shard.ask("CLUSTER", "INFO") for shard in shards), 30,
+               "the Redis Cluster")
+    return shards
+
+
+@case(timeout=60)
+def a_redis_cluster_is_followed_with_one_link_per_primary(env: Environment) -> None:
+    cluster, shards = env.cluster(size=1), redis_cluster(env)
+
+    def write(keys: range) -> None:
+        for shard in shards:
+            with resp.Connection(shard.address) as connection:
+                connection.pipeline([("INCR", key) for key in keys])
+
+    def expect_union() -> None:
+        for shard in shards:
+            wait_committed(shard, cluster)
+        expect_equal(contents(cluster.servers[0].client_address),
+                     contents(shards[0].address, 1) | contents(shards[1].address, 1), "the keys")
+
+    for shard in shards:
+        shard.send(("FUNCTION", "LOAD", LIBRARY.format("f")))
+    write(range(50))
+    Migrate(env, cluster, shards[1].url).wait_for("caught up", 2).stop_quietly()
+    write(range(100))
+    migrate = Migrate(env, cluster, shards[0].url).wait_for("resuming", 2)
+    expect_union()
+    shards[1].send(("FLUSHALL",))
+    migrate.wait_for("all shards are copied again").wait_for(": copied", 2)
+    write(range(20))
+    expect_union()
+    Migrate(env, cluster, shards[0].url, "--verify").expect_exit(0, " 0 differ")
+    Migrate(env, cluster, shards[0].url, "--cut-over").expect_exit(0, "blocked")
+    migrate.expect_exit(0)
+    expect_equal(shards[0].ask("SET", "b", 1).code, "NOREPLICAS", "a write at the source")
+
+
+@case()
+def the_commands_of_the_manual_work(env: Environment) -> None:
+    cluster, redis = env.cluster(size=1), Redis(env)
+    redis.send(("SET", "a", 1))
+    with open(os.path.join(HERE, "..", "..", "docs", "MIGRATING.md"), encoding="utf-8") as file:
+        lines = re.findall(r"\$ kvapp migrate (redis://old:6379.*)", file.read())
+    expect_equal(len(lines), 5, "commands")
+    for line in lines:
+        words = shlex.split(line.replace("old:6379", redis.address))
+        migrate = Migrate(env, cluster, *words)
+        if words[1:] in ([], ["--roll-back"]):
+            migrate.wait_for("caught up")
+        else:
+            migrate.expect_exit(0)
+    expect_equal(redis.ask("INCR", "a"), 2, "a write after the rollback")
+
+
+if __name__ == "__main__":
+    run()
