@@ -77,7 +77,8 @@ def syncs(server: Server) -> tuple[int, int]:
     return int(fields["sync_full"]), int(fields["sync_partial_ok"])
 
 
-def raw_replica(server: Server, *request: Any) -> tuple[resp.Connection, Any]:
+def raw_replica(server: Server, *request: Any) -> tuple[resp.Connection, str]:
+    """Returns a replica that never reads, and the id of its stream."""
     connection = resp.Connection(server.client_address)
     connection.send(resp.encode(*request))
     wait_until(lambda: "state=online" in info(server.client_address).get("slave0", ""), 10,
@@ -124,14 +125,17 @@ def a_replica_resumes_after_a_failover_and_at_a_restarted_server(env: Environmen
 
 
 @case()
-def a_stream_that_starts_from_a_snapshot_has_a_new_id(env: Environment) -> None:
+def a_restored_cluster_has_a_new_stream_that_ends_when_unused(env: Environment) -> None:
     cluster = env.cluster(size=1)
-    server = cluster.wait_leader()
-    connection, before = raw_replica(server, "PSYNC", "?", -1)
+    connection, before = raw_replica(cluster.wait_leader(), "PSYNC", "?", -1)
     connection.close()
-    resp.ask(server.client_address, "SAVE")
-    cluster.stop()
-    cluster.start()
+    path = os.path.join(env.folder, "backup")
+    expect_equal(env.client(cluster, "backup", path).returncode, 0, "the backup")
+    restored = env.cluster(size=1, start=False)
+    done = env.run("restore", path, "--node-id", "1", "--cluster", restored.text, "--data-dir",
+                   restored.servers[0].data)
+    expect_equal(done.returncode, 0, "the restore")
+    server = restored.start().wait_leader()
     connection, after = raw_replica(server, "PSYNC", before, 1)
     connection.close()
     expect(after != before, "a new id", after)
@@ -142,7 +146,7 @@ def a_stream_that_starts_from_a_snapshot_has_a_new_id(env: Environment) -> None:
 
 
 def follow_by_hand(old: str, server: Server) -> resp.Connection:
-    """Plays `kvapp migrate` for an empty Redis, which it leaves with kvapp as its replica."""
+    """Connects to Redis as `kvapp migrate` does, with the server's port as its own."""
     link = resp.Connection(old)
     link.ask("REPLCONF", "listening-port", server.client_address.split(":")[1])
     link.send(resp.encode("PSYNC", "?", -1))

@@ -189,7 +189,7 @@ static const struct command_row rows[] = {
      .since = "2.8.0",
      .complexity = "O(N) for N keys if a full copy is needed",
      .summary = "Makes the connection a replica, which resumes if it can",
-     .syntax = "replicationid offset:integer [FAILOVER]",
+     .syntax = "replicationid offset:integer",
      .redis = HANDLER(.execute = cmd_psync)},
     {.name = "replconf",
      .arity = -1,
