@@ -5,6 +5,7 @@
 #include "base/number.h"
 #include "commands/admin/etcd_import.h"
 #include "commands/admin/settings.h"
+#include "commands/admin/source.h"
 #include "commands/dump/load.h"
 #include "commands/executor/executor.h"
 #include "commands/internal_call.h"
@@ -47,7 +48,7 @@ static const struct command_rows *const files[] = {
     [27] = &backup_rows,
     [28] = &setting_rows,
     [29] = &follow_rows,
-    [30] = &(const struct command_rows){0},
+    [30] = &source_rows,
     [31] = &etcd_import_rows,
 };
 

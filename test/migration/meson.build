@@ -2,6 +2,8 @@
 foreach file : [
     'test_etcd.py',
     'test_follow.py',
+    'test_redis.py',
+    'test_source.py',
 ]
     test(
         'migration-' + fs.stem(file).substring(5),

@@ -210,7 +210,7 @@ void channel_close(struct channel *channel)
     channel->taken = 0;
 }
 
-void channel_split_address(const char *address, char ret_host[ADDRESS_SIZE_MAX],
+void address_host_and_port(const char *address, char ret_host[ADDRESS_SIZE_MAX],
                            const char **ret_port)
 {
     const char *colon = strrchr(address, ':');
@@ -265,7 +265,7 @@ bool channel_connect(struct channel *channel, const char *address)
     if (channel->tls != NULL) {
         char host[ADDRESS_SIZE_MAX];
         const char *port;
-        channel_split_address(address, host, &port);
+        address_host_and_port(address, host, &port);
         io_tls_connect(channel->io, channel->stream, channel->tls, host);
     }
     io_receive_start(channel->io, channel->stream, &channel->receive);

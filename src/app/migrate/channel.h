@@ -71,7 +71,7 @@ bool channel_demand(struct channel *channel, const char *const *words, struct re
 bool channel_sleep(struct io *io, uint32_t ms);
 
 /* Splits a valid host:port. The host has no brackets. */
-void channel_split_address(const char *address, char ret_host[ADDRESS_SIZE_MAX],
+void address_host_and_port(const char *address, char ret_host[ADDRESS_SIZE_MAX],
                            const char **ret_port);
 
 #endif
