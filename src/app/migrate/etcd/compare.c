@@ -40,7 +40,7 @@ static bool survey_keys(struct etcd_source *source, struct survey *survey)
     struct etcd_scan scan = {.revision = source->revision};
     struct slice key_value;
     bool is_read;
-    while ((is_read = source_scan(source, &scan, &key_value)) && key_value.size > 0) {
+    while ((is_read = etcd_source_scan(source, &scan, &key_value)) && key_value.size > 0) {
         const char *flaw = etcd_import_flaw(key_value, scan.revision);
         const struct slice key = protobuf_bytes(key_value, KV_KEY);
         if (flaw != NULL) {
@@ -56,11 +56,11 @@ static bool survey_keys(struct etcd_source *source, struct survey *survey)
     return is_read;
 }
 
-static bool check_memory(struct follower *follower, struct survey *survey)
+static bool check_memory(struct etcd_follower *follower, struct survey *survey)
 {
     struct response reply;
     if (!target_demand(&follower->migration->target, WORDS("INFO", "memory"), &reply)) {
-        return follower_lose_target(follower);
+        return etcd_follower_lose_target(follower);
     }
     const uint64_t limit = info_number(reply.text, "maxmemory");
     const bool is_first_copy = follower->link.epoch[0] == '\0' && !follower->migration->replaces;
@@ -74,20 +74,20 @@ static bool check_memory(struct follower *follower, struct survey *survey)
     return true;
 }
 
-bool etcd_check(struct follower *follower)
+bool etcd_check(struct etcd_follower *follower)
 {
     struct survey survey = {0};
     struct buf users = {0};
     const bool is_read =
-        survey_keys(&follower->source, &survey) && source_put_users(&follower->source, &users);
+        survey_keys(&follower->source, &survey) && etcd_source_put_users(&follower->source, &users);
     if (is_read) {
         migrate_say("etcd has %" PRIu64 " keys at revision %" PRId64 ". They need about %" PRIu64
                     " MiB of memory, without history.",
                     survey.keys, follower->source.revision, (survey.memory >> 20) + 1);
-        say_users_without_password(buf_slice(&users));
+        etcd_say_users_without_password(buf_slice(&users));
     }
     buf_done(&users);
-    if (!is_read || !follower_check_target(follower) || !check_memory(follower, &survey)) {
+    if (!is_read || !etcd_follower_check_target(follower) || !check_memory(follower, &survey)) {
         return false;
     }
     if (survey.largest > ETCD_REQUEST_SIZE_MAX) {
@@ -96,7 +96,8 @@ bool etcd_check(struct follower *follower)
                     survey.largest);
     }
     if (survey.problems > 0) {
-        return follower_fail(follower, SETBACK_FINAL, "problems found: %" PRIu64, survey.problems);
+        return etcd_follower_fail(follower, SETBACK_FINAL, "problems found: %" PRIu64,
+                                  survey.problems);
     }
     migrate_say("No problems found.");
     return true;
@@ -114,7 +115,7 @@ struct copy_scan {
     int64_t digest;
 };
 
-static bool read_copy_page(struct follower *follower, struct copy_scan *scan)
+static bool read_copy_page(struct etcd_follower *follower, struct copy_scan *scan)
 {
     struct channel *channel = &follower->migration->target.channel;
     struct response reply;
@@ -123,13 +124,14 @@ static bool read_copy_page(struct follower *follower, struct copy_scan *scan)
     request_add(&channel->out, slice_of_string(scan->revision));
     request_add(&channel->out, scan->cursor);
     if (!channel_read(channel, &reply)) {
-        return follower_lose_target(follower);
+        return etcd_follower_lose_target(follower);
     }
     if (reply.type != '*') {
-        return follower_fail(follower, SETBACK_FINAL,
-                             "the cluster cannot list revision %s, perhaps because its copy is "
-                             "not complete yet: %.*s",
-                             scan->revision, SHOWN(reply.text));
+        return etcd_follower_fail(
+            follower, SETBACK_FINAL,
+            "the cluster cannot list revision %s, perhaps because its copy is "
+            "not complete yet: %.*s",
+            scan->revision, SHOWN(reply.text));
     }
     buf_clear(&scan->page);
     buf_append_slice(&scan->page, reply.text);
@@ -141,7 +143,7 @@ static bool read_copy_page(struct follower *follower, struct copy_scan *scan)
     return true;
 }
 
-static bool next_copied(struct follower *follower, struct copy_scan *scan)
+static bool next_copied(struct etcd_follower *follower, struct copy_scan *scan)
 {
     while (scan->rest.text.size == 0 && (scan->cursor.size > 0 || scan->page.size == 0)) {
         if (!read_copy_page(follower, scan)) {
@@ -153,12 +155,12 @@ static bool next_copied(struct follower *follower, struct copy_scan *scan)
     return true;
 }
 
-static bool compare_keys(struct follower *follower, struct etcd_scan *original,
+static bool compare_keys(struct etcd_follower *follower, struct etcd_scan *original,
                          struct copy_scan *copy, uint64_t *differences)
 {
     struct slice key_value;
     bool is_read =
-        source_scan(&follower->source, original, &key_value) && next_copied(follower, copy);
+        etcd_source_scan(&follower->source, original, &key_value) && next_copied(follower, copy);
     while (is_read && (key_value.size > 0 || copy->key.size > 0)) {
         const struct slice key = protobuf_bytes(key_value, KV_KEY);
         const int order = key_value.size == 0   ? 1
@@ -170,18 +172,18 @@ static bool compare_keys(struct follower *follower, struct etcd_scan *original,
         } else if (etcd_import_digest(key_value) != copy->digest) {
             list_key(differences, "differs", key);
         }
-        is_read = (order > 0 || source_scan(&follower->source, original, &key_value)) &&
+        is_read = (order > 0 || etcd_source_scan(&follower->source, original, &key_value)) &&
                   (order < 0 || next_copied(follower, copy));
     }
     return is_read;
 }
 
-bool etcd_verify(struct follower *follower)
+bool etcd_verify(struct etcd_follower *follower)
 {
     int64_t revision = 0;
     uint64_t keys;
-    if (!follower_read_keyspace(follower, &revision, &keys) ||
-        !source_probe(&follower->source, 0)) {
+    if (!etcd_follower_read_keyspace(follower, &revision, &keys) ||
+        !etcd_source_probe(&follower->source, 0)) {
         return false;
     }
     const int64_t newest = follower->source.revision;
@@ -189,15 +191,16 @@ bool etcd_verify(struct follower *follower)
     struct copy_scan copy = {0};
     uint64_t differences = 0;
     if (revision == 1 && newest > 1) {
-        return follower_fail(follower, SETBACK_FINAL, "the cluster has no copy of etcd yet");
+        return etcd_follower_fail(follower, SETBACK_FINAL, "the cluster has no copy of etcd yet");
     }
     (void)snprintf(copy.revision, sizeof copy.revision, "%" PRId64, original.revision);
     const bool is_read = compare_keys(follower, &original, &copy, &differences);
     etcd_scan_done(&original);
     buf_done(&copy.page);
     if (is_read && differences > 0) {
-        return follower_fail(follower, SETBACK_FINAL, "keys that differ at revision %s: %" PRIu64,
-                             copy.revision, differences);
+        return etcd_follower_fail(follower, SETBACK_FINAL,
+                                  "keys that differ at revision %s: %" PRIu64, copy.revision,
+                                  differences);
     }
     if (is_read) {
         migrate_say("All %" PRIu64 " keys are equal at revision %s, with their revisions, versions "

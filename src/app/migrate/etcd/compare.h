@@ -5,9 +5,9 @@
 #include "app/migrate/etcd/follower.h"
 
 /* Lists what will not fit. */
-bool etcd_check(struct follower *follower);
+bool etcd_check(struct etcd_follower *follower);
 
 /* Compares all keys at the newest revision that both sides have. */
-bool etcd_verify(struct follower *follower);
+bool etcd_verify(struct etcd_follower *follower);
 
 #endif

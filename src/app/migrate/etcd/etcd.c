@@ -12,48 +12,48 @@
 enum { RETRY_MS = 500, SOURCE_TIMEOUT_MS = 30 * 1000 };
 
 /* Also leaves the follower ready for the next attempt. */
-static bool reconnect(struct follower *follower)
+static bool reconnect(struct etcd_follower *follower)
 {
-    follower_done(follower);
+    etcd_follower_done(follower);
     follower->setback = SETBACK_AT_SOURCE;
-    return source_connect(&follower->source);
+    return etcd_source_connect(&follower->source);
 }
 
 /* ---- following ---- */
 
-static bool may_retry(const struct follower *follower)
+static bool may_retry(const struct etcd_follower *follower)
 {
     const struct etcd_source *source = &follower->source;
     return follower->setback == SETBACK_AT_SOURCE
-               ? source->failure.is_temporary || source_has_compacted(source)
+               ? source->failure.is_temporary || etcd_source_has_compacted(source)
                : follower->setback == SETBACK_TEMPORARY;
 }
 
-static bool catch_up(struct follower *follower)
+static bool catch_up(struct etcd_follower *follower)
 {
-    return source_probe(&follower->source, 0) &&
-           follower_advance(follower, follower->source.revision, "catching-up");
+    return etcd_source_probe(&follower->source, 0) &&
+           etcd_follower_advance(follower, follower->source.revision, "catching-up");
 }
 
-static bool follow(struct follower *follower)
+static bool follow(struct etcd_follower *follower)
 {
     char shown[sizeof follower->problem] = "";
-    if (!follower_check_target(follower) || !follower_start(follower)) {
+    if (!etcd_follower_check_target(follower) || !etcd_follower_start(follower)) {
         return false;
     }
     do {
-        if (reconnect(follower) && follower_resume(follower) && catch_up(follower)) {
+        if (reconnect(follower) && etcd_follower_resume(follower) && catch_up(follower)) {
             migrate_say("Following at revision %" PRId64 ". Next: --verify, then --cut-over.",
                         follower->revision);
             shown[0] = '\0';
             follower->noted_us = 0;
-            (void)follower_advance(follower, INT64_MAX, "following");
+            (void)etcd_follower_advance(follower, INT64_MAX, "following");
         }
         if (follower->setback == SETBACK_TAKEN_OVER) {
             migrate_say("Stopped, because %s.", follower->problem);
             return true;
         }
-        if (may_retry(follower) && strcmp(shown, follower_problem(follower)) != 0) {
+        if (may_retry(follower) && strcmp(shown, etcd_follower_problem(follower)) != 0) {
             memcpy(shown, follower->problem, sizeof shown);
             (void)migrate_fail("%s; retrying", shown);
         }
@@ -76,70 +76,74 @@ static uint64_t shortest_ttl(struct slice message)
 }
 
 /* Copies all that is left, while etcd is fenced. */
-static bool drain(struct follower *follower, struct buf *leases)
+static bool drain(struct etcd_follower *follower, struct buf *leases)
 {
     buf_clear(leases);
-    if (!source_probe(&follower->source, 0) ||
-        !follower_advance(follower, follower->source.revision, "cut-over") ||
-        !source_put_leases(&follower->source, leases) || !follower_queue_users(follower)) {
+    if (!etcd_source_probe(&follower->source, 0) ||
+        !etcd_follower_advance(follower, follower->source.revision, "cut-over") ||
+        !etcd_source_put_leases(&follower->source, leases) ||
+        !etcd_follower_queue_users(follower)) {
         return false;
     }
-    follower_queue(follower, "LEASES", buf_slice(leases));
-    return follower_commit(follower) && source_probe(&follower->source, 0) &&
+    etcd_follower_queue(follower, "LEASES", buf_slice(leases));
+    return etcd_follower_commit(follower) && etcd_source_probe(&follower->source, 0) &&
            (follower->source.revision == follower->revision ||
-            follower_fail(follower, SETBACK_FINAL, "etcd still takes writes despite its alarm"));
+            etcd_follower_fail(follower, SETBACK_FINAL,
+                               "etcd still takes writes despite its alarm"));
 }
 
 /* Lets etcd take writes again, unless the fence may now be that of another cut-over. */
-static void abandon(struct follower *follower)
+static void abandon(struct etcd_follower *follower)
 {
-    (void)migrate_fail("%s", follower_problem(follower));
+    (void)migrate_fail("%s", etcd_follower_problem(follower));
     const bool is_own = follower->setback != SETBACK_TAKEN_OVER;
     interrupt_forget();
-    if (is_own && reconnect(follower) && source_fence(&follower->source, false)) {
-        (void)follower_fail(follower, SETBACK_FINAL,
-                            "the cut-over has not happened, and etcd takes writes as before; start "
-                            "kvapp migrate again to keep following");
+    if (is_own && reconnect(follower) && etcd_source_fence(&follower->source, false)) {
+        (void)etcd_follower_fail(
+            follower, SETBACK_FINAL,
+            "the cut-over has not happened, and etcd takes writes as before; start "
+            "kvapp migrate again to keep following");
     } else {
-        (void)follower_fail(follower, SETBACK_FINAL,
-                            "the cut-over is incomplete, and etcd may refuse writes; repeat it, or "
-                            "run `etcdctl alarm disarm` if the cluster still follows etcd");
+        (void)etcd_follower_fail(
+            follower, SETBACK_FINAL,
+            "the cut-over is incomplete, and etcd may refuse writes; repeat it, or "
+            "run `etcdctl alarm disarm` if the cluster still follows etcd");
     }
 }
 
-static bool hand_over(struct follower *follower, struct buf *leases)
+static bool hand_over(struct etcd_follower *follower, struct buf *leases)
 {
     struct target *target = &follower->migration->target;
     /* The TTLs are read in advance, so that writes pause only briefly. */
-    if (!follower_start(follower) || !follower_resume(follower) ||
-        !source_put_leases(&follower->source, leases) || !catch_up(follower)) {
+    if (!etcd_follower_start(follower) || !etcd_follower_resume(follower) ||
+        !etcd_source_put_leases(&follower->source, leases) || !catch_up(follower)) {
         return false;
     }
-    if (!source_fence(&follower->source, true) || !drain(follower, leases)) {
+    if (!etcd_source_fence(&follower->source, true) || !drain(follower, leases)) {
         abandon(follower);
         return false;
     }
     interrupt_forget();
     return target_stop(target, follower->link.name) ||
-           follower_fail(follower, SETBACK_FINAL,
-                         "%s. The cluster has all data, and etcd refuses writes; repeat the "
-                         "cut-over until the cluster no longer follows etcd",
-                         target->channel.error);
+           etcd_follower_fail(follower, SETBACK_FINAL,
+                              "%s. The cluster has all data, and etcd refuses writes; repeat the "
+                              "cut-over until the cluster no longer follows etcd",
+                              target->channel.error);
 }
 
-static bool cut_over(struct follower *follower)
+static bool cut_over(struct etcd_follower *follower)
 {
     if (!target_find(&follower->migration->target, &follower->link)) {
-        return follower_lose_target(follower);
+        return etcd_follower_lose_target(follower);
     }
     if (follower->link.epoch[0] == '\0') {
-        return follower_fail(
+        return etcd_follower_fail(
             follower, SETBACK_FINAL,
             "the cluster does not follow etcd: either the cut-over is complete, or "
             "kvapp migrate must first run without --cut-over");
     }
     struct buf leases = {0};
-    const bool is_done = follower_check_target(follower) && hand_over(follower, &leases);
+    const bool is_done = etcd_follower_check_target(follower) && hand_over(follower, &leases);
     const uint64_t ttl = shortest_ttl(buf_slice(&leases));
     buf_done(&leases);
     if (is_done) {
@@ -157,10 +161,10 @@ static bool cut_over(struct follower *follower)
     return is_done;
 }
 
-static bool (*const modes[])(struct follower *) = {[MIGRATE_FOLLOW] = follow,
-                                                   [MIGRATE_CHECK] = etcd_check,
-                                                   [MIGRATE_VERIFY] = etcd_verify,
-                                                   [MIGRATE_CUT_OVER] = cut_over};
+static bool (*const modes[])(struct etcd_follower *) = {[MIGRATE_FOLLOW] = follow,
+                                                        [MIGRATE_CHECK] = etcd_check,
+                                                        [MIGRATE_VERIFY] = etcd_verify,
+                                                        [MIGRATE_CUT_OVER] = cut_over};
 
 bool migrate_etcd(struct migration *migration)
 {
@@ -173,7 +177,7 @@ bool migrate_etcd(struct migration *migration)
                                    .tls = migration->source_tls,
                                    .address = url->address,
                                    .timeout_ms = SOURCE_TIMEOUT_MS};
-    struct follower follower = {
+    struct etcd_follower follower = {
         .migration = migration,
         .source = {.peer = &peer,
                    .user = url->user[0] != '\0' ? url->user : NULL,
@@ -184,7 +188,7 @@ bool migrate_etcd(struct migration *migration)
         io_tls_offer_http2(migration->source_tls);
     }
     const bool is_done = (reconnect(&follower) && modes[migration->mode](&follower)) ||
-                         migrate_fail("%s", follower_problem(&follower));
-    follower_done(&follower);
+                         migrate_fail("%s", etcd_follower_problem(&follower));
+    etcd_follower_done(&follower);
     return is_done;
 }

@@ -21,14 +21,14 @@ enum {
     NUMBER_SIZE = 24,
 };
 
-static uint64_t now_us(const struct follower *follower)
+static uint64_t now_us(const struct etcd_follower *follower)
 {
     return io_clock_us(follower->migration->io);
 }
 
-void follower_done(struct follower *follower)
+void etcd_follower_done(struct etcd_follower *follower)
 {
-    source_disconnect(&follower->source);
+    etcd_source_disconnect(&follower->source);
     buf_done(&follower->requests);
     buf_done(&follower->events);
     follower->request_count = 0;
@@ -36,7 +36,8 @@ void follower_done(struct follower *follower)
 
 /* ---- setbacks ---- */
 
-bool follower_fail(struct follower *follower, enum setback setback, const char *format, ...)
+bool etcd_follower_fail(struct etcd_follower *follower, enum setback setback, const char *format,
+                        ...)
 {
     va_list arguments;
     va_start(arguments, format);
@@ -46,30 +47,30 @@ bool follower_fail(struct follower *follower, enum setback setback, const char *
     return false;
 }
 
-bool follower_lose_target(struct follower *follower)
+bool etcd_follower_lose_target(struct etcd_follower *follower)
 {
     const struct channel *channel = &follower->migration->target.channel;
-    return follower_fail(follower, channel->is_refused ? SETBACK_FINAL : SETBACK_TEMPORARY, "%s",
-                         channel->error);
+    return etcd_follower_fail(follower, channel->is_refused ? SETBACK_FINAL : SETBACK_TEMPORARY,
+                              "%s", channel->error);
 }
 
-static bool fail_taken_over(struct follower *follower)
+static bool fail_taken_over(struct etcd_follower *follower)
 {
-    return follower_fail(follower, SETBACK_TAKEN_OVER,
-                         "a cut-over or another kvapp migrate has taken over");
+    return etcd_follower_fail(follower, SETBACK_TAKEN_OVER,
+                              "a cut-over or another kvapp migrate has taken over");
 }
 
-static bool fail_refused(struct follower *follower, const struct response *reply)
+static bool fail_refused(struct etcd_follower *follower, const struct response *reply)
 {
     if (response_is_error(reply, "FENCED") || response_is_error(reply, "NOLINK")) {
         return fail_taken_over(follower);
     }
     const bool is_temporary = target_is_transient(reply) || response_is_error(reply, "POSITION");
-    return follower_fail(follower, is_temporary ? SETBACK_TEMPORARY : SETBACK_FINAL,
-                         "the cluster has refused a write: %.*s", SHOWN(reply->text));
+    return etcd_follower_fail(follower, is_temporary ? SETBACK_TEMPORARY : SETBACK_FINAL,
+                              "the cluster has refused a write: %.*s", SHOWN(reply->text));
 }
 
-const char *follower_problem(struct follower *follower)
+const char *etcd_follower_problem(struct etcd_follower *follower)
 {
     if (follower->setback == SETBACK_AT_SOURCE) {
         const char *text = follower->source.failure.text;
@@ -89,7 +90,7 @@ struct position {
     int64_t revision;
 };
 
-static struct position position_of(const struct follower *follower)
+static struct position position_of(const struct etcd_follower *follower)
 {
     char id[NUMBER_SIZE];
     struct slice text = slice_of_string(follower->link.position);
@@ -103,7 +104,7 @@ static struct position position_of(const struct follower *follower)
 
 /* ---- transactions ---- */
 
-void follower_queue(struct follower *follower, const char *action, struct slice message)
+void etcd_follower_queue(struct etcd_follower *follower, const char *action, struct slice message)
 {
     char revision[NUMBER_SIZE];
     (void)snprintf(revision, sizeof revision, "%" PRId64, follower->revision);
@@ -127,13 +128,13 @@ static bool was_committed(const struct response *reply, const char *position)
            slice_equal(text_split(&text, '\''), slice_of_string(position));
 }
 
-static bool try_transaction(struct follower *follower, const char *position)
+static bool try_transaction(struct etcd_follower *follower, const char *position)
 {
     struct target *target = &follower->migration->target;
     struct channel *channel = &target->channel;
     const struct target_link *link = &follower->link;
     if (!channel_is_up(channel) && !target_connect(target)) {
-        return follower_lose_target(follower);
+        return etcd_follower_lose_target(follower);
     }
     request_put(&channel->out, WORDS("MULTI"));
     request_put(&channel->out,
@@ -143,7 +144,7 @@ static bool try_transaction(struct follower *follower, const char *position)
     struct response reply = {0};
     for (size_t i = 0; i < follower->request_count + 3; i++) {
         if (!channel_read(channel, &reply)) {
-            return follower_lose_target(follower);
+            return etcd_follower_lose_target(follower);
         }
         if (reply.type == '-') {
             (void)fail_refused(follower, &reply);
@@ -161,7 +162,7 @@ static bool try_transaction(struct follower *follower, const char *position)
 }
 
 /* `suffix` is empty, or has the keys of an incomplete copy. */
-static bool commit(struct follower *follower, const char *suffix)
+static bool commit(struct etcd_follower *follower, const char *suffix)
 {
     const struct channel *channel = &follower->migration->target.channel;
     const uint64_t until_us = now_us(follower) + channel->timeout_ms * 1000ULL;
@@ -181,25 +182,25 @@ static bool commit(struct follower *follower, const char *suffix)
     return true;
 }
 
-bool follower_commit(struct follower *follower)
+bool etcd_follower_commit(struct etcd_follower *follower)
 {
     return commit(follower, "");
 }
 
 /* Tells the cluster the lag. Also notices a takeover while etcd is idle. */
-static bool note(struct follower *follower, const char *phase)
+static bool note(struct etcd_follower *follower, const char *phase)
 {
     const int64_t lag = follower->source.revision - follower->revision;
     struct response reply;
     follower->noted_us = now_us(follower);
     if (!target_note(&follower->migration->target, &follower->link, phase,
                      lag > 0 ? (uint64_t)lag : 0, &reply)) {
-        return follower_lose_target(follower);
+        return etcd_follower_lose_target(follower);
     }
     return reply.type != '-' || fail_refused(follower, &reply);
 }
 
-static bool is_time_to_show(struct follower *follower)
+static bool is_time_to_show(struct etcd_follower *follower)
 {
     const bool is_due = now_us(follower) - follower->shown_us >= SHOW_US;
     follower->shown_us = is_due ? now_us(follower) : follower->shown_us;
@@ -208,7 +209,7 @@ static bool is_time_to_show(struct follower *follower)
 
 /* ---- users ---- */
 
-void say_users_without_password(struct slice message)
+void etcd_say_users_without_password(struct slice message)
 {
     struct buf names = {0};
     bool has_password = false;
@@ -233,17 +234,17 @@ void say_users_without_password(struct slice message)
     buf_done(&names);
 }
 
-bool follower_queue_users(struct follower *follower)
+bool etcd_follower_queue_users(struct etcd_follower *follower)
 {
     struct buf message = {0};
-    const bool is_read = source_put_users(&follower->source, &message);
+    const bool is_read = etcd_source_put_users(&follower->source, &message);
     if (is_read && message.size > 0) {
         protobuf_put_head(&message, IMPORT_SECRET, AUTH_SECRET_SIZE);
         for (size_t i = 0; i < AUTH_SECRET_SIZE / sizeof(uint64_t); i++) {
             buf_put_u64(&message, io_random(follower->migration->io));
         }
-        follower_queue(follower, "USERS", buf_slice(&message));
-        say_users_without_password(buf_slice(&message));
+        etcd_follower_queue(follower, "USERS", buf_slice(&message));
+        etcd_say_users_without_password(buf_slice(&message));
     }
     buf_done(&message);
     return is_read;
@@ -251,66 +252,67 @@ bool follower_queue_users(struct follower *follower)
 
 /* ---- starting ---- */
 
-bool follower_read_keyspace(struct follower *follower, int64_t *ret_revision, uint64_t *ret_keys)
+bool etcd_follower_read_keyspace(struct etcd_follower *follower, int64_t *ret_revision,
+                                 uint64_t *ret_keys)
 {
     struct response reply;
     if (!target_demand(&follower->migration->target, WORDS("KV.ETCDSCAN", "0", ""), &reply)) {
-        return follower_lose_target(follower);
+        return etcd_follower_lose_target(follower);
     }
     *ret_revision = response_next(&reply).number;
     *ret_keys = (uint64_t)response_next(&reply).number;
     return true;
 }
 
-static bool check_keyspace(struct follower *follower, bool may_have_keys)
+static bool check_keyspace(struct etcd_follower *follower, bool may_have_keys)
 {
     int64_t revision = 0;
     uint64_t keys = 0;
     /* In this order, because another program may still be following. */
-    if (!follower_read_keyspace(follower, &revision, &keys) ||
-        !source_probe(&follower->source, 0)) {
+    if (!etcd_follower_read_keyspace(follower, &revision, &keys) ||
+        !etcd_source_probe(&follower->source, 0)) {
         return false;
     }
     if (keys > 0 && !may_have_keys) {
-        return follower_fail(
+        return etcd_follower_fail(
             follower, SETBACK_FINAL,
             "the cluster already has %" PRIu64 " etcd keys; --replace deletes them", keys);
     }
     return revision <= follower->source.revision ||
-           follower_fail(follower, SETBACK_FINAL,
-                         "the cluster is at revision %" PRId64 " and etcd at %" PRId64
-                         ", but revisions never go back; migrate into a new cluster",
-                         revision, follower->source.revision);
+           etcd_follower_fail(follower, SETBACK_FINAL,
+                              "the cluster is at revision %" PRId64 " and etcd at %" PRId64
+                              ", but revisions never go back; migrate into a new cluster",
+                              revision, follower->source.revision);
 }
 
-bool follower_check_target(struct follower *follower)
+bool etcd_follower_check_target(struct etcd_follower *follower)
 {
     const bool replaces = follower->migration->replaces;
     const struct target_link *link = &follower->link;
     if (!target_find(&follower->migration->target, &follower->link)) {
-        return follower_lose_target(follower);
+        return etcd_follower_lose_target(follower);
     }
     if (!replaces && link->position[0] != '\0' && !position_of(follower).is_of_source) {
-        return follower_fail(follower, SETBACK_FINAL,
-                             "the cluster follows another etcd, %s; --replace starts over",
-                             link->source);
+        return etcd_follower_fail(follower, SETBACK_FINAL,
+                                  "the cluster follows another etcd, %s; --replace starts over",
+                                  link->source);
     }
     if (!replaces && link->error[0] != '\0') {
-        return follower_fail(follower, SETBACK_FINAL,
-                             "an earlier write has failed (%s); --replace starts over",
-                             link->error);
+        return etcd_follower_fail(follower, SETBACK_FINAL,
+                                  "an earlier write has failed (%s); --replace starts over",
+                                  link->error);
     }
     return check_keyspace(follower, replaces || link->epoch[0] != '\0');
 }
 
-bool follower_start(struct follower *follower)
+bool etcd_follower_start(struct etcd_follower *follower)
 {
     struct migration *migration = follower->migration;
     struct target_link *link = &follower->link;
     const bool is_new = link->epoch[0] == '\0';
     (void)snprintf(link->source, sizeof link->source, "%.255s", migration->url.shown);
     if (!target_start(&migration->target, link, migration->replaces)) {
-        return follower_lose_target(follower);
+        return etcd_follower_lose_target(follower);
     }
     /* Clients could write until now. */
     if (is_new && !check_keyspace(follower, migration->replaces)) {
@@ -323,17 +325,17 @@ bool follower_start(struct follower *follower)
 /* ---- copying ---- */
 
 /* Appends an event to follower->events, with the TTL of its lease. */
-static bool add_event(struct follower *follower, struct slice key_value, bool deletes)
+static bool add_event(struct etcd_follower *follower, struct slice key_value, bool deletes)
 {
     const int64_t lease = (int64_t)protobuf_number(key_value, KV_LEASE);
     const char *flaw = deletes ? NULL : etcd_import_flaw(key_value, INT64_MAX);
     uint64_t ttl = 0;
     if (flaw != NULL) {
-        return follower_fail(follower, SETBACK_FINAL,
-                             "%s; delete it in etcd (--check lists such keys), and use --replace",
-                             flaw);
+        return etcd_follower_fail(
+            follower, SETBACK_FINAL,
+            "%s; delete it in etcd (--check lists such keys), and use --replace", flaw);
     }
-    if (lease != 0 && !source_lease_ttl(&follower->source, lease, &ttl)) {
+    if (lease != 0 && !etcd_source_lease_ttl(&follower->source, lease, &ttl)) {
         return false;
     }
     const size_t begin = protobuf_begin(&follower->events, IMPORT_EVENT);
@@ -344,22 +346,22 @@ static bool add_event(struct follower *follower, struct slice key_value, bool de
     return true;
 }
 
-static bool commit_loaded(struct follower *follower, uint64_t keys)
+static bool commit_loaded(struct etcd_follower *follower, uint64_t keys)
 {
     char suffix[NUMBER_SIZE];
     (void)snprintf(suffix, sizeof suffix, " %" PRIu64, keys);
-    follower_queue(follower, "LOAD", buf_slice(&follower->events));
+    etcd_follower_queue(follower, "LOAD", buf_slice(&follower->events));
     buf_clear(&follower->events);
     return commit(follower, suffix) &&
            (now_us(follower) - follower->noted_us < NOTE_US ||
-            (source_probe(&follower->source, 0) && note(follower, "copying")));
+            (etcd_source_probe(&follower->source, 0) && note(follower, "copying")));
 }
 
-static bool load_keys(struct follower *follower, struct etcd_scan *scan)
+static bool load_keys(struct etcd_follower *follower, struct etcd_scan *scan)
 {
     for (uint64_t keys = 0;; keys++) {
         struct slice key_value;
-        if (!source_scan(&follower->source, scan, &key_value)) {
+        if (!etcd_source_scan(&follower->source, scan, &key_value)) {
             return false;
         }
         if (key_value.size == 0) {
@@ -381,38 +383,38 @@ static bool load_keys(struct follower *follower, struct etcd_scan *scan)
 
 /* Copies the revision before the newest one if it can. Then the oldest readable revision comes from
  * the watch, so clients that resume there get its events. */
-static bool copy(struct follower *follower)
+static bool copy(struct etcd_follower *follower)
 {
     struct etcd_source *source = &follower->source;
     int64_t least = 0;
     uint64_t keys;
-    if (!follower_read_keyspace(follower, &least, &keys) || !source_probe(source, 0)) {
+    if (!etcd_follower_read_keyspace(follower, &least, &keys) || !etcd_source_probe(source, 0)) {
         return false;
     }
     const int64_t newest = source->revision;
-    const bool has_previous = newest > least && source_probe(source, newest - 1);
-    if (newest > least && !has_previous && !source_has_compacted(source)) {
+    const bool has_previous = newest > least && etcd_source_probe(source, newest - 1);
+    if (newest > least && !has_previous && !etcd_source_has_compacted(source)) {
         return false;
     }
     struct etcd_scan scan = {.revision = newest - has_previous};
     follower->revision = scan.revision;
     follower->shown_us = now_us(follower);
     migrate_say("Copying %s at revision %" PRId64 ".", follower->link.source, newest);
-    follower_queue(follower, "BEGIN", slice_of(NULL, 0));
+    etcd_follower_queue(follower, "BEGIN", slice_of(NULL, 0));
     const bool is_loaded =
-        follower_queue_users(follower) && commit(follower, " 0") && load_keys(follower, &scan);
+        etcd_follower_queue_users(follower) && commit(follower, " 0") && load_keys(follower, &scan);
     etcd_scan_done(&scan);
     if (is_loaded && !has_previous) {
-        follower_queue(follower, "OPEN", slice_of(NULL, 0));
+        etcd_follower_queue(follower, "OPEN", slice_of(NULL, 0));
     }
-    return is_loaded && follower_commit(follower);
+    return is_loaded && etcd_follower_commit(follower);
 }
 
-bool follower_resume(struct follower *follower)
+bool etcd_follower_resume(struct etcd_follower *follower)
 {
     struct target_link stored = follower->link;
     if (!target_find(&follower->migration->target, &stored)) {
-        return follower_lose_target(follower);
+        return etcd_follower_lose_target(follower);
     }
     if (strcmp(stored.epoch, follower->link.epoch) != 0) {
         return fail_taken_over(follower);
@@ -421,42 +423,42 @@ bool follower_resume(struct follower *follower)
     const struct position position = position_of(follower);
     if (stored.position[0] != '\0' &&
         (!position.is_of_source || position.revision > follower->source.revision)) {
-        return follower_fail(follower, SETBACK_FINAL,
-                             "this etcd does not continue what the cluster has copied: it was "
-                             "replaced or restored; use --replace or a new cluster");
+        return etcd_follower_fail(follower, SETBACK_FINAL,
+                                  "this etcd does not continue what the cluster has copied: it was "
+                                  "replaced or restored; use --replace or a new cluster");
     }
     /* A watch that starts at the compacted revision may lack its deletes, so that is too late. */
     follower->revision = position.revision;
-    if (position.is_complete && source_probe(&follower->source, position.revision)) {
+    if (position.is_complete && etcd_source_probe(&follower->source, position.revision)) {
         migrate_say("Resuming after revision %" PRId64 ".", position.revision);
-    } else if (position.is_complete && !source_has_compacted(&follower->source)) {
+    } else if (position.is_complete && !etcd_source_has_compacted(&follower->source)) {
         return false;
     } else {
         if (position.is_complete) {
             migrate_say("etcd has compacted revision %" PRId64 ", so a new copy is needed.",
                         position.revision);
         }
-        if (!copy(follower) || !source_probe(&follower->source, follower->revision)) {
+        if (!copy(follower) || !etcd_source_probe(&follower->source, follower->revision)) {
             return false;
         }
     }
     follower->moved_us = follower->shown_us = now_us(follower);
     follower->noted_us = 0;
-    return source_watch(&follower->source, follower->revision + 1);
+    return etcd_source_watch(&follower->source, follower->revision + 1);
 }
 
 /* ---- following ---- */
 
-static void end_revision(struct follower *follower)
+static void end_revision(struct etcd_follower *follower)
 {
     if (follower->events.size > 0) {
         follower->revision++;
-        follower_queue(follower, "APPLY", buf_slice(&follower->events));
+        etcd_follower_queue(follower, "APPLY", buf_slice(&follower->events));
         buf_clear(&follower->events);
     }
 }
 
-static bool take_event(struct follower *follower, struct slice event)
+static bool take_event(struct etcd_follower *follower, struct slice event)
 {
     const struct slice key_value = protobuf_bytes(event, IMPORT_EVENT_KV);
     const int64_t revision = (int64_t)protobuf_number(key_value, KV_MOD_REVISION);
@@ -464,38 +466,38 @@ static bool take_event(struct follower *follower, struct slice event)
         end_revision(follower);
     }
     if (revision != follower->revision + 1) {
-        return follower_fail(follower, SETBACK_TEMPORARY,
-                             "etcd has sent revision %" PRId64 " after %" PRId64, revision,
-                             follower->revision);
+        return etcd_follower_fail(follower, SETBACK_TEMPORARY,
+                                  "etcd has sent revision %" PRId64 " after %" PRId64, revision,
+                                  follower->revision);
     }
     follower->moved_us = now_us(follower);
     return add_event(follower, key_value, protobuf_number(event, IMPORT_EVENT_DELETES) != 0);
 }
 
 /* Commits the revisions that have arrived, as far as they fit a transaction. */
-static bool step(struct follower *follower)
+static bool step(struct etcd_follower *follower)
 {
     for (bool waits = true;
          follower->requests.size < TRANSACTION_SIZE && follower->request_count < TRANSACTION_COUNT;
          waits = false) {
         struct slice event;
-        if (!source_next_event(&follower->source, waits, &event) ||
+        if (!etcd_source_next_event(&follower->source, waits, &event) ||
             (event.size > 0 && !take_event(follower, event))) {
             return false;
         }
-        if (source_is_between_revisions(&follower->source)) {
+        if (etcd_source_is_between_revisions(&follower->source)) {
             end_revision(follower);
         }
         if (event.size == 0) {
             break;
         }
     }
-    return follower->request_count == 0 || follower_commit(follower);
+    return follower->request_count == 0 || etcd_follower_commit(follower);
 }
 
-static bool report(struct follower *follower, const char *phase)
+static bool report(struct etcd_follower *follower, const char *phase)
 {
-    if (!source_probe(&follower->source, 0) || !note(follower, phase)) {
+    if (!etcd_source_probe(&follower->source, 0) || !note(follower, phase)) {
         return false;
     }
     const int64_t lag = follower->source.revision - follower->revision;
@@ -505,10 +507,10 @@ static bool report(struct follower *follower, const char *phase)
         migrate_say("At revision %" PRId64 ", %" PRId64 " behind etcd.", follower->revision, lag);
     }
     return now_us(follower) - follower->moved_us < STALL_US ||
-           follower_fail(follower, SETBACK_TEMPORARY, "the watch on etcd has stalled");
+           etcd_follower_fail(follower, SETBACK_TEMPORARY, "the watch on etcd has stalled");
 }
 
-bool follower_advance(struct follower *follower, int64_t revision, const char *phase)
+bool etcd_follower_advance(struct etcd_follower *follower, int64_t revision, const char *phase)
 {
     while (follower->revision < revision) {
         if (!step(follower) ||

@@ -21,7 +21,7 @@ enum setback {
     SETBACK_TAKEN_OVER, /* Another program owns the link, or has removed it. */
 };
 
-struct follower {
+struct etcd_follower {
     struct migration *migration;
     struct etcd_source source;
     struct target_link link;
@@ -37,42 +37,43 @@ struct follower {
     uint64_t shown_us;
 };
 
-void follower_done(struct follower *follower);
+void etcd_follower_done(struct etcd_follower *follower);
 
 /* Sets the setback and the problem. Returns false. */
-bool follower_fail(struct follower *follower, enum setback setback, const char *format, ...)
-    __attribute__((format(printf, 3, 4)));
+bool etcd_follower_fail(struct etcd_follower *follower, enum setback setback, const char *format,
+                        ...) __attribute__((format(printf, 3, 4)));
 
 /* The same with the error of the connection to the cluster. */
-bool follower_lose_target(struct follower *follower);
+bool etcd_follower_lose_target(struct etcd_follower *follower);
 
 /* Returns the text of the last setback. */
-const char *follower_problem(struct follower *follower);
+const char *etcd_follower_problem(struct etcd_follower *follower);
 
 /* Reads the newest revision and the number of keys of the cluster's keyspace. */
-bool follower_read_keyspace(struct follower *follower, int64_t *ret_revision, uint64_t *ret_keys);
+bool etcd_follower_read_keyspace(struct etcd_follower *follower, int64_t *ret_revision,
+                                 uint64_t *ret_keys);
 
 /* Loads the link, if there is one, and checks that this etcd may be copied into the cluster. */
-bool follower_check_target(struct follower *follower);
+bool etcd_follower_check_target(struct etcd_follower *follower);
 
 /* Creates the link, or takes it over. */
-bool follower_start(struct follower *follower);
+bool etcd_follower_start(struct etcd_follower *follower);
 
 /* Copies etcd unless the position is still in its history, and starts the watch. */
-bool follower_resume(struct follower *follower);
+bool etcd_follower_resume(struct etcd_follower *follower);
 
 /* Follows until the cluster has this revision. */
-bool follower_advance(struct follower *follower, int64_t revision, const char *phase);
+bool etcd_follower_advance(struct etcd_follower *follower, int64_t revision, const char *phase);
 
 /* Adds KV.ETCDIMPORT at the present revision to the next transaction. */
-void follower_queue(struct follower *follower, const char *action, struct slice message);
+void etcd_follower_queue(struct etcd_follower *follower, const char *action, struct slice message);
 
 /* Adds etcd's roles and users to the next transaction, and lists who needs a password. */
-bool follower_queue_users(struct follower *follower);
+bool etcd_follower_queue_users(struct etcd_follower *follower);
 
-bool follower_commit(struct follower *follower);
+bool etcd_follower_commit(struct etcd_follower *follower);
 
 /* Lists the users of a USERS message whose passwords cannot be copied. */
-void say_users_without_password(struct slice message);
+void etcd_say_users_without_password(struct slice message);
 
 #endif

@@ -54,7 +54,7 @@ static bool has_failed_with(const struct etcd_source *source, enum etcd_error er
     return strstr(source->failure.text, etcd_error_text(error)) != NULL;
 }
 
-bool source_has_compacted(const struct etcd_source *source)
+bool etcd_source_has_compacted(const struct etcd_source *source)
 {
     return has_failed_with(source, ETCD_ERR_COMPACTED);
 }
@@ -73,24 +73,24 @@ static bool log_in(struct etcd_source *source)
     return true;
 }
 
-bool source_connect(struct etcd_source *source)
+bool etcd_source_connect(struct etcd_source *source)
 {
     source->calls = grpc_connect(source->peer, &source->failure);
     return source->calls != NULL && (source->user == NULL || log_in(source)) &&
-           source_probe(source, 0);
+           etcd_source_probe(source, 0);
 }
 
-void source_disconnect(struct etcd_source *source)
+void etcd_source_disconnect(struct etcd_source *source)
 {
     grpc_close(source->calls);
     grpc_close(source->watch);
     source->calls = source->watch = NULL;
     buf_done(&source->token);
     buf_done(&source->response);
-    source_forget_ttls(source);
+    etcd_source_forget_ttls(source);
 }
 
-bool source_probe(struct etcd_source *source, int64_t revision)
+bool etcd_source_probe(struct etcd_source *source, int64_t revision)
 {
     struct buf request = {0};
     protobuf_put_bytes(&request, RANGE_KEY, ZERO_BYTE);
@@ -132,7 +132,8 @@ static bool read_page(struct etcd_source *source, struct etcd_scan *scan)
     return true;
 }
 
-bool source_scan(struct etcd_source *source, struct etcd_scan *scan, struct slice *ret_key_value)
+bool etcd_source_scan(struct etcd_source *source, struct etcd_scan *scan,
+                      struct slice *ret_key_value)
 {
     while (!next_repeated(&scan->rest, PAGE_KVS, ret_key_value)) {
         if (scan->is_last_page) {
@@ -154,7 +155,7 @@ void etcd_scan_done(struct etcd_scan *scan)
     buf_done(&scan->page);
 }
 
-bool source_watch(struct etcd_source *source, int64_t revision)
+bool etcd_source_watch(struct etcd_source *source, int64_t revision)
 {
     grpc_close(source->watch);
     source->watch = grpc_connect(source->peer, &source->failure);
@@ -184,7 +185,7 @@ static bool fail_canceled(struct etcd_source *source, struct slice response)
     return false;
 }
 
-bool source_next_event(struct etcd_source *source, bool waits, struct slice *ret_event)
+bool etcd_source_next_event(struct etcd_source *source, bool waits, struct slice *ret_event)
 {
     if (next_repeated(&source->events, WATCH_EVENTS, ret_event)) {
         return true;
@@ -208,7 +209,7 @@ bool source_next_event(struct etcd_source *source, bool waits, struct slice *ret
 
 /* ---- leases ---- */
 
-bool source_lease_ttl(struct etcd_source *source, int64_t id, uint64_t *ret_ttl)
+bool etcd_source_lease_ttl(struct etcd_source *source, int64_t id, uint64_t *ret_ttl)
 {
     if (source->ttls == NULL) {
         source->ttls = memory_new(KNOWN_TTLS, sizeof *source->ttls);
@@ -227,7 +228,7 @@ bool source_lease_ttl(struct etcd_source *source, int64_t id, uint64_t *ret_ttl)
     return true;
 }
 
-void source_forget_ttls(struct etcd_source *source)
+void etcd_source_forget_ttls(struct etcd_source *source)
 {
     free(source->ttls);
     source->ttls = NULL;
@@ -242,7 +243,7 @@ static bool list(struct etcd_source *source, const char *method, struct buf *ret
     return is_done;
 }
 
-bool source_put_leases(struct etcd_source *source, struct buf *out)
+bool etcd_source_put_leases(struct etcd_source *source, struct buf *out)
 {
     struct buf leases;
     bool is_done = list(source, "Lease/LeaseLeases", &leases);
@@ -250,7 +251,7 @@ bool source_put_leases(struct etcd_source *source, struct buf *out)
     for (struct slice lease; is_done && next_repeated(&reader, LEASES_LISTED, &lease);) {
         const uint64_t id = protobuf_number(lease, LEASE_ID);
         uint64_t ttl = 0;
-        is_done = source_lease_ttl(source, (int64_t)id, &ttl);
+        is_done = etcd_source_lease_ttl(source, (int64_t)id, &ttl);
         const size_t begin = protobuf_begin(out, IMPORT_LEASE);
         protobuf_put_number(out, IMPORT_LEASE_TTL, ttl);
         protobuf_put_number(out, IMPORT_LEASE_ID, id);
@@ -311,14 +312,14 @@ static bool put_whether_enabled(struct etcd_source *source, struct buf *out)
     return is_enabled || has_failed_with(source, ETCD_ERR_AUTH_NOT_ENABLED);
 }
 
-bool source_put_users(struct etcd_source *source, struct buf *out)
+bool etcd_source_put_users(struct etcd_source *source, struct buf *out)
 {
     const size_t begin = out->size;
     return put_all(source, IMPORT_ROLE, out) && put_all(source, IMPORT_USER, out) &&
            (out->size == begin || put_whether_enabled(source, out));
 }
 
-bool source_fence(struct etcd_source *source, bool is_raised)
+bool etcd_source_fence(struct etcd_source *source, bool is_raised)
 {
     struct buf request = {0};
     protobuf_put_number(&request, ALARM_ACTION, is_raised ? ALARM_ACTIVATE : ALARM_DEACTIVATE);

@@ -24,14 +24,14 @@ struct etcd_source {
 };
 
 /* Connects, logs in, and reads the ids and the revision. */
-bool source_connect(struct etcd_source *source);
-void source_disconnect(struct etcd_source *source);
+bool etcd_source_connect(struct etcd_source *source);
+void etcd_source_disconnect(struct etcd_source *source);
 
 /* Whether the last failure is that etcd has compacted a revision. */
-bool source_has_compacted(const struct etcd_source *source);
+bool etcd_source_has_compacted(const struct etcd_source *source);
 
 /* Reads source->revision, linearizably. With a revision, also checks that it is not compacted. */
-bool source_probe(struct etcd_source *source, int64_t revision);
+bool etcd_source_probe(struct etcd_source *source, int64_t revision);
 
 /* ---- keys ---- */
 
@@ -47,17 +47,18 @@ struct etcd_scan {
 };
 
 /* Returns the next KeyValue in the order of keys; an empty one at the end. */
-bool source_scan(struct etcd_source *source, struct etcd_scan *scan, struct slice *ret_key_value);
+bool etcd_source_scan(struct etcd_source *source, struct etcd_scan *scan,
+                      struct slice *ret_key_value);
 void etcd_scan_done(struct etcd_scan *scan);
 
 /* Watches all keys from this revision on. */
-bool source_watch(struct etcd_source *source, int64_t revision);
+bool etcd_source_watch(struct etcd_source *source, int64_t revision);
 
 /* Returns the next Event, or an empty one if none has arrived. For `waits`, see grpc_receive. */
-bool source_next_event(struct etcd_source *source, bool waits, struct slice *ret_event);
+bool etcd_source_next_event(struct etcd_source *source, bool waits, struct slice *ret_event);
 
 /* Whether the last event is known to be the last one of its revision. */
-static inline bool source_is_between_revisions(const struct etcd_source *source)
+static inline bool etcd_source_is_between_revisions(const struct etcd_source *source)
 {
     return source->events.left == 0 && !source->is_fragment;
 }
@@ -65,14 +66,14 @@ static inline bool source_is_between_revisions(const struct etcd_source *source)
 /* ---- leases, users and alarms ---- */
 
 /* Returns the granted TTL of a lease; 0 if it has ended. The result may come from a cache. */
-bool source_lease_ttl(struct etcd_source *source, int64_t id, uint64_t *ret_ttl);
-void source_forget_ttls(struct etcd_source *source);
+bool etcd_source_lease_ttl(struct etcd_source *source, int64_t id, uint64_t *ret_ttl);
+void etcd_source_forget_ttls(struct etcd_source *source);
 
 /* These two append the fields of a message of etcd/import.h. */
-bool source_put_leases(struct etcd_source *source, struct buf *out);
-bool source_put_users(struct etcd_source *source, struct buf *out);
+bool etcd_source_put_leases(struct etcd_source *source, struct buf *out);
+bool etcd_source_put_users(struct etcd_source *source, struct buf *out);
 
 /* Raises or clears the alarm CORRUPT. While it is raised, etcd changes no key and no lease. */
-bool source_fence(struct etcd_source *source, bool is_raised);
+bool etcd_source_fence(struct etcd_source *source, bool is_raised);
 
 #endif
