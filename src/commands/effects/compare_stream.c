@@ -156,11 +156,18 @@ static bool add_entries(struct comparison *streams)
     return streams->out->state.is_lost || streams->length == streams->after.length;
 }
 
+/* Whether the replica has the new ids and counters already. */
+static bool has_ids(const struct comparison *streams)
+{
+    const struct stream *after = &streams->after;
+    return ids_equal(streams->last, after->last) && streams->added == after->added &&
+           ids_equal(streams->max_deleted, after->max_deleted);
+}
+
 static bool set_ids(const struct comparison *streams)
 {
     const struct stream *after = &streams->after;
-    if (ids_equal(streams->last, after->last) && streams->added == after->added &&
-        ids_equal(streams->max_deleted, after->max_deleted)) {
+    if (has_ids(streams)) {
         return true;
     }
     struct stream_id max_deleted = after->max_deleted;
@@ -204,6 +211,9 @@ static bool compare_group(const struct comparison *streams, struct slice name)
         output_id(streams->out, new.last);
         output_word(streams->out, "ENTRIESREAD");
         output_number(streams->out, new.entries_read);
+        if (!streams->before.exists) {
+            output_word(streams->out, "MKSTREAM");
+        }
     }
     /* Other records name the group by its number, which must mean the same in both streams. */
     return new.entries_read >= ENTRIES_READ_UNKNOWN &&
@@ -320,8 +330,10 @@ bool compare_stream(struct output *out, struct output_key key, const struct coll
         .last = old.last,
         .max_deleted = old.max_deleted,
     };
-    if (!old.exists && streams.after.length == 0) {
-        return false; /* No XADD would create the key. */
+    /* Without entries, only XGROUP CREATE creates the key, which is too late for XSETID. */
+    if (!old.exists && streams.after.length == 0 &&
+        (groups_of(&streams.after).count == 0 || !has_ids(&streams))) {
+        return false;
     }
     return remove_entries(&streams) && add_entries(&streams) && set_ids(&streams) &&
            compare_records(&streams);

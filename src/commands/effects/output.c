@@ -1,5 +1,6 @@
 #include "commands/effects/output.h"
 
+#include "base/amounts.h"
 #include "base/number.h"
 #include "base/pause.h"
 #include "values/hash_fields.h"
@@ -203,7 +204,7 @@ static void put_field_expiry(struct output *out, const struct map *map, struct o
     const struct collection hash = collection_of_item(item, 0);
     if (hash_get(&hash, name, &field) && field.expires_ms != 0) {
         output_key_command(out, "HPEXPIREAT", key);
-        output_number(out, (int64_t)field.expires_ms);
+        output_number(out, (int64_t)least(field.expires_ms, FIELD_EXPIRY_SENT_MAX));
         output_word(out, "FIELDS");
         output_number(out, 1);
         output_bytes(out, name);

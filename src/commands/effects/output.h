@@ -73,6 +73,9 @@ void output_element(struct output *out, struct element_value value);
 
 /* ---- expiries of fields ---- */
 
+/* HPEXPIREAT rejects later times, which KV.LOAD can store. This one is in the year 4199. */
+static const uint64_t FIELD_EXPIRY_SENT_MAX = (UINT64_C(1) << 46) - 1;
+
 /* Sends the field's expiry at the end of the entry, if it has one then. */
 void output_note_field(struct output *out, struct output_key key, struct slice field);
 

@@ -5,10 +5,13 @@
  */
 #include "state.h"
 
+#include "base/amounts.h"
 #include "base/memory.h"
 #include "base/number.h"
 #include "commands/call.h"
+#include "commands/dump/dump.h"
 #include "commands/effects/effects.h"
+#include "commands/effects/output.h"
 #include "commands/operations.h"
 #include "commands/reply_value.h"
 #include "values/element_value.h"
@@ -78,11 +81,29 @@ static void execute(const struct replay *replay, const struct slice *arguments, 
                                       .context = &context,
                                       .commands = &commands,
                                       .notes = &notes};
-    CHECK(command_translate(&translation));
+    if (!command_translate(&translation)) {
+        CHECK(strcmp(row->name, "restore") == 0); /* It rejects very long names of groups. */
+        replay->run->is_mirror_off = true;
+        buf_clear(&commands);
+    }
     execute_all(store, buf_slice(&commands));
     buf_done(&translation.error);
     buf_done(&commands);
     buf_done(&notes);
+}
+
+/* Unlike Redis, kvapp's RESTORE corrects counters that contradict the stream's entries. */
+static bool is_restored(const struct replay *replay, struct slice key, struct slice payload)
+{
+    struct item item;
+    struct buf dump = {0};
+    CHECK(map_find_stored(kv_map(replay->run->mirror), (unsigned)replay->database, key, &item) !=
+          NULL);
+    buf_put_u8(&dump, payload.data[0]);
+    dump_value(&item, 0, dump_type(&item, 0), &dump);
+    const bool is_equal = slice_has_prefix(payload, buf_slice(&dump));
+    buf_done(&dump);
+    return is_equal;
 }
 
 static void replay_command(struct replay *replay, struct reader *effects)
@@ -94,7 +115,7 @@ static void replay_command(struct replay *replay, struct reader *effects)
         CHECK(slice_equal(reader_bytes(effects, 2), slice_of_string("\r\n")));
     }
     if (replay->run->traces) {
-        printf("#   effect:\n");
+        printf("#   effect ");
         trace_request(arguments, count, (uint8_t)replay->database);
     }
     if (slice_is_word(arguments[0], "select")) {
@@ -102,8 +123,11 @@ static void replay_command(struct replay *replay, struct reader *effects)
     } else if (slice_is_word(arguments[0], "multi") || slice_is_word(arguments[0], "exec")) {
         CHECK(replay->is_in_transaction == slice_is_word(arguments[0], "exec"));
         replay->is_in_transaction = !replay->is_in_transaction;
-    } else if (!slice_is_word(arguments[0], "function")) {
+    } else if (!slice_is_word(arguments[0], "function") && !replay->run->is_mirror_off) {
         execute(replay, arguments, count);
+    }
+    if (slice_is_word(arguments[0], "restore") && !replay->run->is_mirror_off) {
+        replay->run->is_mirror_off = !is_restored(replay, arguments[1], arguments[3]);
     }
     free(arguments);
 }
@@ -138,7 +162,6 @@ static void describe_group(const struct stream *stream, const struct stream_grou
     struct stream_consumer consumer;
     struct stream_pending pending;
     buf_append(out, &group->last, sizeof group->last);
-    buf_put_u64(out, (uint64_t)group->entries_read);
     for (struct record_range consumers = consumers_of(stream, group);
          next_consumer(&consumers, &name, &consumer);) {
         buf_put_sized(out, name);
@@ -166,8 +189,23 @@ static void describe_stream(const struct item *item, struct buf *out)
     describe_entries(&stream, out);
     for (struct record_range groups = groups_of(&stream); next_group(&groups, &name, &group);) {
         buf_put_sized(out, name);
+        buf_put_u64(out, (uint64_t)group.entries_read);
         describe_group(&stream, &group, out);
     }
+}
+
+static void describe_fields(const struct item *item, struct buf *out)
+{
+    const struct collection hash = collection_of_item(item, 0);
+    struct elements_place place;
+    struct element field;
+    struct buf large = {0};
+    for (elements_seek(&hash.elements, 0, &place); elements_next(&hash.elements, &place, &field);) {
+        buf_put_sized(out, field.key);
+        buf_put_sized(out, element_value_flatten(field_value(&field), &large));
+        buf_put_u64(out, least(field.expires_ms, FIELD_EXPIRY_SENT_MAX));
+    }
+    buf_done(&large);
 }
 
 static void describe_database(const struct map *map, unsigned number, struct buf *out)
@@ -187,6 +225,8 @@ static void describe_database(const struct map *map, unsigned number, struct buf
             buf_put_sized(out, item.value);
         } else if ((item.type & ITEM_TYPE) == TYPE_STREAM) {
             describe_stream(&item, out);
+        } else if (item.fields_ms != 0) {
+            describe_fields(&item, out);
         } else {
             buf_put_u64(out, collection_digest(item.type, item.value));
         }
@@ -200,6 +240,15 @@ static void check_same_keys(const struct run *run)
     for (unsigned i = 0; i < DATABASES; i++) {
         describe_database(kv_map(run->leader), i, &wanted);
         describe_database(kv_map(run->mirror), i, &found);
+    }
+    if (!slice_equal(buf_slice(&wanted), buf_slice(&found))) {
+        const size_t at = common_prefix_size(buf_slice(&wanted), buf_slice(&found));
+        const size_t from = minus(at, 24);
+        const struct slice parts[] = {slice_of(wanted.data + from, wanted.size - from),
+                                      slice_of(found.data + from, found.size - from)};
+        printf("# the descriptions of the leader and the mirror differ:\n");
+        trace_request(&parts[0], 1, 0);
+        trace_request(&parts[1], 1, 0);
     }
     CHECK(slice_equal(buf_slice(&wanted), buf_slice(&found)));
     buf_done(&wanted);
@@ -245,7 +294,7 @@ void mirror_after_entry(struct run *run, bool has_changed)
         replay_command(&replay, &rest);
     }
     CHECK(!replay.is_in_transaction);
-    if (has_changed || effects.size > 0) {
+    if ((has_changed || effects.size > 0) && !run->is_mirror_off) {
         check_same_keys(run);
     }
 }

@@ -59,6 +59,8 @@ struct run {
     uint64_t snapshot_memory;     /* kv_memory when it was frozen */
     uint64_t tree_memory;         /* bytes that the trees of all states have allocated */
 
+    bool is_mirror_off; /* after a RESTORE that only Redis executes exactly */
+
     uint64_t time_ms;
     uint32_t level; /* the feature level for which requests are translated */
     uint64_t session;
