@@ -29,12 +29,15 @@ static bool write_chunk(struct dump_file *dump, struct slice chunk)
     return is_written;
 }
 
-bool export_write(const struct kv *kv, int file, export_goes_on_fn goes_on, void *context,
-                  struct export_counts *ret_counts)
+bool export_write(const struct kv *kv, unsigned version, int file, export_goes_on_fn goes_on,
+                  void *context, struct export_counts *ret_counts)
 {
     const struct map *map = kv_map(kv);
     struct exporting exporting = {
-        .dump = {.map = map, .created_s = (uint64_t)time(NULL), .write = write_chunk},
+        .dump = {.map = map,
+                 .version = version,
+                 .created_s = (uint64_t)time(NULL),
+                 .write = write_chunk},
         .file = file,
         .goes_on = goes_on,
         .context = context,

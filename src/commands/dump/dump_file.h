@@ -1,4 +1,4 @@
-/* Writes the keys and functions of a map as an RDB file of Redis 7.0, for exports and replicas. */
+/* Writes the keys and functions of a map as an RDB file, for exports and replicas. */
 #ifndef COMMANDS_DUMP_DUMP_FILE_H
 #define COMMANDS_DUMP_DUMP_FILE_H
 
@@ -7,6 +7,7 @@
 /* The caller sets the fields up to `admits`, and zeroes the others. */
 struct dump_file {
     const struct map *map;
+    unsigned version;   /* RDB_VERSION_USUAL, _FIELDS or _VALKEY */
     uint64_t created_s; /* Unix time */
     bool omits_keys;
     bool omits_functions;

@@ -138,6 +138,12 @@ static const char *set_option(struct replica *replica, struct slice name, struct
         replica->host[value.size] = '\0';
     } else if (slice_is_word(name, "capa")) {
         replica->options.takes_eof_mark |= slice_is_word(value, "eof");
+        replica->options.is_redis_8 |= slice_is_word(value, "rdb-channel-repl");
+    } else if (slice_is_word(name, "version")) { /* Only Valkey and kvapp migrate send it. */
+        const uint8_t *dot = value.size == 0 ? NULL : memchr(value.data, '.', value.size);
+        replica->options.is_valkey_9 =
+            dot != NULL &&
+            number_parse(slice_of(value.data, (size_t)(dot - value.data)), &number) && number >= 9;
     } else if (slice_is_word(name, "rdb-only")) {
         replica->options.is_rdb_only = slice_is_word(value, "1");
     } else if (slice_is_word(name, "rdb-filter-only")) {

@@ -19,6 +19,8 @@ struct copy_options {
     bool is_rdb_only; /* No stream follows the file. */
     bool omits_keys;
     bool omits_functions;
+    bool is_redis_8; /* Both can load hash fields that expire, each in its own format. */
+    bool is_valkey_9;
 };
 
 enum copy_result {
