@@ -1,5 +1,5 @@
 # Made from deploy/chart by ./dev manifests. docs/KUBERNETES.md explains both.
-# Checksum of the chart: 0d29bc6800e1776ab4cf36a6a27da7660104dba8e74af9c95eff9589c2687ed1
+# Checksum of the chart: 600661b5183959b67d0990a7254891ba87aaa614904400b01e49ee0d8573572e
 ---
 # Source: kvapp/templates/servers.yaml
 apiVersion: policy/v1
