@@ -8,31 +8,31 @@
 
 /* ---- whole values ---- */
 
-void emit_expiry(struct output *out, struct output_key key, const struct item *item)
+void emit_expiry(struct emitter *out, struct emitter_key key, const struct item *item)
 {
     if (item->facts.expires_ms == 0) {
-        output_key_command(out, "PERSIST", key);
+        emitter_key_command(out, "PERSIST", key);
     } else {
-        output_key_command(out, "PEXPIREAT", key);
-        output_number(out, (int64_t)item->facts.expires_ms);
+        emitter_key_command(out, "PEXPIREAT", key);
+        emitter_number(out, (int64_t)item->facts.expires_ms);
     }
 }
 
-static void emit_string(struct output *out, struct output_key key, const struct item *item)
+static void emit_string(struct emitter *out, struct emitter_key key, const struct item *item)
 {
     const struct string_value string = string_value_of(item);
-    output_key_command(out, "SET", key);
-    output_string(out, &string, 0, string.size);
+    emitter_key_command(out, "SET", key);
+    emitter_string(out, &string, 0, string.size);
     if (item->facts.expires_ms != 0) {
-        output_word(out, "PXAT");
-        output_number(out, (int64_t)item->facts.expires_ms);
+        emitter_word(out, "PXAT");
+        emitter_number(out, (int64_t)item->facts.expires_ms);
     }
 }
 
 /* Only RESTORE can create every stream, such as one with pending entries that were deleted. */
-static void emit_restore(struct output *out, struct output_key key, const struct item *item)
+static void emit_restore(struct emitter *out, struct emitter_key key, const struct item *item)
 {
-    if (!output_fits(out, item_weight(item))) {
+    if (!emitter_fits(out, item_weight(item))) {
         return;
     }
     struct buf payload = {0};
@@ -40,29 +40,29 @@ static void emit_restore(struct output *out, struct output_key key, const struct
     buf_put_u8(&payload, (uint8_t)type);
     dump_value(item, 0, type, &payload);
     rdb_put_footer(&payload, 0, RDB_VERSION_USUAL);
-    output_key_command(out, "RESTORE", key);
-    output_number(out, 0);
-    output_bytes(out, buf_slice(&payload));
+    emitter_key_command(out, "RESTORE", key);
+    emitter_number(out, 0);
+    emitter_bytes(out, buf_slice(&payload));
     buf_done(&payload);
 }
 
 /* Emits nothing and returns false if no commands express the change. */
-static bool try_to_compare(struct output *out, struct output_key key,
+static bool try_to_compare(struct emitter *out, struct emitter_key key,
                            const struct collection *before, const struct item *item)
 {
     const struct collection after = collection_of_item(item, 0);
-    const struct output_state mark = output_mark(out);
+    const struct emitter_state mark = emitter_mark(out);
     const bool is_expressed = after.type == TYPE_STREAM
                                   ? compare_stream(out, key, before, &after)
                                   : compare_collection(out, key, before, &after);
     if (!is_expressed) {
-        output_rewind(out, &mark);
+        emitter_rewind(out, &mark);
     }
-    output_end_command(out);
+    emitter_end_command(out);
     return is_expressed;
 }
 
-void emit_value(struct output *out, struct output_key key, const struct item *item)
+void emit_value(struct emitter *out, struct emitter_key key, const struct item *item)
 {
     if (item_is_string(item)) {
         emit_string(out, key, item);
@@ -79,17 +79,17 @@ void emit_value(struct output *out, struct output_key key, const struct item *it
 
 /* ---- strings ---- */
 
-static void emit_range(struct output *out, struct output_key key, const struct string_value *string,
-                       size_t from, size_t size)
+static void emit_range(struct emitter *out, struct emitter_key key,
+                       const struct string_value *string, size_t from, size_t size)
 {
-    output_key_command(out, "SETRANGE", key);
-    output_number(out, (int64_t)from);
-    output_string(out, string, from, size < string->size - from ? size : string->size - from);
+    emitter_key_command(out, "SETRANGE", key);
+    emitter_number(out, (int64_t)from);
+    emitter_string(out, string, from, size < string->size - from ? size : string->size - from);
 }
 
 /* Emits the changed blocks of a large string. Returns false if the string must be sent whole. A
  * small one always is: a replica may have changed the cached count of a HyperLogLog. */
-static bool compare_strings(struct output *out, struct output_key key, const struct item *before,
+static bool compare_strings(struct emitter *out, struct emitter_key key, const struct item *before,
                             const struct item *after)
 {
     if (!item_has_trees(before) || !item_has_trees(after)) {
@@ -121,7 +121,7 @@ static bool compare_strings(struct output *out, struct output_key key, const str
 
 /* ---- keys ---- */
 
-static bool compare_values(struct output *out, struct output_key key, const struct item *before,
+static bool compare_values(struct emitter *out, struct emitter_key key, const struct item *before,
                            const struct item *after)
 {
     if ((before->type & ITEM_TYPE) != (after->type & ITEM_TYPE) ||
@@ -136,10 +136,10 @@ static bool compare_values(struct output *out, struct output_key key, const stru
 }
 
 /* One of the items may be NULL. */
-static void compare_key(struct output *out, uint8_t database, const struct item *before,
+static void compare_key(struct emitter *out, uint8_t database, const struct item *before,
                         const struct item *after)
 {
-    const struct output_key key = {database, after != NULL ? after->key : before->key};
+    const struct emitter_key key = {database, after != NULL ? after->key : before->key};
     if (before != NULL && after != NULL && compare_values(out, key, before, after)) {
         if (before->facts.expires_ms != after->facts.expires_ms) {
             emit_expiry(out, key, after);
@@ -147,7 +147,7 @@ static void compare_key(struct output *out, uint8_t database, const struct item 
         return;
     }
     if (before != NULL && (after == NULL || !item_is_string(after))) {
-        output_key_command(out, "DEL", key);
+        emitter_key_command(out, "DEL", key);
     }
     if (after != NULL) {
         emit_value(out, key, after);
@@ -163,7 +163,7 @@ static const struct item *item_of(const struct elements_diff_side *side, struct 
     return room;
 }
 
-static void compare_keys(struct output *out, uint8_t database, const struct items *before,
+static void compare_keys(struct emitter *out, uint8_t database, const struct items *before,
                          const struct items *after)
 {
     struct elements_diff diff;
@@ -192,27 +192,27 @@ static const struct item *next_library(const struct items *libraries, const stru
 }
 
 /* Deletes first, because a function may have moved to another library. */
-static void compare_libraries(struct output *out, const struct items *before,
+static void compare_libraries(struct emitter *out, const struct items *before,
                               const struct items *after)
 {
     struct elements_place place;
     struct item room;
     items_seek(before, slice_of(NULL, 0), &place);
     while (next_library(before, after, &place, &room) != NULL) {
-        output_command(out, "FUNCTION");
-        output_word(out, "DELETE");
-        output_bytes(out, room.key);
+        emitter_command(out, "FUNCTION");
+        emitter_word(out, "DELETE");
+        emitter_bytes(out, room.key);
     }
     items_seek(after, slice_of(NULL, 0), &place);
     while (next_library(after, before, &place, &room) != NULL) {
         struct reader record = reader_of(room.value);
-        output_command(out, "FUNCTION");
-        output_word(out, "LOAD");
-        output_bytes(out, reader_sized(&record));
+        emitter_command(out, "FUNCTION");
+        emitter_word(out, "LOAD");
+        emitter_bytes(out, reader_sized(&record));
     }
 }
 
-void compare_database(struct output *out, unsigned number, const struct items *before,
+void compare_database(struct emitter *out, unsigned number, const struct items *before,
                       const struct items *after)
 {
     if (before->elements.root == after->elements.root) {

@@ -5,17 +5,17 @@
 #ifndef COMMANDS_EFFECTS_COMPARE_H
 #define COMMANDS_EFFECTS_COMPARE_H
 
-#include "commands/effects/output.h"
+#include "commands/effects/emitter.h"
 #include "values/collection.h"
 
 /* Compares a database. Ignores it unless it has keys of clients or function libraries. */
-void compare_database(struct output *out, unsigned number, const struct items *before,
+void compare_database(struct emitter *out, unsigned number, const struct items *before,
                       const struct items *after);
 
 /* Emit the state of a key: its whole value with the expiry, and only the expiry. For the first one,
  * the key must be a string or be absent at the replica. */
-void emit_value(struct output *out, struct output_key key, const struct item *item);
-void emit_expiry(struct output *out, struct output_key key, const struct item *item);
+void emit_value(struct emitter *out, struct emitter_key key, const struct item *item);
+void emit_expiry(struct emitter *out, struct emitter_key key, const struct item *item);
 
 /* ---- for compare.c ---- */
 
@@ -24,9 +24,9 @@ void emit_expiry(struct output *out, struct output_key key, const struct item *i
  * They return false if no commands express the change. The caller then drops what they have
  * emitted, and sends the whole value.
  */
-bool compare_collection(struct output *out, struct output_key key, const struct collection *before,
-                        const struct collection *after);
-bool compare_stream(struct output *out, struct output_key key, const struct collection *before,
+bool compare_collection(struct emitter *out, struct emitter_key key,
+                        const struct collection *before, const struct collection *after);
+bool compare_stream(struct emitter *out, struct emitter_key key, const struct collection *before,
                     const struct collection *after);
 
 /* Whether two values have the same bytes. */

@@ -20,7 +20,7 @@ bool element_values_equal(struct element_value a, struct element_value b)
 /* ---- hashes, sets and sorted sets ---- */
 
 /* HSET also removes the field's expiry, so no HPERSIST is needed. */
-static void add_field(struct output *out, struct output_key key, const struct elements_diff *diff)
+static void add_field(struct emitter *out, struct emitter_key key, const struct elements_diff *diff)
 {
     const struct element *old = &diff->before.element;
     const struct element *new = &diff->after.element;
@@ -30,49 +30,49 @@ static void add_field(struct output *out, struct output_key key, const struct el
         return;
     }
     if (!has_value || new->expires_ms == 0) {
-        output_variadic(out, "HSET", key);
-        output_bytes(out, new->key);
-        output_element(out, field_value(new));
+        emitter_variadic(out, "HSET", key);
+        emitter_bytes(out, new->key);
+        emitter_element(out, field_value(new));
     }
     if (new->expires_ms != 0) {
-        output_note_field(out, key, new->key);
+        emitter_note_field(out, key, new->key);
     }
 }
 
-static void add_element(struct output *out, struct output_key key, enum value_type type,
+static void add_element(struct emitter *out, struct emitter_key key, enum value_type type,
                         const struct elements_diff *diff)
 {
     if (type == TYPE_HASH) {
         add_field(out, key, diff);
     } else if (type == TYPE_SET) {
-        output_variadic(out, "SADD", key);
-        output_bytes(out, diff->after.element.key);
+        emitter_variadic(out, "SADD", key);
+        emitter_bytes(out, diff->after.element.key);
     } else {
         const struct scored_member member = sorted_set_decode(&diff->after.element);
         char score[DOUBLE_TEXT_SIZE_MAX];
-        output_variadic(out, "ZADD", key);
-        output_bytes(out, slice_of(score, number_format_double(member.score, score)));
-        output_bytes(out, member.member);
+        emitter_variadic(out, "ZADD", key);
+        emitter_bytes(out, slice_of(score, number_format_double(member.score, score)));
+        emitter_bytes(out, member.member);
     }
 }
 
-static void remove_element(struct output *out, struct output_key key,
+static void remove_element(struct emitter *out, struct emitter_key key,
                            const struct collection *after, const struct element *element)
 {
     if (after->type != TYPE_SORTED_SET) {
-        output_variadic(out, after->type == TYPE_HASH ? "HDEL" : "SREM", key);
-        output_bytes(out, element->key);
+        emitter_variadic(out, after->type == TYPE_HASH ? "HDEL" : "SREM", key);
+        emitter_bytes(out, element->key);
         return;
     }
     const struct slice member = sorted_set_decode(element).member;
     double score;
     if (!sorted_set_score(after, member, &score)) {
-        output_variadic(out, "ZREM", key);
-        output_bytes(out, member);
+        emitter_variadic(out, "ZREM", key);
+        emitter_bytes(out, member);
     }
 }
 
-static void compare_sorted(struct output *out, struct output_key key,
+static void compare_sorted(struct emitter *out, struct emitter_key key,
                            const struct collection *before, const struct collection *after)
 {
     struct elements_diff diff;
@@ -118,20 +118,20 @@ static bool contains_at(const struct elements *longer, const struct elements *sh
 }
 
 /* Pushes the elements from this position on, or those before it to the left. */
-static void push(struct output *out, struct output_key key, const struct elements *list,
+static void push(struct emitter *out, struct emitter_key key, const struct elements *list,
                  uint64_t position, bool is_left)
 {
     struct elements_walk walk;
     struct element element;
     elements_walk_begin(list, position, is_left, &walk);
     while (!out->state.is_lost && elements_walk_next(&walk, &element)) {
-        output_variadic(out, is_left ? "LPUSH" : "RPUSH", key);
-        output_element(out, list_element_value(&element));
+        emitter_variadic(out, is_left ? "LPUSH" : "RPUSH", key);
+        emitter_element(out, list_element_value(&element));
     }
 }
 
 /* Returns false if more than one element was replaced. */
-static bool replace(struct output *out, struct output_key key, const struct elements *before,
+static bool replace(struct emitter *out, struct emitter_key key, const struct elements *before,
                     const struct elements *after)
 {
     struct elements_diff diff;
@@ -139,15 +139,15 @@ static bool replace(struct output *out, struct output_key key, const struct elem
     if (!next_replaced(&diff)) {
         return true;
     }
-    output_key_command(out, "LSET", key);
-    output_number(out, (int64_t)elements_rank(after, &diff.after.place) - 1);
-    output_element(out, list_element_value(&diff.after.element));
+    emitter_key_command(out, "LSET", key);
+    emitter_number(out, (int64_t)elements_rank(after, &diff.after.place) - 1);
+    emitter_element(out, list_element_value(&diff.after.element));
     return !next_replaced(&diff);
 }
 
 /* Recognizes a change at one end, and a replaced element. */
-static bool compare_lists(struct output *out, struct output_key key, const struct elements *before,
-                          const struct elements *after)
+static bool compare_lists(struct emitter *out, struct emitter_key key,
+                          const struct elements *before, const struct elements *after)
 {
     const uint64_t old_count = elements_count(before);
     const uint64_t new_count = elements_count(after);
@@ -165,15 +165,15 @@ static bool compare_lists(struct output *out, struct output_key key, const struc
     if (has_grown) {
         push(out, key, after, is_left ? difference : old_count, is_left);
     } else {
-        output_key_command(out, "LTRIM", key);
-        output_number(out, is_left ? (int64_t)difference : 0);
-        output_number(out, is_left ? -1 : (int64_t)new_count - 1);
+        emitter_key_command(out, "LTRIM", key);
+        emitter_number(out, is_left ? (int64_t)difference : 0);
+        emitter_number(out, is_left ? -1 : (int64_t)new_count - 1);
     }
     return true;
 }
 
-bool compare_collection(struct output *out, struct output_key key, const struct collection *before,
-                        const struct collection *after)
+bool compare_collection(struct emitter *out, struct emitter_key key,
+                        const struct collection *before, const struct collection *after)
 {
     if (after->type == TYPE_LIST) {
         return compare_lists(out, key, &before->elements, &after->elements);

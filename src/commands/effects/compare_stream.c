@@ -15,8 +15,8 @@
 #include <stdio.h>
 
 struct comparison {
-    struct output *out;
-    struct output_key key;
+    struct emitter *out;
+    struct emitter_key key;
     struct stream before;
     struct stream after;
     /* The replica's stream after the commands so far. */
@@ -30,11 +30,11 @@ struct comparison {
     struct stream_group group;
 };
 
-static void output_id(struct output *out, struct stream_id id)
+static void emitter_id(struct emitter *out, struct stream_id id)
 {
     char text[2 * sizeof "18446744073709551615"];
     (void)snprintf(text, sizeof text, "%" PRIu64 "-%" PRIu64, id.ms, id.sequence);
-    output_word(out, text);
+    emitter_word(out, text);
 }
 
 static bool ids_equal(struct stream_id a, struct stream_id b)
@@ -60,8 +60,8 @@ static bool entries_equal(struct stream_entry a, struct stream_entry b)
 
 static void delete_entry(struct comparison *streams, struct stream_id id)
 {
-    output_variadic(streams->out, "XDEL", streams->key);
-    output_id(streams->out, id);
+    emitter_variadic(streams->out, "XDEL", streams->key);
+    emitter_id(streams->out, id);
     if (stream_id_compare(id, streams->max_deleted) > 0) {
         streams->max_deleted = id;
     }
@@ -113,12 +113,12 @@ static bool remove_entries(struct comparison *streams)
     const bool is_emptied = streams->after.length == 0;
     if (streams->before.length > 0 &&
         (is_emptied || stream_id_compare(stream_first(&streams->before), first) < 0)) {
-        output_key_command(streams->out, "XTRIM", streams->key);
-        output_word(streams->out, is_emptied ? "MAXLEN" : "MINID");
+        emitter_key_command(streams->out, "XTRIM", streams->key);
+        emitter_word(streams->out, is_emptied ? "MAXLEN" : "MINID");
         if (is_emptied) {
-            output_number(streams->out, 0);
+            emitter_number(streams->out, 0);
         } else {
-            output_id(streams->out, first);
+            emitter_id(streams->out, first);
         }
     }
     return true;
@@ -126,16 +126,16 @@ static bool remove_entries(struct comparison *streams)
 
 static void add_entry(struct comparison *streams, struct stream_entry *entry)
 {
-    output_key_command(streams->out, "XADD", streams->key);
-    output_id(streams->out, entry->id);
+    emitter_key_command(streams->out, "XADD", streams->key);
+    emitter_id(streams->out, entry->id);
     for (uint64_t i = 0; i < entry->field_count; i++) {
         struct slice name;
         struct element_value value = {0};
         if (!stream_entry_field(entry, &name, &value.bytes)) {
             value = stream_entry_large_value(&streams->after, entry);
         }
-        output_bytes(streams->out, name);
-        output_element(streams->out, value);
+        emitter_bytes(streams->out, name);
+        emitter_element(streams->out, value);
     }
     streams->last = entry->id;
     streams->length++;
@@ -174,12 +174,12 @@ static bool set_ids(const struct comparison *streams)
     if (stream_id_is_zero(max_deleted) && !stream_id_is_zero(streams->max_deleted)) {
         max_deleted.sequence = 1;
     }
-    output_key_command(streams->out, "XSETID", streams->key);
-    output_id(streams->out, after->last);
-    output_word(streams->out, "ENTRIESADDED");
-    output_number(streams->out, (int64_t)after->added);
-    output_word(streams->out, "MAXDELETEDID");
-    output_id(streams->out, max_deleted);
+    emitter_key_command(streams->out, "XSETID", streams->key);
+    emitter_id(streams->out, after->last);
+    emitter_word(streams->out, "ENTRIESADDED");
+    emitter_number(streams->out, (int64_t)after->added);
+    emitter_word(streams->out, "MAXDELETEDID");
+    emitter_id(streams->out, max_deleted);
     /* Redis rejects anything else. */
     return after->added >= after->length && after->added <= INT64_MAX &&
            stream_id_compare(after->last, max_deleted) >= 0 &&
@@ -191,10 +191,10 @@ static bool set_ids(const struct comparison *streams)
 static void begin_xgroup(const struct comparison *streams, const char *subcommand,
                          struct slice group)
 {
-    output_command_in(streams->out, streams->key.database, "XGROUP");
-    output_word(streams->out, subcommand);
-    output_bytes(streams->out, streams->key.name);
-    output_bytes(streams->out, group);
+    emitter_command_in(streams->out, streams->key.database, "XGROUP");
+    emitter_word(streams->out, subcommand);
+    emitter_bytes(streams->out, streams->key.name);
+    emitter_bytes(streams->out, group);
 }
 
 static bool compare_group(const struct comparison *streams, struct slice name)
@@ -208,11 +208,11 @@ static bool compare_group(const struct comparison *streams, struct slice name)
     }
     if (!existed || !ids_equal(old.last, new.last) || old.entries_read != new.entries_read) {
         begin_xgroup(streams, existed ? "SETID" : "CREATE", name);
-        output_id(streams->out, new.last);
-        output_word(streams->out, "ENTRIESREAD");
-        output_number(streams->out, new.entries_read);
+        emitter_id(streams->out, new.last);
+        emitter_word(streams->out, "ENTRIESREAD");
+        emitter_number(streams->out, new.entries_read);
         if (!streams->before.exists) {
-            output_word(streams->out, "MKSTREAM");
+            emitter_word(streams->out, "MKSTREAM");
         }
     }
     /* Other records name the group by its number, which must mean the same in both streams. */
@@ -243,20 +243,20 @@ static bool compare_consumer(const struct comparison *streams, struct slice name
         return old.number == new.number;
     }
     begin_xgroup(streams, exists ? "CREATECONSUMER" : "DELCONSUMER", streams->group_name);
-    output_bytes(streams->out, name);
+    emitter_bytes(streams->out, name);
     return true;
 }
 
 static bool compare_pending(const struct comparison *streams, struct stream_id id)
 {
-    struct output *out = streams->out;
+    struct emitter *out = streams->out;
     struct stream_pending pending;
     struct stream_entry entry;
     struct slice consumer;
     if (!pending_find(&streams->after, &streams->group, id, &pending)) {
-        output_key_command(out, "XACK", streams->key);
-        output_bytes(out, streams->group_name);
-        output_id(out, id);
+        emitter_key_command(out, "XACK", streams->key);
+        emitter_bytes(out, streams->group_name);
+        emitter_id(out, id);
         return true;
     }
     if (pending.deliveries > INT64_MAX || pending.delivered_ms > INT64_MAX ||
@@ -264,17 +264,17 @@ static bool compare_pending(const struct comparison *streams, struct stream_id i
         !consumer_find_name(&streams->after, &streams->group, pending.consumer, &consumer)) {
         return false;
     }
-    output_key_command(out, "XCLAIM", streams->key);
-    output_bytes(out, streams->group_name);
-    output_bytes(out, consumer);
-    output_number(out, 0);
-    output_id(out, id);
-    output_word(out, "TIME");
-    output_number(out, (int64_t)pending.delivered_ms);
-    output_word(out, "RETRYCOUNT");
-    output_number(out, (int64_t)pending.deliveries);
-    output_word(out, "FORCE");
-    output_word(out, "JUSTID");
+    emitter_key_command(out, "XCLAIM", streams->key);
+    emitter_bytes(out, streams->group_name);
+    emitter_bytes(out, consumer);
+    emitter_number(out, 0);
+    emitter_id(out, id);
+    emitter_word(out, "TIME");
+    emitter_number(out, (int64_t)pending.delivered_ms);
+    emitter_word(out, "RETRYCOUNT");
+    emitter_number(out, (int64_t)pending.deliveries);
+    emitter_word(out, "FORCE");
+    emitter_word(out, "JUSTID");
     return true;
 }
 
@@ -316,7 +316,7 @@ static bool compare_records(struct comparison *streams)
     return true;
 }
 
-bool compare_stream(struct output *out, struct output_key key, const struct collection *before,
+bool compare_stream(struct emitter *out, struct emitter_key key, const struct collection *before,
                     const struct collection *after)
 {
     const struct stream old = stream_of(before);

@@ -13,8 +13,8 @@
 #include <stdlib.h>
 
 struct effects {
-    struct output out;
-    struct output_state transaction; /* where it has begun */
+    struct emitter out;
+    struct emitter_state transaction; /* where it has begun */
     /* the present write */
     verbatim_function *emit; /* NULL: the states are compared */
     uint64_t digest_before;  /* with `emit` */
@@ -31,7 +31,7 @@ struct effects *effects_new(void)
 void effects_free(struct effects *effects)
 {
     if (effects != NULL) {
-        output_done(&effects->out);
+        emitter_done(&effects->out);
         free(effects);
     }
 }
@@ -46,7 +46,7 @@ struct slice effects_bytes(const struct effects *effects)
     if (effects == NULL || effects->out.bytes.size == 0) {
         return slice_of(NULL, 0);
     }
-    const struct output *out = &effects->out;
+    const struct emitter *out = &effects->out;
     return slice_of(out->bytes.data + out->start, out->bytes.size - out->start);
 }
 
@@ -59,22 +59,22 @@ bool effects_are_lost(const struct effects *effects)
 
 void effects_begin_entry(struct effects *effects)
 {
-    output_begin_entry(&effects->out);
+    emitter_begin_entry(&effects->out);
 }
 
 void effects_end_entry(struct store *store)
 {
-    output_end_entry(&store->effects->out, &store->map);
+    emitter_end_entry(&store->effects->out, &store->map);
 }
 
 void effects_begin_transaction(struct effects *effects)
 {
-    effects->transaction = output_mark(&effects->out);
+    effects->transaction = emitter_mark(&effects->out);
 }
 
 void effects_roll_back(struct effects *effects)
 {
-    output_rewind(&effects->out, &effects->transaction);
+    emitter_rewind(&effects->out, &effects->transaction);
 }
 
 /* ---- comparing states ---- */
@@ -123,12 +123,12 @@ void effects_after_change(struct store *store)
 /* The change stream survives these commands here, but not at a replica. The comparison that follows
  * them sends it again. */
 
-static void emit_flush(struct output *out, uint8_t database, struct replica *replica)
+static void emit_flush(struct emitter *out, uint8_t database, struct replica *replica)
 {
     if (database == ALL_DATABASES) {
-        output_command(out, "FLUSHALL");
+        emitter_command(out, "FLUSHALL");
     } else {
-        output_command_in(out, database, "FLUSHDB");
+        emitter_command_in(out, database, "FLUSHDB");
     }
     for (unsigned i = 0; i < DATABASES; i++) {
         if (database == ALL_DATABASES || database == i) {
@@ -144,15 +144,15 @@ static bool has_swapped(const struct command *command, const struct reply *reply
            reply->data.data[0] == VALUE_OK;
 }
 
-static void emit_swap(struct output *out, struct reader arguments, struct replica *replica)
+static void emit_swap(struct emitter *out, struct reader arguments, struct replica *replica)
 {
     int64_t numbers[2];
-    output_command(out, "SWAPDB");
+    emitter_command(out, "SWAPDB");
     for (size_t i = 0; i < 2; i++) {
         CHECK(number_parse(reader_sized(&arguments), &numbers[i]));
-        output_number(out, numbers[i]);
+        emitter_number(out, numbers[i]);
     }
-    output_note_swap(out, (uint8_t)numbers[0], (uint8_t)numbers[1]);
+    emitter_note_swap(out, (uint8_t)numbers[0], (uint8_t)numbers[1]);
     const struct items *first = replica->databases[numbers[0]];
     replica->databases[numbers[0]] = replica->databases[numbers[1]];
     replica->databases[numbers[1]] = first;

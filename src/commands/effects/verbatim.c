@@ -8,24 +8,24 @@
 
 /* ---- operations ---- */
 
-static struct output_key key_of(const struct command *command)
+static struct emitter_key key_of(const struct command *command)
 {
-    return (struct output_key){command->database, command->key};
+    return (struct emitter_key){command->database, command->key};
 }
 
 /* Returns the item of the command's key. If the write has deleted it, emits DEL instead. */
-static const struct item *find_or_delete(struct output *out, const struct executed_write *write,
+static const struct item *find_or_delete(struct emitter *out, const struct executed_write *write,
                                          struct item *room)
 {
-    const struct output_key key = key_of(write->command);
+    const struct emitter_key key = key_of(write->command);
     const struct item *item = map_find_stored(write->map, key.database, key.name, room);
     if (item == NULL) {
-        output_key_command(out, "DEL", key);
+        emitter_key_command(out, "DEL", key);
     }
     return item;
 }
 
-static void emit_string_result(struct output *out, const struct executed_write *write)
+static void emit_string_result(struct emitter *out, const struct executed_write *write)
 {
     struct item room;
     const struct item *item = find_or_delete(out, write, &room);
@@ -34,7 +34,7 @@ static void emit_string_result(struct output *out, const struct executed_write *
     }
 }
 
-static void emit_expiry_result(struct output *out, const struct executed_write *write)
+static void emit_expiry_result(struct emitter *out, const struct executed_write *write)
 {
     struct item room;
     const struct item *item = find_or_delete(out, write, &room);
@@ -43,124 +43,124 @@ static void emit_expiry_result(struct output *out, const struct executed_write *
     }
 }
 
-static void emit_append(struct output *out, const struct executed_write *write)
+static void emit_append(struct emitter *out, const struct executed_write *write)
 {
-    output_key_command(out, "APPEND", key_of(write->command));
-    output_bytes(out, write->command->value);
+    emitter_key_command(out, "APPEND", key_of(write->command));
+    emitter_bytes(out, write->command->value);
 }
 
-static void emit_set_range(struct output *out, const struct executed_write *write)
+static void emit_set_range(struct emitter *out, const struct executed_write *write)
 {
-    output_key_command(out, "SETRANGE", key_of(write->command));
-    output_number(out, write->command->number);
-    output_bytes(out, write->command->value);
+    emitter_key_command(out, "SETRANGE", key_of(write->command));
+    emitter_number(out, write->command->number);
+    emitter_bytes(out, write->command->value);
 }
 
-static void emit_copy(struct output *out, const struct executed_write *write)
+static void emit_copy(struct emitter *out, const struct executed_write *write)
 {
     const struct command *command = write->command;
     const uint8_t database = command_target_database(command);
     if (database != command->database || !slice_equal(command->key, command->target)) {
-        output_key_command(out, "COPY", key_of(command));
-        output_bytes(out, command->target);
+        emitter_key_command(out, "COPY", key_of(command));
+        emitter_bytes(out, command->target);
         if (database != command->database) {
-            output_word(out, "DB");
-            output_number(out, database);
+            emitter_word(out, "DB");
+            emitter_number(out, database);
         }
-        output_word(out, "REPLACE");
+        emitter_word(out, "REPLACE");
     }
 }
 
-static void emit_rename(struct output *out, const struct executed_write *write)
+static void emit_rename(struct emitter *out, const struct executed_write *write)
 {
     const struct command *command = write->command;
     const uint8_t database = command_target_database(command);
     if (database == command->database) {
-        output_key_command(out, "RENAME", key_of(command));
-        output_bytes(out, command->target);
+        emitter_key_command(out, "RENAME", key_of(command));
+        emitter_bytes(out, command->target);
     } else if ((command->options & OPTION_ABSENT) != 0 &&
                slice_equal(command->key, command->target)) {
-        output_key_command(out, "MOVE", key_of(command));
-        output_number(out, database);
+        emitter_key_command(out, "MOVE", key_of(command));
+        emitter_number(out, database);
     } else {
         emit_copy(out, write);
-        output_key_command(out, "DEL", key_of(command));
+        emitter_key_command(out, "DEL", key_of(command));
     }
 }
 
 /* ---- calls ---- */
 
 /* Emits `count` of the call's arguments, after the first `skipped`, or all that are left. */
-static void output_arguments(struct output *out, const struct command *call, size_t skipped,
-                             size_t count)
+static void emitter_arguments(struct emitter *out, const struct command *call, size_t skipped,
+                              size_t count)
 {
     struct reader arguments = reader_of(call->arguments);
     for (size_t i = 0; arguments.left > 0 && (i < skipped || i - skipped < count); i++) {
         const struct slice argument = reader_sized(&arguments);
         if (i >= skipped) {
-            output_bytes(out, argument);
+            emitter_bytes(out, argument);
         }
     }
 }
 
-static void emit_as(struct output *out, const struct command *call, const char *name,
+static void emit_as(struct emitter *out, const struct command *call, const char *name,
                     size_t skipped, size_t count)
 {
-    output_command_in(out, call->database, name);
-    output_arguments(out, call, skipped, count);
+    emitter_command_in(out, call->database, name);
+    emitter_arguments(out, call, skipped, count);
 }
 
-static void emit_call(struct output *out, const struct executed_write *write)
+static void emit_call(struct emitter *out, const struct executed_write *write)
 {
     emit_as(out, write->command, call_row(write->command->number)->name, 0, SIZE_MAX);
 }
 
 /* The blocking commands lose their timeout. */
 
-static void emit_blmove(struct output *out, const struct executed_write *write)
+static void emit_blmove(struct emitter *out, const struct executed_write *write)
 {
     emit_as(out, write->command, "LMOVE", 0, 4);
 }
 
-static void emit_brpoplpush(struct output *out, const struct executed_write *write)
+static void emit_brpoplpush(struct emitter *out, const struct executed_write *write)
 {
     emit_as(out, write->command, "RPOPLPUSH", 0, 2);
 }
 
-static void emit_blmpop(struct output *out, const struct executed_write *write)
+static void emit_blmpop(struct emitter *out, const struct executed_write *write)
 {
     emit_as(out, write->command, "LMPOP", 1, SIZE_MAX);
 }
 
 /* The reply is an array that begins with the key. */
-static void emit_pop(struct output *out, const struct executed_write *write, const char *name)
+static void emit_pop(struct emitter *out, const struct executed_write *write, const char *name)
 {
     struct reader reply = reader_of(write->reply->data);
     struct reply_value array;
     struct reply_value key;
     CHECK(reply_value_next(&reply, &array) && reply_value_next(&reply, &key));
-    output_key_command(out, name, (struct output_key){write->command->database, key.bytes});
+    emitter_key_command(out, name, (struct emitter_key){write->command->database, key.bytes});
 }
 
-static void emit_blpop(struct output *out, const struct executed_write *write)
+static void emit_blpop(struct emitter *out, const struct executed_write *write)
 {
     emit_pop(out, write, "LPOP");
 }
 
-static void emit_brpop(struct output *out, const struct executed_write *write)
+static void emit_brpop(struct emitter *out, const struct executed_write *write)
 {
     emit_pop(out, write, "RPOP");
 }
 
 /* The reply is the id. */
-static void emit_xadd(struct output *out, const struct executed_write *write)
+static void emit_xadd(struct emitter *out, const struct executed_write *write)
 {
     struct reader reply = reader_of(write->reply->data);
     struct reply_value id;
     CHECK(reply_value_next(&reply, &id));
     emit_as(out, write->command, "XADD", 0, 1);
-    output_bytes(out, id.bytes);
-    output_arguments(out, write->command, 2, SIZE_MAX);
+    emitter_bytes(out, id.bytes);
+    emitter_arguments(out, write->command, 2, SIZE_MAX);
 }
 
 static bool xadd_has_no_options(struct reader arguments)

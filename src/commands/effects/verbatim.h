@@ -6,7 +6,7 @@
 #define COMMANDS_EFFECTS_VERBATIM_H
 
 #include "commands/command.h"
-#include "commands/effects/output.h"
+#include "commands/effects/emitter.h"
 
 /* A write that has changed the map. */
 struct executed_write {
@@ -15,7 +15,7 @@ struct executed_write {
     const struct reply *reply;
 };
 
-typedef void verbatim_function(struct output *out, const struct executed_write *write);
+typedef void verbatim_function(struct emitter *out, const struct executed_write *write);
 
 /* Call this before the write. Returns the function that emits it afterwards, or NULL if the states
  * must be compared. */

@@ -11,7 +11,7 @@
 #include "commands/call.h"
 #include "commands/dump/dump.h"
 #include "commands/effects/effects.h"
-#include "commands/effects/output.h"
+#include "commands/effects/emitter.h"
 #include "commands/operations.h"
 #include "commands/reply_value.h"
 #include "values/element_value.h"

@@ -1,4 +1,4 @@
-#include "commands/effects/output.h"
+#include "commands/effects/emitter.h"
 
 #include "base/amounts.h"
 #include "base/number.h"
@@ -17,13 +17,13 @@ enum {
 
 static const char multi[] = "*1\r\n$5\r\nMULTI\r\n";
 
-void output_done(struct output *out)
+void emitter_done(struct emitter *out)
 {
     buf_done(&out->bytes);
     buf_done(&out->fields);
 }
 
-bool output_fits(struct output *out, uint64_t size)
+bool emitter_fits(struct emitter *out, uint64_t size)
 {
     if (out->bytes.size + out->fields.size + size > out->limit) {
         out->state.is_lost = true;
@@ -31,16 +31,16 @@ bool output_fits(struct output *out, uint64_t size)
     return !out->state.is_lost;
 }
 
-struct output_state output_mark(struct output *out)
+struct emitter_state emitter_mark(struct emitter *out)
 {
-    output_end_command(out);
-    struct output_state mark = out->state;
+    emitter_end_command(out);
+    struct emitter_state mark = out->state;
     mark.size = out->bytes.size;
     mark.fields_size = out->fields.size;
     return mark;
 }
 
-void output_rewind(struct output *out, const struct output_state *mark)
+void emitter_rewind(struct emitter *out, const struct emitter_state *mark)
 {
     out->name = NULL;
     out->state = *mark;
@@ -61,11 +61,12 @@ static struct slice format_header(char kind, size_t size, char room[HEADER_SIZE_
     return slice_of(start, (size_t)(end - start));
 }
 
-void output_string(struct output *out, const struct string_value *string, size_t from, size_t size)
+void emitter_string(struct emitter *out, const struct string_value *string, size_t from,
+                    size_t size)
 {
     char room[HEADER_SIZE_MAX];
     const struct slice header = format_header('$', size, room);
-    if (!output_fits(out, header.size + size + 2)) {
+    if (!emitter_fits(out, header.size + size + 2)) {
         return;
     }
     uint8_t *at = buf_extend(&out->bytes, header.size + size + 2);
@@ -80,33 +81,33 @@ void output_string(struct output *out, const struct string_value *string, size_t
     pause_point(size / PAUSE_COPIED_BYTES);
 }
 
-void output_bytes(struct output *out, struct slice bytes)
+void emitter_bytes(struct emitter *out, struct slice bytes)
 {
     const struct string_value string = string_value_of_bytes(bytes);
-    output_string(out, &string, 0, string.size);
+    emitter_string(out, &string, 0, string.size);
 }
 
-void output_element(struct output *out, struct element_value value)
+void emitter_element(struct emitter *out, struct element_value value)
 {
     const struct string_value string = element_value_string(value);
-    output_string(out, &string, 0, string.size);
+    emitter_string(out, &string, 0, string.size);
 }
 
-void output_word(struct output *out, const char *word)
+void emitter_word(struct emitter *out, const char *word)
 {
-    output_bytes(out, slice_of_string(word));
+    emitter_bytes(out, slice_of_string(word));
 }
 
-void output_number(struct output *out, int64_t number)
+void emitter_number(struct emitter *out, int64_t number)
 {
     char room[HEADER_SIZE_MAX];
     const char *start = number_write_before(room + sizeof room, number);
-    output_bytes(out, slice_of(start, (size_t)(room + sizeof room - start)));
+    emitter_bytes(out, slice_of(start, (size_t)(room + sizeof room - start)));
 }
 
 /* ---- commands ---- */
 
-void output_end_command(struct output *out)
+void emitter_end_command(struct emitter *out)
 {
     if (out->name != NULL && !out->state.is_lost) {
         char room[HEADER_SIZE_MAX];
@@ -122,32 +123,32 @@ void output_end_command(struct output *out)
     out->name = NULL;
 }
 
-static void begin_command(struct output *out, const char *name)
+static void begin_command(struct emitter *out, const char *name)
 {
-    output_end_command(out);
+    emitter_end_command(out);
     out->name = name;
     out->command_at = out->bytes.size;
     out->argument_count = 0;
-    if (output_fits(out, SHORT_HEADER_SIZE)) {
+    if (emitter_fits(out, SHORT_HEADER_SIZE)) {
         (void)buf_extend(&out->bytes, SHORT_HEADER_SIZE);
-        output_word(out, name);
+        emitter_word(out, name);
     }
 }
 
-static void put_select(struct output *out, uint8_t database)
+static void put_select(struct emitter *out, uint8_t database)
 {
     begin_command(out, "SELECT");
-    output_number(out, database);
-    output_end_command(out);
+    emitter_number(out, database);
+    emitter_end_command(out);
 }
 
-void output_command(struct output *out, const char *name)
+void emitter_command(struct emitter *out, const char *name)
 {
     out->state.count++;
     begin_command(out, name);
 }
 
-void output_command_in(struct output *out, uint8_t database, const char *name)
+void emitter_command_in(struct emitter *out, uint8_t database, const char *name)
 {
     if (!out->state.has_selected) {
         out->state.has_selected = true;
@@ -156,43 +157,43 @@ void output_command_in(struct output *out, uint8_t database, const char *name)
         put_select(out, database);
     }
     out->state.selected = database;
-    output_command(out, name);
+    emitter_command(out, name);
 }
 
-void output_key_command(struct output *out, const char *name, struct output_key key)
+void emitter_key_command(struct emitter *out, const char *name, struct emitter_key key)
 {
-    output_command_in(out, key.database, name);
-    output_bytes(out, key.name);
+    emitter_command_in(out, key.database, name);
+    emitter_bytes(out, key.name);
 }
 
-void output_variadic(struct output *out, const char *name, struct output_key key)
+void emitter_variadic(struct emitter *out, const char *name, struct emitter_key key)
 {
     if (out->name == NULL || strcmp(out->name, name) != 0 ||
         out->argument_count >= VARIADIC_COUNT_MAX ||
         out->bytes.size - out->command_at >= VARIADIC_SIZE_MAX + key.name.size) {
-        output_key_command(out, name, key);
+        emitter_key_command(out, name, key);
     }
 }
 
 /* ---- expiries of fields ---- */
 
-void output_note_field(struct output *out, struct output_key key, struct slice field)
+void emitter_note_field(struct emitter *out, struct emitter_key key, struct slice field)
 {
-    if (output_fits(out, key.name.size + field.size)) {
+    if (emitter_fits(out, key.name.size + field.size)) {
         buf_put_u8(&out->fields, out->state.origins[key.database]);
         buf_put_sized(&out->fields, key.name);
         buf_put_sized(&out->fields, field);
     }
 }
 
-void output_note_swap(struct output *out, uint8_t first, uint8_t second)
+void emitter_note_swap(struct emitter *out, uint8_t first, uint8_t second)
 {
     const uint8_t origin = out->state.origins[first];
     out->state.origins[first] = out->state.origins[second];
     out->state.origins[second] = origin;
 }
 
-static void put_field_expiry(struct output *out, const struct map *map, struct output_key key,
+static void put_field_expiry(struct emitter *out, const struct map *map, struct emitter_key key,
                              struct slice name)
 {
     struct item room;
@@ -203,19 +204,19 @@ static void put_field_expiry(struct output *out, const struct map *map, struct o
     }
     const struct collection hash = collection_of_item(item, 0);
     if (hash_get(&hash, name, &field) && field.expires_ms != 0) {
-        output_key_command(out, "HPEXPIREAT", key);
-        output_number(out, (int64_t)least(field.expires_ms, FIELD_EXPIRY_SENT_MAX));
-        output_word(out, "FIELDS");
-        output_number(out, 1);
-        output_bytes(out, name);
+        emitter_key_command(out, "HPEXPIREAT", key);
+        emitter_number(out, (int64_t)least(field.expires_ms, FIELD_EXPIRY_SENT_MAX));
+        emitter_word(out, "FIELDS");
+        emitter_number(out, 1);
+        emitter_bytes(out, name);
     }
 }
 
-static void put_field_expiries(struct output *out, const struct map *map)
+static void put_field_expiries(struct emitter *out, const struct map *map)
 {
     for (struct reader fields = reader_of(buf_slice(&out->fields)); fields.left > 0;) {
         const uint8_t origin = reader_u8(&fields);
-        struct output_key key = {.name = reader_sized(&fields)};
+        struct emitter_key key = {.name = reader_sized(&fields)};
         while (out->state.origins[key.database] != origin) {
             key.database++;
         }
@@ -225,7 +226,7 @@ static void put_field_expiries(struct output *out, const struct map *map)
 
 /* ---- entries ---- */
 
-void output_begin_entry(struct output *out)
+void emitter_begin_entry(struct emitter *out)
 {
     buf_clear(&out->bytes);
     buf_shrink(&out->bytes, KEPT_SIZE);
@@ -233,26 +234,26 @@ void output_begin_entry(struct output *out)
     buf_shrink(&out->fields, KEPT_SIZE);
     (void)buf_extend(&out->bytes, PREFIX_ROOM);
     out->start = PREFIX_ROOM;
-    out->state = (struct output_state){0};
+    out->state = (struct emitter_state){0};
     for (uint8_t i = 0; i < DATABASES; i++) {
         out->state.origins[i] = i;
     }
 }
 
-static void prepend(struct output *out, struct slice bytes)
+static void prepend(struct emitter *out, struct slice bytes)
 {
     out->start -= bytes.size;
     memcpy(out->bytes.data + out->start, bytes.data, bytes.size);
 }
 
-void output_end_entry(struct output *out, const struct map *map)
+void emitter_end_entry(struct emitter *out, const struct map *map)
 {
     if (out->state.count > 1) {
         prepend(out, slice_of_string(multi));
-        output_command(out, "EXEC");
+        emitter_command(out, "EXEC");
     }
     put_field_expiries(out, map);
-    output_end_command(out);
+    emitter_end_command(out);
     if (out->state.has_selected) {
         const size_t end = out->bytes.size;
         put_select(out, out->state.first_selected);
@@ -260,7 +261,7 @@ void output_end_entry(struct output *out, const struct map *map)
         out->bytes.size = end;
     }
     if (out->state.is_lost) {
-        output_done(out);
+        emitter_done(out);
         out->start = 0;
     }
 }

@@ -2,13 +2,13 @@
  * The buffer that collects the effects of one entry. It encodes commands, selects databases, and
  * enforces the limit: once that is exceeded, all functions append nothing.
  */
-#ifndef COMMANDS_EFFECTS_OUTPUT_H
-#define COMMANDS_EFFECTS_OUTPUT_H
+#ifndef COMMANDS_EFFECTS_EMITTER_H
+#define COMMANDS_EFFECTS_EMITTER_H
 
 #include "values/element_value.h"
 
 /* Everything that a rollback restores. */
-struct output_state {
+struct emitter_state {
     size_t size;        /* of `bytes`; only in a mark */
     size_t fields_size; /* the same for `fields` */
     uint64_t count;     /* of commands, without SELECT */
@@ -19,12 +19,12 @@ struct output_state {
     uint8_t origins[DATABASES]; /* the number that each database had when the entry began */
 };
 
-struct output {
+struct emitter {
     struct buf bytes;
     size_t start;      /* of the finished effects in `bytes` */
     struct buf fields; /* whose expiry must be sent: origin u8, key and field, both sized */
     size_t limit;
-    struct output_state state;
+    struct emitter_state state;
     /* the command that is being written */
     const char *name; /* NULL: none */
     size_t command_at;
@@ -32,44 +32,45 @@ struct output {
 };
 
 /* A key in its database. */
-struct output_key {
+struct emitter_key {
     uint8_t database;
     struct slice name;
 };
 
-void output_done(struct output *out);
+void emitter_done(struct emitter *out);
 
-void output_begin_entry(struct output *out);
+void emitter_begin_entry(struct emitter *out);
 
 /* Adds MULTI and EXEC if needed, and the expiries that the noted fields have in the map. */
-void output_end_entry(struct output *out, const struct map *map);
+void emitter_end_entry(struct emitter *out, const struct map *map);
 
 /* Both end the present command. */
-struct output_state output_mark(struct output *out);
-void output_rewind(struct output *out, const struct output_state *mark);
+struct emitter_state emitter_mark(struct emitter *out);
+void emitter_rewind(struct emitter *out, const struct emitter_state *mark);
 
 /* Whether `size` more bytes fit. If not, the effects are lost. */
-bool output_fits(struct output *out, uint64_t size);
+bool emitter_fits(struct emitter *out, uint64_t size);
 
 /* ---- commands ---- */
 
 /* Each of these ends the present command and begins another. `name` must outlive the command. */
-void output_command(struct output *out, const char *name); /* for no particular database */
-void output_command_in(struct output *out, uint8_t database, const char *name);
-void output_key_command(struct output *out, const char *name, struct output_key key);
+void emitter_command(struct emitter *out, const char *name); /* for no particular database */
+void emitter_command_in(struct emitter *out, uint8_t database, const char *name);
+void emitter_key_command(struct emitter *out, const char *name, struct emitter_key key);
 
-/* As output_key_command, but continues the present command if it has this name and is still short.
- * Call output_end_command after the key's last element. */
-void output_variadic(struct output *out, const char *name, struct output_key key);
-void output_end_command(struct output *out);
+/* As emitter_key_command, but continues the present command if it has this name and is still short.
+ * Call emitter_end_command after the key's last element. */
+void emitter_variadic(struct emitter *out, const char *name, struct emitter_key key);
+void emitter_end_command(struct emitter *out);
 
 /* ---- arguments ---- */
 
-void output_bytes(struct output *out, struct slice bytes);
-void output_word(struct output *out, const char *word);
-void output_number(struct output *out, int64_t number);
-void output_string(struct output *out, const struct string_value *string, size_t from, size_t size);
-void output_element(struct output *out, struct element_value value);
+void emitter_bytes(struct emitter *out, struct slice bytes);
+void emitter_word(struct emitter *out, const char *word);
+void emitter_number(struct emitter *out, int64_t number);
+void emitter_string(struct emitter *out, const struct string_value *string, size_t from,
+                    size_t size);
+void emitter_element(struct emitter *out, struct element_value value);
 
 /* ---- expiries of fields ---- */
 
@@ -77,9 +78,9 @@ void output_element(struct output *out, struct element_value value);
 static const uint64_t FIELD_EXPIRY_SENT_MAX = (UINT64_C(1) << 46) - 1;
 
 /* Sends the field's expiry at the end of the entry, if it has one then. */
-void output_note_field(struct output *out, struct output_key key, struct slice field);
+void emitter_note_field(struct emitter *out, struct emitter_key key, struct slice field);
 
 /* Lets the noted fields move with their databases. */
-void output_note_swap(struct output *out, uint8_t first, uint8_t second);
+void emitter_note_swap(struct emitter *out, uint8_t first, uint8_t second);
 
 #endif
