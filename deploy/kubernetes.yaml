@@ -1,5 +1,5 @@
 # Made from deploy/chart by ./dev manifests. docs/KUBERNETES.md explains both.
-# Checksum of the chart: 0b163c892f9e81231d69fac57673960fbcf6512fac477661c556a52100692a0c
+# Checksum of the chart: 600661b5183959b67d0990a7254891ba87aaa614904400b01e49ee0d8573572e
 ---
 # Source: kvapp/templates/servers.yaml
 apiVersion: policy/v1

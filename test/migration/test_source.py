@@ -202,6 +202,14 @@ def redis_cli_fetches_keys_or_only_functions(env: Environment) -> None:
             wait_until(lambda address=loaded: info(address)["loading"] == "0", 10, "the load")
             expect(contents(loaded) == wanted, "the keys of " + option)
             expect_equal(len(resp.ask(loaded, "FUNCTION", "LIST")), 1, "libraries")
+    formats = {("version", "8.1.0"): b"REDIS0010", ("version", "9.0.0"): b"VALKEY080",
+               ("capa", "rdb-channel-repl"): b"REDIS0012"}
+    for option, magic in formats.items():
+        with resp.Connection(server.client_address) as redis:
+            redis.ask("REPLCONF", "rdb-only", 1, "rdb-filter-only", "", *option)
+            redis.send(b"SYNC\r\n")
+            size, file = redis.socket.makefile("rb").read().lstrip().split(b"\r\n", 1)
+        expect_equal((size, file[:9]), (b"$%d" % len(file), magic), "the file for %s %s" % option)
     expect_equal(info(server.client_address)["repl_backlog_active"], "0", "the stream")
 
 

@@ -42,7 +42,7 @@ static void put_header(struct dump_file *file)
     struct buf *out = &file->out;
     char now[24];
     (void)snprintf(now, sizeof now, "%" PRIu64, file->created_s);
-    buf_print(out, "REDIS%04d", RDB_VERSION_USUAL);
+    buf_print(out, file->version >= RDB_VERSION_VALKEY ? "VALKEY%03u" : "REDIS%04u", file->version);
     put_fact(out, "kvapp-ver", KVAPP_VERSION);
     put_fact(out, "redis-bits", "64");
     put_fact(out, "ctime", now);
@@ -81,18 +81,11 @@ static bool put_key(struct dump_file *file, const struct item *item)
         return false;
     }
     const uint64_t time_ms = file->keeps_expired ? 0 : file->map->time_ms;
-    enum rdb_type type = dump_type(item, time_ms);
-    if (type == RDB_HASH_EXPIRING) {
-        type = RDB_HASH;
-        file->expiring_hashes++;
-    }
     if (item->facts.expires_ms != 0) {
         buf_put_u8(out, RDB_EXPIRES_MS);
         buf_put_u64(out, item->facts.expires_ms);
     }
-    buf_put_u8(out, (uint8_t)type);
-    rdb_put_string(out, item->key);
-    dump_value(item, time_ms, type, out);
+    file->expiring_hashes += !dump_key(item, time_ms, file->version, out);
     file->keys++;
     return out->size < CHUNK_SIZE || flush(file);
 }

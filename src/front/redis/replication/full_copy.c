@@ -2,6 +2,7 @@
 
 #include "base/memory.h"
 #include "base/pause.h"
+#include "commands/dump/dump.h"
 #include "commands/dump/dump_file.h"
 #include "front/front.h"
 #include "front/redis/replication/stream.h"
@@ -102,6 +103,9 @@ struct full_copy *full_copy_new(struct front *front, const struct copy_options *
     /* A replica gets a DEL for each expired key later, and a followed source may still renew it. */
     copy->file = (struct dump_file){
         .map = kv_map(copy->frozen),
+        .version = options->is_valkey_9  ? RDB_VERSION_VALKEY
+                   : options->is_redis_8 ? RDB_VERSION_FIELDS
+                                         : RDB_VERSION_USUAL,
         .created_s = io_wall_ms(front->io) / 1000,
         .omits_keys = options->omits_keys,
         .omits_functions = options->omits_functions,
