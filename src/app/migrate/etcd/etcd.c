@@ -161,10 +161,19 @@ static bool cut_over(struct etcd_follower *follower)
     return is_done;
 }
 
-static bool (*const modes[])(struct etcd_follower *) = {[MIGRATE_FOLLOW] = follow,
-                                                        [MIGRATE_CHECK] = etcd_check,
-                                                        [MIGRATE_VERIFY] = etcd_verify,
-                                                        [MIGRATE_CUT_OVER] = cut_over};
+static bool run_mode(struct etcd_follower *follower)
+{
+    switch (follower->migration->mode) {
+    case MIGRATE_CHECK:
+        return etcd_check(follower);
+    case MIGRATE_VERIFY:
+        return etcd_verify(follower);
+    case MIGRATE_CUT_OVER:
+        return cut_over(follower);
+    default:
+        return follow(follower);
+    }
+}
 
 bool migrate_etcd(struct migration *migration)
 {
@@ -187,7 +196,7 @@ bool migrate_etcd(struct migration *migration)
     if (migration->source_tls != NULL) {
         io_tls_offer_http2(migration->source_tls);
     }
-    const bool is_done = (reconnect(&follower) && modes[migration->mode](&follower)) ||
+    const bool is_done = (reconnect(&follower) && run_mode(&follower)) ||
                          migrate_fail("%s", etcd_follower_problem(&follower));
     etcd_follower_done(&follower);
     return is_done;
