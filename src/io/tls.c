@@ -453,3 +453,9 @@ SSL *tls_session_new(const struct io_tls *tls)
     X509_VERIFY_PARAM_set_time(SSL_get0_param(session), (time_t)(io_wall_ms(tls->io) / 1000));
     return session;
 }
+
+void io_tls_offer_http2(struct io_tls *tls)
+{
+    const int err = SSL_CTX_set_alpn_protos(tls->context, (const uint8_t *)"\2h2", 3);
+    CHECK(err == 0);
+}

@@ -10,6 +10,7 @@ decoders = {
     'fuzz_grpc': files('../../src/front/etcd/grpc/framing.c'),
     'fuzz_http': files('../../src/front/http/http_request.c'),
     'fuzz_resp_reply': files('../../src/client/links/resp_reply.c'),
+    'fuzz_migrate': files('../../src/app/migrate/response.c', '../../src/app/migrate/url.c'),
     'fuzz_rdb': files('../../src/app/transfer/import_lz4.c'),
     'fuzz_streams': files(
         '../../src/front/etcd/gateway/websocket_frames.c', '../../src/front/etcd/grpc/gzip.c',
@@ -17,7 +18,7 @@ decoders = {
 }
 foreach name : [
     'fuzz_config', 'fuzz_gateway', 'fuzz_grpc', 'fuzz_http', 'fuzz_native', 'fuzz_rdb', 'fuzz_resp',
-    'fuzz_resp_reply', 'fuzz_s3', 'fuzz_streams',
+    'fuzz_migrate', 'fuzz_resp_reply', 'fuzz_s3', 'fuzz_streams',
 ]
     fuzz_targets += executable(
         get_option('fuzz') ? name : name + '_replay',
@@ -41,7 +42,7 @@ tiny_state = static_library(
     '../../src/redis/resp_write.c', '../../src/redis/syntax.c', '../../src/redis/translate.c',
     '../../src/sim/generated/arguments.c', '../../src/sim/generated/requests.c',
     'state/batches.c', 'state/etcd.c', 'state/replicas.c', 'state/replies.c', 'state/scripts.c',
-    'state/squeeze.c', 'state/steps.c',
+    'state/mirror.c', 'state/squeeze.c', 'state/steps.c',
     include_directories: inc,
     c_args: ['-DKVAPP_TINY=1'] + (get_option('fuzz') ? state_fuzz_args : []),
     dependencies: [xxhash, openssl, md, math],

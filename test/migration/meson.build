@@ -1,6 +1,9 @@
 # Live migration from Redis and etcd, and back.
 foreach file : [
+    'test_etcd.py',
     'test_follow.py',
+    'test_redis.py',
+    'test_source.py',
 ]
     test(
         'migration-' + fs.stem(file).substring(5),

@@ -39,7 +39,7 @@ ARROWS = {
     "values": ["tree"],
     "rdb": [],
     "etcd": ["tree", "values", "commands/command.h", "commands/internal_call.h",
-             "commands/reply_value.h", "commands/store.h"],
+             "commands/reply_value.h", "commands/store.h", "commands/admin/etcd_import.h"],
     "commands": ["access", "tree", "values", "rdb"],
     "kv": ["access", "tree", "values", "etcd", "commands"],
     "io": [],
@@ -69,7 +69,8 @@ ARROWS = {
     "app": ["node", "server", "cli", "client", "rdb", "values/hash_fields.h", "scripts/library.h",
             "sim", "watch", "pages", "etcd", "storage", "commands", "kv", "kvapp/raft.h",
             "wire/membership.h", "wire/quarantine.h", "front/http/http_request.h",
-            "front/http/browser_ports.h", "io/crash.h", "io/io.h", "io/tls.h"],
+            "front/http/browser_ports.h", "io/crash.h", "io/io.h", "io/tls.h", "io/tls_stream.h",
+            "front/etcd/grpc/framing.h", "access/user.h"],
     "sim": ["server", "front", "peers", "node", "client", "io", "commands", "kv", "storage", "raft",
             "wire", "redis", "values", "front/redis/connection.h", "etcd/calls.h", "rdb/write.h"],
     "watch": ["sim", "commands", "storage", "wire", "raft", "io/sim.h"],
@@ -129,7 +130,7 @@ DOCUMENTS = """README.md HACKING.md LICENSE docs/CLIENT.md docs/KUBERNETES.md do
     docs/CONFIGURATION.md docs/DEPLOYING.md docs/GETTING-STARTED.md docs/MIGRATING.md
     docs/SCALING.md docs/TROUBLESHOOTING.md docs/UPGRADING.md docs/CHANGE-STREAM.md
     docs/LIMITS.md docs/MEMBERSHIP.md docs/MEMORY.md docs/RECOVERY.md docs/REDIS-ADMIN.md
-    docs/REDIS-CLIENTS.md""".split()
+    docs/REDIS-CLIENTS.md docs/REPLICAS.md""".split()
 
 KEYWORDS = ("if", "for", "while", "switch", "return", "sizeof", "do", "else")
 
