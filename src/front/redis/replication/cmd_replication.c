@@ -204,7 +204,6 @@ static const struct command_row rows[] = {
      .since = "3.0.0",
      .complexity = "O(1)",
      .summary = "Sets the options of a replica, or acknowledges an offset",
-     .syntax = "[{option value}...]",
      .redis = HANDLER(.execute = cmd_replconf)},
     {.name = "sync",
      .arity = 1,
