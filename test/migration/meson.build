@@ -1,5 +1,6 @@
 # Live migration from Redis and etcd, and back.
 foreach file : [
+    'test_effects.py',
     'test_follow.py',
     'test_source.py',
 ]

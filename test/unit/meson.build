@@ -38,7 +38,7 @@ fake_client = static_library(
 unit_tests = {
     'base': {'tests': ['base', 'extended', 'heavy_hitters', 'histogram', 'log_terms', 'number'], 'dependencies': base},
     'access': {'tests': ['guesses'], 'dependencies': access},
-    'tree': {'tests': ['elements', 'items'], 'dependencies': tree},
+    'tree': {'tests': ['elements', 'elements_diff', 'items'], 'dependencies': tree},
     'rdb': {'tests': ['rdb_values'], 'dependencies': rdb},
     'values': {'tests': ['sorted_set', 'string_value'], 'dependencies': values},
     'commands': {

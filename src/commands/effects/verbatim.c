@@ -1,5 +1,6 @@
 #include "commands/effects/verbatim.h"
 
+#include "base/number.h"
 #include "commands/call.h"
 #include "commands/effects/compare.h"
 #include "commands/reply_value.h"
@@ -177,20 +178,71 @@ static bool bitop_is_classic(struct reader arguments)
            slice_is_word(operation, "xor") || slice_is_word(operation, "not");
 }
 
+/* Later versions than Redis 7.0 reject a count that cannot be negated. */
+static bool lrem_has_plain_count(struct reader arguments)
+{
+    int64_t count = 0;
+    (void)reader_sized(&arguments);
+    return number_parse(reader_sized(&arguments), &count) && count != INT64_MIN;
+}
+
+/* Whether all versions of Redis and Valkey read this score alike. Valkey rejects "0x10". */
+static bool is_plain_score(struct slice score)
+{
+    enum { PLAIN_SIZE_MAX = 32 };
+    size_t digits = 0;
+    for (size_t i = 0; i < score.size; i++) {
+        if (score.data[i] >= '0' && score.data[i] <= '9') {
+            digits++;
+        } else if (score.data[i] != '.' && score.data[i] != '-' && score.data[i] != '(') {
+            return slice_is_word(score, "-inf") || slice_is_word(score, "+inf");
+        }
+    }
+    return digits > 0 && score.size <= PLAIN_SIZE_MAX;
+}
+
+static bool is_zadd_option(struct slice word)
+{
+    return slice_is_word(word, "nx") || slice_is_word(word, "xx") || slice_is_word(word, "gt") ||
+           slice_is_word(word, "lt") || slice_is_word(word, "ch") || slice_is_word(word, "incr");
+}
+
+/* For ZADD and ZINCRBY. */
+static bool members_have_plain_scores(struct reader arguments)
+{
+    (void)reader_sized(&arguments);
+    while (arguments.left > 0) {
+        const struct slice word = reader_sized(&arguments);
+        if (is_plain_score(word)) {
+            (void)reader_sized(&arguments);
+        } else if (!is_zadd_option(word)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool range_has_plain_scores(struct reader arguments)
+{
+    (void)reader_sized(&arguments);
+    const struct slice min = reader_sized(&arguments);
+    return is_plain_score(min) && is_plain_score(reader_sized(&arguments));
+}
+
 struct verbatim_call {
     const char *name;
     verbatim_function *emit;
-    /* A row gets a second number with new options (command_row.h). A call with that number is
-     * compared, unless the number is listed here or `accepts` checks the options. */
-    uint16_t newer;
-    bool (*accepts)(struct reader arguments);
+    /* A row gets a higher number with new options (command_row.h). A call with that number is
+     * compared until this field admits it. */
+    uint16_t number_max;
+    bool (*accepts)(struct reader arguments); /* NULL: any arguments */
 };
 
 /* Sorted by name. List a call only if Redis 7.0 has all of its options, it uses no time and no
  * random number, and it reads no keys but those that its row names. */
 static const struct verbatim_call calls[] = {
-    {"bitfield", .emit = emit_call, .newer = 2103},
-    {"bitop", .emit = emit_call, .accepts = bitop_is_classic},
+    {"bitfield", .emit = emit_call, .number_max = 2103},
+    {"bitop", .emit = emit_call, .number_max = 2007, .accepts = bitop_is_classic},
     {"blmove", .emit = emit_blmove},
     {"blmpop", .emit = emit_blmpop},
     {"blpop", .emit = emit_blpop},
@@ -207,7 +259,7 @@ static const struct verbatim_call calls[] = {
     {"lpop", .emit = emit_call},
     {"lpush", .emit = emit_call},
     {"lpushx", .emit = emit_call},
-    {"lrem", .emit = emit_call},
+    {"lrem", .emit = emit_call, .accepts = lrem_has_plain_count},
     {"lset", .emit = emit_call},
     {"ltrim", .emit = emit_call},
     {"pfadd", .emit = emit_call},
@@ -217,22 +269,22 @@ static const struct verbatim_call calls[] = {
     {"rpushx", .emit = emit_call},
     {"sadd", .emit = emit_call},
     {"sdiffstore", .emit = emit_call},
-    {"setbit", .emit = emit_call, .newer = 2006},
+    {"setbit", .emit = emit_call, .number_max = 2006},
     {"sinterstore", .emit = emit_call},
     {"smove", .emit = emit_call},
     {"srem", .emit = emit_call},
     {"sunionstore", .emit = emit_call},
     {"xack", .emit = emit_call},
-    {"xadd", .emit = emit_xadd, .accepts = xadd_has_no_options},
+    {"xadd", .emit = emit_xadd, .number_max = 1031, .accepts = xadd_has_no_options},
     {"xdel", .emit = emit_call},
-    {"zadd", .emit = emit_call},
-    {"zincrby", .emit = emit_call},
+    {"zadd", .emit = emit_call, .accepts = members_have_plain_scores},
+    {"zincrby", .emit = emit_call, .accepts = members_have_plain_scores},
     {"zmpop", .emit = emit_call},
     {"zpopmax", .emit = emit_call},
     {"zpopmin", .emit = emit_call},
     {"zrem", .emit = emit_call},
     {"zremrangebyrank", .emit = emit_call},
-    {"zremrangebyscore", .emit = emit_call},
+    {"zremrangebyscore", .emit = emit_call, .accepts = range_has_plain_scores},
 };
 
 static int compare_name(const void *name, const void *call)
@@ -248,10 +300,10 @@ static verbatim_function *find_call(const struct command *command)
     if (call == NULL) {
         return NULL;
     }
-    const bool is_known = call->accepts != NULL
-                              ? call->accepts(reader_of(command->arguments))
-                              : command->number == row->number || command->number == call->newer;
-    return is_known ? call->emit : NULL;
+    const bool is_known = command->number == row->number || command->number <= call->number_max;
+    return is_known && (call->accepts == NULL || call->accepts(reader_of(command->arguments)))
+               ? call->emit
+               : NULL;
 }
 
 /* ---- choosing ---- */
