@@ -4,7 +4,7 @@ commands_sources = files(
     'effects/effects.c', 'effects/emitter.c', 'effects/verbatim.c',
     'executor/batch.c', 'executor/executor.c', 'executor/fork_notes.c',
     'function_commands.c', 'functions.c', 'hash.c', 'hash_expiry.c', 'keys.c',
-    'keyspace.c', 'largest_keys.c', 'list/list.c', 'list/list_positions.c', 'member_heap.c', 'operations.c',
+    'keyspace.c', 'admin/largest_keys.c', 'list/list.c', 'list/list_positions.c', 'member_heap.c', 'operations.c',
     'ranges.c', 'rendering.c', 'reply.c', 'scan.c', 'set.c', 'set_algebra.c', 'sort.c', 'translation.c',
     'admin/backups.c', 'admin/follow.c', 'admin/settings.c',
     'admin/source.c', 'dump/dump_file.c',

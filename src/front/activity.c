@@ -3,8 +3,8 @@
 #include "base/heavy_hitters.h"
 #include "base/memory.h"
 #include "base/prng.h"
+#include "commands/admin/largest_keys.h"
 #include "commands/call.h"
-#include "commands/largest_keys.h"
 #include "commands/operations.h"
 #include "front/front.h"
 

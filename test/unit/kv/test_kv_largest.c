@@ -1,6 +1,6 @@
-/* The search for the largest keys: commands/largest_keys.c. */
+/* The search for the largest keys: commands/admin/largest_keys.c. */
 #include "base/limits.h"
-#include "commands/largest_keys.h"
+#include "commands/admin/largest_keys.h"
 #include "kv_snapshots.h"
 
 static void put_zeros(struct driver *driver, uint8_t database, const char *key, size_t size)

@@ -1,4 +1,4 @@
-#include "commands/largest_keys.h"
+#include "commands/admin/largest_keys.h"
 
 #include "values/string_value.h"
 

@@ -2,8 +2,8 @@
  * Finds the keys with the largest values. It walks through the keys in steps, between which they
  * may change, and begins again when it is told to.
  */
-#ifndef COMMANDS_LARGEST_KEYS_H
-#define COMMANDS_LARGEST_KEYS_H
+#ifndef COMMANDS_ADMIN_LARGEST_KEYS_H
+#define COMMANDS_ADMIN_LARGEST_KEYS_H
 
 #include "base/bytes.h"
 
