@@ -1,6 +1,7 @@
 # Live migration from Redis and etcd, and back.
 foreach file : [
     'test_etcd.py',
+    'test_effects.py',
     'test_follow.py',
     'test_redis.py',
     'test_source.py',
