@@ -49,7 +49,7 @@ class Transfers(threading.Thread):
             while not self.stops:
                 reply = connection.pipeline(
                     [("MULTI",), ("INCR", "{t}a"), *filler, ("INCR", "{t}b"), ("EXEC",)])[-1]
-                if isinstance(reply, resp.Error):
+                if isinstance(reply, resp.Error) or isinstance(reply[0], resp.Error):
                     return
                 self.acknowledged += 1
                 time.sleep(0.002)
@@ -165,11 +165,11 @@ def it_stops_at_what_it_cannot_apply_and_check_predicts_that(env: Environment) -
 @case()
 def verify_finds_differences_and_a_source_without_failover_is_blocked(env: Environment) -> None:
     cluster = env.cluster(size=1)
-    redis = Redis(env, "--rename-command", "FAILOVER", "", "--rename-command", "PSYNC", "xsync")
+    redis = Redis(env, "--rename-command", "FAILOVER", "")
     write_all_types(redis, "a")
-    Migrate(env, cluster, redis.url, "--check").expect_exit(1, "--psync-command")
-    Migrate(env, cluster, redis.url).expect_exit(1, "--psync-command")
-    migrate = Migrate(env, cluster, redis.url, "--psync-command", "xsync").wait_for("caught up")
+    for mode in (["--check"], []):
+        Migrate(env, cluster, redis.url, "--psync-command", "xsync", *mode).expect_exit(1, "xsync")
+    migrate = Migrate(env, cluster, redis.url).wait_for("caught up")
     load = Transfers(env, redis.address)
     load.advance()
     Migrate(env, cluster, redis.url, "--verify").expect_exit(0, " 0 differ")

@@ -10,6 +10,7 @@
 #include "app/migrate/redis/applier.h"
 #include "app/migrate/redis/position.h"
 #include "base/memory.h"
+#include "cli/interrupt.h"
 
 #include <stdlib.h>
 
@@ -96,6 +97,7 @@ static bool block_writes(struct shard *shard, struct block *block)
 static void unblock_writes(struct shard *shard, const struct block *block)
 {
     struct response reply;
+    interrupt_forget();
     if (block->kind != BLOCK_NONE &&
         shard_demand(shard,
                      block->kind == BLOCK_BY_PAUSE
@@ -175,6 +177,7 @@ static bool await_failover(struct source *source, bool *ret_is_replica)
         }
     } while (io_clock_us(io) < until_us && channel_sleep(io, POLL_MS));
     *ret_is_replica = false;
+    interrupt_forget();
     return source_load_links(source) &&
            (source->link_count == 0 || shard_call(shard, WORDS("FAILOVER", "ABORT"), &info));
 }

@@ -8,6 +8,7 @@ enum {
     RETRY_MS_MAX = 1000,
     REPORT_US = 5 * 1000 * 1000,
     CAUGHT_UP_LAG = 1024 * 1024,
+    PINGS_SIZE = 100, /* An idle source sends less than this between two reports. */
 };
 
 static const char connecting[] = "connecting";
@@ -29,7 +30,7 @@ static void report(struct follower *follower, uint64_t committed)
     if (applier->phase == copying) {
         migrate_say("%s: copied %" PRIu64 " keys (%" PRIu64 " MiB); lag %" PRIu64 " bytes", address,
                     follower->key_count, follower->feed.read >> 20, applier->lag);
-    } else if (committed != follower->reported_offset) {
+    } else if (committed - follower->reported_offset > PINGS_SIZE) {
         migrate_say("%s: at offset %" PRIu64 "; lag %" PRIu64 " bytes", address, committed,
                     applier->lag);
     }
@@ -143,6 +144,14 @@ static void follow_stream(struct follower *follower)
     }
 }
 
+/* A cut-over closes the source's connection, too. The reply to a note tells the difference. */
+static bool is_still_followed(struct follower *follower)
+{
+    follower->applier.phase = connecting;
+    return applier_drain(&follower->applier) && follower_poll(follower) &&
+           applier_drain(&follower->applier);
+}
+
 static void follow(struct follower *follower)
 {
     const struct channel *channel = &follower->feed.channel;
@@ -151,9 +160,7 @@ static void follow(struct follower *follower)
             follow_stream(follower);
             pause_ms = RETRY_MS_MIN;
         }
-        follower->applier.phase = channel_is_up(channel) ? following : connecting;
-        /* A cut-over closes the connection, too. The note finds out whether that has happened. */
-        if (!channel_is_up(channel) && follower_poll(follower)) {
+        if (!channel_is_up(channel) && is_still_followed(follower)) {
             if (pause_ms == RETRY_MS_MIN) {
                 migrate_say("Reconnecting to the source (%s)", channel->error);
             }

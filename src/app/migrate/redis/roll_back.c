@@ -6,6 +6,7 @@
 
 #include "app/migrate/redis/applier.h"
 #include "app/migrate/redis/position.h"
+#include "cli/interrupt.h"
 
 enum { POLL_MS = 5 };
 
@@ -53,8 +54,7 @@ static bool await_replica(struct source *source)
         if (!shard_demand(shard, WORDS("INFO", "replication"), &info)) {
             return false;
         }
-        if (has_id && end.offset > 0 &&
-            slice_is_word(info_field(info.text, "master_replid"), end.id) &&
+        if (has_id && slice_is_word(info_field(info.text, "master_replid"), end.id) &&
             info_number(info.text, "slave_repl_offset") >= end.offset) {
             return true;
         }
@@ -89,6 +89,7 @@ static bool store_position(struct source *source)
 /* Undoes the link while the old Redis is certainly still a replica. */
 static bool give_up(struct source *source)
 {
+    interrupt_forget();
     if (target_stop(&source->migration->target, source->shards[0].link.name)) {
         migrate_say("Nothing was rolled back, and the cluster accepts writes again.");
     } else {
