@@ -24,6 +24,18 @@ SECONDS = int(os.environ.get("KVAPP_TEST_SECONDS", "60"))
 FAILURES = 10
 
 
+def is_portable(request: list[bytes]) -> bool:
+    """
+    Excludes what no follower can reproduce. A BITFIELD that overflows grows its string without
+    being replicated. Distances depend on the math library. Newer servers wrap a huge index of LSET,
+    and Valkey accepts later field expiries than Redis.
+    """
+    words = [word.lower() for word in resp.words_of(request)]
+    has_huge_number = any(len(word) > 12 and word.lstrip(b"-").isdigit() for word in words)
+    return not ({b"fail", b"storedist"} & set(words)
+                or has_huge_number and words[0].startswith((b"lset", b"h")))
+
+
 class RandomWrites(threading.Thread):
     """Sends the writes of the differential test that the Redis knows."""
 
@@ -39,7 +51,8 @@ class RandomWrites(threading.Thread):
         with resp.Connection(self.address, timeout=60) as connection:
             while not self.stops:
                 requests = [self.make.request() for _ in range(20)]
-                requests = [words for words in requests if words[0].lower() in self.known]
+                requests = [words for words in requests
+                            if words[0].lower() in self.known and is_portable(words)]
                 # Inside a transaction, nothing blocks.
                 connection.pipeline([("MULTI",), *requests, ("EXEC",)])
                 self.count += len(requests)

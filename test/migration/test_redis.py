@@ -24,6 +24,7 @@ def write_all_types(redis: Redis, prefix: str) -> None:
     redis.send(("SET", p + "s", "v", "EX", 1000), ("RPUSH", p + "l", *range(9)),
                ("HSET", p + "h", "f", 1), ("SADD", p + "set", 1, "a"),
                ("ZADD", p + "z", *range(12)), ("XADD", p + "x", "*", "f", 1),
+               ("XADD", p + "x", "MAXLEN", "~", 5, "LIMIT", 9, "*", "LIMIT", 2),
                ("XGROUP", "CREATE", p + "x", "g", 0),
                ("XREADGROUP", "GROUP", "g", "c", "STREAMS", p + "x", ">"),
                ("LPOP", p + "l"), ("RPOP", p + "l", 2), ("LMOVE", p + "l", p + "m", "LEFT", "LEFT"),
@@ -85,7 +86,7 @@ def the_copy_and_the_stream_carry_all_types_functions_and_users(env: Environment
             expect_equal(connection.pipeline([("AUTH", "app" + diskless, "secret"),
                                               ("GET", "olds")]), [b"OK", b"v"], "the user")
         migrate.process.terminate()
-        migrate.wait_for("Run this command again to resume")
+        migrate.wait_for("Interrupted")
 
 
 @case(timeout=60)
@@ -206,6 +207,26 @@ def it_logs_in_over_tls_and_never_prints_the_password(env: Environment) -> None:
     ]
     expect("hunter" not in "".join(outputs), "a password was printed", outputs)
     expect_same(redis, cluster)
+
+
+@case()
+def a_source_without_psync_is_followed_by_its_events(env: Environment) -> None:
+    cluster, redis = env.cluster(size=1), Redis(env, "--rename-command", "PSYNC", "")
+    write_all_types(redis, "old")
+    redis.send(*[("SET", number, 1) for number in range(1000)])
+    Migrate(env, cluster, redis.url, "--scan").expect_exit(1, "notify-keyspace-events")
+    redis.send(("CONFIG", "SET", "notify-keyspace-events", "EA"))
+    load = Transfers(env, redis.address)
+    migrate = Migrate(env, cluster, redis.url, "--scan").wait_for("caught up")
+    redis.send(("CLIENT", "KILL", "TYPE", "pubsub"), ("DEL", 1))
+    migrate.wait_for("caught up", 2)
+    redis.send(("RENAME", "oldh", "renamed"), ("MOVE", 2, 7), ("PERSIST", "olds"), ("DEL", 3))
+    Migrate(env, cluster, redis.url, "--verify").expect_exit(0, " 0 differ")
+    Migrate(env, cluster, redis.url, "--cut-over").expect_exit(0, "blocked")
+    migrate.expect_exit(0)
+    load.join()
+    expect_same(redis, cluster)
+    expect_equal(resp.ask(cluster.servers[0].client_address, "FCALL", "old", 0), 7, "a function")
 
 
 def redis_cluster(env: Environment) -> list[Redis]:

@@ -152,9 +152,13 @@ bool channel_call(struct channel *channel, const char *const *words, struct resp
 
 bool channel_demand(struct channel *channel, const char *const *words, struct response *ret_reply)
 {
-    return channel_call(channel, words, ret_reply) &&
-           (ret_reply->type != '-' ||
-            channel_fail(channel, "%s failed: %.*s", words[0], SHOWN(ret_reply->text)));
+    if (!channel_call(channel, words, ret_reply)) {
+        return false;
+    }
+    channel->is_refused =
+        response_is_error(ret_reply, "NOPERM") || response_is_error(ret_reply, "ERR");
+    return ret_reply->type != '-' ||
+           channel_fail(channel, "%s failed: %.*s", words[0], SHOWN(ret_reply->text));
 }
 
 bool channel_sleep(struct io *io, uint32_t ms)

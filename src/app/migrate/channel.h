@@ -24,7 +24,7 @@ struct channel {
     size_t taken; /* bytes of `in` that were decoded */
     char address[ADDRESS_SIZE_MAX];
     char error[512];
-    bool is_refused;    /* The login or TLS has failed, so a retry will not help. */
+    bool is_refused;    /* TLS, the login or a command was refused; do not retry. */
     uint64_t active_us; /* when bytes last arrived or left */
 
     struct io_stream *stream;

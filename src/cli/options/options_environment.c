@@ -143,7 +143,8 @@ static bool has_variable(const struct option *option)
 
 bool options_is_unknown_variable(struct slice name)
 {
-    static const char *const others[] = {"KVAPP_PASSWORD", "KVAPP_SOURCE_PASSWORD", "KVAPP_HISTORY"};
+    static const char *const others[] = {"KVAPP_PASSWORD", "KVAPP_SOURCE_PASSWORD",
+                                         "KVAPP_HISTORY"};
     bool is_known = false;
     for (size_t i = 0; i < OPTION_COUNT; i++) {
         is_known |= has_variable(&option_table[i]) &&

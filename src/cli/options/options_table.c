@@ -1000,6 +1000,10 @@ const struct option option_table[OPTION_COUNT] = {
         },
     [OPTION_PSYNC_COMMAND] = TEXT(OWNER_MIGRATE, "psync-command", "NAME", "PSYNC",
                                   "The name of PSYNC at a source that has renamed it."),
+    [OPTION_SCAN] =
+        FLAG(OWNER_MIGRATE, "scan",
+             "Follow a Redis that refuses PSYNC, with SCAN and keyspace events. This cannot "
+             "resume, does not keep transactions atomic, and misses writes that cause no event."),
     [OPTION_BACKUP] =
         {
             .type = OPTION_PATH,

@@ -2,6 +2,7 @@
  */
 #include "app/migrate/redis/source.h"
 
+#include "app/migrate/redis/mirror.h"
 #include "app/migrate/redis/scan.h"
 #include "base/number.h"
 
@@ -210,7 +211,7 @@ static uint64_t replica_buffer_limit(struct slice setting)
     return limit;
 }
 
-static bool check_replication(struct check *check)
+static bool check_psync(struct check *check)
 {
     struct shard *shard = check->shard;
     const char *psync = options_string(check->source->migration->options, OPTION_PSYNC_COMMAND);
@@ -221,9 +222,17 @@ static bool check_replication(struct check *check)
     }
     if (!response_is_error(&reply, "ERR wrong number")) {
         check->problem_count++;
-        migrate_say("Problem: %s refuses %s (%.*s). If it was renamed, use --psync-command.",
+        migrate_say("Problem: %s refuses %s (%.*s). If it was renamed, use --psync-command; if it "
+                    "is unavailable, use --scan.",
                     shard->address, psync, SHOWN(reply.text));
     }
+    return true;
+}
+
+static bool check_settings(struct check *check)
+{
+    struct shard *shard = check->shard;
+    struct response reply;
     if (!shard_call(shard, WORDS("CONFIG", "GET", "client-output-buffer-limit"), &reply)) {
         return false;
     }
@@ -238,7 +247,7 @@ static bool check_replication(struct check *check)
         return false;
     }
     const uint64_t backlog = info_number(reply.text, "repl_backlog_size");
-    if (backlog / MIB < BACKLOG_MIB_MIN) {
+    if (backlog / MIB < BACKLOG_MIB_MIN && !check->source->uses_scan) {
         migrate_say("Warning: the backlog of %s has only %" PRIu64 " MiB, so a short interruption "
                     "may need a new full copy. Fix: CONFIG SET repl-backlog-size 256mb",
                     shard->address, backlog / MIB);
@@ -279,7 +288,9 @@ bool source_check(struct source *source)
     for (size_t i = 0; i < source->count; i++) {
         check.shard = &source->shards[i];
         check.scan = (struct scan){.channel = &check.shard->channel, .on_page = on_page};
-        if (!check_replication(&check) || !check_commands(&check) || !scan_all(&check.scan)) {
+        check.problem_count += source->uses_scan && !mirror_is_possible(source);
+        if ((!source->uses_scan && !check_psync(&check)) || !check_settings(&check) ||
+            !check_commands(&check) || !scan_all(&check.scan)) {
             return false;
         }
     }

@@ -7,7 +7,7 @@
  */
 #include "app/migrate/redis/source.h"
 
-#include "app/migrate/redis/applier.h"
+#include "app/migrate/redis/mirror.h"
 #include "app/migrate/redis/position.h"
 #include "base/memory.h"
 #include "cli/interrupt.h"
@@ -32,7 +32,7 @@ static bool check_links(struct source *source)
             return migrate_fail("a write of the source has failed, so the copy differs; start the "
                                 "migration again with --replace");
         }
-        if (position_parse(link->position).id[0] == '\0') {
+        if (position_parse(link->position).id[0] == '\0' && mirror_token(link->position) == NULL) {
             return migrate_fail("the full copy is not finished; wait until it has caught up");
         }
         if (!shard_await_cluster(source, &source->shards[i])) {
@@ -219,7 +219,8 @@ bool source_cut_over(struct source *source)
         return migrate_fail("%s is a replica; follow its primary, and cut over there",
                             shard->address);
     }
-    if (source->is_cluster || options_number(source->migration->options, OPTION_ONE_WAY) != 0) {
+    if (source->is_cluster || mirror_token(shard->link.position) != NULL ||
+        options_number(source->migration->options, OPTION_ONE_WAY) != 0) {
         return cut_over_one_way(source);
     }
     const char *server = find_announced(source, reply.text);

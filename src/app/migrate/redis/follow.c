@@ -6,6 +6,7 @@
  */
 #include "app/migrate/redis/follower.h"
 
+#include "app/migrate/redis/mirror.h"
 #include "base/memory.h"
 
 #include <pthread.h>
@@ -64,7 +65,8 @@ static bool check_resumable(struct source *source)
 static bool may_start(struct source *source)
 {
     bool is_cycle = false;
-    if (!shard_replicates_cluster(source, &source->shards[0], &is_cycle)) {
+    if ((source->uses_scan && !mirror_is_possible(source)) ||
+        !shard_replicates_cluster(source, &source->shards[0], &is_cycle)) {
         return false;
     }
     if (is_cycle) {
@@ -205,12 +207,12 @@ static enum link_end restart(struct source *source, enum link_end cause)
 bool source_follow(struct source *source)
 {
     if (!may_start(source) || !source_copy_users(source) ||
-        !start_links(source, source->migration->replaces)) {
+        !start_links(source, source->migration->replaces || source->uses_scan)) {
         return false;
     }
     migrate_say("Following %s. The cluster serves reads, and refuses other writes.",
                 source->migration->url.shown);
-    enum link_end end = LINK_RUNS;
+    enum link_end end = source->uses_scan ? mirror_run(source) : LINK_RUNS;
     while (end == LINK_RUNS) {
         end = run_followers(source);
         end = end == LINK_LOST_PRIMARY || end == LINK_NEEDS_COPY ? restart(source, end) : end;
@@ -218,7 +220,8 @@ bool source_follow(struct source *source)
     if (end == LINK_REMOVED) {
         migrate_say("The cluster no longer follows the source, and accepts writes.");
     } else if (end == LINK_INTERRUPTED) {
-        migrate_say("Interrupted. Run this command again to resume.");
+        migrate_say("Interrupted. Run `kvapp migrate %s%s` to continue.",
+                    source->migration->url.shown, source->uses_scan ? " --scan" : "");
     }
     return end == LINK_REMOVED;
 }

@@ -120,7 +120,7 @@ static bool connect_source(struct follower *follower)
     case FEED_REFUSED:
         return applier_fail(applier,
                             "the source: %s\nIts user needs PSYNC and REPLCONF. If PSYNC "
-                            "was renamed, use --psync-command.",
+                            "was renamed, use --psync-command; if it is unavailable, use --scan.",
                             feed->channel.error);
     default:
         return follower->is_one_of_many && applier_end(applier, LINK_LOST_PRIMARY);

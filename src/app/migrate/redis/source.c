@@ -1,5 +1,6 @@
 #include "app/migrate/redis/source.h"
 
+#include "app/migrate/redis/mirror.h"
 #include "app/migrate/redis/position.h"
 #include "base/memory.h"
 
@@ -49,24 +50,56 @@ bool shard_demand(struct shard *shard, const char *const *words, struct response
     return (reach(shard) && channel_demand(&shard->channel, words, ret_reply)) || shard_fail(shard);
 }
 
+/* The state of a primary that the cluster must reach: an offset, or a token with --scan. */
+struct goal {
+    struct position position;
+    char token[24];
+};
+
+static bool set_goal(struct shard *shard, struct goal *goal)
+{
+    struct response reply;
+    if (mirror_token(shard->link.position) != NULL) {
+        (void)snprintf(goal->token, sizeof goal->token, "%" PRIu64,
+                       io_random(shard->channel.io) >> 1);
+        return shard_demand(shard, WORDS("PUBLISH", MIRROR_CHANNEL, goal->token), &reply);
+    }
+    if (!shard_demand(shard, WORDS("INFO", "replication"), &reply)) {
+        return false;
+    }
+    (void)position_set_id(&goal->position, info_field(reply.text, "master_replid"));
+    goal->position.offset = info_number(reply.text, "master_repl_offset");
+    return true;
+}
+
+static bool has_reached(const struct target_link *link, const struct goal *goal)
+{
+    const struct position at = position_parse(link->position);
+    const char *token = mirror_token(link->position);
+    if (link->epoch[0] == '\0' || link->error[0] != '\0' ||
+        strcmp(link->phase, PHASE_FAILED) == 0) {
+        return false;
+    }
+    if (goal->token[0] != '\0') {
+        return token != NULL && strcmp(token, goal->token) == 0;
+    }
+    return at.id[0] != '\0' && strcmp(at.id, goal->position.id) == 0 &&
+           at.offset >= goal->position.offset;
+}
+
 bool shard_await_cluster(struct source *source, struct shard *shard)
 {
     struct migration *migration = source->migration;
-    struct response info;
-    struct position wanted = {0};
-    if (!shard_demand(shard, WORDS("INFO", "replication"), &info)) {
+    struct goal goal = {0};
+    if (!set_goal(shard, &goal)) {
         return false;
     }
-    (void)position_set_id(&wanted, info_field(info.text, "master_replid"));
-    wanted.offset = info_number(info.text, "master_repl_offset");
     const uint64_t until_us = io_clock_us(migration->io) + shard->channel.timeout_ms * 1000ULL;
     do {
         if (!target_find(&migration->target, &shard->link)) {
             return migrate_fail_at_target(migration);
         }
-        const struct position at = position_parse(shard->link.position);
-        if (strcmp(at.id, wanted.id) == 0 && at.offset >= wanted.offset &&
-            shard->link.epoch[0] != '\0' && shard->link.error[0] == '\0') {
+        if (has_reached(&shard->link, &goal)) {
             return true;
         }
     } while (io_clock_us(migration->io) < until_us && channel_sleep(migration->io, POLL_MS));
@@ -228,15 +261,18 @@ static bool open_source(struct source *source)
     return source_load_links(source);
 }
 
+typedef bool (*mode_fn)(struct source *source);
+
 bool migrate_redis(struct migration *migration)
 {
-    static bool (*const modes[])(struct source * source) = {
+    static const mode_fn modes[] = {
         [MIGRATE_FOLLOW] = source_follow,       [MIGRATE_CHECK] = source_check,
         [MIGRATE_VERIFY] = source_verify,       [MIGRATE_CUT_OVER] = source_cut_over,
         [MIGRATE_ROLL_BACK] = source_roll_back,
     };
     struct source source = {
         .migration = migration, .shards = memory_new(1, sizeof *source.shards), .count = 1};
+    source.uses_scan = options_number(migration->options, OPTION_SCAN) != 0;
     source.shards[0] = shard_of(migration, migration->url.address, "redis");
     const bool succeeded = open_source(&source) && modes[migration->mode](&source);
     free_shards(&source);

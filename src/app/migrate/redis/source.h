@@ -14,6 +14,7 @@ struct shard {
 struct source {
     struct migration *migration;
     bool is_cluster;
+    bool uses_scan;       /* --scan */
     struct shard *shards; /* ordered by their first slot */
     size_t count;
     size_t link_count; /* of all Redis links, including those that match no shard */

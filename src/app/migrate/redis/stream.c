@@ -99,6 +99,44 @@ static bool pop_by_trim(struct follower *follower, const void *detail, struct re
     return false;
 }
 
+/* Returns the encoded "LIMIT count" among the options of XADD or XTRIM, or an empty slice. */
+static struct slice find_limit(struct response options)
+{
+    for (;;) {
+        const uint8_t *begin = options.text.data;
+        const struct slice word = response_next(&options).text;
+        if (slice_is_word(word, "limit")) {
+            (void)response_next(&options);
+            return slice_of(begin, (size_t)(options.text.data - begin));
+        }
+        if (slice_is_word(word, "maxlen") || slice_is_word(word, "minid")) {
+            if (slice_is_word(response_next(&options).text, "=")) {
+                (void)response_next(&options);
+            }
+        } else if (!slice_is_word(word, "nomkstream") && !slice_is_word(word, "keepref") &&
+                   !slice_is_word(word, "delref") && !slice_is_word(word, "acked")) {
+            return slice_of(NULL, 0);
+        }
+    }
+}
+
+/* Redis makes an approximate trim exact but keeps its LIMIT, which only replicas accept. */
+static bool drop_limit(struct follower *follower, const void *name, struct response arguments)
+{
+    struct response options = arguments;
+    (void)response_next(&options);
+    const struct slice limit = find_limit(options);
+    if (limit.size == 0) {
+        return true;
+    }
+    struct buf *out = applier_add(&follower->applier, follower->position.database);
+    request_begin(out, (size_t)arguments.number - 2);
+    request_add(out, slice_of_string(name));
+    buf_append(out, arguments.text.data, (size_t)(limit.data - arguments.text.data));
+    buf_append(out, slice_end(limit), (size_t)(slice_end(arguments.text) - slice_end(limit)));
+    return false;
+}
+
 static const struct trim list_left = {"LTRIM", .first_step = 1, .last = -1};
 static const struct trim list_right = {"LTRIM", .last = -1, .last_step = -1};
 static const struct trim lowest = {"ZREMRANGEBYRANK", .last = -1, .last_step = 1};
@@ -123,6 +161,8 @@ static const struct {
     {"rpop", pop_by_trim, &list_right},
     {"zpopmin", pop_by_trim, &lowest},
     {"zpopmax", pop_by_trim, &highest},
+    {"xadd", drop_limit, "XADD"},
+    {"xtrim", drop_limit, "XTRIM"},
     {"lmove", count_large_reply, NULL},
     {"rpoplpush", count_large_reply, NULL},
     {"hgetdel", count_large_reply, NULL},

@@ -18,22 +18,34 @@ static struct slice next_rule(struct slice *rules)
     return rule;
 }
 
-/* Valkey lists `alldbs`, which is what all users of kvapp have. */
+/* Valkey lists `alldbs` for users and selectors, which is what all users of kvapp have. */
+static void drop_alldbs(struct slice rules, struct buf *out)
+{
+    while (rules.size > 0) {
+        const struct slice word = text_split(&rules, ' ');
+        if (slice_is_word(word, "(alldbs")) {
+            buf_put_u8(out, '(');
+        } else if (!slice_is_word(word, "alldbs")) {
+            buf_append_slice(out, word);
+            buf_put_u8(out, ' ');
+        }
+    }
+}
+
 static bool create_user(struct migration *migration, struct slice name, struct slice rules)
 {
     struct channel *channel = &migration->target.channel;
     struct buf words = {0};
+    struct buf kept = {0};
     size_t count = 3;
     request_add(&words, slice_of_string("ACL"));
     request_add(&words, slice_of_string("SETUSER"));
     request_add(&words, name);
-    while (rules.size > 0) {
-        const struct slice rule = next_rule(&rules);
-        if (!slice_is_word(rule, "alldbs")) {
-            request_add(&words, rule);
-            count++;
-        }
+    drop_alldbs(rules, &kept);
+    for (rules = buf_slice(&kept); rules.size > 0; count++) {
+        request_add(&words, next_rule(&rules));
     }
+    buf_done(&kept);
     request_begin(&channel->out, count);
     buf_append_slice(&channel->out, buf_slice(&words));
     buf_done(&words);
