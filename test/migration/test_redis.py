@@ -20,19 +20,20 @@ LIBRARY = "#!lua name={0}\nredis.register_function('{0}', function() return 7 en
 
 
 def write_all_types(redis: Redis, prefix: str) -> None:
-    p = prefix
-    redis.send(("SET", p + "s", "v", "EX", 1000), ("RPUSH", p + "l", *range(9)),
-               ("HSET", p + "h", "f", 1), ("SADD", p + "set", 1, "a"),
-               ("ZADD", p + "z", *range(12)), ("XADD", p + "x", "*", "f", 1),
-               ("XADD", p + "x", "MAXLEN", "~", 5, "LIMIT", 9, "*", "LIMIT", 2),
-               ("XGROUP", "CREATE", p + "x", "g", 0),
-               ("XREADGROUP", "GROUP", "g", "c", "STREAMS", p + "x", ">"),
-               ("LPOP", p + "l"), ("RPOP", p + "l", 2), ("LMOVE", p + "l", p + "m", "LEFT", "LEFT"),
-               ("ZPOPMIN", p + "z", 2), ("ZPOPMAX", p + "z"),
-               ("SET", p + "large", "x" * 3_000_000),
-               ("RPUSH", p + "jobs", *["j" * 500_000] * 12), ("LPOP", p + "jobs", 11),
-               ("FUNCTION", "LOAD", LIBRARY.format(p)),
-               ("MULTI",), ("INCR", p + "n"), ("SELECT", 5), ("INCR", p + "n"), ("EXEC",))
+    """Each word that starts with a dot is a key, which gets the prefix instead."""
+    requests = [
+        ("SET", ".s", "v", "EX", 1000), ("HSET", ".h", "f", 1), ("SADD", ".set", 1, "a"),
+        ("RPUSH", ".l", *range(9)), ("LPOP", ".l"), ("RPOP", ".l", 2),
+        ("LMOVE", ".l", ".m", "LEFT", "LEFT"),
+        ("ZADD", ".z", *range(12)), ("ZPOPMIN", ".z", 2), ("ZPOPMAX", ".z"),
+        ("XADD", ".x", "MAXLEN", "~", 5, "LIMIT", 9, "*", "LIMIT", 2),
+        ("XGROUP", "CREATE", ".x", "g", 0), ("XREADGROUP", "GROUP", "g", "c", "STREAMS", ".x", ">"),
+        ("SET", ".large", "x" * 3_000_000),
+        ("RPUSH", ".jobs", *["j" * 500_000] * 12), ("LPOP", ".jobs", 11),
+        ("FUNCTION", "LOAD", LIBRARY.format(prefix)),
+        ("MULTI",), ("INCR", ".n"), ("SELECT", 5), ("INCR", ".n"), ("EXEC",),
+    ]
+    redis.send(*[tuple(re.sub(r"^\.", prefix, str(word)) for word in words) for words in requests])
 
 
 class Transfers(threading.Thread):
@@ -103,8 +104,8 @@ def it_resumes_after_failures_and_no_write_is_lost_in_either_direction(env: Envi
     redis.ask("CLIENT", "KILL", "TYPE", "replica")
     migrate.wait_for("resuming", 3)
     for _ in range(50):
-        a, b = resp.ask(cluster.running[0].client_address, "MGET", "{t}a", "{t}b")
-        expect_equal(a, b, "the two halves of a transaction")
+        first, last = resp.ask(cluster.running[0].client_address, "MGET", "{t}a", "{t}b")
+        expect_equal(first, last, "the two halves of a transaction")
     expect_equal(redis.info("sync_full"), "1", "full copies")
 
     Migrate(env, cluster, redis.url, "--cut-over").expect_exit(0, "--roll-back is possible")
@@ -143,6 +144,21 @@ def a_lost_backlog_causes_a_new_copy_and_a_promoted_replica_does_not(env: Enviro
     migrate.expect_exit(1, "has taken over")
     wait_committed(replica, cluster)
     expect_same(replica, cluster)
+
+
+@case(timeout=60)
+def a_full_copy_survives_a_broken_link_and_a_failover(env: Environment) -> None:
+    cluster, redis = env.cluster(), Redis(env, "--rdb-key-save-delay", "20")
+    address = cluster.followers()[0].client_address
+    redis.send(("DEBUG", "POPULATE", 20000, "key", 300), ("SET", "session", 1, "PX", 100000))
+    migrate = Migrate(env, cluster, redis.url).wait_for("starting a full copy")
+    wait_until(lambda: resp.ask(address, "DBSIZE") > 0, 30, "the first keys")
+    redis.ask("CLIENT", "KILL", "TYPE", "replica")
+    migrate.wait_for("starting a full copy", 2)
+    redis.send(("PERSIST", "session"), ("DEL", "key:1"))
+    cluster.wait_leader().kill()
+    migrate.wait_for("caught up")
+    Migrate(env, cluster, redis.url, "--verify").expect_exit(0, "20000 keys: 0 differ")
 
 
 @case()
