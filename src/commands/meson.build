@@ -1,7 +1,7 @@
 commands_sources = files(
     'arguments.c', 'blocking.c', 'call.c', 'collection_scan.c', 'command.c', 'expiry.c',
     'effects/compare.c', 'effects/compare_collection.c', 'effects/compare_stream.c',
-    'effects/effects.c', 'effects/output.c', 'effects/verbatim.c',
+    'effects/effects.c', 'effects/emitter.c', 'effects/verbatim.c',
     'executor/batch.c', 'executor/executor.c', 'executor/fork_notes.c',
     'function_commands.c', 'functions.c', 'hash.c', 'hash_expiry.c', 'keys.c',
     'keyspace.c', 'largest_keys.c', 'list/list.c', 'list/list_positions.c', 'member_heap.c', 'operations.c',
@@ -14,7 +14,8 @@ commands_sources = files(
     'sorted_set/sorted_set_reply.c', 'sorted_set/sorted_set_run.c', 'stream/stream_delete.c',
     'geo/angles.c', 'geo/area.c', 'geo/geo.c', 'geo/points.c',
     'geo/search.c', 'stream/stream.c', 'stream/stream_arguments.c', 'stream/stream_claim.c',
-    'stream/group_reader.c', 'stream/read_request.c',
+    'stream/group_reader.c', 'stream/read_request.c', 'stream/stream_idempotent.c',
+    'stream/stream_nack.c', 'string/bitop.c', 'string/increx.c',
     'stream/stream_group_commands.c', 'stream/stream_info.c', 'stream/stream_read.c',
     'stream/stream_rows.c', 'string/lcs.c', 'string/string.c', 'string/bitfield.c',
     'string/bitmap.c', 'string/hyperloglog.c', 'string/hyperloglog_commands.c',
