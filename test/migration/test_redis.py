@@ -245,6 +245,17 @@ def a_source_without_psync_is_followed_by_its_events(env: Environment) -> None:
     expect_equal(resp.ask(cluster.servers[0].client_address, "FCALL", "old", 0), 7, "a function")
 
 
+@case()
+def a_failed_cut_over_leaves_the_source_writable(env: Environment) -> None:
+    cluster, redis = env.cluster(size=1), Redis(env)
+    resp.ask(cluster.servers[0].client_address, "ACL", "SETUSER", "default", ">secret")
+    login = {"KVAPP_PASSWORD": "secret"}
+    Migrate(env, cluster, redis.url, **login).wait_for("caught up")
+    Migrate(env, cluster, redis.url, "--cut-over", "--timeout", "1s", **login).expect_exit(1)
+    redis.send(("SET", "a", 1), ("CONFIG", "SET", "masterauth", "secret"))
+    Migrate(env, cluster, redis.url, "--cut-over", **login).expect_exit(0)
+
+
 def redis_cluster(env: Environment) -> list[Redis]:
     buses = [env.ports.take(), env.ports.take()]
     shards = [Redis(env, "--cluster-enabled", "yes", "--cluster-port", str(bus)) for bus in buses]

@@ -6,8 +6,8 @@
 #include <inttypes.h>
 
 enum {
-    TRANSACTION_SIZE = 256 * 1024,
-    TRANSACTION_COUNT = 2000,
+    TRANSACTION_SIZE = 768 * 1024,
+    TRANSACTION_COUNT = 8000,
     SELECTS_MAX = 16,      /* A transaction may have 64, so a source's MULTI still has room. */
     LARGE_REPLIES_MAX = 3, /* The replies of a transaction may have 4 MiB. */
     FLIGHT_SIZE_MAX = 4 * 1024 * 1024,
