@@ -20,18 +20,20 @@ LIBRARY = "#!lua name={0}\nredis.register_function('{0}', function() return 7 en
 
 
 def write_all_types(redis: Redis, prefix: str) -> None:
-    p = prefix
-    redis.send(("SET", p + "s", "v", "EX", 1000), ("RPUSH", p + "l", *range(9)),
-               ("HSET", p + "h", "f", 1), ("SADD", p + "set", 1, "a"),
-               ("ZADD", p + "z", *range(12)), ("XADD", p + "x", "*", "f", 1),
-               ("XGROUP", "CREATE", p + "x", "g", 0),
-               ("XREADGROUP", "GROUP", "g", "c", "STREAMS", p + "x", ">"),
-               ("LPOP", p + "l"), ("RPOP", p + "l", 2), ("LMOVE", p + "l", p + "m", "LEFT", "LEFT"),
-               ("ZPOPMIN", p + "z", 2), ("ZPOPMAX", p + "z"),
-               ("SET", p + "large", "x" * 3_000_000),
-               ("RPUSH", p + "jobs", *["j" * 500_000] * 12), ("LPOP", p + "jobs", 11),
-               ("FUNCTION", "LOAD", LIBRARY.format(p)),
-               ("MULTI",), ("INCR", p + "n"), ("SELECT", 5), ("INCR", p + "n"), ("EXEC",))
+    """Each word that starts with a dot is a key, which gets the prefix instead."""
+    requests = [
+        ("SET", ".s", "v", "EX", 1000), ("HSET", ".h", "f", 1), ("SADD", ".set", 1, "a"),
+        ("RPUSH", ".l", *range(9)), ("LPOP", ".l"), ("RPOP", ".l", 2),
+        ("LMOVE", ".l", ".m", "LEFT", "LEFT"),
+        ("ZADD", ".z", *range(12)), ("ZPOPMIN", ".z", 2), ("ZPOPMAX", ".z"),
+        ("XADD", ".x", "MAXLEN", "~", 5, "LIMIT", 9, "*", "LIMIT", 2),
+        ("XGROUP", "CREATE", ".x", "g", 0), ("XREADGROUP", "GROUP", "g", "c", "STREAMS", ".x", ">"),
+        ("SET", ".large", "x" * 3_000_000),
+        ("RPUSH", ".jobs", *["j" * 500_000] * 12), ("LPOP", ".jobs", 11),
+        ("FUNCTION", "LOAD", LIBRARY.format(prefix)),
+        ("MULTI",), ("INCR", ".n"), ("SELECT", 5), ("INCR", ".n"), ("EXEC",),
+    ]
+    redis.send(*[tuple(re.sub(r"^\.", prefix, str(word)) for word in words) for words in requests])
 
 
 class Transfers(threading.Thread):
@@ -49,7 +51,7 @@ class Transfers(threading.Thread):
             while not self.stops:
                 reply = connection.pipeline(
                     [("MULTI",), ("INCR", "{t}a"), *filler, ("INCR", "{t}b"), ("EXEC",)])[-1]
-                if isinstance(reply, resp.Error):
+                if isinstance(reply, resp.Error) or isinstance(reply[0], resp.Error):
                     return
                 self.acknowledged += 1
                 time.sleep(0.002)
@@ -85,7 +87,7 @@ def the_copy_and_the_stream_carry_all_types_functions_and_users(env: Environment
             expect_equal(connection.pipeline([("AUTH", "app" + diskless, "secret"),
                                               ("GET", "olds")]), [b"OK", b"v"], "the user")
         migrate.process.terminate()
-        migrate.wait_for("Run this command again to resume")
+        migrate.wait_for("Interrupted")
 
 
 @case(timeout=60)
@@ -102,8 +104,8 @@ def it_resumes_after_failures_and_no_write_is_lost_in_either_direction(env: Envi
     redis.ask("CLIENT", "KILL", "TYPE", "replica")
     migrate.wait_for("resuming", 3)
     for _ in range(50):
-        a, b = resp.ask(cluster.running[0].client_address, "MGET", "{t}a", "{t}b")
-        expect_equal(a, b, "the two halves of a transaction")
+        first, last = resp.ask(cluster.running[0].client_address, "MGET", "{t}a", "{t}b")
+        expect_equal(first, last, "the two halves of a transaction")
     expect_equal(redis.info("sync_full"), "1", "full copies")
 
     Migrate(env, cluster, redis.url, "--cut-over").expect_exit(0, "--roll-back is possible")
@@ -144,6 +146,21 @@ def a_lost_backlog_causes_a_new_copy_and_a_promoted_replica_does_not(env: Enviro
     expect_same(replica, cluster)
 
 
+@case(timeout=60)
+def a_full_copy_survives_a_broken_link_and_a_failover(env: Environment) -> None:
+    cluster, redis = env.cluster(), Redis(env, "--rdb-key-save-delay", "20")
+    address = cluster.followers()[0].client_address
+    redis.send(("DEBUG", "POPULATE", 20000, "key", 300), ("SET", "session", 1, "PX", 100000))
+    migrate = Migrate(env, cluster, redis.url).wait_for("starting a full copy")
+    wait_until(lambda: resp.ask(address, "DBSIZE") > 0, 30, "the first keys")
+    redis.ask("CLIENT", "KILL", "TYPE", "replica")
+    migrate.wait_for("starting a full copy", 2)
+    redis.send(("PERSIST", "session"), ("DEL", "key:1"))
+    cluster.wait_leader().kill()
+    migrate.wait_for("caught up")
+    Migrate(env, cluster, redis.url, "--verify").expect_exit(0, "20000 keys: 0 differ")
+
+
 @case()
 def it_stops_at_what_it_cannot_apply_and_check_predicts_that(env: Environment) -> None:
     cluster, redis = env.cluster(size=1), Redis(env, "--databases", "20")
@@ -165,11 +182,11 @@ def it_stops_at_what_it_cannot_apply_and_check_predicts_that(env: Environment) -
 @case()
 def verify_finds_differences_and_a_source_without_failover_is_blocked(env: Environment) -> None:
     cluster = env.cluster(size=1)
-    redis = Redis(env, "--rename-command", "FAILOVER", "", "--rename-command", "PSYNC", "xsync")
+    redis = Redis(env, "--rename-command", "FAILOVER", "")
     write_all_types(redis, "a")
-    Migrate(env, cluster, redis.url, "--check").expect_exit(1, "--psync-command")
-    Migrate(env, cluster, redis.url).expect_exit(1, "--psync-command")
-    migrate = Migrate(env, cluster, redis.url, "--psync-command", "xsync").wait_for("caught up")
+    for mode in (["--check"], []):
+        Migrate(env, cluster, redis.url, "--psync-command", "xsync", *mode).expect_exit(1, "xsync")
+    migrate = Migrate(env, cluster, redis.url).wait_for("caught up")
     load = Transfers(env, redis.address)
     load.advance()
     Migrate(env, cluster, redis.url, "--verify").expect_exit(0, " 0 differ")
@@ -206,6 +223,37 @@ def it_logs_in_over_tls_and_never_prints_the_password(env: Environment) -> None:
     ]
     expect("hunter" not in "".join(outputs), "a password was printed", outputs)
     expect_same(redis, cluster)
+
+
+@case()
+def a_source_without_psync_is_followed_by_its_events(env: Environment) -> None:
+    cluster, redis = env.cluster(size=1), Redis(env, "--rename-command", "PSYNC", "")
+    write_all_types(redis, "old")
+    redis.send(*[("SET", number, 1) for number in range(1000)])
+    Migrate(env, cluster, redis.url, "--scan").expect_exit(1, "notify-keyspace-events")
+    redis.send(("CONFIG", "SET", "notify-keyspace-events", "EA"))
+    load = Transfers(env, redis.address)
+    migrate = Migrate(env, cluster, redis.url, "--scan").wait_for("caught up")
+    redis.send(("CLIENT", "KILL", "TYPE", "pubsub"), ("DEL", 1))
+    migrate.wait_for("caught up", 2)
+    redis.send(("RENAME", "oldh", "renamed"), ("MOVE", 2, 7), ("PERSIST", "olds"), ("DEL", 3))
+    Migrate(env, cluster, redis.url, "--verify").expect_exit(0, " 0 differ")
+    Migrate(env, cluster, redis.url, "--cut-over").expect_exit(0, "blocked")
+    migrate.expect_exit(0)
+    load.join()
+    expect_same(redis, cluster)
+    expect_equal(resp.ask(cluster.servers[0].client_address, "FCALL", "old", 0), 7, "a function")
+
+
+@case()
+def a_failed_cut_over_leaves_the_source_writable(env: Environment) -> None:
+    cluster, redis = env.cluster(size=1), Redis(env)
+    resp.ask(cluster.servers[0].client_address, "ACL", "SETUSER", "default", ">secret")
+    login = {"KVAPP_PASSWORD": "secret"}
+    Migrate(env, cluster, redis.url, **login).wait_for("caught up")
+    Migrate(env, cluster, redis.url, "--cut-over", "--timeout", "1s", **login).expect_exit(1)
+    redis.send(("SET", "a", 1), ("CONFIG", "SET", "masterauth", "secret"))
+    Migrate(env, cluster, redis.url, "--cut-over", **login).expect_exit(0)
 
 
 def redis_cluster(env: Environment) -> list[Redis]:

@@ -7,9 +7,10 @@
  */
 #include "app/migrate/redis/source.h"
 
-#include "app/migrate/redis/applier.h"
+#include "app/migrate/redis/mirror.h"
 #include "app/migrate/redis/position.h"
 #include "base/memory.h"
+#include "cli/interrupt.h"
 
 #include <stdlib.h>
 
@@ -31,7 +32,7 @@ static bool check_links(struct source *source)
             return migrate_fail("a write of the source has failed, so the copy differs; start the "
                                 "migration again with --replace");
         }
-        if (position_parse(link->position).id[0] == '\0') {
+        if (position_parse(link->position).id[0] == '\0' && mirror_token(link->position) == NULL) {
             return migrate_fail("the full copy is not finished; wait until it has caught up");
         }
         if (!shard_await_cluster(source, &source->shards[i])) {
@@ -96,6 +97,7 @@ static bool block_writes(struct shard *shard, struct block *block)
 static void unblock_writes(struct shard *shard, const struct block *block)
 {
     struct response reply;
+    interrupt_forget();
     if (block->kind != BLOCK_NONE &&
         shard_demand(shard,
                      block->kind == BLOCK_BY_PAUSE
@@ -175,6 +177,7 @@ static bool await_failover(struct source *source, bool *ret_is_replica)
         }
     } while (io_clock_us(io) < until_us && channel_sleep(io, POLL_MS));
     *ret_is_replica = false;
+    interrupt_forget();
     return source_load_links(source) &&
            (source->link_count == 0 || shard_call(shard, WORDS("FAILOVER", "ABORT"), &info));
 }
@@ -216,7 +219,8 @@ bool source_cut_over(struct source *source)
         return migrate_fail("%s is a replica; follow its primary, and cut over there",
                             shard->address);
     }
-    if (source->is_cluster || options_number(source->migration->options, OPTION_ONE_WAY) != 0) {
+    if (source->is_cluster || mirror_token(shard->link.position) != NULL ||
+        options_number(source->migration->options, OPTION_ONE_WAY) != 0) {
         return cut_over_one_way(source);
     }
     const char *server = find_announced(source, reply.text);
