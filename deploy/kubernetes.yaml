@@ -1,5 +1,5 @@
 # Made from deploy/chart by ./dev manifests. docs/KUBERNETES.md explains both.
-# Checksum of the chart: 4edec4ccc4e5050d6ff15f6a1878cbbde3777ebdbdafa0f2c2cfda72c686b3af
+# Checksum of the chart: 196e482a7f4cbba3e06eed4624dcf1c54938395b060fbf7479194b547bd517f6
 ---
 # Source: kvapp/templates/servers.yaml
 apiVersion: policy/v1

@@ -14,7 +14,7 @@ static void decode(struct slice bytes)
         const int err = response_decode(&cut, &unused);
         CHECK(err == KV_ERR_INCOMPLETE);
         (void)response_field(value, "link");
-        (void)info_number(value.text, "offset");
+        (void)response_info_number(value.text, "offset");
         int64_t count = 0;
         while (response_next(&value).type != 0) {
             count++;

@@ -112,7 +112,7 @@ struct slice info_field(struct slice info, const char *name)
     return info;
 }
 
-uint64_t info_number(struct slice info, const char *name)
+uint64_t response_info_number(struct slice info, const char *name)
 {
     uint64_t number = 0;
     return number_parse_digits(info_field(info, name), &number) ? number : 0;

@@ -26,7 +26,7 @@ bool response_is_error(const struct response *value, const char *prefix);
 /* Returns the value of "name:value" in the text of INFO, or an empty slice. */
 struct slice info_field(struct slice info, const char *name);
 /* The same for a number. Returns 0 if the field is missing. */
-uint64_t info_number(struct slice info, const char *name);
+uint64_t response_info_number(struct slice info, const char *name);
 
 /* Returns the text before the first `separator`, or all of it, and removes both from `text`. */
 struct slice text_split(struct slice *text, char separator);

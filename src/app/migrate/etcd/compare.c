@@ -62,9 +62,9 @@ static bool check_memory(struct etcd_follower *follower, struct survey *survey)
     if (!target_demand(&follower->migration->target, WORDS("INFO", "memory"), &reply)) {
         return etcd_follower_lose_target(follower);
     }
-    const uint64_t limit = info_number(reply.text, "maxmemory");
+    const uint64_t limit = response_info_number(reply.text, "maxmemory");
     const bool is_first_copy = follower->link.epoch[0] == '\0' && !follower->migration->replaces;
-    const uint64_t used = is_first_copy ? info_number(reply.text, "used_memory") : 0;
+    const uint64_t used = is_first_copy ? response_info_number(reply.text, "used_memory") : 0;
     if (limit != 0 && used + survey->memory > limit) {
         survey->problems++;
         migrate_say("The keys do not fit: the cluster uses %" PRIu64 " of %" PRIu64

@@ -246,13 +246,13 @@ static bool check_settings(struct check *check)
     if (!shard_demand(shard, WORDS("INFO"), &reply)) {
         return false;
     }
-    const uint64_t backlog = info_number(reply.text, "repl_backlog_size");
+    const uint64_t backlog = response_info_number(reply.text, "repl_backlog_size");
     if (backlog / MIB < BACKLOG_MIB_MIN && !check->source->uses_scan) {
         migrate_say("Warning: the backlog of %s has only %" PRIu64 " MiB, so a short interruption "
                     "may need a new full copy. Fix: CONFIG SET repl-backlog-size 256mb",
                     shard->address, backlog / MIB);
     }
-    check->memory += info_number(reply.text, "used_memory_dataset");
+    check->memory += response_info_number(reply.text, "used_memory_dataset");
     return true;
 }
 
@@ -263,7 +263,7 @@ static bool check_cluster(struct check *check)
     if (!target_demand(&migration->target, WORDS("INFO", "memory"), &info)) {
         return migrate_fail_at_target(migration);
     }
-    const uint64_t limit = info_number(info.text, "maxmemory");
+    const uint64_t limit = response_info_number(info.text, "maxmemory");
     if (limit != 0 && check->memory > limit) {
         check->problem_count++;
         migrate_say("Problem: the source's data uses %" PRIu64 " MiB, but the cluster's limit is "

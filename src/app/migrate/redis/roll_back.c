@@ -24,7 +24,7 @@ static bool check_replica(struct source *source)
                             "wait until it is in sync",
                             shard->address);
     }
-    if (info_number(info.text, "unexpected_error_replies") > 0) {
+    if (response_info_number(info.text, "unexpected_error_replies") > 0) {
         return migrate_fail("%s failed to apply some writes of the cluster; its log lists them. To "
                             "roll back without them, send it CONFIG RESETSTAT.",
                             shard->address);
@@ -48,14 +48,14 @@ static bool await_replica(struct source *source)
         return migrate_fail_at_target(migration);
     }
     const bool has_id = position_set_id(&end, info_field(info.text, "master_replid"));
-    end.offset = info_number(info.text, "master_repl_offset");
+    end.offset = response_info_number(info.text, "master_repl_offset");
     const uint64_t until_us = io_clock_us(migration->io) + shard->channel.timeout_ms * 1000ULL;
     do {
         if (!shard_demand(shard, WORDS("INFO", "replication"), &info)) {
             return false;
         }
         if (has_id && slice_is_word(info_field(info.text, "master_replid"), end.id) &&
-            info_number(info.text, "slave_repl_offset") >= end.offset) {
+            response_info_number(info.text, "slave_repl_offset") >= end.offset) {
             return true;
         }
     } while (io_clock_us(migration->io) < until_us && channel_sleep(migration->io, POLL_MS));
@@ -72,7 +72,7 @@ static bool store_position(struct source *source)
     if (!shard_demand(shard, WORDS("INFO", "replication"), &info)) {
         return false;
     }
-    const uint64_t first = info_number(info.text, "second_repl_offset");
+    const uint64_t first = response_info_number(info.text, "second_repl_offset");
     if (first == 0 || !position_set_id(&start, info_field(info.text, "master_replid"))) {
         return true; /* Without a position, following starts with a full copy. */
     }

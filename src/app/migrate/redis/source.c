@@ -68,7 +68,7 @@ static bool set_goal(struct shard *shard, struct goal *goal)
         return false;
     }
     (void)position_set_id(&goal->position, info_field(reply.text, "master_replid"));
-    goal->position.offset = info_number(reply.text, "master_repl_offset");
+    goal->position.offset = response_info_number(reply.text, "master_repl_offset");
     return true;
 }
 
@@ -254,7 +254,7 @@ static bool open_source(struct source *source)
     if (!shard_demand(&source->shards[0], WORDS("INFO", "cluster"), &info)) {
         return false;
     }
-    source->is_cluster = info_number(info.text, "cluster_enabled") == 1;
+    source->is_cluster = response_info_number(info.text, "cluster_enabled") == 1;
     if (source->is_cluster && !discover(source, &source->shards[0])) {
         return shard_fail(&source->shards[0]);
     }
