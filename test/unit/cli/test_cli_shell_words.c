@@ -237,7 +237,7 @@ static void tab_completes_commands_and_their_options(void **state)
     assert_offers("ou", 2, 7, "outcome");
     assert_offers("  delet", 5, 6, "delete delete-range delete-if");
     assert_offers("delete-", 7, 7, "delete-range delete-if");
-    assert_offers("ex", 2, 2, "expire exit");
+    assert_offers("ex", 2, 2, "expire exit exists expireat expiretime");
     assert_offers("y", 0, 0, "");
     assert_offers("get g", 0, 0, "");
     assert_offers("help ou", 2, 7, "outcome");
@@ -245,7 +245,7 @@ static void tab_completes_commands_and_their_options(void **state)
     assert_offers("list --", 0, 0, "limit start end values");
     assert_offers("list p --l", 1, 5, "limit");
     assert_offers("put k v --", 0, 0, "ttl if-absent");
-    assert_offers("i", 1, 4, "incr");
+    assert_offers("i", 1, 2, "incr incrby incrbyfloat increx info");
     assert_offers("hset", 4, 4, "hset hsetnx hsetex");
     struct completion completion;
     completion_find(slice_of(NULL, 0), &completion);
