@@ -3,6 +3,7 @@
 #include "kv/state.h"
 
 #include "base/memory.h"
+#include "commands/admin/follow.h"
 #include "commands/operations.h"
 #include "commands/reply_value.h"
 
@@ -37,6 +38,7 @@ struct kv *kv_fork(const struct kv *kv)
 void kv_fork_begin(struct kv *fork, uint64_t time_ms)
 {
     struct map *map = &fork->store.map;
+    follow_end_entry(&fork->store);
     map->applied++;
     map->changes.is_written = false;
     map->time_ms = time_ms > map->time_ms ? time_ms : map->time_ms;

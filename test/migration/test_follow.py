@@ -46,8 +46,11 @@ def writes_of_the_source_are_applied_once_and_others_are_refused(env: Environmen
         expect_equal(codes(follow(redis, first, "1", "2", ("INCR", "a"))),
                      [b"FENCED", b"READONLY"], "a write of the previous program")
         expect_equal(follow(redis, second, "1", "2", ("INCR", "a")), [b"OK", 2], "its successor")
-        expect_equal(codes(follow(redis, second, "2", "3", ("EVAL", "return 1", 0))), [b"ERR", 1],
-                     "a transaction with a script")
+        replies = redis.pipeline([("MULTI",), ("KV.FOLLOW", "START", "new", "REDIS", "redis://new"),
+                                  ("EVAL", "return 1", 0), ("EXEC",)])
+        expect_equal(codes(replies[-1]), [b"ERR", 1], "START in a transaction with a script")
+        expect_equal(follow(redis, second, "2", "2", ("EVAL", "return 1", 0)), [b"OK", 1], "AT")
+        expect_equal(codes([redis.ask(*others[-2])]), [b"READONLY"], "the next script")
         expect_equal(redis.ask("KV.FOLLOW", "STOP"), 1, "removed links")
         expect_equal(codes(follow(redis, second, "2", "3", ("INCR", "a"))),
                      [b"NOLINK", b"READONLY"], "a write of the source after the cut-over")
@@ -63,8 +66,6 @@ def the_source_decides_which_messages_of_a_producer_are_duplicates(env: Environm
         writes = [("XADD", "s", "IDMP", "p", message, entry, "f", "v") for message, entry in
                   (("a", now), ("a", "*"), ("imported", "*"), ("a", now + 1))]
         follow(redis, epoch, "", "1", *writes)
-        expect_equal(codes(follow(redis, second, "2", "3", ("EVAL", "return 1", 0))), [b"ERR", 1],
-                     "a transaction with a script")
         expect_equal(redis.ask("KV.FOLLOW", "STOP"), 1, "removed links")
         expect_equal(redis.pipeline([writes[1], ("XLEN", "s")]), [b"%d-0" % (now + 1), 2],
                      "a retry after the cut-over")

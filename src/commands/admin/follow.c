@@ -118,6 +118,9 @@ static bool start(struct store *store, struct reader *arguments)
 {
     struct source_link link = {0};
     struct source_link old;
+    if (store->notes != NULL) { /* A fork does not know the entry's index, which is the epoch. */
+        return fail(store, "ERR KV.FOLLOW START cannot be in a transaction with a script");
+    }
     if (!parse_text(store, arguments, link.name)) {
         return false;
     }
@@ -204,9 +207,7 @@ static void execute_follow(struct store *store, struct reader *arguments, struct
     const struct slice action = reader_sized(arguments);
     const size_t count = reader_count_sized(*arguments);
     (void)reply;
-    if (store->notes != NULL) { /* A fork knows neither the entry's index nor its end. */
-        (void)fail(store, "ERR KV.FOLLOW cannot be in a transaction with a script");
-    } else if (slice_is_word(action, "at")) {
+    if (slice_is_word(action, "at")) {
         const bool is_followed = count == 4 ? advance(store, arguments) : fail_syntax(store);
         store->following.state = is_followed ? ENTRY_FOLLOWED : ENTRY_FENCED;
         store->map.keeps_expired = is_followed;
