@@ -43,9 +43,9 @@ void memory_count(uint64_t *counter);
 
 /*
  * Lets malloc keep freed memory for the next large replies. If it returned the memory each time,
- * the system would have to clear the pages again, which takes longer than everything else. The less
- * memory the process may use (`size`), the less it keeps, because keys need it. This affects the
- * whole process.
+ * the kernel would have to zero the pages again, which takes longer than building the reply. `size`
+ * is the process's memory limit: the smaller it is, the less malloc keeps. This affects the whole
+ * process.
  */
 void memory_keep_freed(uint64_t size);
 

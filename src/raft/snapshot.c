@@ -204,7 +204,7 @@ void snapshot_installed(struct raft *raft, const struct raft_installed *installe
     if (position.index > raft->commit_index) {
         install(raft, position, installed->membership);
     } else {
-        /* The log caught up during the transfer, but may not be durable as far as the snapshot. */
+        /* The log caught up during the transfer. The snapshot makes its entries durable. */
         durable_raise(&raft->durable, position.index);
     }
     if (raft->role == RAFT_FOLLOWER && raft->leader != 0) {

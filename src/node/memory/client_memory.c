@@ -98,7 +98,7 @@ void client_memory_read(struct client_memory *memory)
         memory->trimmed_us = io_clock_us(node->io);
         memory->trim_took_us = memory->trimmed_us - now_us;
         if (now_us < memory->trim_until_us) {
-            node->memory.read_us = 0; /* The leader should hear of the result. */
+            node->memory.read_us = 0; /* Report the freed memory to the leader. */
         }
     }
     const bool is_pressed = memory->pressure != PRESSURE_NONE;

@@ -86,8 +86,8 @@ void client_memory_read(struct client_memory *memory);
 /* Call it once a turn. */
 void client_memory_step(struct kvapp_node *node);
 
-/* A request has exceeded its memory budget and was undone. Returns the memory that it has used to
- * the system in the next seconds, so that it does not count against the next requests. */
+/* Call it when a request was rolled back for exceeding its memory budget. For two seconds, readings
+ * then trim the heap (up to 1 GiB), so that the freed memory no longer counts as used. */
 void client_memory_note_undone(struct client_memory *memory);
 
 static inline enum memory_pressure client_memory_pressure(struct client_memory *memory)

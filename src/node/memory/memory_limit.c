@@ -380,9 +380,9 @@ static void return_evicted(struct memory_limit *limit, uint64_t state)
 }
 
 /*
- * Buffers are gone in a moment, and exceeding `maxmemory` kills nothing. So a cache always keeps a
- * quarter of its room, which is enough for the largest request, and half of it during an upload.
- * Otherwise it might evict what the request stores, or refuse the request with no key left.
+ * Request buffers are short-lived, and exceeding `maxmemory` causes no OOM kill. So however large
+ * they are, keys may use a quarter of the cache's capacity, or half of it during an upload.
+ * Otherwise the cache might evict what a request has just stored, or reject writes while empty.
  */
 static void tolerate_buffers(struct memory_limit *limit, uint64_t now_us)
 {
@@ -412,8 +412,8 @@ static void consider_request(const struct memory_limit *limit, struct peer_memor
     report->state_max = least(report->state_max, rest > kept ? rest : kept);
 }
 
-/* malloc_trim() cannot return what malloc keeps for other threads, so malloc has to know the limit.
- * A node that does not own the signals does not own the process either. */
+/* Retunes malloc when the limit changes, because malloc_trim() does not shrink the arenas of other
+ * threads. That affects the whole process, so only a node that also handles signals does it. */
 static void read_max(struct memory_limit *limit, const struct io_memory *memory)
 {
     const uint64_t max = memory_limit_max(limit);

@@ -115,7 +115,7 @@ void compaction_run(struct kvapp_node *node)
     uint64_t base = raft_base_index(node->core.raft);
     uint64_t newest = storage_snapshot_newest(node->core.storage);
     if (newest > node->core.commit_index) {
-        /* This server was elected while it stored the snapshot of its predecessor. */
+        /* Not committed here yet: this server was elected while saving a received snapshot. */
         node->compaction.withheld = true;
         return;
     }
