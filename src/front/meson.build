@@ -58,7 +58,7 @@ front_etcd_lib = static_library(
     'etcd/gateway/http2.c', 'etcd/gateway/pages.c', 'etcd/gateway/response.c',
     'etcd/gateway/schema.c', 'etcd/gateway/to_json.c', 'etcd/gateway/websocket.c',
     'etcd/gateway/websocket_frames.c',
-    'etcd/grpc/framing.c', 'etcd/grpc/grpc.c', 'etcd/grpc/gzip.c',
+    'etcd/grpc/grpc.c', 'etcd/grpc/gzip.c',
     'etcd/http2/connection.c', 'etcd/http2/headers.c', 'etcd/http2/stream.c',
     'etcd/kv_service.c', 'etcd/lease_service.c', 'etcd/notes.c', 'etcd/rights.c',
     'etcd/services.c', 'etcd/submit.c', 'etcd/auth/users.c', 'etcd/leader/duties.c', 'etcd/leader/outage.c',

@@ -82,6 +82,8 @@ uint64_t io_tls_expires_ms(const struct io_tls *tls);
  * its last 30 days. Then also returns its end, and the name of that authority or "". The name is
  * valid until the files are read again. */
 bool io_tls_is_old(const struct io_tls *tls, uint64_t *ret_expires_ms, const char **ret_authority);
+/* Makes io_tls_connect offer "h2" by ALPN, as gRPC servers require, until io_tls_reload. */
+void io_tls_offer_http2(struct io_tls *tls);
 /* Streams keep what they need. `tls` may be NULL. */
 void io_tls_free(struct io_tls *tls);
 

@@ -40,9 +40,6 @@ void tls_send_start(struct tls_stream *tls, struct io_send *send);
 struct slice tls_encrypt_now(struct tls_stream *tls, struct slice bytes);
 void tls_stream_close(struct tls_stream *tls, struct io_close *close);
 
-/* Lets io_tls_connect offer "h2" by ALPN, as gRPC servers require. io_tls_reload forgets it. */
-void io_tls_offer_http2(struct io_tls *tls);
-
 /* ---- for the files of TLS ---- */
 
 /* Writes the cause of a failed handshake to `text`, unless the check of the certificate has already

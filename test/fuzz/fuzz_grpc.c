@@ -1,9 +1,11 @@
 /*
  * Takes any bytes for the body of a gRPC request, for a timeout, and for the text of a status. The
- * messages that are found must give the same bytes again when they are framed.
+ * messages that are found must give the same bytes again when they are framed. The same bytes are
+ * also what a server sends to the gRPC client.
  */
 #include "base/protobuf.h"
-#include "front/etcd/grpc/framing.h"
+#include "client/links/grpc_client.h"
+#include "wire/grpc.h"
 
 enum { MESSAGE_SIZE_MAX = 1024 };
 
@@ -46,12 +48,36 @@ static void check_status_text(struct slice bytes)
     buf_done(&header);
 }
 
+static void check_client(struct slice received)
+{
+    const struct grpc_request request = {.method = "KV/Range", .is_stream = received.size % 2 == 0};
+    struct grpc_client client;
+    struct buf in = {0};
+    struct buf out = {0};
+    struct slice message;
+    grpc_client_init(&client, "etcd:2379", false);
+    grpc_client_start(&client, &request);
+    for (size_t at = 0; grpc_client_exchange(&client, &in, &out) && at < received.size; at++) {
+        while (request.is_stream && grpc_client_next(&client, &message)) {
+            (void)protobuf_is_message(message);
+        }
+        buf_put_u8(&in, received.data[at]);
+    }
+    if (client.has_ended && !grpc_client_response(&client, &message)) {
+        CHECK(client.code != GRPC_OK && strchr(client.error, '\n') == NULL);
+    }
+    grpc_client_done(&client);
+    buf_done(&in);
+    buf_done(&out);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     uint64_t us = 0;
     if (size > 0) {
         check_messages(slice_of(data, size));
         check_status_text(slice_of(data, size));
+        check_client(slice_of(data, size));
         CHECK(!grpc_parse_timeout(slice_of(data, size), &us) || (us > 0 && us < INT64_MAX));
     }
     return 0;

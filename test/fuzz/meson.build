@@ -7,7 +7,7 @@ decoders = {
         '../../src/front/etcd/gateway/from_json.c', '../../src/front/etcd/gateway/schema.c',
         '../../src/front/etcd/gateway/to_json.c', '../../src/front/http/http_body.c',
     ),
-    'fuzz_grpc': files('../../src/front/etcd/grpc/framing.c'),
+    'fuzz_grpc': files('../../src/client/links/grpc_client.c'),
     'fuzz_http': files('../../src/front/http/http_request.c'),
     'fuzz_resp_reply': files('../../src/client/links/resp_reply.c'),
     'fuzz_migrate': files('../../src/app/migrate/response.c', '../../src/app/migrate/url.c'),
@@ -27,7 +27,7 @@ foreach name : [
         include_directories: include_directories('../wire'),
         link_with: name == 'fuzz_resp' ? [] : [wire_messages, cli_lib],
         link_args: get_option('fuzz') ? ['-fsanitize=fuzzer'] : [],
-        dependencies: [wire, redis, kv, lz4, zlib] + (name == 'fuzz_resp' ? [front_redis] : []),
+        dependencies: [wire, redis, kv, lz4, nghttp2, zlib] + (name == 'fuzz_resp' ? [front_redis] : []),
     )
 endforeach
 

@@ -88,7 +88,9 @@ def rdb():
 
 
 def grpc():
-    """Bodies with several messages, and timeouts."""
+    """Bodies with several messages, timeouts, and a server's SETTINGS, HEADERS, DATA, trailers."""
+    yield (b"\0\0\0\4\0\0\0\0\0" b"\0\0\1\1\4\0\0\0\1\x88"
+           b"\0\0\7\0\0\0\0\0\1\0\0\0\0\2\x08\1" b"\0\0\x0f\1\5\0\0\0\1\0\x0bgrpc-status\x010")
     yield b"\0\0\0\0\6\x0a\1a\x12\1b" + bytes(5) + b"\0\0\0\0\2\x1a\0\1\0\0\0\1x"
     yield b"99999999H"
     yield b"250m"

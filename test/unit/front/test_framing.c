@@ -1,6 +1,6 @@
-/* Where messages end in gRPC (front/etcd/grpc/framing.h) and in HTTP/1.1 (http/http_body.h). */
-#include "front/etcd/grpc/framing.h"
+/* Where messages end in gRPC (wire/grpc.h) and in HTTP/1.1 (http/http_body.h). */
 #include "front/http/http_body.h"
+#include "wire/grpc.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

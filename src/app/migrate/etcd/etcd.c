@@ -5,7 +5,6 @@
 #include "cli/interrupt.h"
 #include "etcd/import.h"
 #include "etcd/messages.h"
-#include "io/tls_stream.h"
 
 #include <inttypes.h>
 

@@ -40,15 +40,6 @@ struct known_ttl {
 /* As a key, it is the least one. As the end of a range, it means that there is no end. */
 static const struct slice ZERO_BYTE = {(const uint8_t *)"", 1};
 
-/* Consumes the request. */
-static bool call(struct etcd_source *source, const char *method, struct buf *request)
-{
-    const bool is_done = grpc_call(source->calls, method, buf_slice(&source->token),
-                                   buf_slice(request), &source->response);
-    buf_done(request);
-    return is_done;
-}
-
 static bool has_failed_with(const struct etcd_source *source, enum etcd_error error)
 {
     return strstr(source->failure.text, etcd_error_text(error)) != NULL;
@@ -61,30 +52,49 @@ bool etcd_source_has_compacted(const struct etcd_source *source)
 
 /* ---- connecting ---- */
 
+static bool call_once(struct etcd_source *source, const char *method, struct slice message)
+{
+    const struct grpc_request request = {
+        .method = method, .token = buf_slice(&source->token), .message = message};
+    return grpc_call(&source->calls, &request, &source->response);
+}
+
 static bool log_in(struct etcd_source *source)
 {
     struct buf request = {0};
     protobuf_put_bytes(&request, ASKED_NAME, slice_of_string(source->user));
     protobuf_put_bytes(&request, ASKED_PASSWORD, slice_of_string(source->password));
-    if (!call(source, "Auth/Authenticate", &request)) {
+    buf_clear(&source->token);
+    const bool is_done = call_once(source, "Auth/Authenticate", buf_slice(&request));
+    buf_done(&request);
+    if (!is_done) {
         return has_failed_with(source, ETCD_ERR_AUTH_NOT_ENABLED);
     }
     buf_append_slice(&source->token, protobuf_bytes(buf_slice(&source->response), LOGIN_TOKEN));
     return true;
 }
 
+/* Frees the request. Renews an expired token, because a copy can outlast a JWT. */
+static bool call(struct etcd_source *source, const char *method, struct buf *request)
+{
+    bool is_done = call_once(source, method, buf_slice(request));
+    if (!is_done && source->token.size > 0 && source->calls.client.code == GRPC_UNAUTHENTICATED) {
+        is_done = log_in(source) && call_once(source, method, buf_slice(request));
+    }
+    buf_done(request);
+    return is_done;
+}
+
 bool etcd_source_connect(struct etcd_source *source)
 {
-    source->calls = grpc_connect(source->peer, &source->failure);
-    return source->calls != NULL && (source->user == NULL || log_in(source)) &&
-           etcd_source_probe(source, 0);
+    return grpc_connect(&source->calls, source->peer, &source->failure) &&
+           (source->user == NULL || log_in(source)) && etcd_source_probe(source, 0);
 }
 
 void etcd_source_disconnect(struct etcd_source *source)
 {
-    grpc_close(source->calls);
-    grpc_close(source->watch);
-    source->calls = source->watch = NULL;
+    grpc_close(&source->calls);
+    grpc_close(&source->watch);
     buf_done(&source->token);
     buf_done(&source->response);
     etcd_source_forget_ttls(source);
@@ -157,8 +167,9 @@ void etcd_scan_done(struct etcd_scan *scan)
 
 bool etcd_source_watch(struct etcd_source *source, int64_t revision)
 {
-    grpc_close(source->watch);
-    source->watch = grpc_connect(source->peer, &source->failure);
+    if (!grpc_connect(&source->watch, source->peer, &source->failure)) {
+        return false;
+    }
     source->events = (struct reader){0};
     source->is_fragment = false;
     struct buf request = {0};
@@ -168,11 +179,13 @@ bool etcd_source_watch(struct etcd_source *source, int64_t revision)
     protobuf_put_number(&request, CREATE_START_REVISION, (uint64_t)revision);
     protobuf_put_number(&request, CREATE_FRAGMENT, true);
     protobuf_end(&request, begin);
-    const bool is_open =
-        source->watch != NULL && grpc_open_stream(source->watch, "Watch/Watch",
-                                                  buf_slice(&source->token), buf_slice(&request));
+    grpc_client_start(&source->watch.client,
+                      &(struct grpc_request){.method = "Watch/Watch",
+                                             .token = buf_slice(&source->token),
+                                             .message = buf_slice(&request),
+                                             .is_stream = true});
     buf_done(&request);
-    return is_open;
+    return true;
 }
 
 static bool fail_canceled(struct etcd_source *source, struct slice response)
@@ -180,7 +193,8 @@ static bool fail_canceled(struct etcd_source *source, struct slice response)
     const struct slice reason = protobuf_number(response, WATCH_COMPACTED) != 0
                                     ? slice_of_string(etcd_error_text(ETCD_ERR_COMPACTED))
                                     : protobuf_bytes(response, WATCH_REASON);
-    grpc_set_failure(&source->failure, "the watch was canceled: ", reason);
+    (void)grpc_fail(&source->watch, GRPC_UNAVAILABLE,
+                    reason.size > 0 ? reason : slice_of_string("the watch was canceled"));
     source->failure.is_temporary = !has_failed_with(source, ETCD_ERR_PERMISSION_DENIED);
     return false;
 }
@@ -191,7 +205,7 @@ bool etcd_source_next_event(struct etcd_source *source, bool waits, struct slice
         return true;
     }
     struct slice response;
-    if (!grpc_receive(source->watch, waits, &response)) {
+    if (!grpc_receive(&source->watch, waits, &response)) {
         return false;
     }
     if (protobuf_number(response, WATCH_CANCELED) != 0) {

@@ -5,15 +5,15 @@
 #ifndef APP_MIGRATE_ETCD_SOURCE_H
 #define APP_MIGRATE_ETCD_SOURCE_H
 
-#include "app/migrate/etcd/grpc.h"
+#include "app/migrate/etcd/grpc_channel.h"
 
 struct etcd_source {
     const struct grpc_peer *peer;
     const char *user; /* NULL: no login */
     const char *password;
     struct grpc_failure failure;
-    struct grpc *calls;
-    struct grpc *watch; /* has its own connection, so that unread events hold up no call */
+    struct grpc_channel calls;
+    struct grpc_channel watch; /* separate, so that unread events block no call */
     struct buf token;
     struct buf response;
     uint64_t cluster_id;

@@ -2,10 +2,10 @@
 
 #include "front/connections.h"
 #include "front/etcd/gateway/pages.h"
-#include "front/etcd/grpc/framing.h"
 #include "front/etcd/services.h"
 #include "front/etcd/transport.h"
 #include "front/http/http_host.h"
+#include "wire/grpc.h"
 
 #include <strings.h>
 

@@ -10,12 +10,12 @@
 #include "base/memory.h"
 #include "etcd/errors.h"
 #include "front/etcd/etcd_front.h"
-#include "front/etcd/grpc/framing.h"
 #include "front/etcd/grpc/gzip.h"
 #include "front/etcd/http2/headers.h"
 #include "front/etcd/http2/stream.h"
 #include "front/etcd/services.h"
 #include "front/front.h"
+#include "wire/grpc.h"
 
 #include <stdio.h>
 #include <stdlib.h>

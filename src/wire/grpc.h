@@ -4,8 +4,8 @@
  *
  *     u8: 1 if compressed │ u32, big-endian: size │ the message
  */
-#ifndef FRONT_ETCD_GRPC_FRAMING_H
-#define FRONT_ETCD_GRPC_FRAMING_H
+#ifndef WIRE_GRPC_H
+#define WIRE_GRPC_H
 
 #include "base/bytes.h"
 

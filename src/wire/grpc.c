@@ -1,4 +1,4 @@
-#include "front/etcd/grpc/framing.h"
+#include "wire/grpc.h"
 
 #include "base/number.h"
 
