@@ -185,8 +185,6 @@ static void check_end(struct rdb_input *input, uint64_t version)
 bool rdb_read_file(struct rdb_input *input, struct rdb_visitor *visitor)
 {
     struct file_reading reading = {.input = input, .visitor = visitor};
-    struct rdb_templates templates = {0};
-    input->templates = &templates;
     const uint64_t version = read_version(input);
     bool goes_on = !input->has_error;
     while (goes_on) {
@@ -199,8 +197,7 @@ bool rdb_read_file(struct rdb_input *input, struct rdb_visitor *visitor)
     if (goes_on && !input->has_error) {
         check_end(input, version);
     }
-    input->templates = NULL;
-    rdb_templates_done(&templates);
+    rdb_templates_done(&input->templates);
     buf_done(&reading.rooms[0]);
     buf_done(&reading.rooms[1]);
     return goes_on && !input->has_error;

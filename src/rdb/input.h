@@ -8,6 +8,12 @@
 
 #include "base/bytes.h"
 
+/* The field names that a file's compact hashes share: see template.h. */
+struct rdb_templates {
+    struct buf names; /* of all templates, each with its size u32 */
+    struct buf index; /* sorted by id */
+};
+
 struct rdb_input {
     struct slice window; /* bytes that were not read yet */
     /* Returns the bytes behind the window, which is empty, and which may be overwritten; none at
@@ -21,7 +27,7 @@ struct rdb_input {
     uint64_t packed_max; /* the same for a string that contains many elements; it is an error */
 
     bool is_valkey; /* Valkey 9 or later wrote the bytes: some types mean something else. */
-    struct rdb_templates *templates; /* of the file that is being read (template.h); or NULL */
+    struct rdb_templates templates; /* rdb_read_file frees them. */
 
     uint64_t position; /* of the end of the window in everything that is read */
     uint64_t checksum; /* of the bytes before `summed` */

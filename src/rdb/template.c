@@ -17,11 +17,16 @@ static bool fail_hash(struct rdb_input *input)
 
 /* ---- names ---- */
 
+/* The names are held in memory together, and may be compressed, so they need a limit. */
 static void read_counted_names(struct rdb_input *input, struct buf *names)
 {
+    const size_t begin = names->size;
     struct buf room = {0};
     for (uint64_t count = rdb_read_length(input); count > 0 && !input->has_error; count--) {
         buf_put_sized(names, rdb_read_string(input, &room));
+        if (names->size - begin > input->packed_max) {
+            rdb_fail(input, "the field names of a compact hash are too large");
+        }
     }
     buf_done(&room);
 }
@@ -70,7 +75,7 @@ static const struct shared_template *find(const struct rdb_templates *templates,
 
 void rdb_read_template(struct rdb_input *input)
 {
-    struct rdb_templates *templates = input->templates;
+    struct rdb_templates *templates = &input->templates;
     struct buf *index = &templates->index;
     struct shared_template added = {.id = rdb_read_length(input), .offset = templates->names.size};
     size_t at = 0;
@@ -91,14 +96,13 @@ void rdb_read_template(struct rdb_input *input)
 static struct slice shared_names(struct rdb_input *input, uint64_t id)
 {
     size_t at = 0;
-    const struct shared_template *found =
-        input->templates == NULL ? NULL : find(input->templates, id, &at);
+    const struct shared_template *found = find(&input->templates, id, &at);
     if (found == NULL) {
         rdb_fail(input, "a compact hash refers to a template that is missing");
         return slice_of(NULL, 0);
     }
     input->skipped = found->skipped > input->skipped ? found->skipped : input->skipped;
-    return slice_of(input->templates->names.data + found->offset, found->size);
+    return slice_of(input->templates.names.data + found->offset, found->size);
 }
 
 void rdb_templates_done(struct rdb_templates *templates)

@@ -14,12 +14,6 @@
 
 #include "rdb/value.h"
 
-/* A zeroed struct has no templates. */
-struct rdb_templates {
-    struct buf names; /* of all templates, each with its size u32 */
-    struct buf index; /* sorted by id */
-};
-
 /* Reads what follows RDB_TEMPLATE, and adds it to input->templates. */
 void rdb_read_template(struct rdb_input *input);
 

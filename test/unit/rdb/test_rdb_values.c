@@ -123,6 +123,20 @@ static void a_compact_hash_has_a_value_for_each_name(void **state)
     assert_value(RDB_HASH_SHARED_TEMPLATE, "07 0178 0179", NULL);
 }
 
+static void the_names_of_a_compact_hash_are_limited_together(void **state)
+{
+    (void)state;
+    struct listing listing = {.sink = {.take = take}};
+    struct rdb_input input;
+    struct buf value = bytes_of("01 02 0161 0162 0178 0179");
+    rdb_input_begin(&input, buf_slice(&value), NULL);
+    input.packed_max = 8;
+    assert_false(rdb_read_value(&input, RDB_HASH_TEMPLATE, &listing.sink));
+    assert_non_null(strstr(input.error, "too large"));
+    buf_done(&listing.text);
+    buf_done(&value);
+}
+
 static void compact_hashes_share_the_templates_of_their_file(void **state)
 {
     (void)state;
@@ -259,6 +273,7 @@ int main(void)
         cmocka_unit_test(a_zipmap_is_a_hash),
         cmocka_unit_test(the_value_of_a_module_is_skipped),
         cmocka_unit_test(a_compact_hash_has_a_value_for_each_name),
+        cmocka_unit_test(the_names_of_a_compact_hash_are_limited_together),
         cmocka_unit_test(compact_hashes_share_the_templates_of_their_file),
         cmocka_unit_test(a_file_of_valkey_9_has_fields_that_expire),
         cmocka_unit_test(a_stream_of_redis_8_6_has_producers),
