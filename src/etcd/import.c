@@ -3,6 +3,7 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "base/number.h"
+#include "base/pause.h"
 #include "base/protobuf.h"
 #include "commands/admin/etcd_import.h"
 #include "commands/reply_value.h"
@@ -100,6 +101,7 @@ static const char *events_flaw(struct slice message, int64_t revision, bool is_l
     const char *flaw = NULL;
     struct reader reader = reader_of(message);
     for (struct slice event; flaw == NULL && next_repeated(&reader, IMPORT_EVENT, &event);) {
+        pause_point(PAUSE_COMPARE);
         flaw = event_flaw(event, revision, is_loaded);
     }
     return flaw;
@@ -109,17 +111,19 @@ static int by_position(const void *first, const void *second)
 {
     const uint8_t *a = ((const struct event *)first)->bytes.data;
     const uint8_t *b = ((const struct event *)second)->bytes.data;
+    pause_point(PAUSE_COMPARE);
     return (a > b) - (a < b);
 }
 
 static int by_key(const void *first, const void *second)
 {
+    pause_point(PAUSE_COMPARE);
     const int order =
         slice_compare(((const struct event *)first)->key, ((const struct event *)second)->key);
     return order != 0 ? order : by_position(first, second);
 }
 
-/* Some Txns of etcd change a key twice in a revision. Here only the last change counts. */
+/* An etcd Txn can change a key twice in one revision. Only the last change is stored. */
 static struct events events_of_revision(struct slice message)
 {
     struct events events = {0};
@@ -139,13 +143,14 @@ static struct events events_of_revision(struct slice message)
     return events;
 }
 
-/* A watch does not report revoked leases, so a lease goes with its last key. */
+/* A watch does not report revoked leases, so a lease is removed with its last key. */
 static void store_event(struct writer *writer, struct slice event, bool is_loaded)
 {
     struct map *map = &writer->store->map;
     const struct pair pair = pair_decode(protobuf_bytes(event, IMPORT_EVENT_KV));
     struct pair old = {0};
     struct etcd_lease lease;
+    pause_point(PAUSE_SORT);
     (void)pair_find(map, pair.key, writer->before, &old);
     if (event_deletes(event)) {
         writer_delete(writer, pair.key);
@@ -158,12 +163,7 @@ static void store_event(struct writer *writer, struct slice event, bool is_loade
     lease_remove_if_unused(map, old.lease);
 }
 
-/* ---- actions: each returns why it has changed nothing, or NULL ---- */
-
-static bool is_loading(const struct writer *writer)
-{
-    return writer->keyspace.revision < writer->keyspace.compacted;
-}
+/* ---- actions: each returns NULL, or an error before it changes anything ---- */
 
 static const char *begin(struct writer *writer, int64_t revision, struct slice message)
 {
@@ -182,8 +182,8 @@ static const char *begin(struct writer *writer, int64_t revision, struct slice m
 
 static const char *load(struct writer *writer, int64_t revision, struct slice message)
 {
-    const char *flaw =
-        is_loading(writer) ? events_flaw(message, revision, true) : "BEGIN is missing";
+    const char *flaw = keyspace_is_loading(&writer->keyspace) ? events_flaw(message, revision, true)
+                                                              : "BEGIN is missing";
     struct reader reader = reader_of(message);
     for (struct slice event; flaw == NULL && next_repeated(&reader, IMPORT_EVENT, &event);) {
         store_event(writer, event, true);
@@ -205,29 +205,50 @@ static const char *apply(struct writer *writer, int64_t revision, struct slice m
         }
     }
     free(events.at);
-    writer->keyspace.revision = revision; /* also if its changes have canceled out */
+    writer->keyspace.revision = revision; /* even if its changes cancel out */
     keyspace_save(&writer->keyspace, &writer->store->map);
     return NULL;
 }
 
+static void end_loading(struct map *map)
+{
+    struct keyspace keyspace = keyspace_of(map);
+    if (keyspace_is_loading(&keyspace)) {
+        keyspace.compacted = keyspace.revision;
+        keyspace_save(&keyspace, map);
+    }
+}
+
 static const char *open_loaded(struct writer *writer, int64_t revision, struct slice message)
 {
-    (void)message;
-    if (is_loading(writer)) {
-        writer->keyspace.compacted = revision;
-        keyspace_save(&writer->keyspace, &writer->store->map);
-    }
+    (void)revision, (void)message;
+    end_loading(&writer->store->map);
     return NULL;
+}
+
+/* `visit` may change or remove the lease. */
+static void for_each_lease(struct map *map, void (*visit)(struct map *map, int64_t id))
+{
+    struct etcd_lease_walk walk;
+    struct etcd_lease lease;
+    for (etcd_leases_begin(&walk, map, 0); etcd_leases_next(&walk, &lease);
+         etcd_leases_begin(&walk, map, lease.id)) {
+        pause_point(PAUSE_SORT);
+        visit(map, lease.id);
+    }
 }
 
 static const char *store_leases(struct writer *writer, int64_t revision, struct slice message)
 {
+    struct map *map = &writer->store->map;
     (void)revision;
+    for_each_lease(map, lease_remove_if_unused); /* left by a cut-over that failed */
     struct reader reader = reader_of(message);
     for (struct slice lease; next_repeated(&reader, IMPORT_LEASE, &lease);) {
         const int64_t id = (int64_t)protobuf_number(lease, IMPORT_LEASE_ID);
+        pause_point(PAUSE_SORT);
         if (id != 0) {
-            lease_import(&writer->store->map, id, protobuf_number(lease, IMPORT_LEASE_TTL));
+            lease_import(map, id, protobuf_number(lease, IMPORT_LEASE_TTL));
         }
     }
     return NULL;
@@ -309,6 +330,20 @@ static void execute_import(struct store *store, struct reader *arguments, struct
     buf_done(&message);
     buf_clear(&store->value);
     buf_shrink(&store->value, ETCD_REQUEST_SIZE_MAX);
+}
+
+static void restart_lease(struct map *map, int64_t id)
+{
+    struct etcd_lease lease;
+    if (etcd_lease_find(map, id, &lease)) {
+        lease_import(map, id, (uint64_t)lease.ttl);
+    }
+}
+
+void etcd_import_end(struct map *map)
+{
+    end_loading(map);
+    for_each_lease(map, restart_lease);
 }
 
 /* ---- KV.ETCDSCAN ---- */

@@ -11,12 +11,12 @@
  *     LOAD     events                  stores keys as they were at that revision
  *     APPLY    events                  adds the next revision, with its history
  *     OPEN                             makes the loaded revision readable
- *     LEASES   leases                  stores leases, also those without keys
+ *     LEASES   leases                  updates all TTLs; replaces the leases without keys
  *     USERS    roles, users, secret    replaces all roles and users, but keeps their passwords
  *
  * All actions but BEGIN and APPLY name the keyspace's present revision. After BEGIN, the compacted
  * revision is one higher than that, so no client can read an incomplete copy. The first APPLY ends
- * this state. If etcd has no next revision, OPEN does.
+ * this state. If etcd has no next revision, OPEN does. Removing the link also ends it.
  *
  *     KV.ETCDSCAN revision cursor
  *

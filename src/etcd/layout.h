@@ -38,6 +38,12 @@ struct keyspace {
 struct keyspace keyspace_of(const struct map *map);
 void keyspace_save(const struct keyspace *keyspace, struct map *map);
 
+/* Whether it holds an incomplete copy of an etcd (import.h), which clients must not read. */
+static inline bool keyspace_is_loading(const struct keyspace *keyspace)
+{
+    return keyspace->revision < keyspace->compacted;
+}
+
 /* ---- items ---- */
 
 /* Returns the items of a database, also if it was not created yet. */

@@ -3,9 +3,7 @@
  * end has passed exists until an entry ends it, and a keepalive before that entry renews it.
  */
 #include "base/mutation.h"
-#include "base/pause.h"
 #include "base/protobuf.h"
-#include "commands/admin/etcd_import.h"
 #include "etcd/execute.h"
 #include "etcd/messages.h"
 
@@ -138,7 +136,7 @@ static struct slice end_key(const struct etcd_lease *lease, struct key_room *roo
     return lease_key(LEASE_ENDS, lease->end_ms, slice_of(id, sizeof id), room);
 }
 
-/* Stores the lease with its whole time from now on. */
+/* Stores the lease with its full TTL from now on. */
 static void store_lease(struct map *map, struct etcd_lease lease)
 {
     struct key_room room;
@@ -272,16 +270,5 @@ void lease_remove_if_unused(struct map *map, int64_t id)
         if (!etcd_lease_keys_next(&walk, &key)) {
             remove_lease(map, &lease);
         }
-    }
-}
-
-void etcd_restart_leases(struct map *map)
-{
-    struct etcd_lease_walk walk;
-    struct etcd_lease lease;
-    for (etcd_leases_begin(&walk, map, 0); etcd_leases_next(&walk, &lease);
-         etcd_leases_begin(&walk, map, lease.id)) {
-        pause_point(PAUSE_COMPARE);
-        lease_import(map, lease.id, (uint64_t)lease.ttl);
     }
 }

@@ -247,7 +247,7 @@ enum etcd_error etcd_execute_txn(struct writer *writer, struct slice request)
     struct buf *page = &writer->store->page;
     struct response nested[TXN_DEPTH_MAX];
     struct txn_walk walk;
-    enum etcd_error error = ETCD_OK;
+    enum etcd_error error = keyspace_is_loading(&writer->keyspace) ? ETCD_ERR_COMPACTED : ETCD_OK;
     txn_walk_begin(&walk, request);
     for (struct txn_step step; error == ETCD_OK && txn_walk_next(&walk, &step);) {
         if (step.kind == TXN_OPERATION) {

@@ -10,7 +10,8 @@ enum { ETCD_IMPORT_NUMBER = 3101 };
 
 extern const struct command_rows etcd_import_rows;
 
-/* Gives every lease its full TTL, from the cluster time on. */
-void etcd_restart_leases(struct map *map);
+/* Hands the keyspace over to clients. Restarts all leases, which their holders have been renewing
+ * in etcd, and makes an incomplete copy readable. */
+void etcd_import_end(struct map *map);
 
 #endif

@@ -197,7 +197,7 @@ static void stop(struct store *store, struct reader *arguments)
         }
     }
     if ((followed & ~store->map.followed & FOLLOWED_ETCD) != 0) {
-        etcd_restart_leases(&store->map); /* Their holders have been renewing them in etcd. */
+        etcd_import_end(&store->map);
     }
     reply_put_integer(&store->page, count);
 }
