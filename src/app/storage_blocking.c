@@ -69,8 +69,7 @@ static const char *describe_stranger(const uint8_t *bytes, size_t size)
         }
     }
     if (size >= 20 && get_u32(bytes + 16) == 0xed0cdaed) {
-        return "is a snapshot of etcd itself; copy the keys of a running etcd with `etcdctl "
-               "make-mirror`";
+        return "is a snapshot of etcd itself; copy the keys of a running etcd with `kvapp migrate`";
     }
     return size == 0 ? "is empty" : "is no backup of kvapp";
 }

@@ -2,14 +2,17 @@
 
 import contextlib
 import os
+import re
+import shlex
 import shutil
+import signal
 import socket
 import subprocess
 import sys
 import tempfile
 import threading
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from typing import Any
 
 HERE = os.path.dirname(os.path.abspath(__file__))
@@ -18,7 +21,8 @@ sys.path[:0] = [os.path.join(HERE, "..", "lib"), os.path.join(HERE, "..", "etcd"
 import resp
 import rpc
 from certificates import Authority, openssl
-from cluster import HOST, REPORTS, Cluster, Environment, die_with_parent, environment_of
+from cluster import HOST, REPORTS, Cluster, Environment, die_with_parent
+from migrating import Migrate, Process
 from tap import Skip, case, expect, expect_equal, run, wait_until
 
 import etcd
@@ -66,39 +70,48 @@ class Etcd:
         self.kill()
 
 
+class Relay:
+    """Passes connections to etcd, but holds the response to a cut-over's alarm until `release`."""
+
+    RAISES_ALARM = re.compile(rb"\x08\x01\x10.{9}\x18\x02", re.DOTALL)
+
+    def __init__(self, env: Environment, source: Etcd) -> None:
+        self.target = (HOST, int(source.client_address.split(":")[1]))
+        self.listener = socket.create_server((HOST, env.ports.take()))
+        self.url = "etcd://%s:%d" % self.listener.getsockname()
+        self.is_open = threading.Event()
+        self.release()
+        threading.Thread(target=self.accept, daemon=True).start()
+
+    def release(self) -> None:
+        self.is_open.set()
+
+    def accept(self) -> None:
+        while True:
+            client, server = self.listener.accept()[0], socket.create_connection(self.target)
+            for ends in ((client, server, True), (server, client, False)):
+                threading.Thread(target=self.forward, args=ends, daemon=True).start()
+
+    def forward(self, source: socket.socket, target: socket.socket, has_requests: bool) -> None:
+        with contextlib.suppress(OSError), source:
+            while data := source.recv(65536):
+                if not has_requests:
+                    self.is_open.wait()
+                elif self.RAISES_ALARM.search(data):
+                    self.is_open.clear()
+                target.sendall(data)
+            target.shutdown(socket.SHUT_RDWR)
+
+
 def migrate(env: Environment, cluster: Cluster, *words: str, status: int = 0) -> str:
-    done = env.run("migrate", "--cluster", cluster.text, *words, timeout=60)
-    output = (done.stdout + done.stderr).decode()
-    expect_equal(done.returncode, status, f"the exit status after {output!r}")
-    return output
-
-
-class Follower:
-    """kvapp migrate in the background."""
-
-    def __init__(self, env: Environment, cluster: Cluster, *words: str) -> None:
-        handle, self.path = tempfile.mkstemp(dir=env.folder)
-        self.process = subprocess.Popen(
-            [env.binary, "migrate", "--cluster", cluster.text, *words], stdout=handle,
-            stderr=handle, env=environment_of(), preexec_fn=die_with_parent)
-        os.close(handle)
-
-    def output(self) -> str:
-        with open(self.path, encoding="utf-8") as file:
-            return file.read()
+    return Migrate(env, cluster, *words).expect_exit(status)
 
 
 @contextlib.contextmanager
-def following(env: Environment, cluster: Cluster, *words: str) -> Iterator[Follower]:
-    follower = Follower(env, cluster, *words)
-    try:
-        wait_until(lambda: "Following" in follower.output() or follower.process.poll() is not None,
-                   40, "kvapp migrate has caught up")
-        expect("Following" in follower.output(), "kvapp migrate has failed", follower.output())
-        yield follower
-    finally:
-        follower.process.kill()
-        follower.process.wait()
+def following(env: Environment, cluster: Cluster, *words: str) -> Iterator[Migrate]:
+    follower = Migrate(env, cluster, *words).wait_for("Following")
+    yield follower
+    follower.stop_quietly()
     expect(not REPORTS.search(follower.output()), "a report", follower.output())
 
 
@@ -221,6 +234,74 @@ def following_resumes_after_failures_and_copies_again_after_a_compaction(env: En
     cluster.wait_equal()
 
 
+@case(timeout=120)
+def a_failed_cut_over_explains_its_state_and_can_be_repeated(env: Environment) -> None:
+    cluster = env.cluster(size=1)
+    server = cluster.servers[0]
+    with Etcd(env) as source:
+        old, relay = rpc.Client(source), Relay(env, source)
+
+        def accepts_writes(client: rpc.Client) -> bool:
+            return rpc.error_of(client.put, b"a", b"1") is None
+
+        def fail(fault: Callable[[Migrate], Any], *words: str) -> Migrate:
+            """Injects a fault while etcd is fenced and the cluster still follows it."""
+            cut_over = Migrate(env, cluster, relay.url, "--cut-over", *words)
+            wait_until(lambda: not relay.is_open.is_set() and not accepts_writes(old), 30, "alarm")
+            fault(cut_over)
+            relay.release()
+            return cut_over
+
+        def take_over(_: Migrate) -> None:
+            resp.ask(server.client_address, "KV.FOLLOW", "START", "etcd", "ETCD", "other")
+
+        old.put(b"a", b"0")
+        with following(env, cluster, source.url):
+            pass
+        reopened = "etcd accepts writes as before"
+        fail(lambda cut_over: cut_over.process.send_signal(signal.SIGTERM)).expect_exit(1, reopened)
+        expect(accepts_writes(old), "etcd refuses writes after an interruption")
+        fail(lambda _: server.kill(), "--timeout", "3s").expect_exit(1, reopened)
+        expect(accepts_writes(old), "etcd refuses writes after the loss of the cluster")
+        new = rpc.Client(cluster.start().servers[0])
+
+        fail(Migrate.stop_quietly)
+        with following(env, cluster, source.url) as follower:
+            expect("left its alarm" in follower.output(), "no warning", follower.output())
+        fail(take_over).expect_exit(1, "has taken over", "may refuse writes", "Repeat --cut-over")
+        expect(not accepts_writes(old), "a cut-over has cleared the alarm of another one")
+        expect(not accepts_writes(new), "the cluster accepts writes too early")
+        migrate(env, cluster, source.url, "--cut-over")
+        expect("already complete" in migrate(env, cluster, source.url, "--cut-over"), "a repeat")
+        expect(contents(old) == contents(new), "the keyspaces differ")
+        expect(accepts_writes(new) and not accepts_writes(old), "the wrong side accepts writes")
+
+
+@case(timeout=90)
+def the_commands_of_the_manual_migrate_and_go_back(env: Environment) -> None:
+    cluster = env.cluster(size=1)
+    with open(os.path.join(HERE, "..", "..", "docs", "MIGRATING.md"), encoding="utf-8") as file:
+        page = file.read().split("## From etcd")[1]
+    with Etcd(env) as source, Etcd(env) as empty:
+        old, new, newest = (rpc.Client(one) for one in (source, cluster.servers[0], empty))
+        for name, one in (("old:2379", source), ("db1:9080", cluster.servers[0]),
+                          ("new:2379", empty)):
+            page = page.replace(name, one.client_address)
+        check, follow, verify, cut_over, disarm, mirror = map(shlex.split,
+                                                              re.findall(r"\$ (.*)", page))
+        old.put(b"before", b"1")
+        migrate(env, cluster, *check[2:])
+        with following(env, cluster, *follow[2:]):
+            migrate(env, cluster, *verify[2:])
+            migrate(env, cluster, *cut_over[2:])
+        new.put(b"after", b"2")
+        Process(env, mirror, mirror[0])
+        new.put(b"last", b"3")
+        wait_until(lambda: len(contents(newest)[1]) == 3, 30, "the new etcd has all keys")
+        subprocess.run(disarm, check=True, stdout=subprocess.DEVNULL)
+        old.put(b"reopened", b"4")
+
+
 @case(timeout=90)
 def users_come_along_over_tls(env: Environment) -> None:
     authority = Authority(env.folder)
@@ -272,9 +353,7 @@ def what_does_not_fit_is_named(env: Environment) -> None:
         expect("longer than 4000" in migrate(env, cluster, source.url, status=1), "the copy")
         expect("longer than 4000" in migrate(env, cluster, source.url, "--cut-over", status=1),
                "a cut-over without a complete copy")
-        expect_equal(rpc.error_of(contents, rpc.Client(cluster.servers[0])),
-                     ("OUT_OF_RANGE", COMPACTED), "a read of the incomplete copy")
-        old.put(b"a", b"etcd still takes writes")
+        old.put(b"a", b"etcd still accepts writes")
 
 
 # ---- the server's side ----
@@ -306,6 +385,21 @@ def an_import_needs_its_link_and_possible_revisions(env: Environment) -> None:
             expect(isinstance(imported(redis, "ETCD", bad)[0], resp.Error), "accepted", bad)
             expect(b"kv.etcdimport: " in redis.ask("KV.FOLLOWING")[0][-1], "the link works", bad)
             expect_equal(redis.ask("KV.ETCDSCAN", 0, ""), [9, 0, b""], "the keyspace")
+
+
+@case()
+def an_incomplete_copy_is_unreadable_until_its_link_is_removed(env: Environment) -> None:
+    server = env.cluster(size=1).servers[0]
+    client = rpc.Client(server)
+    with resp.Connection(server.client_address) as redis:
+        imported(redis, "ETCD", action("BEGIN", 9), action("LOAD", 9, {1: b"a", 2: 5, 3: 5, 4: 1}),
+                 *(("KV.ETCDIMPORT", "LEASES", 9, rpc.encode({2: {1: 60, 2: lease}}))
+                   for lease in (1, 2)))
+        for method, request in (("KV/Range", ALL), ("KV/Txn", {2: {1: ALL}})):
+            expect_equal(rpc.error_of(client.call, method, request), ("OUT_OF_RANGE", COMPACTED))
+        redis.ask("KV.FOLLOW", "STOP")
+    expect_equal(len(contents(client)[1]), 1, "keys")
+    expect_equal([one.number(1) for one in client.call("Lease/LeaseLeases", {}).parts(2)], [2])
 
 
 @case()

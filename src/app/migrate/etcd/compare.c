@@ -111,7 +111,7 @@ struct copy_scan {
     struct buf page;
     struct response rest; /* of the page */
     struct slice cursor;  /* in the page */
-    struct slice key;     /* the present one; empty at the end */
+    struct slice key;     /* the current one; empty at the end */
     int64_t digest;
 };
 

@@ -34,6 +34,13 @@ void etcd_follower_done(struct etcd_follower *follower)
     follower->request_count = 0;
 }
 
+bool etcd_follower_connect(struct etcd_follower *follower)
+{
+    etcd_follower_done(follower);
+    follower->setback = SETBACK_AT_SOURCE;
+    return etcd_source_connect(&follower->source);
+}
+
 /* ---- setbacks ---- */
 
 bool etcd_follower_fail(struct etcd_follower *follower, enum setback setback, const char *format,
@@ -67,7 +74,7 @@ static bool fail_refused(struct etcd_follower *follower, const struct response *
     }
     const bool is_temporary = target_is_transient(reply) || response_is_error(reply, "POSITION");
     return etcd_follower_fail(follower, is_temporary ? SETBACK_TEMPORARY : SETBACK_FINAL,
-                              "the cluster has refused a write: %.*s", SHOWN(reply->text));
+                              "the cluster refused a write: %.*s", SHOWN(reply->text));
 }
 
 const char *etcd_follower_problem(struct etcd_follower *follower)
@@ -76,7 +83,7 @@ const char *etcd_follower_problem(struct etcd_follower *follower)
         const char *text = follower->source.failure.text;
         const bool needs_root = strstr(text, etcd_error_text(ETCD_ERR_USER_EMPTY)) != NULL ||
                                 strstr(text, etcd_error_text(ETCD_ERR_PERMISSION_DENIED)) != NULL;
-        (void)snprintf(follower->problem, sizeof follower->problem, "cannot read etcd: %s%s", text,
+        (void)snprintf(follower->problem, sizeof follower->problem, "etcd: %s%s", text,
                        needs_root ? "; log in as a user with the role root (--source-user)" : "");
     }
     return follower->problem;
@@ -119,7 +126,7 @@ void etcd_follower_queue(struct etcd_follower *follower, const char *action, str
     follower->request_count++;
 }
 
-/* An earlier attempt whose outcome was unknown may have moved the link already. */
+/* An earlier attempt with an unknown outcome may already have advanced the link. */
 static bool was_committed(const struct response *reply, const char *position)
 {
     struct slice text = reply->text;
@@ -161,7 +168,7 @@ static bool try_transaction(struct etcd_follower *follower, const char *position
     return true;
 }
 
-/* `suffix` is empty, or has the keys of an incomplete copy. */
+/* `suffix` is empty, or the number of keys in an incomplete copy. */
 static bool commit(struct etcd_follower *follower, const char *suffix)
 {
     const struct channel *channel = &follower->migration->target.channel;
@@ -299,7 +306,7 @@ bool etcd_follower_check_target(struct etcd_follower *follower)
     }
     if (!replaces && link->error[0] != '\0') {
         return etcd_follower_fail(follower, SETBACK_FINAL,
-                                  "an earlier write has failed (%s); --replace starts over",
+                                  "an earlier write failed (%s); --replace starts over",
                                   link->error);
     }
     return check_keyspace(follower, replaces || link->epoch[0] != '\0');
@@ -314,7 +321,7 @@ bool etcd_follower_start(struct etcd_follower *follower)
     if (!target_start(&migration->target, link, migration->replaces)) {
         return etcd_follower_lose_target(follower);
     }
-    /* Clients could write until now. */
+    /* Clients could still write until the link was created. */
     if (is_new && !check_keyspace(follower, migration->replaces)) {
         (void)target_stop(&migration->target, link->name);
         return false;
@@ -467,7 +474,7 @@ static bool take_event(struct etcd_follower *follower, struct slice event)
     }
     if (revision != follower->revision + 1) {
         return etcd_follower_fail(follower, SETBACK_TEMPORARY,
-                                  "etcd has sent revision %" PRId64 " after %" PRId64, revision,
+                                  "etcd sent revision %" PRId64 " after %" PRId64, revision,
                                   follower->revision);
     }
     follower->moved_us = now_us(follower);
@@ -519,4 +526,10 @@ bool etcd_follower_advance(struct etcd_follower *follower, int64_t revision, con
         }
     }
     return true;
+}
+
+bool etcd_follower_catch_up(struct etcd_follower *follower, const char *phase)
+{
+    return etcd_source_probe(&follower->source, 0) &&
+           etcd_follower_advance(follower, follower->source.revision, phase);
 }

@@ -3,7 +3,7 @@
  * of a watch. Each transaction has whole revisions, and moves the link's position:
  *
  *     "CLUSTER REVISION"         the cluster has all of etcd up to this revision
- *     "CLUSTER REVISION KEYS"    the copy has so many keys. Another run starts it again
+ *     "CLUSTER REVISION KEYS"    an incomplete copy with KEYS keys; the next run restarts it
  *
  * CLUSTER is etcd's cluster id, in hexadecimal.
  */
@@ -13,7 +13,7 @@
 #include "app/migrate/etcd/source.h"
 #include "app/migrate/migrate.h"
 
-/* What a function that returns false has met. */
+/* Why a function has returned false. */
 enum setback {
     SETBACK_AT_SOURCE, /* see source.failure */
     SETBACK_TEMPORARY, /* the others: see `problem` */
@@ -37,6 +37,8 @@ struct etcd_follower {
     uint64_t shown_us;
 };
 
+/* Connects to etcd, and discards the previous connection and what was not committed. */
+bool etcd_follower_connect(struct etcd_follower *follower);
 void etcd_follower_done(struct etcd_follower *follower);
 
 /* Sets the setback and the problem. Returns false. */
@@ -64,8 +66,10 @@ bool etcd_follower_resume(struct etcd_follower *follower);
 
 /* Follows until the cluster has this revision. */
 bool etcd_follower_advance(struct etcd_follower *follower, int64_t revision, const char *phase);
+/* The same for etcd's current revision. */
+bool etcd_follower_catch_up(struct etcd_follower *follower, const char *phase);
 
-/* Adds KV.ETCDIMPORT at the present revision to the next transaction. */
+/* Adds KV.ETCDIMPORT at the current revision to the next transaction. */
 void etcd_follower_queue(struct etcd_follower *follower, const char *action, struct slice message);
 
 /* Adds etcd's roles and users to the next transaction, and lists who needs a password. */

@@ -26,18 +26,19 @@ enum { WATCH_CREATE = 1, CREATE_START_REVISION = 3, CREATE_FRAGMENT = 8 };
 enum { WATCH_CANCELED = 4, WATCH_COMPACTED, WATCH_REASON, WATCH_FRAGMENT, WATCH_EVENTS = 11 };
 enum { LEASE_ID = 1, LEASE_GRANTED_TTL = 4, LEASES_LISTED = 2 };
 enum { ASKED_NAME = 1, ASKED_PASSWORD, LOGIN_TOKEN = 2 };
-enum { ALARM_ACTION = 1, ALARM_MEMBER_ID, ALARM_TYPE };
+enum { ALARM_ACTION = 1, ALARM_MEMBER_ID, ALARM_TYPE, ALARMS_LISTED = 2, LISTED_MEMBER_ID = 1 };
 enum { ALARM_ACTIVATE = 1, ALARM_DEACTIVATE = 2, ALARM_CORRUPT = 2 };
 
-/* "kvapp" in ASCII. No member has this id, so clearing the fence never clears a real alarm. */
-static const uint64_t FENCE_MEMBER_ID = 0x6b76617070;
+/* A fence's alarm names a member that does not exist: "kvapp" in ASCII, then the fence's number. */
+static const uint64_t FENCE_PREFIX = 0x6b76617070;
+enum { FENCE_BITS = 24 };
 
 struct known_ttl {
     int64_t id;
     uint64_t ttl;
 };
 
-/* As a key, it is the least one. As the end of a range, it means that there is no end. */
+/* The smallest key. As the end of a range, it means that there is no end. */
 static const struct slice ZERO_BYTE = {(const uint8_t *)"", 1};
 
 static bool has_failed_with(const struct etcd_source *source, enum etcd_error error)
@@ -97,7 +98,8 @@ void etcd_source_disconnect(struct etcd_source *source)
     grpc_close(&source->watch);
     buf_done(&source->token);
     buf_done(&source->response);
-    etcd_source_forget_ttls(source);
+    free(source->ttls);
+    source->ttls = NULL;
 }
 
 bool etcd_source_probe(struct etcd_source *source, int64_t revision)
@@ -242,12 +244,6 @@ bool etcd_source_lease_ttl(struct etcd_source *source, int64_t id, uint64_t *ret
     return true;
 }
 
-void etcd_source_forget_ttls(struct etcd_source *source)
-{
-    free(source->ttls);
-    source->ttls = NULL;
-}
-
 /* Calls a method without arguments. The caller frees the response. */
 static bool list(struct etcd_source *source, const char *method, struct buf *ret_response)
 {
@@ -316,7 +312,7 @@ static bool put_all(struct etcd_source *source, uint32_t field, struct buf *out)
     return is_done;
 }
 
-/* etcd 3.4 lacks AuthStatus, but every version tells by how it refuses a login without a name. */
+/* etcd 3.4 lacks AuthStatus, so this infers the status from the error for an empty login. */
 static bool put_whether_enabled(struct etcd_source *source, struct buf *out)
 {
     const bool is_enabled = source->token.size > 0 ||
@@ -333,11 +329,27 @@ bool etcd_source_put_users(struct etcd_source *source, struct buf *out)
            (out->size == begin || put_whether_enabled(source, out));
 }
 
-bool etcd_source_fence(struct etcd_source *source, bool is_raised)
+/* ---- fences ---- */
+
+bool etcd_source_fence(struct etcd_source *source, uint64_t number, bool is_raised)
 {
     struct buf request = {0};
     protobuf_put_number(&request, ALARM_ACTION, is_raised ? ALARM_ACTIVATE : ALARM_DEACTIVATE);
-    protobuf_put_number(&request, ALARM_MEMBER_ID, FENCE_MEMBER_ID);
+    protobuf_put_number(&request, ALARM_MEMBER_ID,
+                        FENCE_PREFIX << FENCE_BITS | number % (1U << FENCE_BITS));
     protobuf_put_number(&request, ALARM_TYPE, ALARM_CORRUPT);
     return call(source, "Maintenance/Alarm", &request);
+}
+
+bool etcd_source_is_fenced(struct etcd_source *source, bool *ret_is_fenced)
+{
+    if (!call(source, "Maintenance/Alarm", &(struct buf){0})) {
+        return false;
+    }
+    *ret_is_fenced = false;
+    struct reader reader = reader_of(buf_slice(&source->response));
+    for (struct slice alarm; next_repeated(&reader, ALARMS_LISTED, &alarm);) {
+        *ret_is_fenced |= protobuf_number(alarm, LISTED_MEMBER_ID) >> FENCE_BITS == FENCE_PREFIX;
+    }
+    return true;
 }

@@ -17,7 +17,7 @@ struct etcd_source {
     struct buf token;
     struct buf response;
     uint64_t cluster_id;
-    int64_t revision; /* the newest one that etcd has named */
+    int64_t revision; /* etcd's newest revision at the last probe */
     struct known_ttl *ttls;
     struct reader events; /* the rest of the watch's last response */
     bool is_fragment;
@@ -35,7 +35,7 @@ bool etcd_source_probe(struct etcd_source *source, int64_t revision);
 
 /* ---- keys ---- */
 
-/* Begin with the revision and zeros. `start` must be freed. */
+/* Set the revision, and zero the other fields. */
 struct etcd_scan {
     int64_t revision;
     uint64_t count; /* of all keys; known after the first key */
@@ -63,17 +63,19 @@ static inline bool etcd_source_is_between_revisions(const struct etcd_source *so
     return source->events.left == 0 && !source->is_fragment;
 }
 
-/* ---- leases, users and alarms ---- */
+/* ---- leases and users ---- */
 
 /* Returns the granted TTL of a lease; 0 if it has ended. The result may come from a cache. */
 bool etcd_source_lease_ttl(struct etcd_source *source, int64_t id, uint64_t *ret_ttl);
-void etcd_source_forget_ttls(struct etcd_source *source);
 
 /* These two append the fields of a message of etcd/import.h. */
 bool etcd_source_put_leases(struct etcd_source *source, struct buf *out);
 bool etcd_source_put_users(struct etcd_source *source, struct buf *out);
 
-/* Raises or clears the alarm CORRUPT. While it is raised, etcd changes no key and no lease. */
-bool etcd_source_fence(struct etcd_source *source, bool is_raised);
+/* ---- fences: CORRUPT alarms. While any is raised, etcd changes no key and no lease ---- */
+
+/* Raises or clears the fence with this number. */
+bool etcd_source_fence(struct etcd_source *source, uint64_t number, bool is_raised);
+bool etcd_source_is_fenced(struct etcd_source *source, bool *ret_is_fenced);
 
 #endif

@@ -1,0 +1,17 @@
+/*
+ * --cut-over for etcd. It is safe to repeat after any failure.
+ *
+ *     step                          who accepts writes    after a failure
+ *     take the link, catch up       etcd                  nothing to undo
+ *     fence etcd, copy the rest     nobody                the fence is cleared
+ *     remove the link               the cluster           the fence stays
+ */
+#ifndef APP_MIGRATE_ETCD_CUT_OVER_H
+#define APP_MIGRATE_ETCD_CUT_OVER_H
+
+#include "app/migrate/etcd/follower.h"
+
+/* The source must be connected. */
+bool etcd_cut_over(struct etcd_follower *follower);
+
+#endif
