@@ -10,6 +10,7 @@ import http.client
 import json
 import os
 import secrets
+import select
 import shutil
 import socket
 import ssl
@@ -66,6 +67,7 @@ class ControlPlane:
         self.port = None
         self.api_options = {}
         self.processes = []
+        self.idle = threading.local()
         self.nodes = Nodes(self)
 
     def __enter__(self):
@@ -161,16 +163,19 @@ class ControlPlane:
         return http.client.HTTPSConnection("127.0.0.1", self.port, context=context)
 
     def request(self, method, path, body=None):
-        """The status and the body of the answer."""
-        connection = self.connect()
-        try:
-            connection.request(method, path, body and json.dumps(body), {
-                "Authorization": "Bearer " + self.token,
-                "Content-Type": MERGE if method == "PATCH" else "application/json"})
-            answer = connection.getresponse()
-            return answer.status, answer.read()
-        finally:
-            connection.close()
+        """The status and the body of the response. Each thread reuses its connection, because a
+        TLS handshake costs more CPU time than a request."""
+        connection = vars(self.idle).pop("connection", None)
+        # An idle socket is readable only if the server has closed it.
+        if not connection or not connection.sock or select.select([connection.sock], [], [], 0)[0]:
+            connection = self.connect()
+        connection.request(method, path, body and json.dumps(body), {
+            "Authorization": "Bearer " + self.token,
+            "Content-Type": MERGE if method == "PATCH" else "application/json"})
+        response = connection.getresponse()
+        result = response.status, response.read()
+        self.idle.connection = connection
+        return result
 
     def items(self, path):
         return json.loads(self.request("GET", path)[1]).get("items", [])  # none after an error
