@@ -73,8 +73,10 @@ static bool fail_refused(struct etcd_follower *follower, const struct response *
         return fail_taken_over(follower);
     }
     const bool is_temporary = target_is_transient(reply) || response_is_error(reply, "POSITION");
-    return etcd_follower_fail(follower, is_temporary ? SETBACK_TEMPORARY : SETBACK_FINAL,
-                              "the cluster refused a write: %.*s", SHOWN(reply->text));
+    return etcd_follower_fail(
+        follower, is_temporary ? SETBACK_TEMPORARY : SETBACK_FINAL,
+        "the cluster refused a write: %.*s%s", SHOWN(reply->text),
+        response_is_error(reply, "OOM") ? " Raise maxmemory, and run this again" : "");
 }
 
 const char *etcd_follower_problem(struct etcd_follower *follower)

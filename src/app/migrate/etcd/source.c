@@ -22,8 +22,8 @@ enum {
 enum { FIELD_HEADER = 1, HEADER_CLUSTER_ID = 1, HEADER_REVISION = 3 };
 enum { RANGE_KEY = 1, RANGE_END, RANGE_LIMIT, RANGE_REVISION, RANGE_COUNT_ONLY = 9 };
 enum { PAGE_KVS = 2, PAGE_MORE, PAGE_COUNT };
-enum { WATCH_CREATE = 1, CREATE_START_REVISION = 3, CREATE_FRAGMENT = 8 };
-enum { WATCH_CANCELED = 4, WATCH_COMPACTED, WATCH_REASON, WATCH_FRAGMENT, WATCH_EVENTS = 11 };
+enum { WATCH_CREATE = 1, CREATE_START_REVISION = 3 };
+enum { WATCH_CANCELED = 4, WATCH_COMPACTED, WATCH_REASON, WATCH_EVENTS = 11 };
 enum { LEASE_ID = 1, LEASE_GRANTED_TTL = 4, LEASES_LISTED = 2 };
 enum { ASKED_NAME = 1, ASKED_PASSWORD, LOGIN_TOKEN = 2 };
 enum { ALARM_ACTION = 1, ALARM_MEMBER_ID, ALARM_TYPE, ALARMS_LISTED = 2, LISTED_MEMBER_ID = 1 };
@@ -167,19 +167,18 @@ void etcd_scan_done(struct etcd_scan *scan)
     buf_done(&scan->page);
 }
 
+/* Does not ask for fragments, because etcd takes quadratic time to split a response. */
 bool etcd_source_watch(struct etcd_source *source, int64_t revision)
 {
     if (!grpc_connect(&source->watch, source->peer, &source->failure)) {
         return false;
     }
     source->events = (struct reader){0};
-    source->is_fragment = false;
     struct buf request = {0};
     const size_t begin = protobuf_begin(&request, WATCH_CREATE);
     protobuf_put_bytes(&request, RANGE_KEY, ZERO_BYTE);
     protobuf_put_bytes(&request, RANGE_END, ZERO_BYTE);
     protobuf_put_number(&request, CREATE_START_REVISION, (uint64_t)revision);
-    protobuf_put_number(&request, CREATE_FRAGMENT, true);
     protobuf_end(&request, begin);
     grpc_client_start(&source->watch.client,
                       &(struct grpc_request){.method = "Watch/Watch",
@@ -214,9 +213,6 @@ bool etcd_source_next_event(struct etcd_source *source, bool waits, struct slice
         return fail_canceled(source, response);
     }
     source->events = reader_of(response);
-    if (response.size > 0) {
-        source->is_fragment = protobuf_number(response, WATCH_FRAGMENT) != 0;
-    }
     if (!next_repeated(&source->events, WATCH_EVENTS, ret_event)) {
         *ret_event = slice_of(NULL, 0);
     }

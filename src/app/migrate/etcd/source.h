@@ -20,7 +20,6 @@ struct etcd_source {
     int64_t revision; /* etcd's newest revision at the last probe */
     struct known_ttl *ttls;
     struct reader events; /* the rest of the watch's last response */
-    bool is_fragment;
 };
 
 /* Connects, logs in, and reads the ids and the revision. */
@@ -60,7 +59,7 @@ bool etcd_source_next_event(struct etcd_source *source, bool waits, struct slice
 /* Whether the last event is known to be the last one of its revision. */
 static inline bool etcd_source_is_between_revisions(const struct etcd_source *source)
 {
-    return source->events.left == 0 && !source->is_fragment;
+    return source->events.left == 0;
 }
 
 /* ---- leases and users ---- */
