@@ -59,6 +59,23 @@ def writes_of_the_source_are_applied_once_and_others_are_refused(env: Environmen
 
 
 @case()
+def large_replies_do_not_break_a_link(env: Environment) -> None:
+    cluster = env.cluster()
+    with resp.Connection(cluster.followers()[0].client_address) as redis:
+        for _ in range(24):
+            redis.ask("RPUSH", "jobs", *[b"x" * 5000] * 100)
+        redis.ask("RPUSH", "jobs", b"x" * 3_000_000)
+        epoch = redis.ask("KV.FOLLOW", "START", "old", "REDIS", "redis://old:6379")
+        moves = [("LMOVE", "jobs", "taken", "LEFT", "LEFT")] * 1200
+        replies = follow(redis, epoch, "", "1", *moves, ("LPOP", "jobs", 1200),
+                         ("RPOPLPUSH", "jobs", "taken"))
+        expect_equal(set(replies), {b"OK"}, "the replies")
+        expect_equal((link(redis)[b"error"], redis.ask("LLEN", "taken"), redis.ask("LLEN", "jobs")),
+                     (b"", 1201, 0))
+    cluster.wait_equal()
+
+
+@case()
 def the_source_decides_which_messages_of_a_producer_are_duplicates(env: Environment) -> None:
     with resp.Connection(env.cluster(size=1).wait_leader().client_address) as redis:
         epoch = redis.ask("KV.FOLLOW", "START", "old", "REDIS", "redis://old:6379")

@@ -44,6 +44,13 @@ bool follow_admits(const struct store *store, const struct command *command)
     return store->following.state != ENTRY_FENCED && (store->map.followed & keyspace) == 0;
 }
 
+bool follow_discards_reply(const struct store *store, const struct command *command)
+{
+    const bool is_in_fork = store->notes != NULL; /* A script may need the reply. */
+    return follow_is_source(store) && !is_in_fork && command->operation == OPERATION_CALL &&
+           keyspace_written(command) == FOLLOWED_REDIS;
+}
+
 /* Returns why a write has failed, or nothing. */
 static struct slice failure_of(const struct command *command, const struct reply *reply)
 {

@@ -39,6 +39,11 @@ static inline bool follow_is_source(const struct store *store)
 /* Whether the write may be executed now. If not, it gets KV_ERR_READ_ONLY. */
 bool follow_admits(const struct store *store, const struct command *command);
 
+enum { FOLLOWED_REPLY_SIZE_MAX = 64 };
+
+/* Whether this is a call of the source, whose reply becomes OK if it exceeds that size. */
+bool follow_discards_reply(const struct store *store, const struct command *command);
+
 /* Breaks the link if this was a followed write and has failed. */
 void follow_check_result(struct store *store, const struct command *command,
                          const struct reply *reply);

@@ -9,6 +9,7 @@
 #include "commands/internal_call.h"
 #include "commands/large/uploads.h"
 #include "commands/operations.h"
+#include "commands/reply_value.h"
 #include "commands/stream/stream_commands.h"
 #include "values/savepoint.h"
 
@@ -177,13 +178,36 @@ static void write_and_check(struct store *store, const struct command *command, 
     }
 }
 
+/* The source has already executed this call, so the size of its reply must not stop it. */
+static void write_without_large_reply(struct store *store, const struct command *command,
+                                      struct reply *reply)
+{
+    const size_t room = store->room;
+    const uint64_t first_loan = store->loans != NULL ? store->loans->next_number : 0;
+    store->room = LOCAL_REPLY_SIZE_MAX;
+    write_and_check(store, command, reply);
+    store->room = room;
+    const bool is_large = reply->data.size > FOLLOWED_REPLY_SIZE_MAX || reply->has_loans;
+    if (reply->status == 0 && is_large && reply->data.data[0] != VALUE_ERROR) {
+        if (store->loans != NULL) {
+            loans_end_from(store->loans, first_loan);
+        }
+        buf_clear(&store->page);
+        reply_put_ok(&store->page);
+        reply->data = buf_slice(&store->page);
+        reply->has_loans = false;
+    }
+}
+
 static __attribute__((noinline)) void
 write_while_following(struct store *store, const struct command *command, struct reply *reply)
 {
-    if (follow_admits(store, command)) {
-        write_and_check(store, command, reply);
-    } else {
+    if (!follow_admits(store, command)) {
         reply->status = KV_ERR_READ_ONLY;
+    } else if (follow_discards_reply(store, command)) {
+        write_without_large_reply(store, command, reply);
+    } else {
+        write_and_check(store, command, reply);
     }
     follow_check_result(store, command, reply);
 }
