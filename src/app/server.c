@@ -7,7 +7,6 @@
 #include "app/server_check.h"
 #include "app/service_manager.h"
 #include "app/settings.h"
-#include "base/amounts.h"
 #include "base/last_words.h"
 #include "base/memory.h"
 #include "base/secret.h"
@@ -35,12 +34,8 @@ static void complain(struct log_style *style, const char *program, const char *s
 static void keep_freed_memory(void)
 {
     struct io_memory memory;
-    uint64_t smallest = UINT64_MAX;
     io_memory(NULL, &memory);
-    for (size_t i = 0; i < memory.limit_count; i++) {
-        smallest = least(smallest, memory.limits[i].size);
-    }
-    memory_keep_freed(smallest);
+    memory_keep_freed(io_memory_smallest(&memory));
 }
 
 /*

@@ -79,6 +79,16 @@ struct io_memory {
  * `io` may be NULL: the memory of this process. */
 void io_memory(const struct io *io, struct io_memory *ret_memory);
 
+/* Returns the size of the smallest limit, or UINT64_MAX if there is none. */
+static inline uint64_t io_memory_smallest(const struct io_memory *memory)
+{
+    uint64_t smallest = UINT64_MAX;
+    for (size_t i = 0; i < memory->limit_count; i++) {
+        smallest = memory->limits[i].size < smallest ? memory->limits[i].size : smallest;
+    }
+    return smallest;
+}
+
 /*
  * Opens /dev/null for each standard stream that is closed. Otherwise the next file or connection
  * gets its number and receives what the program prints, and libuv ends the process when it closes

@@ -47,10 +47,9 @@ void client_memory_judge(struct client_memory *memory, const struct io_memory *s
                          struct client_totals totals)
 {
     memory->totals = totals;
-    memory->limit = UINT64_MAX;
+    memory->limit = io_memory_smallest(system);
     memory->available = UNLIMITED;
     for (size_t i = 0; i < system->limit_count; i++) {
-        memory->limit = least(memory->limit, system->limits[i].size);
         memory->available = least(memory->available, system->limits[i].available);
     }
     memory->kept = least(memory_limit_reserve(memory->limit) / 2, KEPT_MAX);

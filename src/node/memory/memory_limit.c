@@ -149,11 +149,7 @@ static bool is_exhausted(const struct peer_memory *report, uint64_t reserve)
 /* Returns the most memory that this server can ever use, or UINT64_MAX. */
 static uint64_t smallest_limit(const struct io_memory *memory, uint64_t memory_max)
 {
-    uint64_t smallest = memory_max == 0 ? UINT64_MAX : memory_max;
-    for (size_t i = 0; i < memory->limit_count; i++) {
-        smallest = memory->limits[i].size < smallest ? memory->limits[i].size : smallest;
-    }
-    return smallest;
+    return least(io_memory_smallest(memory), memory_max == 0 ? UINT64_MAX : memory_max);
 }
 
 bool memory_limit_judge(struct memory_limit *limit, const struct io_memory *memory,
