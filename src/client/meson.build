@@ -5,12 +5,12 @@ client_lib = static_library(
     'requests.c', 'route.c', 'send.c', 'session.c', 'status.c', 'timeouts.c',
     'trace.c', 'upload.c', 'values.c', 'words.c',
     'links/etcd_keys.c', 'links/grpc_link.c', 'links/link.c', 'links/redis_link.c',
-    'links/resp_reply.c',
+    'links/redis_result.c',
     include_directories: inc,
-    dependencies: [base, commands, wire, io, nghttp2],
+    dependencies: [base, commands, wire, redis, io, nghttp2],
 )
 client = declare_dependency(
     link_with: client_lib,
     include_directories: inc,
-    dependencies: [base, commands, wire, io, nghttp2],
+    dependencies: [base, commands, wire, redis, io, nghttp2],
 )

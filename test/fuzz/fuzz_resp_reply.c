@@ -1,9 +1,28 @@
-/* A server's reply in RESP3 converts to the same result in one chunk and byte by byte. */
-#include "client/links/resp_reply.h"
+/* Decodes any bytes as the replies of a Redis server: whole, and converted as they arrive. */
+#include "client/links/redis_result.h"
 #include "commands/reply_value.h"
-#include "kvapp/err.h"
+#include "redis/resp_client.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+/* A value is incomplete without its last byte, and has the elements that it announces. */
+static void decode(struct slice bytes)
+{
+    struct response value;
+    for (struct slice begin = bytes; response_decode(&bytes, &value) == 0; begin = bytes) {
+        struct slice cut = slice_of(begin.data, begin.size - bytes.size - 1);
+        struct response unused;
+        const int err = response_decode(&cut, &unused);
+        CHECK(err == KV_ERR_INCOMPLETE);
+        (void)response_field(value, "link");
+        (void)response_info_number(value.text, "offset");
+        uint64_t count = 0;
+        while (response_next(&value).type != 0) {
+            count++;
+        }
+        CHECK(count == response_count_elements(&value));
+    }
+}
 
 static int convert(struct slice bytes, size_t chunk_size, struct buf *result)
 {
@@ -12,24 +31,32 @@ static int convert(struct slice bytes, size_t chunk_size, struct buf *result)
     int status = KV_ERR_INCOMPLETE;
     for (size_t at = 0; at < bytes.size && status == KV_ERR_INCOMPLETE; at += chunk_size) {
         buf_append(&in, bytes.data + at, chunk_size);
-        status = resp_reply_convert(&in, &missing, result);
+        status = redis_result_convert(&in, &missing, result);
     }
     buf_done(&in);
     return status;
 }
 
-int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+/* The result is valid, and the same in one chunk and byte by byte. */
+static void convert_both_ways(struct slice bytes)
 {
     struct buf whole = {0};
     struct buf chunked = {0};
-    const int status = convert(slice_of(data, size), size, &whole);
-    CHECK(convert(slice_of(data, size), 1, &chunked) == status);
-    CHECK(slice_equal(buf_slice(&whole), buf_slice(&chunked)));
+    const int status = convert(bytes, bytes.size, &whole);
+    const int chunked_status = convert(bytes, 1, &chunked);
+    CHECK(chunked_status == status && slice_equal(buf_slice(&whole), buf_slice(&chunked)));
     for (struct reader values = reader_of(buf_slice(&whole)); values.left > 0;) {
         struct reply_value value;
-        CHECK(reply_value_next(&values, &value));
+        const bool is_valid = reply_value_next(&values, &value);
+        CHECK(is_valid);
     }
     buf_done(&whole);
     buf_done(&chunked);
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+    decode(slice_of(data, size));
+    convert_both_ways(slice_of(data, size));
     return 0;
 }

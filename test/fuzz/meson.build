@@ -9,8 +9,8 @@ decoders = {
     ),
     'fuzz_grpc': files('../../src/front/etcd/grpc/framing.c'),
     'fuzz_http': files('../../src/front/http/http_request.c'),
-    'fuzz_resp_reply': files('../../src/client/links/resp_reply.c'),
-    'fuzz_migrate': files('../../src/app/migrate/response.c', '../../src/app/migrate/url.c'),
+    'fuzz_resp_reply': files('../../src/client/links/redis_result.c'),
+    'fuzz_migrate': files('../../src/app/migrate/url.c'),
     'fuzz_rdb': files('../../src/app/transfer/import_lz4.c'),
     'fuzz_streams': files(
         '../../src/front/etcd/gateway/websocket_frames.c', '../../src/front/etcd/grpc/gzip.c',

@@ -124,16 +124,16 @@ def streams() -> Iterator[bytes]:
 
 
 def resp_reply() -> Iterator[bytes]:
-    """Replies in RESP3, with every type."""
+    """Replies in RESP2 and RESP3, with every type."""
+    yield b"*4\r\n$4\r\nlink\r\n*2\r\n:-1\r\n$-1\r\n+OK\r\n*-1\r\n-ERR no\r\n"
+    yield b"$16\r\nrole:a\r\noffset:7\r\n"
     yield b"*5\r\n+OK\r\n:-7\r\n$2\r\nab\r\n_\r\n-ERR no\r\n"
     yield b"%2\r\n,1.5\r\n#t\r\n(12\r\n~2\r\n,nan\r\n$-1\r\n"
     yield b"=10\r\ntxt:a\r\n\nb\n\r\n"
 
 
 def migrate() -> Iterator[bytes]:
-    """Replies, and URLs of sources."""
-    yield b"*4\r\n$4\r\nlink\r\n*2\r\n:-1\r\n$-1\r\n+OK\r\n*-1\r\n-ERR no\r\n"
-    yield b"$16\r\nrole:a\r\noffset:7\r\n"
+    """URLs of sources."""
     yield b"rediss://me:p%40ss@[::1]:6380/"
     yield b"etcd://old"
 

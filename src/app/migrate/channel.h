@@ -6,8 +6,8 @@
 #ifndef APP_MIGRATE_CHANNEL_H
 #define APP_MIGRATE_CHANNEL_H
 
-#include "app/migrate/response.h"
 #include "io/tls.h"
+#include "redis/resp_client.h"
 
 struct channel {
     /* The owner sets these fields, and zeroes the others. */

@@ -1,4 +1,4 @@
-app_sources += files('channel.c', 'migrate.c', 'response.c', 'target.c', 'url.c')
+app_sources += files('channel.c', 'migrate.c', 'target.c', 'url.c')
 app_sources += files(
     'redis/applier.c', 'redis/check.c', 'redis/cut_over.c', 'redis/feed.c', 'redis/fingerprint.c',
     'redis/follow.c', 'redis/follower.c', 'redis/full_copy.c', 'redis/roll_back.c', 'redis/source.c',

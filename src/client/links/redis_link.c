@@ -1,8 +1,9 @@
 #include "base/memory.h"
 #include "client/links/link.h"
 #include "client/links/links.h"
-#include "client/links/resp_reply.h"
+#include "client/links/redis_result.h"
 #include "commands/reply_value.h"
+#include "redis/resp_client.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -10,7 +11,7 @@
 struct redis_link {
     struct link link;
     uint8_t database; /* that the connection has selected */
-    uint64_t missing; /* see resp_reply_convert */
+    uint64_t missing; /* see redis_result_convert */
     struct buf result;
 };
 
@@ -39,7 +40,7 @@ void redis_link_free(struct redis_link *redis)
 static int take_reply(struct link *link)
 {
     struct redis_link *redis = CONTAINER_OF(link, struct redis_link, link);
-    return resp_reply_convert(&link->in, &redis->missing, &redis->result);
+    return redis_result_convert(&link->in, &redis->missing, &redis->result);
 }
 
 /* Returns the status for the result, and explains an error. */
@@ -80,12 +81,9 @@ static int check_result(struct redis_link *redis)
 
 static int exchange(struct redis_link *redis, const struct slice *words, size_t count)
 {
-    struct buf *out = &redis->link.out;
-    buf_print(out, "*%zu\r\n", count);
+    request_begin(&redis->link.out, count);
     for (size_t i = 0; i < count; i++) {
-        buf_print(out, "$%zu\r\n", words[i].size);
-        buf_append_slice(out, words[i]);
-        buf_print(out, "\r\n");
+        request_add(&redis->link.out, words[i]);
     }
     redis->missing = 1;
     buf_clear(&redis->result);

@@ -1,18 +1,27 @@
-/* Decodes RESP2 replies, and the commands of a replication stream, which are arrays. Pure. */
-#ifndef APP_MIGRATE_RESPONSE_H
-#define APP_MIGRATE_RESPONSE_H
+/*
+ * The client's side of the Redis protocol, for the shell and `kvapp migrate`: encodes requests, and
+ * decodes RESP2 and RESP3 replies. The commands of a replication stream decode as arrays. Pure.
+ */
+#ifndef REDIS_RESP_CLIENT_H
+#define REDIS_RESP_CLIENT_H
 
 #include "base/bytes.h"
 #include "kvapp/err.h"
 
 struct response {
-    char type;         /* + - : $ or *; 0 if there is no value */
-    int64_t number;    /* an integer, or the size of a string or array; -1 for null */
+    char type;         /* + - : $ *, or RESP3's _ # , ( = ~ %; 0 if there is no value */
+    int64_t number;    /* an integer or boolean, or the size of a string or array; -1 for null */
     struct slice text; /* borrowed: the string, status or error, or an array's encoded elements */
 };
 
 /* Takes one value from the front of `bytes`. Returns 0, KV_ERR_INCOMPLETE or KV_ERR_MALFORMED. */
 int response_decode(struct slice *bytes, struct response *ret_value);
+
+/* The same, but takes only the header of an array, set or map. Its elements are the next tokens. */
+int response_decode_token(struct slice *bytes, struct response *ret_token);
+
+/* Returns 0 for a scalar. A map's keys and values both count. */
+uint64_t response_count_elements(const struct response *value);
 
 /* Removes an array's first element and returns it. After the last element, the type is 0. */
 struct response response_next(struct response *array);
