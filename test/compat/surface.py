@@ -127,7 +127,7 @@ geodist places berlin paris km
 geosearch places frommember berlin byradius 1000 km asc
 object encoding hash
 put key value
-strlen key
+getbit key 1
 digest key
 delifeq key other
 delex key ifeq value
@@ -178,8 +178,6 @@ def shape(value):
 
 def check_holds(found, wanted, where):
     """Whatever was there is there, and the same. There may be more fields."""
-    if where.endswith(" strlen key"):
-        return  # The record has the error of a client that did not know this command.
     if isinstance(wanted, dict):
         for name, value in wanted.items():
             expect(name in found, "%s has no %s" % (where, name))
