@@ -442,16 +442,25 @@ def additions_of_redis_8_8_wait_for_feature_level_8(env: Environment) -> None:
     exchange(cluster, server, env.binary, [])
     newer = ("XADD s ACKED MAXLEN ~ 9 IDMP p m * f v", "BITOP ONE d a b", "INCREX n",
              "ZUNIONSTORE d 1 z AGGREGATE COUNT", "XNACK s g FAIL IDS 1 1")
-    older = ("XGROUP CREATE s g 0 MKSTREAM", "XADD s ACKED * idmp p", "BITOP OR one diff",
+    # With these keys, each newer command changes something. Otherwise a script would not log it.
+    older = ("SET a x", "ZADD z 1 m", "XGROUP CREATE s g 0 MKSTREAM", "XADD s ACKED 1 idmp p",
+             "XREADGROUP GROUP g c STREAMS s >", "BITOP OR one diff",
              "ZUNIONSTORE d 2 aggregate count", "ZUNION 1 z AGGREGATE COUNT")
+    script = "return redis.call(unpack(ARGV))"
     for line in older:
         expect(not isinstance(ask(server, *line.split()), resp.Error), line)
     for line in newer:
         refused = resp.ask(server.client_address, *line.split())
         expect("upgrade finish" in str(refused), line, refused)
+        refused = resp.ask(server.client_address, "EVAL", script, 0, *line.split())
+        expect(isinstance(refused, resp.Error), "in a script", line, refused)
+        with resp.Connection(server.client_address) as connection:
+            replies = connection.pipeline([("MULTI",), line.split(), ("EXEC",)])
+        expect("upgrade finish" in str(replies), "in a transaction", line, replies)
     expect_equal(finish(env, cluster).returncode, 0, "exit status of upgrade finish")
     for line in newer:
         expect(not isinstance(ask(server, *line.split()), resp.Error), line)
+        expect(not isinstance(ask(server, "EVAL", script, 0, *line.split()), resp.Error), line)
 
 
 @case_for_each(timeout=90, since="732657f8")
