@@ -99,7 +99,9 @@ const char *advice_for(int status, const char *detail, bool in_shell)
     case KV_ERR_LOGIN:
         return login_advice;
     case KV_ERR_FORBIDDEN:
-        return "a user who may change users can give it by `acl setuser`";
+        return strstr(detail, "etcdserver: ") != NULL
+                   ? "etcd's keys need a role: `etcdctl user grant-role`"
+                   : "a user who may change users can give it by `acl setuser`";
     case KV_ERR_FULL: /* The reply of a server that lacks memory already contains advice. */
         return strstr(detail, "of memory left") != NULL
                    ? NULL

@@ -265,6 +265,14 @@ static enum exit_status run_with_input(struct cli *cli, const struct options *op
     return exit_status;
 }
 
+/* With -x, these subcommands read standard input, whereas the others print exact bytes. */
+static bool loads_code(const struct slice *words, size_t count)
+{
+    return count > 1 &&
+           (slice_is_word(words[0], "script") || slice_is_word(words[0], "function")) &&
+           (slice_is_word(words[1], "load") || slice_is_word(words[1], "restore"));
+}
+
 static enum exit_status run_once(struct cli *cli, const struct options *options)
 {
     struct cli_row_command scratch;
@@ -274,12 +282,8 @@ static enum exit_status run_once(struct cli *cli, const struct options *options)
         return cli_command_run(cli, options->arguments, count, options);
     }
     const bool takes_rules = options_precede_rules(options->arguments, count);
-    const bool loads_code = count > 1 && command->group != NULL &&
-                            strcmp(command->group, "scripting") == 0 &&
-                            (slice_is_word(options->arguments[1], "load") ||
-                             slice_is_word(options->arguments[1], "restore"));
-    if (!takes_rules && !loads_code && command->prints_value && count > command->arguments_min &&
-        count - 1 <= command->arguments_max) {
+    if (!takes_rules && !loads_code(options->arguments, count) && command->prints_value &&
+        count > command->arguments_min && count - 1 <= command->arguments_max) {
         return run_exactly(cli, options);
     }
     if (count - 1 < command->arguments_max) {

@@ -52,7 +52,8 @@ enum exit_status cli_show_failure(struct cli *cli, const char *group, struct sli
     }
     output_failure(&cli->output, key, reply, detail);
     output_age(&cli->output, reply);
-    if (reply->status == KV_ERR_NOT_FOUND && key.size > 0) {
+    /* A stale read has an index. It must work without a leader, so it does not wait for a note. */
+    if (reply->status == KV_ERR_NOT_FOUND && key.size > 0 && reply->applied_index == 0) {
         elsewhere_note(cli, &key);
     }
     return output_exit_status(reply->status);
@@ -255,8 +256,7 @@ static const struct cli_command own_commands[] = {
         .name = "select",
         .arguments = "<keyspace>",
         .help = "Use a Redis database from 0 to 15, or etcd's keyspace: select etcd",
-        .details = "etcd's keyspace has get, put, put-if, delete, delete-if, delete-range, list, "
-                   "scan and ttl. Outside the shell, use --keyspace.",
+        .details = KEYSPACE_ETCD_COMMANDS ". Outside the shell, use --keyspace.",
         .arguments_min = 1,
         .arguments_max = 1,
         .run = keyspace_run_select,
@@ -355,6 +355,7 @@ static const struct cli_command own_commands[] = {
                    "out of the history.",
         .arguments_min = 1,
         .arguments_max = SIZE_MAX,
+        .target = REDIS_TO_FIRST,
         .run = commands_users_run,
     },
     {
@@ -506,8 +507,10 @@ static enum exit_status run_checked(struct cli *cli, const struct cli_call *call
     if (call->count < call->command->arguments_min || call->count > call->command->arguments_max) {
         bool lacks_last = call->count > 0 && call->count + 1 == call->command->arguments_min;
         bool takes_none = call->command->arguments_max == 0;
-        return show_usage_with(cli, call->command,
-                               lacks_last || takes_none ? call->command->details : NULL);
+        (void)show_usage_with(cli, call->command,
+                              lacks_last || takes_none ? call->command->details : NULL);
+        notes_after_usage(cli, call);
+        return EXIT_USAGE;
     }
     if (!keyspace_enter(cli, call->command)) {
         return EXIT_USAGE;
@@ -516,7 +519,9 @@ static enum exit_status run_checked(struct cli *cli, const struct cli_call *call
     enum exit_status exit_status =
         call->command->has_subcommands ? run_subcommand(cli, call) : call->command->run(cli, call);
     if (exit_status == EXIT_DONE) {
-        notes_compare_with_redis(cli, call);
+        notes_after_success(cli, call);
+    } else if (exit_status == EXIT_USAGE) {
+        notes_after_usage(cli, call);
     }
     steps_print(cli);
     if (cli->verbose) {

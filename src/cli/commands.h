@@ -8,6 +8,7 @@
 #include "cli/cli.h"
 #include "cli/options/options.h"
 #include "cli/output.h"
+#include "client/links/links.h"
 
 /* The state that all commands share. */
 struct cli {
@@ -15,8 +16,9 @@ struct cli {
     struct cli_connection *connection; /* what `client` was made of; NULL in tests */
     struct output output;
     unsigned keyspace;        /* the selected one: keyspace/keyspace.h */
-    struct redis_link *redis; /* NULL until they are needed */
-    struct grpc_link *etcd;
+    struct redis_link *redis; /* NULL until first use */
+    struct grpc_link *etcd;   /* NULL until first use */
+    unsigned notes_used;      /* of the limit in redis/notes.c */
     uint32_t timeout_ms;
     bool uses_tls;    /* The connections are encrypted. */
     bool verbose;     /* after each command, print the leader and the time it took */
@@ -73,15 +75,16 @@ struct cli_command {
     size_t arguments_min;
     size_t arguments_max;
     enum cli_keys keys;
-    bool has_subcommands;      /* Its first argument is one, in any letter case. */
+    enum redis_target target;  /* if the command is sent in the Redis protocol */
+    bool has_subcommands;      /* The first argument is a subcommand, in any letter case. */
     bool prints_value;         /* with its arguments and -x, the command prints exact bytes */
     bool needs_no_session;     /* Its writes may be applied twice. */
     enum option_owner options; /* the command's own options, such as OWNER_RANGE; 0: none */
     enum exit_status (*run)(struct cli *cli, const struct cli_call *call);
 };
 
-/* A Redis command, which is made of rows of commands/call.h. Its texts are
- * in this struct, so it must not be copied. */
+/* A Redis command from the rows of commands/call.h. Its texts are in this struct, so it must not
+ * be copied. */
 struct cli_row_command {
     struct cli_command command;
     char name[40];
@@ -90,9 +93,9 @@ struct cli_row_command {
 };
 
 /*
- * Returns the command with this index, or NULL behind the last one. First come kvapp's own
- * commands, then Redis's, without internal ones. These are written to `scratch`, so
- * they are valid until its next use.
+ * Returns the command with this index, or NULL after the last one. kvapp's own commands come
+ * first, then Redis's, without internal ones. A Redis command may be written to `scratch`, so it
+ * is valid until the next use of `scratch`.
  */
 const struct cli_command *cli_command_at(size_t index, struct cli_row_command *scratch);
 

@@ -56,7 +56,7 @@ static enum exit_status show_users(struct cli *cli, const struct slice *only)
         return cli_show_failure(cli, "server", slice_of(NULL, 0), &reply);
     }
     if (cli->output.json && only == NULL) {
-        return output_result(&cli->output, &reply);
+        return output_result(&cli->output, &reply, NULL);
     }
     if (!print_users(cli, &reply, only)) {
         (void)fprintf(cli->output.complaints, "There is no such user; '%sacl list' shows all\n",
@@ -97,9 +97,12 @@ enum exit_status commands_users_run(struct cli *cli, const struct cli_call *call
     if (call->count == 1 && is_word(subcommand, "whoami")) {
         return show_own_name(cli);
     }
-    const bool is_of_connection = is_word(subcommand, "log") || is_word(subcommand, "cat") ||
-                                  is_word(subcommand, "users") || is_word(subcommand, "genpass") ||
-                                  is_word(subcommand, "dryrun");
-    return is_of_connection ? commands_types_run(cli, call)
-                            : commands_types_run_subcommand(cli, call);
+    static const char *const without_rows[] = {"cat", "dryrun", "genpass", "load",
+                                               "log", "save",   "users"};
+    for (size_t i = 0; i < sizeof without_rows / sizeof without_rows[0]; i++) {
+        if (is_word(subcommand, without_rows[i])) {
+            return commands_types_run(cli, call);
+        }
+    }
+    return commands_types_run_subcommand(cli, call);
 }

@@ -26,11 +26,12 @@ static const struct other_word commands[] = {
     {"kv", NULL, "Leave out kv: the commands are get, put and so on."},
     {"version", NULL, "'kvapp --version' prints the version."},
     {"auth|login|hello", NULL, "--user NAME logs in, and asks for the password."},
-    {"user|users|role", "acl list", NULL},
+    {"user|users", "acl list", NULL},
     {"changes|follow|tail", "watch [prefix]", NULL},
     {"subscribe|psubscribe|ssubscribe|unsubscribe|punsubscribe|sunsubscribe|monitor|multi|exec|"
-     "discard|unwatch|reset|readonly|readwrite",
-     NULL, "It needs a connection of its own, so use a Redis client: redis-cli -p 9080."},
+     "discard|unwatch|reset|readonly|readwrite|sync|psync|replconf",
+     NULL, "It needs a dedicated connection, so use a Redis client: redis-cli -p 9080."},
+    {"replicaof|slaveof|migrate", NULL, "'kvapp migrate' copies the data of a running Redis."},
 };
 
 /* The words have no dashes in front, so --port is the same as -port. */

@@ -208,12 +208,26 @@ static json_t *json_of_result(struct output *output, const struct kvapp_reply *r
     return result;
 }
 
-enum exit_status output_result(struct output *output, const struct kvapp_reply *reply)
+/* ---- both ---- */
+
+static struct kvapp_value first_value(const struct kvapp_reply *reply)
 {
     struct kvapp_value first = {.kind = KVAPP_VALUE_NULL};
     size_t cursor = 0;
     (void)kvapp_reply_value(reply, &cursor, &first);
-    const bool is_null = first.kind == KVAPP_VALUE_NULL;
+    return first;
+}
+
+bool output_result_is_empty(const struct kvapp_reply *reply)
+{
+    const struct kvapp_value first = first_value(reply);
+    return first.kind == KVAPP_VALUE_NULL || (has_others(&first) && first.count == 0);
+}
+
+enum exit_status output_result(struct output *output, const struct kvapp_reply *reply,
+                               const char *if_empty)
+{
+    const bool is_null = first_value(reply).kind == KVAPP_VALUE_NULL;
     if (output->json) {
         json_t *object =
             json_pack("{s:b, s:o, s:I}", "ok", 1, "result", json_of_result(output, reply),
@@ -223,10 +237,9 @@ enum exit_status output_result(struct output *output, const struct kvapp_reply *
     } else if (!is_null) {
         print_values(output, reply);
     }
-    const bool is_empty = is_null || (has_others(&first) && first.count == 0);
-    if (is_empty && !output->json && !output->quiet) {
+    if (output_result_is_empty(reply) && !output->json && !output->quiet) {
         (void)fflush(output->out);
-        (void)fputs("Nothing found\n", output->complaints);
+        (void)fprintf(output->complaints, "%s\n", if_empty != NULL ? if_empty : "Nothing found");
     }
     return is_null ? EXIT_NOT : EXIT_DONE;
 }

@@ -1,4 +1,4 @@
-/* Prints the results of the commands for other types than strings. */
+/* Prints the results of Redis commands. */
 #ifndef CLI_OUTPUT_RESULT_H
 #define CLI_OUTPUT_RESULT_H
 
@@ -6,11 +6,17 @@
 
 /*
  * Prints the result of kvapp_call: each element on its own line. What belongs to an element, such
- * as the value of a field or the fields of an entry, stands behind it, separated by tabs. Returns
+ * as the value of a field or the fields of an entry, follows it, separated by tabs. Returns
  * EXIT_NOT if the result is a null: the element does not exist. In JSON:
  *
  *     {"ok":true,"result":{"field":"value"},"revision":12}
+ *
+ * `if_empty` replaces the message "Nothing found", unless it is NULL.
  */
-enum exit_status output_result(struct output *output, const struct kvapp_reply *reply);
+enum exit_status output_result(struct output *output, const struct kvapp_reply *reply,
+                               const char *if_empty);
+
+/* Whether the result is a null, or a collection without elements. */
+bool output_result_is_empty(const struct kvapp_reply *reply);
 
 #endif

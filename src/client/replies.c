@@ -95,10 +95,10 @@ void client_apply_decision(struct kvapp_client *client, enum route_kind route,
     wake(client);
 }
 
-/* Explains an error with the text of the server, or with the standard sentence if there is none. */
 const char client_read_only_remedy[] =
     "a migration is running: write to its source, or finish it with `kvapp migrate --cut-over`";
 
+/* Explains an error with the text of the server, or with the standard sentence if there is none. */
 static void explain_reply(struct endpoint *endpoint, int status, struct slice text)
 {
     if (status == KV_ERR_READ_ONLY) {

@@ -64,12 +64,39 @@ def differences_from_redis_are_noted_on_standard_error(env: Environment) -> None
     expect_in(notes, "stored all words", "omits h", "86400 milliseconds", "write 60s")
     _, notes = shell(env, cluster, "put c 1 --ttl 60s", "expire c 60000", "scan z", "ttl c")
     expect_equal(notes, "", "where nothing differs")
+    _, notes = shell(env, cluster, "expire c 2592000", "expire c 9 NX", "SCAN 0 MATCH *",
+                     "config rewrite", "select 1", "hgetall h", "select etcd", "put e 1 --ttl 60")
+    expect_in(notes, "write 2592000s", "pexpire", "not a cursor", "'config save'",
+              "database 0 has this key", "in 1000 milliseconds")
+    lines, notes = shell(env, cluster, "set z 2 NX", "getset y 1", *["put d 1 NX"] * 200)
+    expect_equal(lines[:2], ["Condition not met", "The key had no previous value"], "null replies")
+    expect(0 < notes.count("Note") < 200, "a repeated note stops", notes)
+
+
+@case()
+def every_redis_command_works_or_needs_a_dedicated_connection(env: Environment) -> None:
+    cluster = env.cluster(size=1)
+    address = cluster.wait_leader().client_address
+    names = {name.decode().split("|")[0] for name in resp.ask(address, "COMMAND", "LIST")}
+    lines, _ = shell(env, cluster, *("help " + name for name in sorted(names)
+                                     if not name.startswith("kv.")))
+    expect_equal([line for line in lines if line.startswith("Unknown command") and
+                  not any(remedy in line for remedy in ("redis-cli", "--user", "kvapp migrate"))],
+                 [], "commands without a remedy")
     expect("kv.evict" not in env.client(cluster, "help").stdout.decode(), "internal commands")
+    expect_in(env.client(cluster, "xinfo", "HELP").stdout.decode(), "CONSUMERS")
+
+    # These commands exceed the limits of the native protocol.
+    value = b"v" * 5_000_000
+    keys = ["k%d" % number for number in range(20_000)]
+    resp.ask(address, "MSET", "large", value, *(word for key in keys for word in (key, 1)))
+    expect(env.client(cluster, "mget", "large", "k0").stdout == value + b"\n1\n", "a large reply")
+    expect_equal(shell(env, cluster, "del " + " ".join(keys))[0], ["20000"], "many keys")
 
 
 @case()
 def redis_and_etcd_commands_log_in_and_find_the_leader(env: Environment) -> None:
-    cluster = env.cluster(arguments=["--redis-writes", "moved"])
+    cluster = env.cluster(arguments=["--redis-writes", "refuse"])
     env.client(cluster, "acl", "setuser", "app", "on", ">secret", "~*", "+@all")
     env.client(cluster, "acl", "setuser", "default", "off")
     for server in cluster.servers:
@@ -81,6 +108,26 @@ def redis_and_etcd_commands_log_in_and_find_the_leader(env: Environment) -> None
     for words in (("ping",), ("--keyspace", "etcd", "get", "k")):
         done = env.client(cluster, *words)
         expect(done.returncode == 3 and b"--user" in done.stderr, "without a login", done)
+
+
+@case()
+def a_script_runs_once_and_server_commands_stay_at_the_named_server(env: Environment) -> None:
+    cluster = env.cluster(arguments=["--redis-writes", "moved"])
+    leader = cluster.wait_settled()
+    follower = cluster.followers()[0]
+    script = "redis.call('incr', 'runs') return redis.error_reply('MOVED 0 %s')"
+    done = env.run("client", "--cluster", follower.address, stdin="\n".join((
+        'eval "%s" 0' % (script % leader.client_address), "get runs", "shutdown")))
+    expect_equal(done.stdout.decode().splitlines()[3:], ["1", "OK"], "runs, and the shutdown")
+    expect_equal(follower.wait(), 0, "the follower's exit status")
+
+    follower.start()
+    with Terminal(env, cluster, env.folder, "--timeout", "30s") as terminal:
+        terminal.type("getset k first\n")
+        terminal.wait_for("no previous value")
+        cluster.wait_settled().kill()
+        terminal.type("eval \"return 100 * redis.call('incr', 'runs')\" 0\n")
+        terminal.wait_for("200", 30)
 
 
 @case()

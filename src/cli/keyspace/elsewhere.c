@@ -8,7 +8,7 @@
 
 /* A script with a login gets no notes: its user may lack the permission for these requests, and
  * each missing key would then add a refusal to the audit log. */
-static bool is_wanted(const struct cli *cli)
+static bool is_wanted(struct cli *cli)
 {
     if (cli->connection == NULL || cli->output.json || cli->output.quiet) {
         return false;
@@ -16,7 +16,7 @@ static bool is_wanted(const struct cli *cli)
     const struct kvapp_client_options *options = &cli->connection->options;
     const bool has_login =
         options->user != NULL || options->password != NULL || options->tls_cert != NULL;
-    return !has_login || notes_are_watched(cli);
+    return (!has_login || notes_are_watched(cli)) && notes_reserve(cli);
 }
 
 static bool has_key(struct cli *cli, unsigned keyspace, struct slice key)
@@ -32,11 +32,11 @@ static bool has_key(struct cli *cli, unsigned keyspace, struct slice key)
            kvapp_reply_value(&reply, &cursor, &value) && value.integer > 0;
 }
 
-/* Returns a bit for each keyspace that has keys. */
+/* Returns a bit for each other keyspace that has keys. */
 static uint32_t find_used(struct cli *cli)
 {
     struct kvapp_reply info;
-    if (!info_ask(keyspace_redis_link(cli), "keyspace etcd", &info)) {
+    if (!is_wanted(cli) || !info_ask(keyspace_redis_link(cli), "keyspace etcd", &info)) {
         return 0;
     }
     uint32_t used = info_number(&info, "etcd_keys") > 0 ? 1U << KEYSPACE_ETCD : 0;
@@ -45,20 +45,36 @@ static uint32_t find_used(struct cli *cli)
         (void)snprintf(name, sizeof name, "db%u", i);
         used |= info_text(&info, name).size > 0 ? 1U << i : 0;
     }
-    return used;
+    return used & ~(1U << cli->keyspace);
 }
 
-void elsewhere_note(struct cli *cli, const struct slice *key)
+static void note_keyspaces(struct cli *cli, uint32_t used, const struct slice *key)
 {
-    const uint32_t used = is_wanted(cli) ? find_used(cli) : 0;
     for (unsigned i = 0; i <= KEYSPACE_ETCD; i++) {
         char name[KEYSPACE_NAME_SIZE];
-        if (i != cli->keyspace && (used & 1U << i) != 0 && (key == NULL || has_key(cli, i, *key))) {
+        if ((used & 1U << i) != 0 && (key == NULL || has_key(cli, i, *key))) {
             (void)keyspace_name(i, name);
             notes_print(cli, "%s%s has %s: use '%s %s'",
                         i == KEYSPACE_ETCD ? "etcd's keyspace" : "database ",
                         i == KEYSPACE_ETCD ? "" : name, key == NULL ? "keys" : "this key",
                         cli->output.program == NULL ? "select" : "--keyspace", name);
         }
+    }
+}
+
+void elsewhere_note(struct cli *cli, const struct slice *key)
+{
+    note_keyspaces(cli, find_used(cli), key);
+}
+
+void elsewhere_note_if_missing(struct cli *cli, struct slice key)
+{
+    /* A script that polls a queue would open a second connection each time. */
+    if (cli->output.program != NULL && !notes_are_watched(cli)) {
+        return;
+    }
+    const uint32_t used = find_used(cli);
+    if (used != 0 && !has_key(cli, cli->keyspace, key)) {
+        note_keyspaces(cli, used, &key);
     }
 }

@@ -8,4 +8,7 @@
  * the user may not know. */
 void elsewhere_note(struct cli *cli, const struct slice *key);
 
+/* The same after an empty result, which does not prove that the key is missing. */
+void elsewhere_note_if_missing(struct cli *cli, struct slice key);
+
 #endif

@@ -53,10 +53,10 @@ bool keyspace_enter(struct cli *cli, const struct cli_command *command)
 {
     const bool is_etcd = cli->keyspace == KEYSPACE_ETCD;
     if (is_etcd && command->keys == KEYS_OF_REDIS) {
-        (void)output_usage(&cli->output,
-                           "Error: %s is for Redis's databases ('%s0'). etcd's keyspace has get, "
-                           "put, put-if, delete, delete-if, delete-range, list, scan and ttl",
-                           command->name, cli->output.program == NULL ? "select " : "--keyspace ");
+        (void)output_usage(
+            &cli->output,
+            "Error: %s needs a Redis database, such as '%s 0'; " KEYSPACE_ETCD_COMMANDS,
+            command->name, cli->output.program == NULL ? "select" : "--keyspace");
         return false;
     }
     client_select(cli->client, is_etcd || command->keys == KEYS_NONE ? 0 : (uint8_t)cli->keyspace);

@@ -6,9 +6,11 @@
 #define CLI_KEYSPACE_KEYSPACE_H
 
 #include "cli/commands.h"
-#include "client/links/links.h"
 
 enum { KEYSPACE_ETCD = DATABASES, KEYSPACE_NAME_SIZE = 12 };
+
+#define KEYSPACE_ETCD_COMMANDS                                                                     \
+    "etcd's keyspace has get, put, put-if, delete, delete-if, delete-range, list, scan and ttl"
 
 /* Selects a keyspace by its name, or prints why it cannot. */
 bool keyspace_select(struct cli *cli, struct slice name);

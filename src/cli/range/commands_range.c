@@ -54,8 +54,8 @@ static void explain_pattern(struct cli *cli, const char *prefix, size_t size)
 }
 
 /*
- * A scan returns only strings. Finds a key of another type in the part of the range that a page
- * has covered, which ends at `end` unless it is the last one. Reuses the page's memory.
+ * A scan omits large strings and other types. Appends the first such key in the range of a page to
+ * `omitted`. That range ends at `end`, unless the page is the last one. Invalidates `page.data`.
  */
 static void find_omitted(struct cli *cli, struct kvapp_range range, struct kvapp_reply page,
                          struct slice end, struct buf *omitted)
@@ -131,8 +131,8 @@ static enum exit_status list_range(struct cli *cli, const struct cli_call *call,
     }
     if (omitted.size > 0) {
         notes_print(cli,
-                    "only strings are shown, which omits %.*s and maybe more; 'list' shows all "
-                    "keys, and 'type KEY' their type",
+                    "only strings of up to 1 MiB are shown, which omits %.*s and maybe more; "
+                    "'list' shows all keys, and 'type KEY' their type",
                     (int)omitted.size, (const char *)omitted.data);
     } else if (status == 0 && list.count == 0) {
         explain_pattern(cli, range.prefix, range.prefix_size);

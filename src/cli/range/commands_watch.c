@@ -8,10 +8,9 @@
  */
 #include "cli/range/commands_watch.h"
 
-#include "client/links/links.h"
-
 #include "cli/clock.h"
 #include "cli/interrupt.h"
+#include "cli/redis/notes.h"
 
 #include "base/number.h"
 
@@ -390,7 +389,10 @@ static enum exit_status run(struct watch *watch, uint64_t from)
 
 enum exit_status commands_watch_run(struct cli *cli, const struct cli_call *call)
 {
-    client_select(cli->client, 0); /* The change stream is there, and has all databases. */
+    client_select(cli->client, 0); /* The change stream is in database 0, and covers all of them. */
+    if (call->has_capitals) {
+        notes_print(cli, "watch prints changes; for WATCH in a transaction, use a Redis client");
+    }
     const struct options *options = call->options;
     struct watch watch = {
         .cli = cli,

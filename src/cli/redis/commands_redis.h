@@ -1,5 +1,4 @@
-/* Redis's commands that a server executes for its connection, and that the store has no rows for.
- */
+/* The Redis commands that have no rows in the store's table, and are sent in the Redis protocol. */
 #ifndef CLI_REDIS_COMMANDS_REDIS_H
 #define CLI_REDIS_COMMANDS_REDIS_H
 

@@ -1,11 +1,13 @@
 #include "cli/redis/commands_types.h"
 
 #include "cli/escape.h"
+#include "cli/keyspace/elsewhere.h"
 #include "cli/keyspace/keyspace.h"
 #include "cli/output_result.h"
 #include "cli/redis/commands_redis.h"
 
 #include "base/assert.h"
+#include "base/limits.h"
 #include "base/memory.h"
 #include "commands/call.h"
 
@@ -13,7 +15,109 @@
 #include <stdlib.h>
 #include <strings.h>
 
-/* ---- what is known of a command ---- */
+/* ---- execution ---- */
+
+static int call_natively(struct cli *cli, const struct slice *words, size_t count,
+                         struct kvapp_reply *ret_reply)
+{
+    struct kvapp_word *copies = memory_new(count, sizeof *copies);
+    for (size_t i = 0; i < count; i++) {
+        copies[i] = (struct kvapp_word){words[i].data, words[i].size};
+    }
+    const int status = kvapp_call(cli->client, copies, count, ret_reply);
+    free(copies);
+    return status;
+}
+
+/* Whether kvapp_call has refused a command, without effect, that a Redis connection can execute. */
+static bool needs_link(const struct command_row *row, size_t count, int status)
+{
+    switch (status) {
+    case KV_ERR_COMMAND_UNKNOWN: /* such as GETSET, whose reply a session does not keep */
+        return row->translate != NULL;
+    case KV_ERR_INVALID:
+        return row->translate != NULL && count > BATCH_COUNT_MAX;
+    case KV_ERR_REPLY_TOO_LARGE:
+        return (row->flags & ROW_WRITES) == 0;
+    default:
+        return false;
+    }
+}
+
+/* Prefers kvapp_call, which applies a write exactly once, even through a failover. */
+static int call_any(struct cli *cli, const struct cli_call *call, struct kvapp_reply *ret_reply)
+{
+    const struct cli_command *command = call->command;
+    const size_t count = call->count + 1;
+    struct slice *words = memory_new(count, sizeof *words);
+    words[0] = slice_of_string(command->name);
+    for (size_t i = 1; i < count; i++) {
+        words[i] = call->arguments[i - 1];
+    }
+    const struct command_row *row = command_row_named(words[0]);
+    row = row != NULL || count == 1 ? row : command_row_of(words[0], words[1]);
+    /* The server compiles a library before it logs it, and only does so for Redis connections. */
+    const bool has_call = row != NULL && (row->flags & ROW_HAS_LIBRARY) == 0;
+    int status = has_call ? call_natively(cli, words, count, ret_reply) : 0;
+    if (!has_call || needs_link(row, count, status)) {
+        const uint8_t database = command->keys == KEYS_NONE ? 0 : (uint8_t)cli->keyspace;
+        status = redis_link_call_at(keyspace_redis_link(cli), command->target, database, words,
+                                    count, ret_reply);
+    }
+    free(words);
+    return status;
+}
+
+/* Returns the message for a null reply where "Nothing found" would be wrong, or NULL. */
+static const char *explain_null(const struct cli_call *call)
+{
+    const char *name = call->command->name;
+    if (strncmp(name, "eval", strlen("eval")) == 0 ||
+        strncmp(name, "fcall", strlen("fcall")) == 0) {
+        return "The script returned nothing";
+    }
+    const bool is_set = strcmp(name, "set") == 0;
+    bool returns_old = strcmp(name, "getset") == 0;
+    for (size_t i = 2; is_set && i < call->count; i++) {
+        returns_old = returns_old || slice_is_word(call->arguments[i], "get");
+    }
+    return returns_old ? "The key had no previous value" : is_set ? "Condition not met" : NULL;
+}
+
+enum exit_status commands_types_run(struct cli *cli, const struct cli_call *call)
+{
+    const struct cli_command *command = call->command;
+    const struct slice first = call->count > 0 ? call->arguments[0] : slice_of(NULL, 0);
+    if (strcmp(command->name, "client") == 0 &&
+        (slice_is_word(first, "reply") || slice_is_word(first, "tracking"))) {
+        return output_usage(&cli->output, "Error: this subcommand needs a dedicated connection, so "
+                                          "use a Redis client: redis-cli -p 9080");
+    }
+    struct kvapp_reply reply = {0};
+    reply.status = call_any(cli, call, &reply);
+    if (reply.status != 0) {
+        reply.count = 0; /* An error would report the count of a batch as deleted keys. */
+        return cli_show_failure(cli, command->group, first, &reply);
+    }
+    const enum exit_status exit_status = output_result(&cli->output, &reply, explain_null(call));
+    output_age(&cli->output, &reply);
+    if (output_result_is_empty(&reply) && reply.applied_index == 0 &&
+        strncmp(command->arguments, "<key>", strlen("<key>")) == 0 && explain_null(call) == NULL) {
+        elsewhere_note_if_missing(cli, first);
+    }
+    return exit_status;
+}
+
+enum exit_status commands_types_run_subcommand(struct cli *cli, const struct cli_call *call)
+{
+    if (command_row_of(slice_of_string(call->command->name), call->arguments[0]) == NULL &&
+        !slice_is_word(call->arguments[0], "help")) {
+        return cli_show_usage(cli, call->command);
+    }
+    return commands_types_run(cli, call);
+}
+
+/* ---- commands from the store's table ---- */
 
 /* Writes the syntax as the usage of other commands: "<stop>" for "stop:integer". */
 static void write_arguments(const char *syntax, char *out, size_t out_size)
@@ -34,67 +138,6 @@ static void write_arguments(const char *syntax, char *out, size_t out_size)
         }
     }
     CHECK(fclose(text) == 0);
-}
-
-static int call_natively(struct cli *cli, const struct slice *words, size_t count,
-                         struct kvapp_reply *ret_reply)
-{
-    struct kvapp_word *copies = memory_new(count, sizeof *copies);
-    for (size_t i = 0; i < count; i++) {
-        copies[i] = (struct kvapp_word){words[i].data, words[i].size};
-    }
-    const int status = kvapp_call(cli->client, copies, count, ret_reply);
-    free(copies);
-    return status;
-}
-
-/* Prefers kvapp_call, which applies a write once even through a failover. */
-static int call_any(struct cli *cli, const struct cli_call *call, struct kvapp_reply *ret_reply)
-{
-    const size_t count = call->count + 1;
-    struct slice *words = memory_new(count, sizeof *words);
-    words[0] = slice_of_string(call->command->name);
-    for (size_t i = 1; i < count; i++) {
-        words[i] = call->arguments[i - 1];
-    }
-    const struct command_row *row = command_row_named(words[0]);
-    row = row != NULL || count == 1 ? row : command_row_of(words[0], words[1]);
-    /* The server compiles a library before it logs it, and only does so for Redis connections. */
-    row = row != NULL && (row->flags & ROW_HAS_LIBRARY) != 0 ? NULL : row;
-    int status = row == NULL ? KV_ERR_COMMAND_UNKNOWN : call_natively(cli, words, count, ret_reply);
-    if (status == KV_ERR_COMMAND_UNKNOWN && (row == NULL || row->translate != NULL)) {
-        const uint8_t database = call->command->keys == KEYS_NONE ? 0 : (uint8_t)cli->keyspace;
-        status = redis_link_call(keyspace_redis_link(cli), database, words, count, ret_reply);
-    }
-    free(words);
-    return status;
-}
-
-enum exit_status commands_types_run(struct cli *cli, const struct cli_call *call)
-{
-    if (strcmp(call->command->name, "client") == 0 &&
-        (slice_is_word(call->arguments[0], "reply") ||
-         slice_is_word(call->arguments[0], "tracking"))) {
-        return output_usage(&cli->output,
-                            "Error: this needs a connection of its own: use redis-cli");
-    }
-    struct kvapp_reply reply = {0};
-    reply.status = call_any(cli, call, &reply);
-    if (reply.status != 0) {
-        const struct slice key = call->count > 0 ? call->arguments[0] : slice_of(NULL, 0);
-        return cli_show_failure(cli, call->command->group, key, &reply);
-    }
-    const enum exit_status exit_status = output_result(&cli->output, &reply);
-    output_age(&cli->output, &reply);
-    return exit_status;
-}
-
-enum exit_status commands_types_run_subcommand(struct cli *cli, const struct cli_call *call)
-{
-    if (command_row_of(slice_of_string(call->command->name), call->arguments[0]) == NULL) {
-        return cli_show_usage(cli, call->command);
-    }
-    return commands_types_run(cli, call);
 }
 
 static size_t name_size(const struct command_row *row)
@@ -122,9 +165,10 @@ static const struct cli_command *describe(const struct command_row *row,
         .name = row->name,
         .arguments = scratch->arguments,
         .help = row->summary,
-        .details = (row->flags & ROW_BLOCKING) == 0
-                       ? NULL
-                       : "This client does not wait. Without an element, it says so at once.",
+        .details =
+            (row->flags & ROW_BLOCKING) == 0
+                ? NULL
+                : "This client does not block. If there is no element, it returns immediately.",
         .group = row->group,
         .complexity = row->complexity,
         .arguments_min = words - 1,
@@ -132,6 +176,7 @@ static const struct cli_command *describe(const struct command_row *row,
         /* With -x, commands that take any number of elements read the last one. */
         .prints_value = !is_variadic || (row->flags & ROW_DENYOOM) == 0,
         .keys = (row->flags & ROW_ADMIN) != 0 ? KEYS_NONE : KEYS_OF_REDIS,
+        .target = (row->flags & ROW_WRITES) != 0 ? REDIS_TO_LEADER : REDIS_TO_ANY,
         .run = commands_types_run,
     };
     return &scratch->command;

@@ -7,10 +7,10 @@
 
 #include "cli/commands.h"
 
-/* Returns the command with this index, or NULL behind the last one. */
+/* Returns the command with this index, or NULL after the last one. */
 const struct cli_command *commands_types_at(size_t index, struct cli_row_command *scratch);
 
-/* Finds one by its name, in upper or lower case. Returns NULL if there is none. */
+/* Finds a command by its name, in any letter case. Returns NULL if there is none. */
 const struct cli_command *commands_types_find(struct slice name, struct cli_row_command *scratch);
 
 /* Writes a clause that says which command reads the key, after a command for values of `group` has
@@ -19,12 +19,10 @@ const struct cli_command *commands_types_find(struct slice name, struct cli_row_
 void commands_types_explain(struct cli *cli, const char *group, struct slice key, char *clause,
                             size_t clause_size);
 
-/* Executes one, natively or over a Redis connection. */
+/* Executes a command, natively or over a Redis connection. */
 enum exit_status commands_types_run(struct cli *cli, const struct cli_call *call);
 
-/* Executes a command whose first argument is a subcommand in the store's table, such as ACL
- * SETUSER.
- */
+/* The same for a subcommand in the store's table, such as ACL SETUSER. */
 enum exit_status commands_types_run_subcommand(struct cli *cli, const struct cli_call *call);
 
 #endif

@@ -4,14 +4,18 @@
 
 #include "cli/commands.h"
 
-/* Prints a line after the command's output, unless --quiet is set. */
+/* Prints a line after the command's output, if notes_reserve allows it. */
 __attribute__((format(printf, 2, 3))) void notes_print(struct cli *cli, const char *format, ...);
+
+/* Whether a note, or the requests for one, are wanted: never with --quiet, and only a limited
+ * number of times unless notes are watched. */
+bool notes_reserve(struct cli *cli);
 
 /* Whether notes go to a terminal. */
 bool notes_are_watched(const struct cli *cli);
 
-/* Call it after a command has succeeded. Says so if a Redis user has probably meant something else.
- */
-void notes_compare_with_redis(struct cli *cli, const struct cli_call *call);
+/* These functions print a note if the user probably meant the Redis command of the same name. */
+void notes_after_success(struct cli *cli, const struct cli_call *call);
+void notes_after_usage(struct cli *cli, const struct cli_call *call);
 
 #endif

@@ -94,13 +94,6 @@ static int try_server(struct link *link, const char *address, bool is_last,
     return status;
 }
 
-int link_move(struct link *link, const char *address, int (*greet)(struct link *link))
-{
-    char checked[ADDRESS_SIZE_MAX];
-    const int status = address_add_port(address, 0, checked);
-    return status != 0 ? KV_ERR_MALFORMED : try_server(link, checked, true, greet);
-}
-
 int link_open(struct link *link, int (*greet)(struct link *link))
 {
     struct kvapp_client *client = link->client;

@@ -24,9 +24,6 @@ void link_close(struct link *link);
  * new connection. Only a failure of the connection leads to the next server. */
 int link_open(struct link *link, int (*greet)(struct link *link));
 
-/* Connects to the address that a server has named. */
-int link_move(struct link *link, const char *address, int (*greet)(struct link *link));
-
 /* Sends `out`, and receives until `take` has a reply. An error closes the connection. */
 int link_wait(struct link *link, link_take_fn take);
 

@@ -5,7 +5,7 @@
  *
  * A link borrows the servers, TLS, login and timeout of its client, and must be freed before it. It
  * connects on first use. All calls wait, and return 0 or an error that kvapp_client_error explains.
- * A request is never sent twice, so a lost reply is KV_ERR_OUTCOME_UNKNOWN. The data of a reply are
+ * A write is never sent twice, so its lost reply is KV_ERR_OUTCOME_UNKNOWN. The data of a reply are
  * valid until the link's next call.
  */
 #ifndef CLIENT_LINKS_LINKS_H
@@ -27,10 +27,20 @@ struct redis_link *redis_link_new(struct kvapp_client *client, const char *membe
                                   uint32_t wait_ms);
 void redis_link_free(struct redis_link *link); /* Takes NULL. */
 
-/* Executes a command. The result is that of kvapp_call; text such as INFO's is an array of lines.
- */
+/* Executes a command that changes nothing, on any server. The result is that of kvapp_call; text
+ * such as INFO's is an array of lines. */
 int redis_link_call(struct redis_link *link, uint8_t database, const struct slice *words,
                     size_t count, struct kvapp_reply *ret_reply);
+
+enum redis_target {
+    REDIS_TO_ANY,
+    REDIS_TO_LEADER, /* for writes; waits for an election */
+    REDIS_TO_FIRST,  /* the first server that the client was given, and never another one */
+};
+
+/* Executes any command. The link must not be bound to a member. */
+int redis_link_call_at(struct redis_link *link, enum redis_target target, uint8_t database,
+                       const struct slice *words, size_t count, struct kvapp_reply *ret_reply);
 
 /* ---- etcd: each call replies like its namesake in kvapp/client.h ---- */
 

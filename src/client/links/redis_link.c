@@ -8,6 +8,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+enum { ELECTION_POLL_MS = 50 };
+
 struct redis_link {
     struct link link;
     uint8_t database; /* that the connection has selected */
@@ -106,12 +108,15 @@ static int greet(struct link *link)
         slice_of_string("HELLO"), slice_of_string("3"), slice_of_string("AUTH"),
         slice_of_string(has_user ? access->user : "default"), slice_of_string(access->password)};
     redis->database = 0;
-    const int status = prepare(redis, words, has_user || access->password[0] != '\0' ? 5 : 2);
+    const bool has_login = has_user || access->password[0] != '\0';
+    const int status = prepare(redis, words, has_login ? 5 : 2);
+    if (status == KV_ERR_LOGIN && !has_login) { /* The server's text explains HELLO's syntax. */
+        client_explain(link->client, "%s requires a login", link->connection.address);
+    }
     return status == KV_ERR_INVALID ? KV_ERR_CONNECTION : status; /* The server refuses it. */
 }
 
-static int call_once(struct redis_link *redis, uint8_t database, const struct slice *words,
-                     size_t count)
+static int open_database(struct redis_link *redis, uint8_t database)
 {
     int status = link_open(&redis->link, greet);
     if (status == 0 && database != redis->database) {
@@ -121,8 +126,32 @@ static int call_once(struct redis_link *redis, uint8_t database, const struct sl
         status = prepare(redis, select, 2);
         redis->database = status == 0 ? database : redis->database;
     }
+    return status;
+}
+
+static int execute(struct redis_link *redis, bool is_write, const struct slice *words, size_t count)
+{
+    int status = exchange(redis, words, count);
+    if (status == KV_ERR_CONNECTION && slice_is_word(words[0], "shutdown")) {
+        reply_put_ok(&redis->result); /* On success, the server exits without a reply. */
+        return 0;
+    }
+    if (status != 0) {
+        return is_write ? KV_ERR_OUTCOME_UNKNOWN : status;
+    }
+    status = check_result(redis);
+    if (status == KV_ERR_NO_LEADER) {
+        link_close(&redis->link); /* The server may be cut off from the others. */
+    }
+    return status;
+}
+
+static int finish(const struct redis_link *redis, int status, struct kvapp_reply *ret_reply)
+{
+    *ret_reply = (struct kvapp_reply){.status = status};
     if (status == 0) {
-        status = exchange(redis, words, count) != 0 ? KV_ERR_OUTCOME_UNKNOWN : check_result(redis);
+        ret_reply->data = redis->result.data;
+        ret_reply->size = redis->result.size;
     }
     return status;
 }
@@ -130,18 +159,60 @@ static int call_once(struct redis_link *redis, uint8_t database, const struct sl
 int redis_link_call(struct redis_link *redis, uint8_t database, const struct slice *words,
                     size_t count, struct kvapp_reply *ret_reply)
 {
-    struct link *link = &redis->link;
-    int status = call_once(redis, database, words, count);
-    /* With --redis-writes moved, a follower replies "MOVED slot host:port". */
-    const char *error = link->client->error;
-    if (status == KV_ERR_INVALID && strncmp(error, "MOVED ", 6) == 0) {
-        status = link_move(link, strrchr(error, ' ') + 1, greet);
-        status = status != 0 ? status : call_once(redis, database, words, count);
-    }
-    *ret_reply = (struct kvapp_reply){.status = status};
-    if (status == 0) {
-        ret_reply->data = redis->result.data;
-        ret_reply->size = redis->result.size;
+    const int status = open_database(redis, database);
+    return finish(redis, status != 0 ? status : execute(redis, false, words, count), ret_reply);
+}
+
+/* ---- choosing the server ---- */
+
+/*
+ * Directs the client to a server that says that it is the leader. Following MOVED or READONLY would
+ * save a round trip, but a script can return these errors after it has written, and the command
+ * would then run twice.
+ */
+static int find_leader(struct kvapp_client *client)
+{
+    const uint64_t deadline_us = io_clock_us(client->loop->io) + client->timeout_us;
+    struct kvapp_peers peers;
+    int status;
+    while ((status = kvapp_members(client, &peers)) == 0 && peers.leader != peers.answered) {
+        if (client->interrupted != NULL && client->interrupted(client->interrupted_context)) {
+            return KV_ERR_STOPPED;
+        }
+        if (io_now_us(client->loop->io) >= deadline_us) {
+            client_explain(client, "the command was not sent");
+            return KV_ERR_NO_LEADER;
+        }
+        (void)loop_turn(client->loop, ELECTION_POLL_MS);
     }
     return status;
+}
+
+static int open_target(struct redis_link *redis, enum redis_target target, uint8_t database)
+{
+    struct link *link = &redis->link;
+    CHECK(link->server[0] == '\0');
+    int status = target == REDIS_TO_LEADER ? find_leader(link->client) : 0;
+    if (status == 0 && target != REDIS_TO_ANY) {
+        const struct endpoint *endpoint = target == REDIS_TO_LEADER
+                                              ? client_leader_endpoint(link->client)
+                                              : &link->client->endpoints[0];
+        (void)snprintf(link->server, sizeof link->server, "%s", endpoint->connection.address);
+        if (strcmp(link->connection.address, link->server) != 0) {
+            link_close(link);
+        }
+    }
+    status = status != 0 ? status : open_database(redis, database);
+    link->server[0] = '\0';
+    return status;
+}
+
+int redis_link_call_at(struct redis_link *redis, enum redis_target target, uint8_t database,
+                       const struct slice *words, size_t count, struct kvapp_reply *ret_reply)
+{
+    int status = open_target(redis, target, database);
+    if (status == 0) {
+        status = execute(redis, target == REDIS_TO_LEADER, words, count);
+    }
+    return finish(redis, status, ret_reply);
 }

@@ -31,6 +31,12 @@ int redis_link_call(struct redis_link *link, uint8_t database, const struct slic
     return fail(ret_reply);
 }
 
+int redis_link_call_at(struct redis_link *link, enum redis_target target, uint8_t database,
+                       const struct slice *words, size_t count, struct kvapp_reply *ret_reply)
+{
+    return fail(ret_reply);
+}
+
 struct grpc_link *grpc_link_new(struct kvapp_client *client)
 {
     return NULL;

@@ -139,7 +139,7 @@ static void help_comes_from_the_row(void **state)
     assert_non_null(strstr(text, "\nTime: O("));
     assert_non_null(strstr(run(fixture, "hset --help"), "Usage: hset <key>"));
     assert_int_equal(fixture->exit_status, EXIT_DONE);
-    assert_non_null(strstr(run(fixture, "help blpop"), "does not wait"));
+    assert_non_null(strstr(run(fixture, "help blpop"), "does not block"));
     assert_non_null(strstr(run(fixture, "help"), "hgetall"));
     assert_non_null(strstr(run(fixture, "help xgroup"), "\ndestroy <key> <groupname>: "));
 }
