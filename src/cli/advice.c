@@ -100,7 +100,8 @@ const char *advice_for(int status, const char *detail, bool in_shell)
         return login_advice;
     case KV_ERR_FORBIDDEN:
         return strstr(detail, "etcdserver: ") != NULL
-                   ? "etcd's keys need a role: `etcdctl user grant-role`"
+                   ? "etcd's keys need `acl setuser NAME +kv.etcd`, or a role if etcd's own "
+                     "authentication is enabled"
                    : "a user who may change users can give it by `acl setuser`";
     case KV_ERR_FULL: /* The reply of a server that lacks memory already contains advice. */
         return strstr(detail, "of memory left") != NULL
