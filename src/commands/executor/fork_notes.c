@@ -27,6 +27,13 @@ void fork_notes_free(struct fork_notes *notes)
     }
 }
 
+void fork_note_cut(const struct store *store)
+{
+    if (store->notes != NULL && (store->row->flags & ROW_WRITES) != 0) {
+        store->notes->may_be_cut = true;
+    }
+}
+
 void fork_note_change(struct store *store, const struct fork_mark *before, struct slice command,
                       size_t reply_size)
 {
@@ -47,9 +54,6 @@ void fork_note_change(struct store *store, const struct fork_mark *before, struc
     buf_append_slice(&notes->batches, command);
     put_u32(notes->batches.data + notes->at,
             (uint32_t)(notes->batches.size - notes->at - sizeof(uint32_t)));
-    notes->may_be_cut = notes->may_be_cut || (reply_size > REPLY_SIZE_MAX / 2 &&
-                                              command.data[sizeof(uint32_t)] == OPERATION_CALL &&
-                                              strcmp(store->row->group, "stream") == 0);
     notes->count++;
     notes->all_count++;
     notes->work += work;

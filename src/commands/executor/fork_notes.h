@@ -49,6 +49,11 @@ static inline void fork_note(struct store *store, const struct fork_mark *before
     }
 }
 
+/* Notes that the present command does less than it was asked to, because its reply is full. The
+ * reply's size does not show that: the element that was left out may be much larger than the rest.
+ */
+void fork_note_cut(const struct store *store);
+
 void fork_notes_free(struct fork_notes *notes); /* takes NULL */
 
 #endif

@@ -9,6 +9,7 @@
 #include "base/memory.h"
 #include "base/number.h"
 #include "commands/executor/executor.h"
+#include "commands/executor/fork_notes.h"
 
 #include <stdlib.h>
 
@@ -68,6 +69,7 @@ static bool has_room(struct store *store, struct claims *claims, size_t size)
     claims->is_full = store->page.size + ids * ID_REPLY_SIZE > store->room;
     if (claims->is_full) {
         store->page.size = size;
+        fork_note_cut(store);
     }
     return !claims->is_full;
 }

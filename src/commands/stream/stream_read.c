@@ -13,6 +13,7 @@
 #include "base/pause.h"
 #include "commands/call.h"
 #include "commands/executor/executor.h"
+#include "commands/executor/fork_notes.h"
 #include "commands/stream/read_request.h"
 #include "commands/waits.h"
 
@@ -124,7 +125,10 @@ static bool has_entries(const struct read_request *request, const struct wanted 
 static bool drop_last(struct store *store, size_t size_before, uint64_t count_before)
 {
     const bool is_too_much = reply_is_too_large(store) && count_before > 0;
-    store->page.size = is_too_much ? size_before : store->page.size;
+    if (is_too_much) {
+        store->page.size = size_before;
+        fork_note_cut(store);
+    }
     return is_too_much;
 }
 
@@ -338,7 +342,10 @@ static void read_streams(struct store *store, struct read_request request, struc
             continue;
         }
         if (!put_stream(store, &request, &wanted, &deliveries)) {
-            store->page.size = count > 0 ? size : store->page.size;
+            if (count > 0) {
+                store->page.size = size;
+                fork_note_cut(store);
+            }
             break;
         }
         if (request.is_group) {
