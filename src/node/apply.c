@@ -125,9 +125,12 @@ void observe_written_keys(struct kvapp_node *node, bool are_listed)
     kv_note_written(node->machine.kv, WRITES_FOR_COPIES, are_listed);
 }
 
-void observe_effects(struct kvapp_node *node, bool are_noted)
+void observe_effects(struct kvapp_node *node, size_t limit)
 {
-    kv_note_effects(node->machine.kv, are_noted);
+    kv_note_effects(node->machine.kv, limit > 0);
+    if (limit > 0) {
+        effects_set_limit(kv_store(node->machine.kv)->effects, limit);
+    }
 }
 
 static void tell_observers(struct kvapp_node *node, const struct applied_entry *applied,
@@ -182,8 +185,7 @@ static void end_entry(struct kvapp_node *node, struct reply reply)
         .reply = &reply,
         .events = kv_last_events(kv),
         .written = kv_take_written(kv, WRITES_FOR_COPIES),
-        .effects = kv_last_effects(kv),
-        .are_effects_lost = effects_are_lost(kv_store(kv)->effects),
+        .effects = kv_store(kv)->effects,
         .is_own = node->core.role == RAFT_LEADER && entry.term == raft_term(node->core.raft),
         .is_replayed = entry.index <= node->replay.marked_index,
         .is_old = replay_is_old(&node->replay, &entry),

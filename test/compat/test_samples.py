@@ -9,8 +9,9 @@ import released  # puts test/lib into the path
 import samples
 
 import native
+import resp
 from surface import check_holds
-from tap import expect_equal, run, wait_until
+from tap import expect, expect_equal, run, wait_until
 
 import etcd
 
@@ -90,6 +91,8 @@ def a_directory_is_served_with_all_that_was_in_it(env, release):
     cluster.start()
     check_contents(cluster, expected["contents"])
     check_session(cluster, expected["session"])
+    refusal = resp.ask(cluster.servers[0].client_address, "PSYNC", "?", -1)
+    expect(b"upgrade finish" in refusal, "a replica learns why it must wait", refusal)
     finish_the_upgrade(env, cluster)
     check_session(cluster, expected["session"])
     cluster.servers[0].kill()

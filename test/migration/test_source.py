@@ -4,17 +4,23 @@ import contextlib
 import json
 import os
 import random
+import resource
 import subprocess
 import sys
+import time
 from typing import Any, Iterator
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path[:0] = [os.path.join(HERE, "..", "lib"), os.path.join(HERE, "..", "redis")]
+sys.path[:0] = [os.path.join(HERE, "..", "lib"), os.path.join(HERE, "..", "redis"),
+                os.path.join(HERE, "..", "etcd")]
 
 import resp
+from certificates import Authority
 from cluster import Environment, Server
 from differential import RedisServer
 from tap import case, expect, expect_equal, run, wait_until
+
+import etcd
 
 LIBRARY = "#!lua name=greetings\nredis.register_function('hello', function() return 1 end)"
 READS = {b"string": ("GET",), b"list": ("LRANGE", 0, -1), b"set": ("SORT_RO", "ALPHA"),
@@ -145,6 +151,23 @@ def a_restored_cluster_has_a_new_stream_that_ends_when_unused(env: Environment) 
                "the end of the unused stream")
 
 
+@case()
+def a_replica_does_not_resume_at_a_recovered_server(env: Environment) -> None:
+    cluster = env.cluster(size=1)
+    server = cluster.wait_leader()
+    connection, before = raw_replica(server, "PSYNC", "?", -1)
+    with connection:
+        write(server.client_address, "kept")
+        offset = int(info(server.client_address)["master_repl_offset"])
+    server.kill()
+    expect_equal(env.run("recover", "--yes", server.data).returncode, 0, "the recovery")
+    cluster.start()
+    connection, after = raw_replica(server, "PSYNC", before, offset + 1)
+    connection.close()
+    expect(after != before, "a new id", after)
+    expect_equal(syncs(server), (1, 0), "full and partial syncs")
+
+
 def follow_by_hand(old: str, server: Server) -> resp.Connection:
     """Connects to Redis as `kvapp migrate` does, with the server's port as its own."""
     link = resp.Connection(old)
@@ -214,35 +237,109 @@ def redis_cli_fetches_keys_or_only_functions(env: Environment) -> None:
 
 
 @case()
-def a_slow_replica_or_a_huge_write_causes_a_full_copy(env: Environment) -> None:
+def a_slow_replica_is_dropped_and_repeated_copies_are_delayed(env: Environment) -> None:
     server = env.cluster(size=1, arguments=["--repl-backlog-size", "64K"]).wait_leader()
     with resp.Connection(server.client_address) as redis:
         redis.ask("CONFIG", "SET", "client-output-buffer-limit", "replica 1mb 0 0")
-        connection, replid = raw_replica(server, "PSYNC", "?", -1)
 
         def is_dropped() -> bool:
-            redis.pipeline([("SET", "key", b"x" * 100_000)] * 10)
+            redis.pipeline([("SET", "key", b"x" * 100_000)] * 8)
             fields = info(server.client_address)
-            expect(int(fields["repl_backlog_histlen"]) < 1_200_000, "a bounded backlog", fields)
+            expect(int(fields["repl_backlog_histlen"]) < 2_200_000, "a bounded backlog", fields)
             return fields["connected_slaves"] == "0"
 
-        with connection:
-            wait_until(is_dropped, 20, "the replica is dropped")
+        replid = "?"
+        for is_delayed in False, True:
+            connection, replid = raw_replica(server, "PSYNC", replid, 1)
+            with connection:
+                wait_until(is_dropped, 20, "the replica is dropped")
+            expect_equal("the next full copy waits 1 s" in server.log(), is_delayed, "the delay")
     expect("too far behind" in server.log(), "the log says why")
     raw_replica(server, "PSYNC", replid, 1)[0].close()
-    expect_equal(syncs(server), (2, 0), "full and partial syncs")
+    expect_equal(syncs(server), (3, 0), "full and partial syncs")
+
+
+@case(timeout=60)
+def a_write_above_the_buffer_limit_needs_no_full_copy(env: Environment) -> None:
+    cluster = env.cluster(arguments=["--repl-backlog-size", "64K"])
+    first, second = cluster.wait_leader(), cluster.followers()[0]
+    for server in cluster.servers:
+        resp.ask(server.client_address, "CONFIG", "SET", "client-output-buffer-limit",
+                 "replica 1mb 0 0")
+    large = random.randbytes(3_000_000)
+    resp.ask(first.client_address, "SET", "copied", large, "EX", 1000)
     with redis_server(env) as replica:
+        replicate(replica, first)
+        expect_copy(replica, first)
+        for request in ("SET", "string", large), ("RPUSH", "list", large, large):
+            resp.ask(first.client_address, *request)
+            expect_copy(replica, first)
+        expect_equal(syncs(first), (1, 0), "full and partial syncs")
+        wait_until(lambda: int(info(first.client_address)["repl_backlog_histlen"]) < 1_000_000, 10,
+                   "the large writes are freed")
+
+        resp.ask(second.client_address, "DBSIZE")
+        expect("too large for the replication stream" in second.log(), "a server without replicas")
+        wait_until(lambda: info(second.client_address)["repl_backlog_active"] == "1", 15,
+                   "a checkpoint tells it the offset")
+        expect_copy(replica, first)
+        replicate(replica, second)
+        write(first.client_address, "last")
+        expect_copy(replica, second)
+        expect_equal(syncs(second), (0, 1), "full and partial syncs there")
+
+
+def limit_memory(server: Server, more: int) -> None:
+    """Limits the address space, and waits until the server has noticed."""
+    with open("/proc/%d/statm" % server.process.pid, encoding="ascii") as file:
+        limit = int(file.read().split()[0]) * resource.getpagesize() + more
+    resource.prlimit(server.process.pid, resource.RLIMIT_AS, (limit, resource.RLIM_INFINITY))
+    time.sleep(1.5)  # A server reads its limits once a second.
+
+
+@case(timeout=60)
+def a_full_server_sends_copies_and_never_skips_a_write(env: Environment) -> None:
+    server = env.cluster(size=1, binary=env.release).wait_leader()
+    with redis_server(env) as replica, resp.Connection(server.client_address) as redis:
+        # The bitmap takes no memory, but must be sent whole to replace a hash with an expiry.
+        redis.pipeline([("SETBIT", "sparse", 8 * 40_000_000, 1), ("HSET", "target", "field", 1),
+                        ("HEXPIRE", "target", 1000, "FIELDS", 1, "field")])
+        limit_memory(server, 64 << 20)
+        keys = 0
+        while redis.ask("SET", keys, random.randbytes(200_000)) == b"OK":
+            keys += 1
+        replicate(replica, server)
+        wait_until(lambda: resp.ask(replica, "DBSIZE") == keys + 2, 20, "the copy")
+
+        before = info(server.client_address)["master_replid"]
+        expect_equal(redis.ask("RENAME", "sparse", "target"), b"OK")
+        expect(info(server.client_address)["master_replid"] != before,
+               "a rollback would not take the replica for complete")
+        expect("too large for the replication stream" in server.log(), "the log says why")
+        wait_until(lambda: resp.ask(replica, "BITPOS", "target", 1) == 8 * 40_000_000, 20,
+                   "the second copy")
+
+
+@case()
+def a_replica_connects_with_tls(env: Environment) -> None:
+    authority = Authority(env.folder)
+    pem = authority.sign("server")
+    cluster = env.cluster(size=1, arguments=["--tls", "allow", "--tls-cert", pem])
+    server = cluster.wait_leader()
+    resp.ask(server.client_address, "SET", "copied", random.randbytes(3_000_000))
+    with redis_server(env, "--tls-replication", "yes", "--tls-ca-cert-file", authority.path,
+                      "--tls-cert-file", pem, "--tls-key-file", pem) as replica:
         replicate(replica, server)
         expect_copy(replica, server)
-        resp.ask(server.client_address, "SET", "large", b"x" * 2_000_000)
+        resp.ask(server.client_address, "SET", "streamed", random.randbytes(3_000_000))
         expect_copy(replica, server)
-    expect("too large for the replication stream" in server.log(), "the log says why")
 
 
 @case()
 def a_replica_needs_its_commands_and_all_keys(env: Environment) -> None:
     audit = os.path.join(env.folder, "audit.log")
-    server = env.cluster(size=1, arguments=["--audit", audit]).wait_leader()
+    server = etcd.cluster(env, size=1, arguments=["--audit", audit]).wait_leader()
+    etcd.post(server, "kv/put", {"key": b"copied", "value": b"not for replicas"})
     address = server.client_address
     refused = [("+@all ~some:*", "SYNC"), ("+@all ~some:*", "PSYNC ? -1"),
                ("+@all %W~*", "PSYNC ? -1"), ("+@all -sync ~*", "PSYNC ? -1"),
@@ -255,8 +352,12 @@ def a_replica_needs_its_commands_and_all_keys(env: Environment) -> None:
     resp.ask(address, *"ACL SETUSER replica on >secret +ping +replconf +psync +sync %R~*".split())
     with redis_server(env, "--masteruser", "replica", "--masterauth", "secret") as replica:
         replicate(replica, server)
+        expect_copy(replica, server)
+        etcd.post(server, "kv/put", {"key": b"streamed", "value": b"not for replicas"})
         write(address, "permitted")
         expect_copy(replica, server)
+        expect_equal([name for name in info(replica) if name.startswith("db")], ["db0", "db3"],
+                     "the replica's databases")
         expect(b"flags=S" in resp.ask(address, "CLIENT", "LIST", "TYPE", "replica"), "CLIENT LIST")
         resp.ask(address, "ACL", "SETUSER", "replica", "resetkeys", "~some:*")
         wait_until(lambda: info(replica)["master_link_status"] == "down", 10, "the disconnection")

@@ -93,7 +93,9 @@ static bool start(struct store *store, struct reader *arguments, const struct so
 {
     struct source source = {.mark_index = store->map.applied};
     return parse_id(store, arguments, source.id) &&
-           expect_id(store, old, reader_sized(arguments)) && put_source(store, &source);
+           expect_id(store, old, reader_sized(arguments)) &&
+           (strcmp(source.id, old->id) != 0 || fail(store, "ERR a new stream needs a new id")) &&
+           put_source(store, &source);
 }
 
 /* Returns the number of links to Redis, and the last of them. */

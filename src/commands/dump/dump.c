@@ -1,5 +1,6 @@
 #include "commands/dump/dump.h"
 
+#include "base/amounts.h"
 #include "base/memory.h"
 #include "base/number.h"
 #include "base/pause.h"
@@ -21,6 +22,8 @@ enum {
     LIST_NODE_MAX = 8192,    /* bytes of each part of a list */
     LIST_NODE_SPARE = 8,     /* Redis guesses the size of an element, rather too high. */
 };
+
+enum { CHUNK_SIZE = 256 * 1024 }; /* of a large string, between two pause points */
 
 /* ---- how a value is packed ---- */
 
@@ -103,13 +106,18 @@ enum rdb_type dump_type(const struct item *item, uint64_t time_ms)
 static void put_large(const struct string_value *string, struct buf *out)
 {
     rdb_put_length(out, string->size);
-    string_value_read(string, 0, string->size, buf_extend(out, string->size));
+    uint8_t *bytes = buf_extend(out, string->size);
+    for (size_t at = 0; at < string->size; at += CHUNK_SIZE) {
+        const size_t size = least(string->size - at, CHUNK_SIZE);
+        string_value_read(string, at, size, bytes + at);
+        pause_point(size);
+    }
 }
 
 /* A match never reaches back before its chunk, so the compressed chunks form one valid string. */
 static void dump_compressed_string(const struct item *item, struct buf *out)
 {
-    enum { CHUNK_SIZE = 256 * 1024, SAVED_MIN = 16 };
+    enum { SAVED_MIN = 16 };
     const struct string_value string = string_value_of(item);
     struct buf chunk = {0};
     struct buf compressed = {0};

@@ -8,6 +8,7 @@
 #include "rdb/crc64.h"
 #include "rdb/write.h"
 #include "values/hash_fields.h"
+#include "values/string_value.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -73,20 +74,41 @@ static bool is_gone(const struct map *map, const struct item *item)
     return hash_count(&hash) == 0;
 }
 
+/* Writes a string without compression, and so without a copy of it in memory. */
+static bool put_in_chunks(struct dump_file *file, const struct item *item)
+{
+    const struct string_value string = string_value_of(item);
+    buf_put_u8(&file->out, RDB_STRING);
+    rdb_put_string(&file->out, item->key);
+    rdb_put_length(&file->out, string.size);
+    for (size_t at = 0; at < string.size; at += CHUNK_SIZE) {
+        const size_t size = least(string.size - at, CHUNK_SIZE);
+        string_value_read(&string, at, size, buf_extend(&file->out, size));
+        if (!flush(file)) {
+            return false;
+        }
+    }
+    return true;
+}
+
 static bool put_key(struct dump_file *file, const struct item *item)
 {
     struct buf *out = &file->out;
     const uint64_t weight = item_weight(item);
-    if (weight > CHUNK_SIZE && file->admits != NULL && !file->admits(file, weight)) {
-        return false;
-    }
+    const bool needs_room = weight > CHUNK_SIZE && file->admits != NULL;
     const uint64_t time_ms = file->keeps_expired ? 0 : file->map->time_ms;
     if (item->facts.expires_ms != 0) {
         buf_put_u8(out, RDB_EXPIRES_MS);
         buf_put_u64(out, item->facts.expires_ms);
     }
-    file->expiring_hashes += !dump_key(item, time_ms, file->version, out);
     file->keys++;
+    if (needs_room && item_is_string(item)) {
+        return put_in_chunks(file, item);
+    }
+    if (needs_room && !file->admits(file, weight)) {
+        return false;
+    }
+    file->expiring_hashes += !dump_key(item, time_ms, file->version, out);
     return out->size < CHUNK_SIZE || flush(file);
 }
 

@@ -135,23 +135,21 @@ static bool compare_values(struct emitter *out, struct emitter_key key, const st
     return try_to_compare(out, key, &old, after);
 }
 
-/* One of the items may be NULL. */
+/* `before` is NULL if the key is new. */
 static void compare_key(struct emitter *out, uint8_t database, const struct item *before,
                         const struct item *after)
 {
-    const struct emitter_key key = {database, after != NULL ? after->key : before->key};
-    if (before != NULL && after != NULL && compare_values(out, key, before, after)) {
+    const struct emitter_key key = {database, after->key};
+    if (before != NULL && compare_values(out, key, before, after)) {
         if (before->facts.expires_ms != after->facts.expires_ms) {
             emit_expiry(out, key, after);
         }
         return;
     }
-    if (before != NULL && (after == NULL || !item_is_string(after))) {
+    if (before != NULL && !item_is_string(after)) {
         emitter_key_command(out, "DEL", key);
     }
-    if (after != NULL) {
-        emit_value(out, key, after);
-    }
+    emit_value(out, key, after);
 }
 
 static const struct item *item_of(const struct elements_diff_side *side, struct item *room)
@@ -170,8 +168,14 @@ static void compare_keys(struct emitter *out, uint8_t database, const struct ite
     struct item rooms[2];
     elements_diff_begin(&diff, &before->elements, &after->elements);
     while (!out->state.is_lost && elements_diff_next(&diff)) {
-        compare_key(out, database, item_of(&diff.before, &rooms[0]),
-                    item_of(&diff.after, &rooms[1]));
+        const struct item *old = item_of(&diff.before, &rooms[0]);
+        const struct item *new = item_of(&diff.after, &rooms[1]);
+        if (new != NULL) {
+            compare_key(out, database, old, new);
+        } else {
+            emitter_key_command(out, "DEL",
+                                (struct emitter_key){database, diff.before.element.key});
+        }
     }
 }
 

@@ -7,12 +7,16 @@
  */
 #include "commands/effects/compare.h"
 
-#include "base/number.h"
+#include "base/pause.h"
 #include "tree/elements_diff.h"
 #include "values/stream_groups.h"
 
 #include <inttypes.h>
 #include <stdio.h>
+
+/* Finding a group by its number is a linear search. When many groups have changed, sending the
+ * whole stream is faster than more than this many steps. */
+enum { GROUP_STEPS_MAX = 1 << 20 };
 
 struct comparison {
     struct emitter *out;
@@ -28,6 +32,7 @@ struct comparison {
     bool has_group;
     struct slice group_name;
     struct stream_group group;
+    uint64_t group_steps; /* of all these searches */
 };
 
 static void emitter_id(struct emitter *out, struct stream_id id)
@@ -226,6 +231,8 @@ static bool find_group(struct comparison *streams, uint32_t number)
     if (streams->group.number != number) {
         struct record_range groups = groups_of(&streams->after);
         do {
+            pause_point(PAUSE_COMPARE);
+            streams->group_steps++;
             streams->has_group = next_group(&groups, &streams->group_name, &streams->group);
         } while (streams->has_group && streams->group.number != number);
         streams->group.number = number;
@@ -309,7 +316,7 @@ static bool compare_records(struct comparison *streams)
     elements_diff_begin(&diff, &streams->before.collection.members,
                         &streams->after.collection.members);
     while (!streams->out->state.is_lost && elements_diff_next(&diff)) {
-        if (!compare_record(streams, &diff)) {
+        if (streams->group_steps > GROUP_STEPS_MAX || !compare_record(streams, &diff)) {
             return false;
         }
     }

@@ -14,8 +14,8 @@
 
 struct effects {
     struct emitter out;
-    struct emitter_state transaction; /* where it has begun */
-    /* the present write */
+    struct emitter_state transaction; /* at the start of the transaction */
+    /* the current write */
     verbatim_function *emit; /* NULL: the states are compared */
     uint64_t digest_before;  /* with `emit` */
     struct savepoint before; /* without it */
@@ -53,6 +53,13 @@ struct slice effects_bytes(const struct effects *effects)
 bool effects_are_lost(const struct effects *effects)
 {
     return effects != NULL && effects->out.state.is_lost;
+}
+
+struct buf effects_take(struct effects *effects)
+{
+    const struct buf bytes = effects->out.bytes;
+    effects->out.bytes = (struct buf){0};
+    return bytes;
 }
 
 /* ---- entries and transactions ---- */

@@ -16,8 +16,8 @@
  * The expiries of hash fields come after EXEC. Redis before 7.4 counts them as errors, and would
  * discard a transaction that contains one.
  *
- * Effects that exceed their limit are lost: kv_last_effects is empty, effects_are_lost is true, and
- * every replica needs a full copy. The next entry has its effects again.
+ * Effects that exceed their limit are lost: they are empty, and effects_are_lost is true. The limit
+ * never changes the effects that are not lost, so it may differ between servers.
  */
 #ifndef COMMANDS_EFFECTS_EFFECTS_H
 #define COMMANDS_EFFECTS_EFFECTS_H
@@ -29,15 +29,19 @@ enum { EFFECTS_LIMIT_DEFAULT = 64 * 1024 * 1024 }; /* bytes */
 struct effects *effects_new(void);
 void effects_free(struct effects *effects); /* takes NULL */
 
-/* ---- for the consumer, which gets store->effects from kv_store ---- */
+/* ---- for the consumer ---- */
 
 /* Sets how many bytes the effects of one entry may have. Their buffer may take twice as much
- * memory, until the next entry. Servers with equal limits lose the same entries. */
+ * memory, until the next entry. */
 void effects_set_limit(struct effects *effects, size_t size);
 
 /* These two are about the last entry, and take NULL. */
 struct slice effects_bytes(const struct effects *effects);
 bool effects_are_lost(const struct effects *effects);
+
+/* Moves the last entry's effects to the caller, which saves copying large ones. They are the last
+ * effects_bytes().size bytes of the returned buffer. */
+struct buf effects_take(struct effects *effects);
 
 /* ---- for the state machine, only if store->effects is set ---- */
 

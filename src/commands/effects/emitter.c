@@ -9,7 +9,8 @@ enum {
     PREFIX_ROOM = 64,     /* for the first SELECT and MULTI, which are known last */
     HEADER_SIZE_MAX = 24, /* of an array or a bulk string */
     SHORT_HEADER_SIZE = sizeof "*9\r\n" - 1,
-    KEPT_SIZE = 1024 * 1024, /* of the buffers, between entries */
+    KEPT_SIZE = 1024 * 1024,  /* of the buffers, between entries */
+    COPIED_SIZE = 256 * 1024, /* of a value, between two pause points */
     /* A variadic command is split when it has reached either limit. */
     VARIADIC_COUNT_MAX = LIMIT(1024, 16),
     VARIADIC_SIZE_MAX = LIMIT(64 * 1024, 512),
@@ -53,12 +54,12 @@ void emitter_rewind(struct emitter *out, const struct emitter_state *mark)
 /* Returns the header of an array or a bulk string, such as "$5\r\n". */
 static struct slice format_header(char kind, size_t size, char room[HEADER_SIZE_MAX])
 {
-    char *end = room + HEADER_SIZE_MAX;
-    end[-2] = '\r';
-    end[-1] = '\n';
-    char *start = number_write_before(end - 2, (int64_t)size);
+    char *line_end = room + HEADER_SIZE_MAX - 2;
+    line_end[0] = '\r';
+    line_end[1] = '\n';
+    char *start = number_write_before(line_end, (int64_t)size);
     *--start = kind;
-    return slice_of(start, (size_t)(end - start));
+    return slice_of(start, (size_t)(line_end - start) + 2);
 }
 
 void emitter_string(struct emitter *out, const struct string_value *string, size_t from,
@@ -72,13 +73,14 @@ void emitter_string(struct emitter *out, const struct string_value *string, size
     uint8_t *at = buf_extend(&out->bytes, header.size + size + 2);
     memcpy(at, header.data, header.size);
     at += header.size;
-    if (size > 0) {
-        string_value_read(string, from, size, at);
+    for (size_t done = 0; done < size; done += COPIED_SIZE) {
+        const size_t count = least(size - done, COPIED_SIZE);
+        string_value_read(string, from + done, count, at + done);
+        pause_point(count);
     }
     at[size] = '\r';
     at[size + 1] = '\n';
     out->argument_count++;
-    pause_point(size / PAUSE_COPIED_BYTES);
 }
 
 void emitter_bytes(struct emitter *out, struct slice bytes)
@@ -235,8 +237,8 @@ void emitter_begin_entry(struct emitter *out)
     (void)buf_extend(&out->bytes, PREFIX_ROOM);
     out->start = PREFIX_ROOM;
     out->state = (struct emitter_state){0};
-    for (uint8_t i = 0; i < DATABASES; i++) {
-        out->state.origins[i] = i;
+    for (size_t i = 0; i < DATABASES; i++) {
+        out->state.origins[i] = (uint8_t)i;
     }
 }
 

@@ -44,7 +44,7 @@ void emitter_begin_entry(struct emitter *out);
 /* Adds MULTI and EXEC if needed, and the expiries that the noted fields have in the map. */
 void emitter_end_entry(struct emitter *out, const struct map *map);
 
-/* Both end the present command. */
+/* Both end the current command. */
 struct emitter_state emitter_mark(struct emitter *out);
 void emitter_rewind(struct emitter *out, const struct emitter_state *mark);
 
@@ -53,12 +53,12 @@ bool emitter_fits(struct emitter *out, uint64_t size);
 
 /* ---- commands ---- */
 
-/* Each of these ends the present command and begins another. `name` must outlive the command. */
+/* Each of these ends the current command and begins another. `name` must outlive the command. */
 void emitter_command(struct emitter *out, const char *name); /* for no particular database */
 void emitter_command_in(struct emitter *out, uint8_t database, const char *name);
 void emitter_key_command(struct emitter *out, const char *name, struct emitter_key key);
 
-/* As emitter_key_command, but continues the present command if it has this name and is still short.
+/* As emitter_key_command, but continues the current command if it has this name and is still short.
  * Call emitter_end_command after the key's last element. */
 void emitter_variadic(struct emitter *out, const char *name, struct emitter_key key);
 void emitter_end_command(struct emitter *out);

@@ -10,6 +10,7 @@
 #include "commands/command.h"
 
 struct caller;
+struct effects;
 struct kvapp_node;
 
 /* Its slices are borrowed for the call. */
@@ -17,13 +18,12 @@ struct applied_entry {
     uint64_t index;
     struct slice command; /* encoded; empty if the entry has none, or is void */
     const struct reply *reply;
-    struct slice events;   /* for keyspace notifications: kv_last_events */
-    struct slice messages; /* what a script has published */
-    struct slice written;  /* its keys, as from kv_take_written: see observe_written_keys */
-    struct slice effects;  /* commands for replicas: see observe_effects */
-    bool are_effects_lost; /* They were too large. */
-    bool is_own;           /* This server has logged it, and still leads. */
-    bool is_replayed;      /* This server had applied it before its restart. */
+    struct slice events;     /* for keyspace notifications: kv_last_events */
+    struct slice messages;   /* what a script has published */
+    struct slice written;    /* its keys, as from kv_take_written: see observe_written_keys */
+    struct effects *effects; /* commands for replicas, or NULL: see observe_effects */
+    bool is_own;             /* This server has logged it, and still leads. */
+    bool is_replayed;        /* This server had applied it before its restart. */
     bool is_old; /* It was logged before this process heard of a leader, so before any client came.
                   */
     /* For after_reply: who made its request, only to be compared; NULL: not known */
@@ -46,8 +46,8 @@ void observe_entries(struct kvapp_node *node, const struct observer *observer);
 /* Sets whether entries list the keys that they write. Loading a snapshot turns this off. */
 void observe_written_keys(struct kvapp_node *node, bool are_listed);
 
-/* Sets whether entries have effects for replicas: kv_last_effects. Loading a snapshot turns this
- * off. */
-void observe_effects(struct kvapp_node *node, bool are_noted);
+/* Lets entries have up to `limit` bytes of effects (commands/effects/effects.h). A limit of 0 turns
+ * them off, as does loading a snapshot. view_map must not be NULL. */
+void observe_effects(struct kvapp_node *node, size_t limit);
 
 #endif

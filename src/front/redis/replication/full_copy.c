@@ -27,7 +27,7 @@ struct full_copy {
     struct pauser pauser;
     struct slice pending; /* what the fiber has paused for */
     bool has_started;
-    bool has_spoken;
+    bool has_yielded;
     bool is_stopped;
     enum copy_result result;
 };
@@ -43,7 +43,7 @@ static bool yield_bytes(struct dump_file *file, struct slice bytes)
 {
     struct full_copy *copy = CONTAINER_OF(file, struct full_copy, file);
     copy->pending = bytes;
-    copy->has_spoken = true;
+    copy->has_yielded = true;
     fiber_pause(copy->fiber);
     return !copy->is_stopped;
 }
@@ -93,7 +93,7 @@ static void write_file(void *context)
     copy->result = is_written ? COPY_COMPLETE : COPY_LACKS_MEMORY;
 }
 
-/* ---- beside it ---- */
+/* ---- on the main stack ---- */
 
 struct full_copy *full_copy_new(struct front *front, const struct copy_options *options)
 {
@@ -140,7 +140,7 @@ enum copy_result full_copy_next(struct full_copy *copy, struct slice *ret_bytes)
 
 bool full_copy_is_silent(const struct full_copy *copy)
 {
-    return !copy->has_spoken;
+    return !copy->has_yielded;
 }
 
 bool full_copy_free_step(struct full_copy *copy)

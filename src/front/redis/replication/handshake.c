@@ -13,8 +13,6 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-enum { COPIES_MAX = 4 }; /* Each takes a part of every turn. Other replicas wait. */
-
 enum handshake_request { CATCHING_UP, STARTING, TAKING_OVER };
 
 static void refuse(struct replica *replica, const char *prefix, struct slice sentence)
@@ -95,7 +93,7 @@ void handshake_on_result(struct caller *caller, const struct request *request,
                          const struct result *result)
 {
     const struct redis_connection *redis = redis_find_client(front_of(caller->node), request->id);
-    if (redis == NULL || redis->replica->state != REPLICA_JOINING) {
+    if (redis == NULL || redis->replica == NULL || redis->replica->state != REPLICA_JOINING) {
         return;
     }
     struct replica *replica = redis->replica;
@@ -159,6 +157,17 @@ static void begin_copy(struct replica *replica)
           replica->handshake.id[0] != '\0' ? ", whose position is not in the backlog" : "");
 }
 
+/* A client that only fetches an RDB file does not retry, so it need not back off. */
+static bool may_begin_copy(const struct replica *replica)
+{
+    const struct front *front = replica->connection->front;
+    const struct replication *replication = front->redis->replication;
+    const struct copy_backoff *backoff = &replication->backoff;
+    return replication->copy_count < COPIES_MAX &&
+           (replica->options.is_rdb_only ||
+            front_now_ms(front) >= backoff->dropped_ms + backoff->delay_ms);
+}
+
 void handshake_step(struct replica *replica)
 {
     struct front *front = replica->connection->front;
@@ -180,7 +189,7 @@ void handshake_step(struct replica *replica)
     } else if (!replica->options.is_rdb_only &&
                replication_stream_continues(front, handshake->id, handshake->offset)) {
         resume(replica);
-    } else if (replication->copy_count < COPIES_MAX) {
+    } else if (may_begin_copy(replica)) {
         begin_copy(replica);
     }
 }

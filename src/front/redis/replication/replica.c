@@ -5,11 +5,15 @@
 #include "base/memory.h"
 #include "front/redis/clients/cmd_client.h"
 
+#include <inttypes.h>
 #include <stdlib.h>
 
 enum {
     WINDOW_SIZE = 1024 * 1024, /* bytes in the send buffer of a replica */
     KEEPALIVE_MS = 1000,
+    BACKOFF_MS_MIN = 1000,
+    BACKOFF_MS_MAX = 5 * 60 * 1000,
+    BACKOFF_RESET_MS = 3 * BACKOFF_MS_MAX, /* without a dropped replica */
 };
 
 static struct replication *replication_of(const struct replica *replica)
@@ -54,9 +58,9 @@ void replica_send(struct replica *replica, struct slice bytes)
 
 static void release_copy(struct replica *replica)
 {
+    struct replication *replication = replication_of(replica);
     if (replica->copy != NULL) {
-        buf_append(&replication_of(replica)->old_copies, &replica->copy,
-                   sizeof(struct full_copy *));
+        replication->old_copies[replication->old_copy_count++] = replica->copy;
         replica->copy = NULL;
     }
 }
@@ -64,11 +68,8 @@ static void release_copy(struct replica *replica)
 /* Frees a part of the newest copy that is no longer sent. */
 static void free_old_copy(struct replication *replication)
 {
-    struct buf *old = &replication->old_copies;
-    struct full_copy *copy;
-    memcpy(&copy, old->data + old->size - sizeof(void *), sizeof(void *));
-    if (full_copy_free_step(copy)) {
-        old->size -= sizeof(void *);
+    if (full_copy_free_step(replication->old_copies[replication->old_copy_count - 1])) {
+        replication->old_copy_count--;
         replication->copy_count--;
     }
 }
@@ -86,24 +87,59 @@ void replica_end(struct replica *replica)
     connection_end(replica->connection);
 }
 
+/* Doubles the delay if a full copy has begun since the previous drop, and that was recent. */
+static void back_off(const struct front *front)
+{
+    struct replication *replication = front->redis->replication;
+    struct copy_backoff *backoff = &replication->backoff;
+    const uint64_t now_ms = front_now_ms(front);
+    if (replication->full_syncs == backoff->full_syncs) {
+        return;
+    }
+    const bool repeats = backoff->full_syncs > 0 && now_ms - backoff->dropped_ms < BACKOFF_RESET_MS;
+    const uint64_t doubled_ms = larger(2 * backoff->delay_ms, BACKOFF_MS_MIN);
+    *backoff = (struct copy_backoff){.dropped_ms = now_ms,
+                                     .full_syncs = replication->full_syncs,
+                                     .delay_ms = repeats ? least(doubled_ms, BACKOFF_MS_MAX) : 0};
+    if (repeats) {
+        TRACE(front->trace, TRACE_WARN,
+              "replicas keep starting over, so the next full copy waits %" PRIu64 " s",
+              backoff->delay_ms / 1000);
+    }
+}
+
 static void drop(struct replica *replica, const char *reason)
 {
-    TRACE(replica->connection->front->trace, TRACE_WARN, "disconnecting the replica %s:%u: %s",
-          replica->host, replica->port, reason);
+    const struct front *front = replica->connection->front;
+    TRACE(front->trace, TRACE_WARN, "disconnecting the replica %s:%u: %s", replica->host,
+          replica->port, reason);
     replication_of(replica)->dropped++;
+    if (!replica->options.is_rdb_only) {
+        back_off(front);
+    }
     leave(replica);
     connection_abort(replica->connection);
 }
 
+/* Returns how many bytes of the stream the replica has yet to get. */
+static uint64_t unsent_size(const struct replica *replica)
+{
+    const struct backlog *backlog = &replication_of(replica)->stream.backlog;
+    return replica->options.is_rdb_only ? 0 : backlog->end - replica->offset;
+}
+
+/* The largest write does not count. Otherwise one value could be too large for any replica. */
 static bool is_too_far_behind(struct replica *replica)
 {
     const struct front *front = replica->connection->front;
     const struct backlog *backlog = &replication_of(replica)->stream.backlog;
-    const uint64_t unsent = backlog->end - replica->offset;
-    return replica->offset < backlog->begin ||
-           output_limit_is_broken(&front->redis->kept.replica,
-                                  unsent > backlog_size(front) ? unsent : 0, front_now_ms(front),
-                                  &replica->behind_since_ms);
+    uint64_t lag = unsent_size(replica);
+    if (lag > backlog_size(front)) {
+        lag -= backlog_largest_chunk(backlog, replica->offset);
+    }
+    return lag > backlog_size_max(front) ||
+           output_limit_is_broken(&front->redis->kept.replica, lag > backlog_size(front) ? lag : 0,
+                                  front_now_ms(front), &replica->behind_since_ms);
 }
 
 /* Returns why a replica that has joined must be disconnected, or NULL. */
@@ -111,22 +147,19 @@ static const char *find_problem(struct replica *replica)
 {
     const struct front *front = replica->connection->front;
     const struct replication *replication = replication_of(replica);
-    const bool gets_stream = !replica->options.is_rdb_only;
     if (view_map(front->node) == NULL && !view_of(front->node).has_keys) {
         return "this server is loading a snapshot";
     }
-    if (gets_stream && replica->generation != replication->stream.generation) {
+    if (!replica->options.is_rdb_only && replica->generation != replication->stream.generation) {
         return "its replication stream has ended on this server";
     }
-    if (gets_stream && replica->offset < replication->stream.gap_end) {
-        return "a write was too large for the replication stream, so it needs a full copy";
-    }
-    if (gets_stream && is_too_far_behind(replica)) {
+    if (is_too_far_behind(replica)) {
         return "it is too far behind. Raise the replica class of client-output-buffer-limit, or "
                "give this server more memory";
     }
-    if (replica->copy != NULL && client_memory_is_needed(front->node)) {
-        return "memory is short, and its full copy keeps old values in memory";
+    if (client_memory_is_needed(front->node) &&
+        (replica->copy != NULL || unsent_size(replica) > backlog_size_max(front))) {
+        return "memory is short, and its full copy or a large write for it takes memory";
     }
     const uint64_t alive_ms = larger(replica->progress_ms, replica->connection->active_us / 1000);
     if (front_now_ms(front) > alive_ms + replication->timeout_ms) {
@@ -242,7 +275,7 @@ static void step(struct front *front)
     if (!list_empty(&replication->replicas) || replication->stream.needed_offset != UINT64_MAX) {
         step_replicas(front);
     }
-    if (replication->old_copies.size > 0) {
+    if (replication->old_copy_count > 0) {
         free_old_copy(replication);
         node_wake(front->node);
     }
@@ -294,10 +327,9 @@ static void init(struct front *front)
 static void done(struct front *front)
 {
     struct replication *replication = front->redis->replication;
-    while (replication->old_copies.size > 0) {
+    while (replication->old_copy_count > 0) {
         free_old_copy(replication);
     }
-    buf_done(&replication->old_copies);
     replication_stream_done(front);
     caller_done(&replication->caller);
     free(replication);

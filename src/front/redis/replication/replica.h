@@ -52,14 +52,25 @@ struct replica {
     uint64_t behind_since_ms; /* for output_limit_is_broken */
 };
 
+enum { COPIES_MAX = 4 }; /* Each takes a part of every turn. Other replicas wait. */
+
+/* Delays full copies while replicas keep being dropped, since each one would start over. */
+struct copy_backoff {
+    uint64_t dropped_ms; /* when the last replica was dropped, */
+    uint64_t full_syncs; /* and how many copies had begun by then */
+    uint64_t delay_ms;   /* from then to the next copy */
+};
+
 /* What the replicas of a server share: front->redis->replication. */
 struct replication {
     struct replication_stream stream;
     struct list replicas;
-    struct caller caller;  /* for handshakes; the id of a request is that of its client */
-    struct buf old_copies; /* pointers to copies that are being freed */
-    size_t copy_count;     /* including these */
-    uint64_t timeout_ms;   /* repl-timeout */
+    struct caller caller; /* for handshakes; the id of a request is that of its client */
+    struct full_copy *old_copies[COPIES_MAX]; /* being freed, a part in each turn */
+    size_t old_copy_count;
+    size_t copy_count; /* including the old ones */
+    struct copy_backoff backoff;
+    uint64_t timeout_ms; /* repl-timeout */
     uint64_t timeout_read_ms;
     uint64_t full_syncs;
     uint64_t partial_syncs;

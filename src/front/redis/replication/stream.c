@@ -1,6 +1,7 @@
 #include "front/redis/replication/stream.h"
 
 #include "base/amounts.h"
+#include "commands/effects/effects.h"
 #include "front/redis/replication/replica.h"
 
 #include <inttypes.h>
@@ -10,6 +11,9 @@ enum {
     CHECKPOINT_MS = 1000,
     CHECKPOINT_WAIT_MS = 3 * CHECKPOINT_MS,
     BACKLOG_SHARES = 4, /* of memory_limit_share */
+    EFFECTS_COPIES = 4, /* in free memory: their growing buffer, and the values that are written */
+    EFFECTS_SIZE_MAX = 1024 * 1024 * 1024,
+    ADOPTED_SIZE_MIN = LIMIT(1024 * 1024, 4096),
 };
 
 static const char ping[] = "*1\r\n$4\r\nPING\r\n";
@@ -38,30 +42,31 @@ uint64_t backlog_size_max(const struct front *front)
     return larger(backlog_size(front), within_memory(front, hard == 0 ? UINT64_MAX : hard));
 }
 
+/* A server with replicas lets one write use its free memory. The other servers spend less, since a
+ * checkpoint tells them the offset after a write that they have missed. */
+static size_t effects_limit(const struct front *front)
+{
+    const uint64_t room =
+        replication_count(front) > 0 ? client_memory_request_room(front->memory) : 0;
+    return least(larger(backlog_size_max(front), room / EFFECTS_COPIES), EFFECTS_SIZE_MAX);
+}
+
 static void trim(const struct front *front)
 {
     struct replication_stream *stream = stream_at(front);
-    const uint64_t needed = minus(stream->backlog.end, stream->needed_offset);
-    backlog_trim(&stream->backlog,
-                 least(larger(needed, backlog_size(front)), backlog_size_max(front)));
+    backlog_trim(&stream->backlog, backlog_size(front), stream->needed_offset);
 }
 
-/* Advances the offset without bytes, so that no replica can get past this place. */
-static void add_gap(struct replication_stream *stream, uint64_t size)
-{
-    backlog_reset(&stream->backlog, stream->backlog.end + size);
-    stream->gap_end = stream->backlog.end;
-}
-
-static void append(const struct front *front, struct slice bytes)
+static void append_effects(const struct front *front, struct effects *effects)
 {
     struct backlog *backlog = &stream_at(front)->backlog;
-    if (bytes.size > backlog_size_max(front)) {
-        add_gap(stream_at(front), bytes.size);
+    const struct slice bytes = effects_bytes(effects);
+    if (bytes.size >= ADOPTED_SIZE_MIN) {
+        backlog_adopt(backlog, effects_take(effects), bytes.size);
     } else {
         backlog_append(backlog, bytes);
-        trim(front);
     }
+    trim(front);
 }
 
 bool replication_stream_continues(const struct front *front, const char *id, uint64_t offset)
@@ -89,11 +94,10 @@ static void restart(struct front *front, enum stream_state state, uint64_t offse
     struct replication_stream *stream = stream_at(front);
     stream->state = stream->source.id[0] == '\0' ? STREAM_OFF : state;
     stream->generation++;
-    stream->gap_end = 0;
     stream->needed_offset = UINT64_MAX;
     memset(stream->marks, 0, sizeof stream->marks);
     backlog_reset(&stream->backlog, offset);
-    observe_effects(front->node, is_recorded(stream));
+    observe_effects(front->node, is_recorded(stream) ? effects_limit(front) : 0);
 }
 
 static void add_mark(struct replication_stream *stream)
@@ -104,8 +108,7 @@ static void add_mark(struct replication_stream *stream)
 
 static void anchor(struct replication_stream *stream, uint64_t shift)
 {
-    stream->backlog.begin += shift;
-    stream->backlog.end += shift;
+    backlog_shift(&stream->backlog, shift);
     for (size_t i = 0; i < STREAM_MARKS; i++) {
         stream->marks[i].offset += shift;
     }
@@ -151,15 +154,15 @@ static void read_source(struct front *front, const struct map *map)
         restart(front, STREAM_IN_STEP, source->first_offset);
         add_mark(stream);
     } else if (is_recorded(stream)) {
-        append(front, slice_of_string(ping));
+        backlog_append(&stream->backlog, slice_of_string(ping));
         add_mark(stream);
         compare_checkpoint(front);
     }
     stream->submit_ms = front_now_ms(front) + CHECKPOINT_MS;
 }
 
-/* A snapshot has replaced entries, whose effects are lost. After a restore or recovery this happens
- * on every server, so none can log a checkpoint, and the next replica gets a stream with a new id.
+/* Continues after entries whose effects this server lacks. If all servers lack them, as after a
+ * restore or recovery, none can log a checkpoint, and the next replica gets a stream with a new id.
  */
 static void skip_to(struct front *front, const struct map *map)
 {
@@ -176,14 +179,20 @@ static void on_applied(struct kvapp_node *node, const struct applied_entry *entr
     struct front *front = front_of(node);
     struct replication_stream *stream = stream_at(front);
     const struct map *map = kv_map(view_keys(node));
-    if (entry->index != ++stream->index) {
+    if (entry->index != ++stream->index || (is_recorded(stream) && entry->effects == NULL)) {
         skip_to(front, map);
         return;
     }
-    if (entry->are_effects_lost) {
-        add_gap(stream, 1); /* All servers lose the same entries, so their offsets stay equal. */
-    } else if (entry->effects.size > 0) {
-        append(front, entry->effects);
+    if (effects_are_lost(entry->effects)) {
+        TRACE(front->trace, replication_count(front) > 0 ? TRACE_WARN : TRACE_INFO,
+              "entry %" PRIu64 " is too large for the replication stream, so replicas of this "
+              "server need a full copy. Write less at once, or give the server more memory",
+              entry->index);
+        skip_to(front, map);
+        return;
+    }
+    if (entry->effects != NULL) {
+        append_effects(front, entry->effects);
     }
     if (source_digest(map) != stream->source_digest) {
         read_source(front, map);
@@ -257,10 +266,13 @@ void replication_stream_step(struct front *front)
     if (map->applied != stream->index) {
         skip_to(front, map);
     }
+    if (is_recorded(stream)) {
+        trim(front);
+        observe_effects(front->node, effects_limit(front));
+    }
     if (stream->state != STREAM_OFF && !stream->is_submitting &&
         front_now_ms(front) >= stream->submit_ms) {
         stream->submit_ms = front_now_ms(front) + CHECKPOINT_MS;
-        trim(front);
         submit_due(front);
     }
 }

@@ -3,7 +3,7 @@
  * (commands/admin/source.h). Every server has the same bytes, so a replica can resume at any one.
  *
  *     OFF ── START, TAKEOVER ──► IN_STEP ── a checkpoint has another offset ──► DIVERGED
- *                                  ▲  │ a snapshot is loaded
+ *                                  ▲  │ a snapshot is loaded, or effects exceed their limit
  *                     a checkpoint │  ▼
  *                                UNANCHORED
  *
@@ -40,7 +40,6 @@ struct replication_stream {
     uint64_t source_digest;
     uint64_t index; /* of the last entry that was observed */
     struct backlog backlog;
-    uint64_t gap_end;       /* the offset after the last entry whose effects were too large */
     uint64_t needed_offset; /* Replicas have yet to get the bytes from here on; UINT64_MAX: none */
     struct stream_mark marks[STREAM_MARKS]; /* the newest first */
 
@@ -62,7 +61,7 @@ bool replication_stream_awaits_checkpoint(struct front *front);
 bool replication_stream_continues(const struct front *front, const char *id, uint64_t offset);
 
 /* Returns the bytes that the backlog keeps for replicas that may come, and the most that it keeps
- * for connected ones. */
+ * for connected ones, in addition to one large write. */
 uint64_t backlog_size(const struct front *front);
 uint64_t backlog_size_max(const struct front *front);
 
