@@ -12,7 +12,7 @@ sim_lib = static_library(
     'generated/requests.c',
     'cache/cache_client.c', 'cache/model_cache.c',
     'scenarios/crash_faults.c', 'scenarios/login_clients.c', 'scenarios/unmounted.c',
-    'scenarios/large_messages.c',
+    'scenarios/large_messages.c', 'scenarios/migration_client.c', 'scenarios/replica_client.c',
     'workload.c', 'workload_notes.c', 'workload_values.c',
     'etcd/api.c', 'etcd/clients.c', 'etcd/grpc_link.c', 'etcd/history.c', 'etcd/model.c',
     'etcd/lock_clients.c', 'etcd/requests.c', 'etcd/watcher.c',

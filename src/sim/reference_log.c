@@ -10,6 +10,8 @@
 #include "sim/etcd/lock_clients.h"
 #include "sim/generated/generated_client.h"
 #include "sim/scenarios/crash_faults.h"
+#include "sim/scenarios/migration_client.h"
+#include "sim/scenarios/replica_client.h"
 #include "sim/server_checks.h"
 #include "sim/uploads/job_client.h"
 #include "sim/uploads/model_uploads.h"
@@ -176,7 +178,9 @@ static void apply(struct reference_log *log, struct committed *committed)
     struct model_reply *expected = &committed->reply;
     const uint64_t expired_fields = model_expired_fields(log->model);
     struct generated_client *generated = log->simulation->workload->generated_client;
-    if (etcd_clients_applied(log->simulation->workload->etcd_clients, record, command) ||
+    if (replica_client_applied(log->simulation->replica, command) ||
+        migration_client_applied(log->simulation->migration) ||
+        etcd_clients_applied(log->simulation->workload->etcd_clients, record, command) ||
         lock_clients_wrote(log->simulation->workload->lock_clients, command) ||
         generated_client_applied(generated, command) ||
         is_job(log->simulation->workload, command)) {

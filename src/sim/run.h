@@ -15,7 +15,9 @@ struct crash_faults;
 struct faults;
 struct reference_log;
 struct memory_faults;
+struct migration_client;
 struct operators;
+struct replica_client;
 struct workload;
 
 struct simulation {
@@ -31,7 +33,9 @@ struct simulation {
     struct faults *faults;
     struct memory_faults *memory;
     struct crash_faults *crashes;
-    struct cache_client *cache; /* NULL: the cluster is no cache */
+    struct cache_client *cache;         /* NULL: the cluster is no cache */
+    struct migration_client *migration; /* NULL: the run has none */
+    struct replica_client *replica;     /* the same */
     uint64_t step;
     bool healed; /* all faults have ended */
     bool quiet;  /* no faults at the moment, see unmounted.h */

@@ -17,6 +17,8 @@
 #include "sim/operator.h"
 #include "sim/reference_log.h"
 #include "sim/scenarios/crash_faults.h"
+#include "sim/scenarios/migration_client.h"
+#include "sim/scenarios/replica_client.h"
 #include "sim/uploads/job_client.h"
 #include "sim/workload.h"
 
@@ -116,10 +118,14 @@ void simulation_begin(struct simulation *simulation)
     simulation->crashes = crash_faults_new(simulation);
     simulation->workload->job_client = job_client_new(simulation);
     simulation->workload->generated_client = generated_client_new(simulation);
+    simulation->migration = migration_client_new(simulation);
+    simulation->replica = replica_client_new(simulation);
     simulation->operators = operator_new(simulation);
     simulation->faults = faults_new(simulation);
     cluster_begin(simulation->cluster);
-    workload_begin(simulation->workload);
+    if (simulation->migration == NULL) {
+        workload_begin(simulation->workload);
+    }
 }
 
 void simulation_advance(struct simulation *simulation, uint64_t until_us)
@@ -146,6 +152,8 @@ static void heal(struct simulation *simulation)
     memory_faults_heal(simulation->memory);
     if (simulation->options->beyond) {
         simulation_advance(simulation, sim_world_now(simulation->world) + BEYOND_US);
+    } else if (simulation->migration != NULL) {
+        migration_client_check_liveness(simulation->migration);
     } else {
         crash_faults_heal(simulation->crashes);
         liveness_check(simulation);
@@ -176,6 +184,8 @@ void simulation_end(struct simulation *simulation)
     memory_faults_free(simulation->memory);
     faults_free(simulation->faults);
     operator_free(simulation->operators);
+    migration_client_free(simulation->migration);
+    replica_client_free(simulation->replica);
     workload_free(simulation->workload);
     cluster_free(simulation->cluster);
     reference_log_free(simulation->reference_log);

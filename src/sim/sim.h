@@ -152,6 +152,8 @@ const char *simulation_fault_word(enum simulation_fault fault);
     X(ETCD_AUTH_ALONE, "a stranger to etcd refused by a restarted server without a leader")        \
     X(ETCD_LOCK, "a lock of etcd taken with a token")                                              \
     X(ETCD_LOCK_KEPT, "a lock of etcd kept while a server restarted")                              \
+    X(FOLLOWED_ONCE, "a repeated transaction of a migration that was refused")                     \
+    X(REPLICA_RESUMED, "a Redis replica that resumed at another, restarted server")                \
     X(WAITED, "a client that waited for an element and got it")                                    \
     X(WAITED_AGAIN, "the same, under another leader than before")                                  \
     X(WAITED_IN_VAIN, "a client that waited until its time was up")                                \

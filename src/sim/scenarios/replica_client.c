@@ -1,0 +1,200 @@
+#include "sim/scenarios/replica_client.h"
+
+#include "base/memory.h"
+#include "commands/admin/source.h"
+#include "commands/call.h"
+#include "kv/kv.h"
+#include "sim/cluster.h"
+#include "sim/redis_link.h"
+#include "sim/redis_replies.h"
+#include "sim/reference_log.h"
+#include "sim/scenarios/crash_faults.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+enum {
+    REPLICA_SEEDS = 11, /* One of so many seeds may have a replica. */
+    NETWORK = 25,
+    STAY_US_MAX = 5 * 1000 * 1000,
+    PAUSE_US_MAX = 300 * 1000,
+};
+
+struct expected_stream {
+    char id[SOURCE_ID_SIZE + 1];
+    struct buf bytes;
+};
+
+enum replica_step { AWAITS_REPLY, AWAITS_SIZE, SKIPS_FILE, READS_STREAM };
+
+struct replica_client {
+    struct redis_link link;
+    struct expected_stream *streams; /* all that have begun; a lagging server may send an old one */
+    size_t stream_count;
+    size_t stream_capacity;
+    enum replica_step step;
+    size_t file_left;
+    char id[SOURCE_ID_SIZE + 1]; /* "?" before the first reply */
+    uint64_t offset;
+    const struct server *server; /* that has sent the last bytes */
+};
+
+/* ---- the expected stream ---- */
+
+static struct buf *expected_bytes(const struct replica_client *client, const char *id)
+{
+    for (size_t i = 0; i < client->stream_count; i++) {
+        if (strcmp(client->streams[i].id, id) == 0) {
+            return &client->streams[i].bytes;
+        }
+    }
+    return NULL;
+}
+
+bool replica_client_applied(struct replica_client *client, struct slice command)
+{
+    if (client == NULL) {
+        return false;
+    }
+    struct kv *reference = client->link.simulation->reference_log->reference;
+    const struct source source = source_of(kv_map(reference));
+    struct buf *bytes = expected_bytes(client, source.id);
+    if (bytes != NULL) {
+        buf_append_slice(bytes, kv_last_effects(reference));
+        if (source.written_index == kv_applied_index(reference)) {
+            buf_print(bytes, "*1\r\n$4\r\nPING\r\n");
+        }
+    } else if (source.id[0] != '\0') {
+        client->streams = memory_make_room(client->streams, client->stream_count,
+                                           &client->stream_capacity, sizeof *client->streams);
+        struct expected_stream *stream = &client->streams[client->stream_count++];
+        *stream = (struct expected_stream){0};
+        memcpy(stream->id, source.id, sizeof stream->id);
+        kv_note_effects(reference, true);
+    }
+    return command_call_number(command) == SOURCE_NUMBER;
+}
+
+static void check_command(struct replica_client *client, struct slice command)
+{
+    const struct buf *bytes = expected_bytes(client, client->id);
+    if (bytes == NULL || client->offset + command.size > bytes->size ||
+        !slice_equal(command, slice_of(bytes->data + client->offset, command.size))) {
+        simulation_fail(client->link.simulation, "replication",
+                        "%s sends other bytes at offset %" PRIu64 " of stream %s than the "
+                        "committed entries have",
+                        client->link.server->name, client->offset, client->id);
+    }
+    client->offset += command.size;
+    client->server = client->link.server;
+}
+
+/* ---- the connection ---- */
+
+static void take_line(struct replica_client *client, const char *line)
+{
+    struct redis_link *link = &client->link;
+    if (line[0] == '$') {
+        client->file_left = strtoull(line + 1, NULL, 10);
+        client->step = SKIPS_FILE;
+    } else if (sscanf(line, "+FULLRESYNC %40s", client->id) == 1) {
+        client->offset = strtoull(strrchr(line, ' '), NULL, 10);
+        client->step = AWAITS_SIZE;
+    } else if (sscanf(line, "+CONTINUE %40s", client->id) == 1) {
+        client->step = READS_STREAM;
+        if (link->server != client->server && link->server->starts > 1) {
+            simulation_reached(link->simulation, REACHED_REPLICA_RESUMED);
+        }
+    } else if (line[0] != '\0') { /* Empty lines keep the connection alive. */
+        redis_link_close(link);
+    }
+}
+
+/* Returns the number of bytes used, or 0 if more are needed. */
+static size_t take_next(struct replica_client *client, struct slice bytes)
+{
+    size_t size = 0;
+    if (client->step == SKIPS_FILE) {
+        size = bytes.size < client->file_left ? bytes.size : client->file_left;
+        client->file_left -= size;
+        client->step = client->file_left == 0 ? READS_STREAM : SKIPS_FILE;
+    } else if (client->step == READS_STREAM) {
+        struct redis_reply command;
+        const int err = redis_reply_decode_whole(bytes, &command, &size);
+        if (err != KV_ERR_INCOMPLETE) {
+            check_command(client, err == 0 ? slice_of(bytes.data, size) : bytes);
+        }
+    } else {
+        const uint8_t *end = memchr(bytes.data, '\n', bytes.size);
+        if (end != NULL) {
+            char line[128];
+            size = (size_t)(end - bytes.data) + 1;
+            (void)snprintf(line, sizeof line, "%.*s", (int)size - 1, (const char *)bytes.data);
+            take_line(client, line);
+        }
+    }
+    return size;
+}
+
+static size_t on_received(struct redis_link *link, struct slice bytes)
+{
+    struct replica_client *client = CONTAINER_OF(link, struct replica_client, link);
+    size_t used = 0;
+    for (size_t size = 1; size > 0 && used < bytes.size && !link->must_close; used += size) {
+        size = take_next(client, slice_of(bytes.data + used, bytes.size - used));
+    }
+    return used;
+}
+
+static void next(struct sim_event *event)
+{
+    struct replica_client *client = CONTAINER_OF(event, struct replica_client, link.next);
+    struct simulation *simulation = client->link.simulation;
+    if (!simulation->healed) {
+        char text[96];
+        (void)snprintf(text, sizeof text, "PSYNC %s %" PRIu64 "\r\n", client->id,
+                       client->offset + 1);
+        client->step = AWAITS_REPLY;
+        redis_link_send(&client->link, slice_of_string(text));
+        sim_world_schedule_in(simulation->world, &client->link.timeout,
+                              simulation_draw(simulation, 1, STAY_US_MAX));
+    }
+}
+
+static void on_lost(struct redis_link *link)
+{
+    sim_world_cancel(link->simulation->world, &link->timeout);
+    sim_world_schedule_in(link->simulation->world, &link->next,
+                          simulation_draw(link->simulation, 1000, PAUSE_US_MAX));
+}
+
+struct replica_client *replica_client_new(struct simulation *simulation)
+{
+    /* With crash faults, the reference may lag behind the servers. */
+    if (simulation->options->seed % REPLICA_SEEDS != REPLICA_SEEDS - 1 ||
+        simulation->options->calm || crash_faults_are_drawn(simulation->crashes)) {
+        return NULL;
+    }
+    struct replica_client *client = memory_new(1, sizeof *client);
+    client->id[0] = '?';
+    redis_link_init(&client->link, simulation->workload, NETWORK, 0);
+    client->link.on_received = on_received;
+    client->link.on_lost = on_lost;
+    client->link.next.run = next;
+    redis_link_boot(&client->link);
+    on_lost(&client->link);
+    return client;
+}
+
+void replica_client_free(struct replica_client *client)
+{
+    if (client != NULL) {
+        redis_link_done(&client->link);
+        for (size_t i = 0; i < client->stream_count; i++) {
+            buf_done(&client->streams[i].bytes);
+        }
+        free(client->streams);
+        free(client);
+    }
+}
