@@ -54,7 +54,7 @@ void emitter_rewind(struct emitter *out, const struct emitter_state *mark)
 /* Returns the header of an array or a bulk string, such as "$5\r\n". */
 static struct slice format_header(char kind, size_t size, char room[HEADER_SIZE_MAX])
 {
-    char *line_end = room + HEADER_SIZE_MAX - 2;
+    char *line_end = &room[HEADER_SIZE_MAX - 2];
     line_end[0] = '\r';
     line_end[1] = '\n';
     char *start = number_write_before(line_end, (int64_t)size);
