@@ -282,6 +282,14 @@ static bool lacks_space(const struct front *front)
     return view_is_leader(front->node) && view_is_full(front->node);
 }
 
+/* Whether the transaction comes from kvapp migrate. The state machine never sees a command with
+ * wrong arguments, so it would store the source's position as if that command had been applied. */
+static bool is_followed(const struct redis_transaction *transaction)
+{
+    return pipeline_batch_count(&transaction->queued) > 0 &&
+           strcmp(pipeline_batch_requests(&transaction->queued)->form.row->name, "kv.follow") == 0;
+}
+
 static enum redis_taken queue_request(struct client_connection *connection,
                                       const struct resp_request *request,
                                       const struct resp_writer *writer)
@@ -309,7 +317,10 @@ static enum redis_taken queue_request(struct client_connection *connection,
         redis->transaction.messages_size += redis_publishes(row) ? redis->request_text.size : 0;
     } else if (!redis->transaction.is_aborted) {
         /* If the arguments are wrong, the error becomes part of EXEC's reply, as in Redis. */
-        (void)redis_translate_into(connection, &redis->transaction.queued, request, writer);
+        if (!redis_translate_into(connection, &redis->transaction.queued, request, writer) &&
+            is_followed(&redis->transaction)) {
+            return REDIS_REJECTED;
+        }
     }
     return enqueue(redis, writer);
 }
