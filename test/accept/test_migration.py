@@ -1,107 +1,215 @@
 """
 Random commands run at a Redis while kvapp migrate, the leader and the link fail. Then the cluster
-takes over, gets random commands, and hands back. Both sides must be equal at each stage.
+takes over, gets random commands, and hands back. Both sides are compared after every round, because
+later commands would overwrite a difference, and with --verify after every stage.
 
-$KVAPP_TEST_REDIS selects another server. $KVAPP_TEST_SECONDS is the length of the first stage.
+$KVAPP_TEST_REDIS selects another server. $KVAPP_TEST_SECONDS is the length of the first stage; the
+second takes half as long. The commands depend only on the seed.
 """
+# packages: redis-tools
 
+import collections
 import os
 import random
 import sys
-import threading
 import time
+from typing import Any, Callable, Optional
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path[:0] = [os.path.join(HERE, "..", "lib"), os.path.join(HERE, "..", "redis")]
 
+import commands_fields
+import commands_stream
 import resp
-from cluster import Cluster, Environment
-from migrating import Migrate, Redis, wait_committed
+from cluster import Environment
+from migrating import PATIENCE_S, Migrate, Redis, contents, differences, info, links, wait_committed
 from random_requests import Generator
-from tap import case, expect, expect_equal, run
+from steps import Writer
+from tap import case, expect, expect_equal, run, wait_until
 
-SECONDS = int(os.environ.get("KVAPP_TEST_SECONDS", "60"))
-FAILURES = 10
+Request = list[bytes]
+
+SECONDS = int(os.environ.get("KVAPP_TEST_SECONDS", "40"))
+FAILURES = 10  # of each kind
+BATCH_SIZE = 50
+BATCHES_PER_ROUND = 10
+PAUSE_S = 0.1  # after each batch
+# Not in the category @write, but they can write.
+INDIRECT = {b"multi", b"exec", b"discard", b"eval", b"evalsha", b"script", b"fcall", b"function",
+            b"pfcount"}
+FLUSHES = {b"flushall", b"flushdb"}  # These only come right after a comparison.
 
 
-def is_portable(request: list[bytes]) -> bool:
+def is_replicable(request: Request) -> bool:
     """
-    Excludes what no follower can reproduce. A BITFIELD that overflows grows its string without
-    being replicated. Distances depend on the math library. Newer servers wrap a huge index of LSET,
-    and Valkey accepts later field expiries than Redis.
+    Excludes what no replica can repeat. Redis does not replicate a BITFIELD that grows its string
+    and then fails with OVERFLOW FAIL, or an XDELEX with DELREF that only removes pending entries.
+    The last digits of STOREDIST depend on the math library.
     """
-    words = [word.lower() for word in resp.words_of(request)]
-    has_huge_number = any(len(word) > 12 and word.lstrip(b"-").isdigit() for word in words)
-    return not ({b"fail", b"storedist"} & set(words)
-                or has_huge_number and words[0].startswith((b"lset", b"h")))
+    words = {word.lower() for word in request}
+    return not any(excluded <= words for excluded in (
+        {b"overflow", b"fail"}, {b"xdelex", b"delref"}, {b"storedist"}))
 
 
-class RandomWrites(threading.Thread):
-    """Sends the writes of the differential test that the Redis knows."""
-
-    def __init__(self, env: Environment, address: str, redis: Redis) -> None:
-        super().__init__(daemon=True)
-        self.address, self.stops, self.count = address, False, 0
-        self.known = set(redis.ask("COMMAND", "LIST", "FILTERBY", "ACLCAT", "write"))
-        self.make = Generator(random.Random(random.getrandbits(32)))
-        env.load.append(self)
-        self.start()
-
-    def run(self) -> None:
-        with resp.Connection(self.address, timeout=60) as connection:
-            while not self.stops:
-                requests = [self.make.request() for _ in range(20)]
-                requests = [words for words in requests
-                            if words[0].lower() in self.known and is_portable(words)]
-                # Inside a transaction, nothing blocks.
-                connection.pipeline([("MULTI",), *requests, ("EXEC",)])
-                self.count += len(requests)
-                time.sleep(0.005)
-
-    def stop_quietly(self) -> None:
-        self.stops = True
-        self.join()
+def newer_request(make: Generator) -> Request:
+    """Returns a write that Redis 7.0 lacks. The differential test has none of these."""
+    choice, key, value = make.random.choice, make.key(), make.random.choice([b"1", b"2"])
+    stream, group = choice(commands_stream.KEYS), choice(commands_stream.GROUPS)
+    ids = ["IDS", 2, *[f"6-{make.random.randrange(4)}" for _ in range(2)]]
+    references = choice(["KEEPREF", "DELREF", "ACKED"])
+    return resp.words_of(choice([
+        ["SET", key, value],
+        ["SET", key, choice("12"), choice(["IFEQ", "IFNE"]), value, *make.set_options()],
+        ["DELEX", key, choice(["IFEQ", "IFNE"]), value],
+        ["DELIFEQ", key, value],
+        ["MSETEX", 2, key, value, make.key(), value, *make.set_options()],
+        ["INCREX", key, *choice([[], ["EX", make.span()], ["BYFLOAT", "0.1"]])],
+        ["BITOP", choice(["DIFF", "DIFF1", "ANDOR", "ONE"]), key, make.key(), make.key()],
+        ["ZUNIONSTORE", "sorted:1", 2, "sorted:1", "sorted:2", "AGGREGATE", "COUNT"],
+        ["XDELEX", stream, references, *ids],
+        ["XACKDEL", stream, group, references, *ids],
+        ["XNACK", stream, group, choice(["SILENT", "FAIL", "FATAL"]), *ids],
+        ["XTRIM", stream, "MAXLEN", choice("~="), 2, references],
+        ["XADD", stream, "IDMP", "producer", value, "*", "field", value],
+        ["XREADGROUP", "GROUP", group, "claimer", "COUNT", 2, "CLAIM", 0, "STREAMS", stream, ">"],
+    ]))
 
 
-def write_for(env: Environment, address: str, redis: Redis, seconds: float) -> None:
-    load = RandomWrites(env, address, redis)
-    time.sleep(seconds)
-    expect(load.is_alive(), "the writer has failed")
-    load.stop_quietly()
+def writes_of(address: str) -> set[bytes]:
+    names = resp.ask(address, "COMMAND", "LIST", "FILTERBY", "ACLCAT", "write")
+    return {name.split(b"|")[0] for name in names}
 
 
-def verify(env: Environment, cluster: Cluster, redis: Redis) -> None:
-    Migrate(env, cluster, redis.url, "--verify").expect_exit(0, " 0 differ")
+class Migration:
+    """A Redis, a cluster, and random commands for the one that is the primary."""
 
+    def __init__(self, env: Environment, pause_s: float) -> None:
+        self.env, self.pause_s = env, pause_s
+        self.cluster, self.redis = env.cluster(), Redis(env)
+        self.primary = self.redis.address
+        known = writes_of(self.redis.address)
+        # Redis 7.0 cannot store the expiries of fields, so scripts must not set them either.
+        unknown = [] if b"hexpire" in known else commands_fields.COMMANDS
+        self.writer = Writer(Generator(random.Random(random.getrandbits(32)), unknown=unknown), 2)
+        self.names = (known | INDIRECT) - FLUSHES
+        self.counts: collections.Counter[str] = collections.Counter()
+        self.write_round()
+        self.migrate = Migrate(env, self.cluster, self.redis.url).wait_for("caught up")
 
-@case(timeout=120 + 3 * SECONDS)
-def both_sides_stay_equal_through_failures_a_cut_over_and_a_rollback(env: Environment) -> None:
-    cluster, redis = env.cluster(), Redis(env)
-    write_for(env, redis.address, redis, 1)
-    migrate = Migrate(env, cluster, redis.url).wait_for("caught up")
-    load = RandomWrites(env, redis.address, redis)
-    for failure in random.sample(["migrate", "leader", "link"] * FAILURES, 3 * FAILURES):
-        time.sleep(SECONDS / (3 * FAILURES))
-        expect(migrate.process.poll() is None, "migrate has exited", migrate.output()[-1000:])
-        if failure == "migrate":
-            migrate.stop_quietly()
-            migrate = Migrate(env, cluster, redis.url).wait_for("resuming")
-        elif failure == "leader":
-            leader = cluster.wait_leader()
-            leader.kill()
-            leader.start()
+    def batch(self) -> list[Request]:
+        """No transaction stays open. The journal shows a batch that is lost or repeated."""
+        writer = self.writer
+        makers = [writer.collection] * 4 + [writer.plain, writer.scripts, writer.mixed]
+        requests = [[b"SELECT", writer.random.choice([b"0"] * 4 + [b"1"])]]
+        while len(requests) < BATCH_SIZE:
+            requests += [part.words for step in writer.random.choice(makers)(0)
+                         for part in step.parts if part.words[0].lower() in self.names]
+            requests += [[b"DISCARD"], newer_request(writer.make)]
+        if self.primary == self.redis.address:
+            requests = list(filter(is_replicable, requests))
+        return requests + [[b"SELECT", b"9"], [b"INCR", b"journal"]]
+
+    def write_round(self, failure: Optional[Callable[[], None]] = None) -> list[Request]:
+        """The failure happens while a batch is being executed and replicated."""
+        sent = []
+        with resp.Connection(self.primary, timeout=PATIENCE_S) as connection:
+            for number in range(BATCHES_PER_ROUND):
+                requests = self.batch()
+                connection.send(b"".join(resp.encode(*words) for words in requests))
+                if failure and number == BATCHES_PER_ROUND // 2:
+                    time.sleep(random.uniform(0, 0.003))
+                    failure()
+                replies = [connection.receive() for _ in requests]
+                self.counts["commands"] += len(requests)
+                self.counts["rejected commands"] += sum(isinstance(r, resp.Error) for r in replies)
+                sent += requests
+                time.sleep(self.pause_s)
+        return sent
+
+    def kill_migrate(self) -> None:
+        self.migrate.stop_quietly()
+        self.migrate = Migrate(self.env, self.cluster, self.redis.url)
+        self.counts["kills of migrate"] += 1
+
+    def kill_leader(self) -> None:
+        leader = self.cluster.wait_leader()
+        leader.kill()
+        leader.start()
+        self.counts["kills of the leader"] += 1
+
+    def break_link(self) -> None:
+        wait_until(lambda: self.redis.ask("CLIENT", "KILL", "TYPE", "replica"), PATIENCE_S, "a link")
+        self.counts["broken links"] += 1
+
+    def wait_replicated(self) -> None:
+        if self.primary == self.redis.address:
+            try:
+                wait_committed(self.redis, self.cluster)
+            except AssertionError as error:
+                raise AssertionError(self.migrate.output()[-1000:], links(self.cluster)) from error
         else:
-            redis.ask("CLIENT", "KILL", "TYPE", "replica")
-    expect(load.is_alive(), "the writer has failed")
-    load.stop_quietly()
-    cluster.wait_settled()
-    wait_committed(redis, cluster)
-    verify(env, cluster, redis)
-    Migrate(env, cluster, redis.url, "--cut-over").expect_exit(0, "--roll-back is possible")
-    write_for(env, cluster.servers[0].client_address, redis, SECONDS / 2)
-    Migrate(env, cluster, redis.url, "--roll-back").wait_for("caught up")
-    verify(env, cluster, redis)
-    expect_equal((redis.info("sync_full"), redis.info("unexpected_error_replies")), ("1", "0"))
+            offset = int(info(self.primary, "master_repl_offset"))
+            wait_until(lambda: int(self.redis.info("slave_repl_offset")) >= offset, PATIENCE_S,
+                       "the cluster's offset")
+
+    def find_differences(self) -> list[tuple[Any, Any, Any]]:
+        self.wait_replicated()
+        wanted = contents(self.redis.address)
+        self.counts["keys compared"] += len(wanted)
+        return differences(wanted, contents(self.cluster.servers[0].client_address))
+
+    def run_round(self, failure: Optional[Callable[[], None]] = None) -> None:
+        if random.random() < 0.1:
+            resp.ask(self.primary, random.choice(sorted(FLUSHES)))
+        sent = self.write_round(failure)
+        # A key may expire between the two reads.
+        for key, at_redis, at_cluster in self.find_differences() and self.find_differences():
+            last = [words for words in sent if key[1] in words][-5:]
+            expect(False, f"{key} differs.\nRedis: {at_redis!r:.500}\nkvapp: {at_cluster!r:.500}\n"
+                          f"last commands: {last!r:.800}")
+        expect_equal(self.redis.info("unexpected_error_replies"), "0", "failed commands at Redis")
+
+    def run_stage(self, name: str, seconds: float, failures: list[Callable[[], None]]) -> None:
+        begun, total = time.monotonic(), len(failures)
+        while (elapsed := time.monotonic() - begun) < seconds or failures:
+            is_due = failures and elapsed >= seconds * (1 - len(failures) / total)
+            self.run_round(failures.pop() if is_due else None)
+        verified = Migrate(self.env, self.cluster, self.redis.url, "--verify").expect_exit(
+            0, ": 0 differ, 0 changed")
+        counts = ", ".join(f"{count} {what}" for what, count in self.counts.items())
+        print(f"# {name}, {elapsed:.0f} s: {counts}. --verify: {verified.strip()}")
+        self.counts.clear()
+
+    def run(self, seconds: float, failure_count: int) -> None:
+        failures = [self.kill_migrate, self.kill_leader, self.break_link] * failure_count
+        random.shuffle(failures)
+        print("#", *[line for line in self.redis.ask("INFO", "server").decode().split()
+                     if line.startswith(("redis_version", "valkey_version"))])
+        self.run_stage("following", seconds, failures)
+
+        Migrate(self.env, self.cluster, self.redis.url, "--cut-over").expect_exit(
+            0, "--roll-back is possible")
+        self.migrate.expect_exit(0, "no longer follows")
+        self.primary = self.cluster.servers[0].client_address
+        self.run_stage("after the cut-over", seconds / 2, [])
+
+        self.migrate = Migrate(self.env, self.cluster, self.redis.url, "--roll-back")
+        self.migrate.wait_for("caught up")
+        self.primary = self.redis.address
+        self.run_stage("after the rollback", seconds / 10, [])
+        full_copies = [info(server.client_address, "sync_full") for server in self.cluster.servers]
+        expect_equal((self.redis.info("sync_full"), set(full_copies)), ("1", {"0"}), "full copies")
+        self.cluster.wait_equal()
+
+
+@case(timeout=120 + 2 * SECONDS)
+def both_sides_stay_equal_through_failures_a_cut_over_and_a_rollback(env: Environment) -> None:
+    Migration(env, PAUSE_S).run(SECONDS, FAILURES)
+
+
+@case(timeout=120)
+def both_sides_stay_equal_under_dense_writes(env: Environment) -> None:
+    Migration(env, 0).run(10, 0)
 
 
 if __name__ == "__main__":

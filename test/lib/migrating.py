@@ -15,6 +15,7 @@ from tap import expect, expect_equal, wait_until
 # Debian's redis-tools has the server under this name; argv[0] selects what the program does.
 SERVER = os.environ.get("KVAPP_TEST_REDIS", "/usr/bin/redis-check-rdb")
 PATIENCE_S = 30
+FIELD_EXPIRY_MAX_MS = 2 ** 46 - 1  # kvapp shortens the later times that Valkey allows.
 
 
 class Process:
@@ -67,8 +68,7 @@ class Redis(Process):
         expect_equal(errors, [], "errors of redis-server")
 
     def info(self, name: str) -> str:
-        lines = self.ask("INFO").decode().splitlines()
-        return next(line.split(":", 1)[1] for line in lines if line.startswith(name + ":"))
+        return info(self.address, name)
 
 
 class Migrate(Process):
@@ -96,21 +96,42 @@ class Migrate(Process):
         return output
 
 
+def as_dict(pairs: list[Any]) -> dict[bytes, Any]:
+    return dict(zip(pairs[::2], pairs[1::2]))
+
+
+def read_stream(connection: resp.Connection, key: bytes) -> Any:
+    """Leaves out what Redis does not replicate exactly: times, counters and idle consumers."""
+    stream = as_dict(connection.ask("XINFO", "STREAM", key, "FULL", "COUNT", 0))
+    groups = [(group[b"name"], group[b"last-delivered-id"],
+               [(entry, consumer) for entry, consumer, *_ in group[b"pending"]])
+              for group in map(as_dict, stream[b"groups"])]
+    return groups, stream[b"last-generated-id"], stream[b"entries-added"], stream[b"entries"]
+
+
+def read_hash(connection: resp.Connection, key: bytes) -> Any:
+    fields = as_dict(connection.ask("HGETALL", key))
+    times = connection.ask("HPEXPIRETIME", key, "FIELDS", len(fields), *fields)
+    if isinstance(times, resp.Error):  # Redis 7.0
+        times = [-1] * len(fields)
+    return {name: (value, min(time_ms, FIELD_EXPIRY_MAX_MS))
+            for (name, value), time_ms in zip(fields.items(), times)}
+
+
 def read_value(connection: resp.Connection, key: bytes) -> Any:
     kind = connection.ask("TYPE", key)
-    if kind == b"stream":
-        groups = [(group[1], group[7], connection.ask("XPENDING", key, group[1]))
-                  for group in connection.ask("XINFO", "GROUPS", key)]
-        return connection.ask("XRANGE", key, "-", "+"), groups
-    if kind == b"hash":
-        fields = connection.ask("HGETALL", key)
-        return dict(zip(fields[::2], fields[1::2]))
+    if kind in (b"stream", b"hash"):
+        return (read_stream if kind == b"stream" else read_hash)(connection, key)
     if kind == b"zset":
         members = connection.ask("ZRANGE", key, 0, -1, "WITHSCORES")
         return list(zip(members[::2], map(float, members[1::2])))
     if kind == b"set":
         return set(connection.ask("SMEMBERS", key))
-    return connection.ask("LRANGE", key, 0, -1) if kind == b"list" else connection.ask("GET", key)
+    if kind == b"list":
+        return connection.ask("LRANGE", key, 0, -1)
+    string = connection.ask("GET", key)
+    # Only Redis caches the result of PFCOUNT in a HyperLogLog's header.
+    return string[:8] + string[16:] if string and string.startswith(b"HYLL") else string
 
 
 def contents(address: str, databases: int = 16) -> dict[tuple[int, bytes], Any]:
@@ -125,20 +146,35 @@ def contents(address: str, databases: int = 16) -> dict[tuple[int, bytes], Any]:
     return found
 
 
+def info(address: str, name: str) -> str:
+    lines = resp.ask(address, "INFO", timeout=PATIENCE_S).decode().splitlines()
+    return next(line.split(":", 1)[1] for line in lines if line.startswith(name + ":"))
+
+
+def links(cluster: Cluster) -> list[dict[bytes, Any]]:
+    """Returns nothing while the cluster does not respond."""
+    try:
+        reply = resp.ask(cluster.running[0].client_address, "KV.FOLLOWING")
+    except (OSError, resp.Closed):
+        return []
+    return list(map(as_dict, reply)) if isinstance(reply, list) else []
+
+
 def wait_committed(redis: Redis, cluster: Cluster) -> None:
     """Waits until the cluster has everything that the server has executed."""
     stream, offset = redis.info("master_replid").encode(), int(redis.info("master_repl_offset"))
 
     def is_committed() -> bool:
-        links = resp.ask(cluster.running[0].client_address, "KV.FOLLOWING")
-        positions = [dict(zip(link[::2], link[1::2]))[b"position"].split()
-                     for link in (links if isinstance(links, list) else [])]
+        positions = [link[b"position"].split() for link in links(cluster)]
         return any(at[:1] == [stream] and int(at[1]) >= offset for at in positions)
     wait_until(is_committed, PATIENCE_S, "the source's offset")
 
 
+def differences(wanted: dict[Any, Any], found: dict[Any, Any]) -> list[tuple[Any, Any, Any]]:
+    return [(key, wanted.get(key), found.get(key)) for key in wanted.keys() | found.keys()
+            if wanted.get(key) != found.get(key)]
+
+
 def expect_same(redis: Redis, cluster: Cluster) -> None:
-    wanted, found = contents(redis.address), contents(cluster.running[0].client_address)
-    different = [(key, wanted.get(key), found.get(key)) for key in wanted.keys() | found.keys()
-                 if wanted.get(key) != found.get(key)]
+    different = differences(contents(redis.address), contents(cluster.running[0].client_address))
     expect(not different, "keys differ", str(different[:3])[:1500])

@@ -3,6 +3,7 @@
 import os
 import re
 import shlex
+import subprocess
 import sys
 import threading
 import time
@@ -12,8 +13,8 @@ sys.path[:0] = [os.path.join(HERE, "..", "lib")]
 
 import resp
 from certificates import Authority
-from cluster import HOST, Environment
-from migrating import Migrate, Redis, contents, expect_same, wait_committed
+from cluster import HOST, Environment, environment_of
+from migrating import Migrate, Redis, contents, expect_same, info, links, wait_committed
 from tap import case, expect, expect_equal, run, wait_until
 
 LIBRARY = "#!lua name={0}\nredis.register_function('{0}', function() return 7 end)"
@@ -22,7 +23,9 @@ LIBRARY = "#!lua name={0}\nredis.register_function('{0}', function() return 7 en
 def write_all_types(redis: Redis, prefix: str) -> None:
     """Each word that starts with a dot is a key, which gets the prefix instead."""
     requests = [
-        ("SET", ".s", "v", "EX", 1000), ("HSET", ".h", "f", 1), ("SADD", ".set", 1, "a"),
+        ("SET", ".s", "v", "EX", 1000), ("SET", ".s", "v", "XX", "KEEPTTL"),
+        ("PFADD", ".p", 1), ("PFCOUNT", ".p"), ("PFADD", ".p", 2),
+        ("HSET", ".h", "f", 1), ("SADD", ".set", 1, "a"),
         ("RPUSH", ".l", *range(9)), ("LPOP", ".l"), ("RPOP", ".l", 2),
         ("LMOVE", ".l", ".m", "LEFT", "LEFT"),
         ("ZADD", ".z", *range(12)), ("ZPOPMIN", ".z", 2), ("ZPOPMAX", ".z"),
@@ -135,6 +138,7 @@ def a_lost_backlog_causes_a_new_copy_and_a_promoted_replica_does_not(env: Enviro
     expect_same(redis, cluster)
     replica = Redis(env)
     Migrate(env, cluster, replica.url).expect_exit(1, "follows another source")
+    Migrate(env, cluster, f"{redis.url},{replica.address}").expect_exit(1, "the primary alone")
     replica.send(("REPLICAOF", HOST, redis.port))
     wait_until(lambda: replica.info("master_link_status") == "up", 30, "the replica")
     redis.send(("SET", "b", 1), ("WAIT", 2, 0))
@@ -173,10 +177,74 @@ def it_stops_at_what_it_cannot_apply_and_check_predicts_that(env: Environment) -
     Migrate(env, cluster, redis.url, "--replace").expect_exit(1, '"wide"', "size limits")
     Migrate(env, cluster, redis.url, "--cut-over").expect_exit(1, "not finished")
     redis.send(("FLUSHALL",))
-    migrate = Migrate(env, cluster, redis.url).wait_for("caught up")
-    redis.send(("SET", "k" * 5000, 1))
-    migrate.expect_exit(1, "cannot apply SET kkk")
-    Migrate(env, cluster, redis.url).expect_exit(1)
+    selects = [words for number in range(70) for words in (("SELECT", number % 2), ("INCR", "n"))]
+    for requests, message in (
+            ([("SET", "k" * 5000, 1)], "cannot apply SET kkk"),
+            ([("PFADD", "p", 1), ("PFDEBUG", "TODENSE", "p")], "PFDEBUG TODENSE: ERR unknown"),
+            ([("SELECT", 17), ("SET", "far", 1)], "database 17"),
+            ([("MULTI",), *selects, ("EXEC",)], "too large")):
+        migrate = Migrate(env, cluster, redis.url, "--replace").wait_for("caught up")
+        redis.send(*requests, ("SELECT", 0), ("SET", "later", 1))
+        migrate.expect_exit(1, message)
+        Migrate(env, cluster, redis.url).expect_exit(1, message)
+        expect_equal(resp.ask(cluster.servers[0].client_address, "EXISTS", "far", "later"), 0, "keys")
+        redis.send(("FLUSHALL",))
+
+
+@case()
+def it_resumes_after_the_cluster_lacked_memory_or_a_permission(env: Environment) -> None:
+    cluster, redis = env.cluster(size=1), Redis(env)
+    address = cluster.servers[0].client_address
+    for obstacle, fix, message in (
+            (("CONFIG", "SET", "maxmemory", "2mb"), ("CONFIG", "SET", "maxmemory", 0), "more memory"),
+            (("ACL", "SETUSER", "default", "-rpush"), ("ACL", "SETUSER", "default", "+rpush"),
+             "that permission")):
+        expect_equal(resp.ask(address, *obstacle), b"OK", "the obstacle")
+        migrate = Migrate(env, cluster, redis.url).wait_for("caught up")
+        redis.send(*[("RPUSH", "list", os.urandom(50_000)) for _ in range(100)])
+        migrate.expect_exit(1, message)
+        expect_equal(resp.ask(address, *fix), b"OK", "the fix")
+        migrate = Migrate(env, cluster, redis.url).wait_for("resuming")
+        wait_committed(redis, cluster)
+        expect_same(redis, cluster)
+        migrate.stop_quietly()
+
+
+@case()
+def it_keeps_reporting_while_the_source_hangs(env: Environment) -> None:
+    cluster, redis = env.cluster(size=1), Redis(env)
+    Migrate(env, cluster, redis.url).wait_for("caught up")
+    times = set()
+
+    def has_reported_often() -> bool:
+        times.update(link[b"noted-at"] for link in links(cluster) if link[b"phase"] == b"connecting")
+        return len(times) >= 3
+    with resp.Connection(redis.address) as connection:
+        connection.send(resp.encode("CLIENT", "KILL", "TYPE", "replica") +
+                        resp.encode("DEBUG", "SLEEP", 100))
+        wait_until(has_reported_often, 30, "three notes")
+
+
+@case(timeout=60)
+def a_standby_site_resumes_at_any_server_and_takes_over(env: Environment) -> None:
+    site, standby = env.cluster(), env.cluster(size=1)
+    leader, survivors = site.wait_leader(), site.followers()
+    url = "redis://" + ",".join(server.client_address for server in [leader, *survivors])
+    migrate = Migrate(env, standby, url).wait_for("caught up")
+    load = Transfers(env, survivors[0].client_address)
+    load.advance()
+    leader.kill()
+    migrate.wait_for("resuming").stop_quietly()
+    load.advance()
+    migrate = Migrate(env, standby, url).wait_for("resuming")
+    Migrate(env, standby, url, "--verify").expect_exit(0, " 0 differ")
+    Migrate(env, standby, url, "--cut-over").expect_exit(0, "blocked")
+    migrate.expect_exit(0)
+    load.join()
+    expect_equal(resp.ask(standby.servers[0].client_address, "INCR", "{t}b"), load.acknowledged + 1,
+                 "writes at the cut-over")
+    expect_equal([info(server.client_address, "sync_full") for server in survivors], ["0", "0"],
+                 "full copies")
 
 
 @case()
@@ -299,21 +367,42 @@ def a_redis_cluster_is_followed_with_one_link_per_primary(env: Environment) -> N
     expect_equal(shards[0].ask("SET", "b", 1).code, "NOREPLICAS", "a write at the source")
 
 
+def commands_of_manual(pattern: str) -> list[str]:
+    with open(os.path.join(HERE, "..", "..", "docs", "MIGRATING.md"), encoding="utf-8") as file:
+        return re.findall(rf"\$ ({pattern})", file.read())
+
+
 @case()
 def the_commands_of_the_manual_work(env: Environment) -> None:
     cluster, redis = env.cluster(size=1), Redis(env)
     redis.send(("SET", "a", 1))
-    with open(os.path.join(HERE, "..", "..", "docs", "MIGRATING.md"), encoding="utf-8") as file:
-        lines = re.findall(r"\$ kvapp migrate (redis://old:6379.*)", file.read())
+    lines = commands_of_manual(r"kvapp migrate redis://old:6379.*")
     expect_equal(len(lines), 5, "commands")
     for line in lines:
-        words = shlex.split(line.replace("old:6379", redis.address))
+        words = shlex.split(line.replace("old:6379", redis.address))[2:]
         migrate = Migrate(env, cluster, *words)
         if words[1:] in ([], ["--roll-back"]):
             migrate.wait_for("caught up")
         else:
             migrate.expect_exit(0)
     expect_equal(redis.ask("INCR", "a"), 2, "a write after the rollback")
+
+
+@case()
+def the_file_commands_of_the_manual_work(env: Environment) -> None:
+    cluster, redis = env.cluster(size=1), Redis(env)
+    redis.send(("SET", "a", 1))
+    lines = commands_of_manual(r"redis-cli .*|kvapp (?:import|export) .*")
+    expect_equal(len(lines), 3, "commands")
+    for line in lines:
+        words = shlex.split(line.replace("-h old", f"-h {HOST} -p {redis.port}"))
+        subprocess.run([env.binary if words[0] == "kvapp" else words[0], *words[1:]], check=True,
+                       cwd=env.folder, env=environment_of(KVAPP_CLUSTER=cluster.text),
+                       stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+        if words[1] == "import":
+            os.remove(os.path.join(env.folder, "dump.rdb"))
+    restored = Redis(env, "--dir", env.folder)
+    wait_until(lambda: restored.ask("GET", "a") == b"1", 30, "the exported key")
 
 
 if __name__ == "__main__":

@@ -102,7 +102,7 @@ static void run_turn(struct io *io, uint64_t wait_us)
 
 bool channel_wait(struct channel *channel, uint64_t since_us)
 {
-    if (interrupt_pending()) {
+    if (interrupt_pending() || (channel->on_wait != NULL && !channel->on_wait(channel))) {
         return channel_fail(channel, "interrupted");
     }
     if (channel->error[0] != '\0' || (channel->stream == NULL && !channel->awaits_io)) {
@@ -144,7 +144,8 @@ bool channel_read(struct channel *channel, struct response *ret_reply)
 bool channel_call(struct channel *channel, const char *const *words, struct response *ret_reply)
 {
     if (!channel_is_up(channel)) {
-        return channel_fail(channel, "not connected");
+        (void)channel_fail(channel, "not connected");
+        return false;
     }
     request_put(&channel->out, words);
     return channel_read(channel, ret_reply);
@@ -232,7 +233,7 @@ static bool log_in(struct channel *channel)
     const char *const *request = has_user              ? WORDS("AUTH", channel->user, password)
                                  : password[0] != '\0' ? WORDS("AUTH", password)
                                                        : WORDS("PING");
-    struct response reply;
+    struct response reply = {0};
     if (!channel_call(channel, request, &reply)) {
         return false;
     }

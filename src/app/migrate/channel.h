@@ -18,6 +18,8 @@ struct channel {
     uint32_t timeout_ms;      /* the longest silence while a reply is due */
     /* If set, gets the received bytes instead of `in`. */
     void (*on_bytes)(struct channel *channel, struct slice bytes);
+    /* If set, is called several times per second during a wait, which fails if it returns false. */
+    bool (*on_wait)(struct channel *channel);
 
     struct buf out; /* Append requests here. channel_flush and all waits send them. */
     struct buf in;

@@ -1,7 +1,5 @@
 #include "app/migrate/url.h"
 
-#include "base/address_list.h"
-
 #include <ctype.h>
 #include <stdlib.h>
 
@@ -52,6 +50,33 @@ static bool parse_login(const char *at, const char *end, struct source_url *url)
            (colon == NULL || unescape(colon + 1, end, url->password));
 }
 
+static bool add_server(const char *host, size_t size, const char *default_port,
+                       struct address_list *servers)
+{
+    const bool has_port = size > 0 && host[size - 1] != ']' && memchr(host, ':', size) != NULL;
+    char text[ADDRESS_SIZE_MAX];
+    const int written =
+        snprintf(text, sizeof text, "%.*s%s", (int)size, host, has_port ? "" : default_port);
+    struct listed_member server = {.id = servers->count + 1};
+    if (size == 0 || (size_t)written >= sizeof text ||
+        address_add_port(text, 0, server.address) != 0) {
+        return false;
+    }
+    if (address_list_find_address(servers, server.address) == NULL) {
+        servers->at[servers->count++] = server;
+    }
+    return true;
+}
+
+static void show(const struct scheme *scheme, struct source_url *url)
+{
+    size_t size = 0;
+    for (size_t i = 0; i < url->servers.count; i++) {
+        size += (size_t)snprintf(url->shown + size, sizeof url->shown - size, "%s%s",
+                                 i == 0 ? scheme->prefix : ",", url->servers.at[i].address);
+    }
+}
+
 const char *source_url_parse(const char *text, struct source_url *ret_url)
 {
     const struct scheme *scheme = find_scheme(text);
@@ -69,15 +94,17 @@ const char *source_url_parse(const char *text, struct source_url *ret_url)
     if (host[size] != '\0' && strcmp(host + size, "/") != 0) {
         return "the URL must end after the port, because all databases are migrated";
     }
-    const bool has_port = size > 0 && host[size - 1] != ']' && memchr(host, ':', size) != NULL;
-    char address[ADDRESS_SIZE_MAX];
-    const int written =
-        snprintf(address, sizeof address, "%.*s%s", (int)size, host, has_port ? "" : scheme->port);
-    if (size == 0 || (size_t)written >= sizeof address ||
-        address_add_port(address, 0, url.address) != 0) {
-        return "the URL needs a host and a valid port, as in redis://old:6379";
+    for (const char *end = host + size; host <= end; host += strcspn(host, ",/") + 1) {
+        if (url.servers.count == (url.is_etcd ? 1 : MEMBERS_MAX)) {
+            return url.is_etcd ? "the URL must name one member of etcd"
+                               : "the URL may name at most nine servers";
+        }
+        if (!add_server(host, strcspn(host, ",/"), scheme->port, &url.servers)) {
+            return "the URL needs a host and a valid port, as in redis://old:6379";
+        }
     }
-    (void)snprintf(url.shown, sizeof url.shown, "%s%s", scheme->prefix, url.address);
+    memcpy(url.address, url.servers.at[0].address, sizeof url.address);
+    show(scheme, &url);
     *ret_url = url;
     return NULL;
 }

@@ -1,16 +1,19 @@
-/* The URL of a source: SCHEME://[USER[:PASSWORD]@]HOST[:PORT], with %XX escapes in the login. */
+/* The URL of a source: SCHEME://[USER[:PASSWORD]@]HOST[:PORT][,HOST[:PORT]]..., with %XX escapes in
+ * the login. */
 #ifndef APP_MIGRATE_URL_H
 #define APP_MIGRATE_URL_H
 
-#include "base/limits.h"
+#include "base/address_list.h"
 #include "cli/password.h"
 
 struct source_url {
     bool is_etcd;
     bool uses_tls;
-    char address[ADDRESS_SIZE_MAX];    /* host:port */
-    char shown[ADDRESS_SIZE_MAX + 16]; /* the URL without the login, for messages and links */
-    char user[PASSWORD_SIZE];          /* empty: none */
+    struct address_list servers;
+    char address[ADDRESS_SIZE_MAX]; /* host:port of the first server */
+    /* The URL without the login, for messages and links. */
+    char shown[MEMBERS_MAX * ADDRESS_SIZE_MAX + 16];
+    char user[PASSWORD_SIZE]; /* empty: none */
     char password[PASSWORD_SIZE];
 };
 

@@ -8,8 +8,8 @@
 enum {
     TRANSACTION_SIZE = 768 * 1024,
     TRANSACTION_COUNT = 8000,
-    SELECTS_MAX = 16,      /* A transaction may have 64, so a source's MULTI still has room. */
-    LARGE_REPLIES_MAX = 3, /* The replies of a transaction may have 4 MiB. */
+    SELECTS_MAX = 16, /* A transaction may have 64, so a source's MULTI still has room. */
+    COSTLY_MAX = 16,  /* The commands of a transaction share one limit on work. */
     FLIGHT_SIZE_MAX = 4 * 1024 * 1024,
     APPLIED_BYTES_PER_MS = 4096, /* at least; extends the timeout for large values */
     NOTE_US = 1000 * 1000,
@@ -65,6 +65,12 @@ static bool runs(struct applier *applier)
 
 struct buf *applier_add(struct applier *applier, uint64_t database)
 {
+    if (database >= DATABASES) { /* After a failed SELECT, EXEC would use the previous database. */
+        (void)applier_fail(applier,
+                           "the source has written to database %" PRIu64 ", but kvapp only has the "
+                           "databases 0 to 15. Move those keys, and start again with --replace.",
+                           database);
+    }
     if (applier->count == 0 || applier->database != database) {
         char number[24];
         (void)snprintf(number, sizeof number, "%" PRIu64, database);
@@ -86,7 +92,7 @@ void applier_add_flush(struct applier *applier)
 bool applier_is_full(const struct applier *applier)
 {
     return applier->commands.size >= TRANSACTION_SIZE || applier->count >= TRANSACTION_COUNT ||
-           applier->select_count >= SELECTS_MAX || applier->large_reply_count >= LARGE_REPLIES_MAX;
+           applier->select_count >= SELECTS_MAX || applier->costly_count >= COSTLY_MAX;
 }
 
 /* ---- transactions in flight ---- */
@@ -169,37 +175,64 @@ static bool recover(struct applier *applier)
 
 /* ---- replies ---- */
 
-/* Reports the command with this index in the first transaction, with its first argument. */
-static bool fail_command(struct applier *applier, size_t index, struct slice error,
-                         const char *remedy)
+/* Appends the name and the first argument of a command of the first transaction. */
+static void describe_command(struct applier *applier, size_t index, struct buf *out)
 {
     struct slice request = buf_slice(&flight_at(applier, 0)->request);
     struct response command = {0};
-    struct buf shown = {0};
+    if (index + 1 == flight_at(applier, 0)->count) {
+        buf_print(out, " a transaction");
+        return;
+    }
     for (size_t i = 0; i <= index; i++) {
         (void)response_decode(&request, &command);
     }
     for (int i = 0; i < 2 && command.text.size > 0; i++) {
         struct slice word = response_next(&command).text;
         word.size = word.size < SHOWN_SIZE_MAX ? word.size : SHOWN_SIZE_MAX;
-        buf_put_u8(&shown, ' ');
-        escape_text(word, &shown);
+        buf_put_u8(out, ' ');
+        escape_text(word, out);
     }
+}
+
+static const char *remedy_of(const struct response *error)
+{
+    if (response_is_error(error, "OOM")) {
+        return "Give the cluster more memory or disk space, and run this command again to resume.";
+    }
+    if (response_is_error(error, "NOPERM")) {
+        return "Give the cluster's user that permission, and run this command again to resume.";
+    }
+    return "Nothing was skipped. If the cluster can never apply this write, stop using it at the "
+           "source, and start again with --replace. Otherwise, run this command again to resume.";
+}
+
+static bool fail_command(struct applier *applier, size_t index, struct slice error,
+                         const char *remedy)
+{
+    struct buf shown = {0};
+    describe_command(applier, index, &shown);
     (void)applier_fail(applier, "the cluster cannot apply%.*s: %.*s\n%s", SHOWN(shown),
                        SHOWN(error), remedy);
     buf_done(&shown);
     return false;
 }
 
-/* The transaction is committed without this command. An error in the arguments never reaches the
- * state machine and does not break the link, so a note records the failure. */
+/* The transaction was committed without this command. Not every error breaks the link, so a note
+ * records the failure. It waits for the other transactions, whose notes would overwrite it. */
 static bool fail_divergence(struct applier *applier, size_t index, struct slice error)
 {
     struct response reply;
     (void)fail_command(applier, index, error,
                        "The copy now differs from the source. Fix the cause, and start again with "
                        "--replace.");
-    channel_close(&applier->target->channel);
+    size_t unread = 0;
+    for (size_t i = 1; i < applier->flight_count; i++) {
+        unread += flight_at(applier, i)->count;
+    }
+    while (unread > 0 && channel_read(&applier->target->channel, &reply)) {
+        unread--;
+    }
     (void)target_note(applier->target, applier->link, PHASE_FAILED, 0, &reply);
     return false;
 }
@@ -221,7 +254,7 @@ static bool handle_exec(struct applier *applier, struct response results)
         return retry(applier, &at);
     }
     if (at.type != '+') {
-        return fail_command(applier, 1, at.text, "Fix the cause, and run this command again.");
+        return fail_command(applier, 1, at.text, remedy_of(&at));
     }
     for (size_t index = 2; results.text.size > 0; index++) {
         const struct response result = response_next(&results);
@@ -233,18 +266,38 @@ static bool handle_exec(struct applier *applier, struct response results)
     return true;
 }
 
+/* Returns the error that EXECABORT quotes, or else the reply itself. */
+static struct response cause_of(struct response reply)
+{
+    const struct slice prefix = slice_of_string("EXECABORT Transaction discarded because of: ");
+    if (slice_has_prefix(reply.text, prefix)) {
+        reply.text = slice_of(reply.text.data + prefix.size, reply.text.size - prefix.size);
+    }
+    return reply;
+}
+
+/* A failover discards the parts of a large transaction. */
+static bool has_lost_upload(const struct response *error)
+{
+    struct slice sentence = error->text;
+    (void)text_split(&sentence, ' ');
+    return slice_equal(sentence, slice_of_string(kvapp_err_sentence(KV_ERR_UPLOAD_GONE)));
+}
+
+/* An error outside of EXEC's array means that nothing of the transaction was applied, unless its
+ * outcome is unknown. Later transactions then expect the wrong position, and are refused. */
 static bool handle_reply(struct applier *applier, const struct response *reply)
 {
     const size_t index = applier->reply_count++;
-    if (target_is_transient(reply) || response_is_error(reply, "READONLY")) {
-        return retry(applier, reply);
+    if (reply->type != '-') {
+        return applier->reply_count < flight_at(applier, 0)->count || handle_exec(applier, *reply);
     }
-    if (reply->type == '-') {
-        return fail_command(applier, index, reply->text,
-                            "Fix the cause, and run this command again to resume. If the cluster "
-                            "can never apply the command, stop using it and add --replace.");
+    const struct response error = cause_of(*reply);
+    if (target_is_transient(&error) || response_is_error(&error, "READONLY") ||
+        has_lost_upload(&error)) {
+        return retry(applier, &error);
     }
-    return applier->reply_count < flight_at(applier, 0)->count || handle_exec(applier, *reply);
+    return fail_command(applier, index, error.text, remedy_of(&error));
 }
 
 static bool read_replies(struct applier *applier)
@@ -324,7 +377,7 @@ bool applier_submit(struct applier *applier, const char *position)
     buf_shrink(&applier->commands, FLIGHT_SIZE_MAX);
     applier->count = 0;
     applier->select_count = 0;
-    applier->large_reply_count = 0;
+    applier->costly_count = 0;
     return true;
 }
 

@@ -39,7 +39,7 @@ struct applier {
     struct buf commands;
     size_t count;
     size_t select_count;
-    size_t large_reply_count; /* The caller counts commands that may return 1 MiB. */
+    size_t costly_count; /* The caller counts commands whose work grows with the stored data. */
     uint64_t database;
 
     /* Transactions in flight, in a ring. */
@@ -73,8 +73,7 @@ bool applier_is_full(const struct applier *applier);
 
 /* Sends the transaction. Waits while the window is full. */
 bool applier_submit(struct applier *applier, const char *position);
-/* Handles the replies that have arrived, and sends a note if one is due. Never waits for replies.
- */
+/* Handles the replies that have arrived, and sends a note if one is due. */
 bool applier_poll(struct applier *applier);
 /* Waits until all submitted transactions are committed. */
 bool applier_drain(struct applier *applier);
@@ -84,8 +83,9 @@ bool applier_end(struct applier *applier, enum link_end end);
 bool applier_fail(struct applier *applier, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 
-/* The phase of a link whose copy differs from the source. */
-#define PHASE_FAILED "failed"
+#define PHASE_CONNECTING "connecting"
+#define PHASE_COPYING "copying"
 #define PHASE_FOLLOWING "following"
+#define PHASE_FAILED "failed" /* The copy differs from the source. */
 
 #endif

@@ -1,5 +1,4 @@
-/* --check lists what would stop the migration (problems) or endanger it (warnings). It only reads.
- */
+/* --check lists what would stop the migration (problems) or endanger it (warnings). Read-only. */
 #include "app/migrate/redis/source.h"
 
 #include "app/migrate/redis/mirror.h"

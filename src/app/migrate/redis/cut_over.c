@@ -58,7 +58,7 @@ static void announce(const struct source *source, const char *old_state)
 
 /* How a primary's writes were blocked. */
 struct block {
-    enum { BLOCK_NONE, BLOCK_BY_SETTING, BLOCK_BY_PAUSE } kind;
+    enum { BLOCK_NONE, BLOCK_BY_SETTING, BLOCK_BY_PAUSE, BLOCK_BY_LINK } kind;
     char replicas[SETTING_SIZE]; /* the previous min-replicas-to-write */
 };
 
@@ -94,13 +94,30 @@ static bool block_writes(struct shard *shard, struct block *block)
                         shard->address);
 }
 
+#define BLOCKING_LINK "cut-over"
+
+/* A kvapp cluster refuses writes while it has a link. The read makes this server apply the link, so
+ * that its offset includes all writes. */
+static bool block_kvapp(struct shard *shard, struct block *block)
+{
+    struct response reply = {0};
+    block->kind = BLOCK_BY_LINK;
+    return shard_demand(shard, WORDS("KV.FOLLOW", "START", BLOCKING_LINK, "REDIS", "none"),
+                        &reply) &&
+           shard_demand(shard, WORDS("KV.FOLLOWING"), &reply) &&
+           (reply.number == 1 ||
+            migrate_fail("%s follows a source of its own; finish that migration first",
+                         shard->address));
+}
+
 static void unblock_writes(struct shard *shard, const struct block *block)
 {
     struct response reply;
     interrupt_forget();
     if (block->kind != BLOCK_NONE &&
         shard_demand(shard,
-                     block->kind == BLOCK_BY_PAUSE
+                     block->kind == BLOCK_BY_LINK ? WORDS("KV.FOLLOW", "STOP", BLOCKING_LINK)
+                     : block->kind == BLOCK_BY_PAUSE
                          ? WORDS("CLIENT", "UNPAUSE")
                          : WORDS("CONFIG", "SET", "min-replicas-to-write", block->replicas),
                      &reply)) {
@@ -113,7 +130,8 @@ static bool block_and_drain(struct source *source)
     struct block *blocks = memory_new(source->count, sizeof *blocks);
     bool is_drained = true;
     for (size_t i = 0; i < source->count && is_drained; i++) {
-        is_drained = block_writes(&source->shards[i], &blocks[i]);
+        is_drained =
+            (source->is_kvapp ? block_kvapp : block_writes)(&source->shards[i], &blocks[i]);
     }
     for (size_t i = 0; i < source->count && is_drained; i++) {
         is_drained = shard_await_cluster(source, &source->shards[i]);
@@ -137,7 +155,11 @@ static bool cut_over_one_way(struct source *source)
                                 source->migration->target.channel.error);
         }
     }
-    announce(source, "The source's writes are blocked until it restarts. It gets no new data.");
+    announce(
+        source,
+        source->is_kvapp
+            ? "The source's writes are blocked until it gets KV.FOLLOW STOP. It gets no new data."
+            : "The source's writes are blocked until it restarts. It gets no new data.");
     return true;
 }
 
@@ -215,11 +237,11 @@ bool source_cut_over(struct source *source)
         !shard_demand(shard, WORDS("INFO", "replication"), &reply)) {
         return false;
     }
-    if (slice_is_word(info_field(reply.text, "role"), "slave")) {
+    if (!source->is_kvapp && slice_is_word(info_field(reply.text, "role"), "slave")) {
         return migrate_fail("%s is a replica; follow its primary, and cut over there",
                             shard->address);
     }
-    if (source->is_cluster || mirror_token(shard->link.position) != NULL ||
+    if (source->is_cluster || source->is_kvapp || mirror_token(shard->link.position) != NULL ||
         options_number(source->migration->options, OPTION_ONE_WAY) != 0) {
         return cut_over_one_way(source);
     }

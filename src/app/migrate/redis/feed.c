@@ -166,10 +166,11 @@ static bool read_line(struct feed *feed, struct slice *ret_line)
             return true;
         }
         if (size > LINE_SIZE_MAX) {
-            return channel_fail(channel, "the reply to PSYNC is malformed");
+            (void)channel_fail(channel, "the reply to PSYNC is malformed");
+            return false;
         }
-    } while (feed->on_idle(feed) && channel_wait(channel, since_us));
-    return channel_fail(channel, "interrupted");
+    } while (channel_wait(channel, since_us));
+    return false;
 }
 
 /* Errors are ignored: Redis does not know `version`, which Valkey needs for field expiries. */
@@ -257,6 +258,11 @@ enum feed_start feed_connect(struct feed *feed, const char *address, const char 
         (void)position_set_id(&feed->received, rest); /* A promoted replica has a new id. */
         start_spooling(feed);
         return FEED_CONTINUES;
+    }
+    if (resumes && feed->declines_copy && slice_is_word(verb, "+fullresync")) {
+        (void)channel_fail(channel, "the offset is not in this server's backlog");
+        channel_close(channel);
+        return FEED_DECLINED;
     }
     if (slice_is_word(verb, "+fullresync") && position_set_id(&start, text_split(&rest, ' ')) &&
         number_parse_digits(rest, &start.offset)) {

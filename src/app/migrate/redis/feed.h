@@ -17,9 +17,8 @@ enum { FEED_MARK_SIZE = 40 };
 
 struct feed {
     struct channel channel;
-    const char *psync; /* the command's name */
-    /* Called during long waits of feed_connect, which fails if this returns false. */
-    bool (*on_idle)(struct feed *feed);
+    const char *psync;        /* the command's name */
+    bool declines_copy;       /* feed_connect returns FEED_DECLINED instead of FEED_COPIES. */
     struct position received; /* Its database is not used. */
     struct position start;    /* of the stream after the RDB file */
     uint64_t acknowledged;
@@ -41,10 +40,10 @@ struct feed {
 void feed_init(struct feed *feed);
 void feed_done(struct feed *feed);
 
-enum feed_start { FEED_CONTINUES, FEED_COPIES, FEED_UNAVAILABLE, FEED_REFUSED };
+enum feed_start { FEED_CONTINUES, FEED_COPIES, FEED_DECLINED, FEED_UNAVAILABLE, FEED_REFUSED };
 
 /* Connects, and asks for the stream after `received`. The source lists this replica under the
- * address `announced`. The last two results come with `channel.error`. */
+ * address `announced`. The last three results come with `channel.error`. */
 enum feed_start feed_connect(struct feed *feed, const char *address, const char *announced);
 
 /* Append up to 1 MiB that have arrived, without waiting. They return false if there was nothing. */

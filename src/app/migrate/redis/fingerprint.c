@@ -1,10 +1,14 @@
 #include "app/migrate/redis/fingerprint.h"
 
+#include "base/amounts.h"
 #include "base/hash.h"
 #include "base/limits.h"
 #include "rdb/file.h"
 
-enum { ID_SIZE = 16 };
+enum { ID_SIZE = 16, COUNTER_CACHE_AT = 8, COUNTER_HEADER_SIZE = 16 };
+
+/* kvapp shortens the later expiries that Valkey allows for fields. */
+static const uint64_t FIELD_EXPIRY_MAX_MS = (UINT64_C(1) << 46) - 1;
 
 /* The fingerprint is the sum of the elements' hashes, so their order does not matter. An element
  * whose place matters is hashed with its context. */
@@ -46,16 +50,30 @@ static uint64_t hash_stream_part(struct hashing *hashing, struct slice part)
     }
 }
 
+/* PFCOUNT caches its result in the header of a HyperLogLog, but not on kvapp. */
+static uint64_t hash_string(struct slice string)
+{
+    if (string.size < COUNTER_HEADER_SIZE || !slice_has_prefix(string, slice_of_string("HYLL"))) {
+        return mix(RDB_KIND_STRING, string);
+    }
+    return mix(mix(RDB_KIND_STRING, slice_of(string.data, COUNTER_CACHE_AT)),
+               slice_of(string.data + COUNTER_HEADER_SIZE, string.size - COUNTER_HEADER_SIZE));
+}
+
 static uint64_t hash_element(struct hashing *hashing, const struct slice *strings)
 {
     switch (hashing->kind) {
     case RDB_KIND_STREAM:
         return hash_stream_part(hashing, strings[0]);
+    case RDB_KIND_STRING:
+        return hash_string(strings[0]);
     case RDB_KIND_LIST:
         return mix(RDB_KINDS + hashing->count, strings[0]);
     case RDB_KIND_HASH:
     case RDB_KIND_HASH_EXPIRING: {
-        const uint64_t expires_ms = hashing->kind == RDB_KIND_HASH ? 0 : get_u64(strings[2].data);
+        const uint64_t expires_ms = hashing->kind == RDB_KIND_HASH
+                                        ? 0
+                                        : least(get_u64(strings[2].data), FIELD_EXPIRY_MAX_MS);
         const bool has_expired = expires_ms != 0 && expires_ms <= hashing->now_ms;
         return has_expired ? 0 : mix(mix(RDB_KIND_HASH, strings[0]) + expires_ms, strings[1]);
     }

@@ -165,6 +165,7 @@ static enum link_end run_followers(struct source *source)
         worker->follower.shard = &source->shards[started];
         worker->follower.is_one_of_many = source->count > 1;
         worker->follower.loads_functions = started == 0;
+        worker->follower.is_kvapp = source->is_kvapp;
         channel_close(&source->shards[started].channel);
         if (pthread_create(&worker->thread, NULL, work, worker) != 0) {
             (void)migrate_fail("a thread cannot be started; check `ulimit -u`");
@@ -181,6 +182,18 @@ static enum link_end run_followers(struct source *source)
     return end;
 }
 
+/* Shows that this program is still running. Errors are left to the next step. */
+static void note_connecting(struct source *source)
+{
+    struct response reply;
+    for (size_t i = 0; i < source->count; i++) {
+        if (!target_note(&source->migration->target, &source->shards[i].link, PHASE_CONNECTING, 0,
+                         &reply)) {
+            return;
+        }
+    }
+}
+
 /* Returns how the migration has ended, or LINK_RUNS if the followers can start again. */
 static enum link_end restart(struct source *source, enum link_end cause)
 {
@@ -188,12 +201,13 @@ static enum link_end restart(struct source *source, enum link_end cause)
     if (cause == LINK_LOST_PRIMARY) {
         migrate_say("A primary is unreachable; asking the Redis Cluster for its successor");
     }
+    channel_close(&migration->target.channel);
     do {
+        note_connecting(source);
         if (!channel_sleep(migration->io, REDISCOVER_MS)) {
             return LINK_INTERRUPTED;
         }
     } while (!source_rediscover(source));
-    channel_close(&migration->target.channel);
     if (!source_load_links(source)) {
         return LINK_FAILED;
     }

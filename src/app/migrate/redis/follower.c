@@ -4,6 +4,7 @@
 
 enum {
     SOURCE_TIMEOUT_MS = 60 * 1000, /* Redis's repl-timeout; it sends a PING every 10 seconds */
+    KVAPP_TIMEOUT_MS = 15 * 1000,  /* kvapp sends a PING every second, and has other servers */
     RETRY_MS_MIN = 20,
     RETRY_MS_MAX = 1000,
     REPORT_US = 5 * 1000 * 1000,
@@ -11,14 +12,14 @@ enum {
     PINGS_SIZE = 100, /* An idle source sends less than this between two reports. */
 };
 
-static const char connecting[] = "connecting";
-static const char copying[] = "copying";
+static const char connecting[] = PHASE_CONNECTING;
+static const char copying[] = PHASE_COPYING;
 static const char following[] = PHASE_FOLLOWING;
 
 static void report(struct follower *follower, uint64_t committed)
 {
     const struct applier *applier = &follower->applier;
-    const char *address = follower->shard->address;
+    const char *address = follower->address;
     const uint64_t now_us = io_now_us(follower->feed.channel.io);
     if (applier->phase == following && !follower->has_caught_up && applier->lag < CAUGHT_UP_LAG) {
         follower->has_caught_up = true;
@@ -63,9 +64,10 @@ bool follower_poll(struct follower *follower)
     return true;
 }
 
-static bool on_idle(struct feed *feed)
+/* The link must not look abandoned while the source is slow to respond. */
+static bool on_wait(struct channel *channel)
 {
-    return follower_poll(CONTAINER_OF(feed, struct follower, feed));
+    return follower_poll(CONTAINER_OF(channel, struct follower, feed.channel));
 }
 
 static bool copy(struct follower *follower)
@@ -74,10 +76,10 @@ static bool copy(struct follower *follower)
     const bool has_data =
         applier->committed[0] != '\0' || follower->copy_count > 0 || applier->count > 0;
     if (follower->is_one_of_many && has_data) {
-        migrate_say("%s cannot resume, so all shards are copied again", follower->shard->address);
+        migrate_say("%s cannot resume, so all shards are copied again", follower->address);
         return applier_end(applier, LINK_NEEDS_COPY);
     }
-    migrate_say("%s: starting a full copy%s", follower->shard->address,
+    migrate_say("%s: starting a full copy%s", follower->address,
                 follower->position.id[0] == '\0'
                     ? ""
                     : ", because the source cannot resume. If it has not restarted, increase its "
@@ -89,7 +91,7 @@ static bool copy(struct follower *follower)
     if (!follower_copy(follower)) {
         return false;
     }
-    migrate_say("%s: copied %" PRIu64 " keys", follower->shard->address, follower->key_count);
+    migrate_say("%s: copied %" PRIu64 " keys", follower->address, follower->key_count);
     return true;
 }
 
@@ -99,7 +101,7 @@ static bool resume(struct follower *follower)
     char text[TARGET_TEXT_SIZE];
     memcpy(follower->position.id, follower->feed.received.id, sizeof follower->position.id);
     position_format(&follower->position, text);
-    migrate_say("%s: resuming at offset %" PRIu64, follower->shard->address,
+    migrate_say("%s: resuming at offset %" PRIu64, follower->address,
                 follower->feed.received.offset);
     return applier_submit(&follower->applier, text);
 }
@@ -112,11 +114,20 @@ static bool connect_source(struct follower *follower)
     struct feed *feed = &follower->feed;
     applier->phase = connecting;
     memcpy(follower->announced, applier->target->channel.address, sizeof follower->announced);
-    switch (feed_connect(feed, follower->shard->address, follower->announced)) {
+    /* A kvapp server that has restarted may lack a part of the stream that the others still have.
+     */
+    feed->declines_copy =
+        follower->is_kvapp && follower->declined_count + 1 < follower->servers->count;
+    switch (feed_connect(feed, follower->address, follower->announced)) {
     case FEED_CONTINUES:
+        follower->declined_count = 0;
         return resume(follower);
     case FEED_COPIES:
+        follower->declined_count = 0;
         return copy(follower);
+    case FEED_DECLINED:
+        follower->declined_count++;
+        return false;
     case FEED_REFUSED:
         return applier_fail(applier,
                             "the source: %s\nIts user needs PSYNC and REPLCONF. If PSYNC "
@@ -152,6 +163,14 @@ static bool is_still_followed(struct follower *follower)
            applier_drain(&follower->applier);
 }
 
+/* All servers of a kvapp cluster have the same stream. */
+static void choose_next_server(struct follower *follower)
+{
+    const struct address_list *servers = follower->servers;
+    const struct listed_member *last = address_list_find_address(servers, follower->address);
+    follower->address = servers->at[(size_t)(last - servers->at + 1) % servers->count].address;
+}
+
 static void follow(struct follower *follower)
 {
     const struct channel *channel = &follower->feed.channel;
@@ -164,6 +183,9 @@ static void follow(struct follower *follower)
             if (pause_ms == RETRY_MS_MIN) {
                 migrate_say("Reconnecting to the source (%s)", channel->error);
             }
+            if (follower->is_kvapp) {
+                choose_next_server(follower);
+            }
             (void)channel_sleep(channel->io, pause_ms);
             pause_ms = pause_ms < RETRY_MS_MAX ? 2 * pause_ms : pause_ms;
         }
@@ -174,15 +196,18 @@ enum link_end follower_run(struct follower *follower, struct migration *migratio
                            const atomic_bool *stops)
 {
     char error[512];
+    follower->address = follower->shard->address;
+    follower->servers = &migration->url.servers;
     follower->position = position_parse(follower->shard->link.position);
     follower->is_quiet = options_number(migration->options, OPTION_QUIET) != 0;
     follower->reported_us = io_clock_us(migration->io);
     follower->feed = (struct feed){
-        .channel = source_channel(migration, SOURCE_TIMEOUT_MS),
+        .channel =
+            source_channel(migration, follower->is_kvapp ? KVAPP_TIMEOUT_MS : SOURCE_TIMEOUT_MS),
         .psync = options_string(migration->options, OPTION_PSYNC_COMMAND),
-        .on_idle = on_idle,
         .received = follower->position,
     };
+    follower->feed.channel.on_wait = on_wait;
     if (!spool_open(&follower->feed.spool, error, sizeof error)) {
         (void)migrate_fail("%s", error);
         return LINK_FAILED;

@@ -22,6 +22,10 @@ struct follower {
     const struct shard *shard;
     bool is_one_of_many;  /* a shard of a Redis Cluster, which must not delete the others' keys */
     bool loads_functions; /* All shards have the same libraries, so only one copies them. */
+    bool is_kvapp;        /* Any of `servers` can continue the stream. */
+    const struct address_list *servers;
+    const char *address;   /* of the server in use */
+    size_t declined_count; /* full copies that were declined since the last connection */
     struct feed feed;
     struct applier applier;
     struct position position; /* of the commands given to the applier */
@@ -35,7 +39,7 @@ struct follower {
     uint64_t reported_offset;
 };
 
-/* Follows the shard's link until it ends. The other flags of `follower` are set by the caller. */
+/* Follows the shard's link until it ends. The caller sets the first four fields of `follower`. */
 enum link_end follower_run(struct follower *follower, struct migration *migration,
                            const atomic_bool *stops);
 

@@ -33,7 +33,7 @@ struct mirror {
     char token[TOKEN_SIZE]; /* the latest one whose keys have been given to the applier */
 };
 
-static const char copying[] = "copying";
+static const char copying[] = PHASE_COPYING;
 static const char following[] = PHASE_FOLLOWING;
 
 const char *mirror_token(const char *position)
@@ -111,7 +111,8 @@ static bool copy_key(struct mirror *mirror, const struct changed_key *key)
 {
     struct response reply;
     struct response expiry;
-    if (!read_success(mirror, &reply) || !read_success(mirror, &reply)) {
+    struct response selected;
+    if (!read_success(mirror, &selected) || !read_success(mirror, &reply)) {
         return false;
     }
     buf_clear(&mirror->value);
@@ -287,6 +288,17 @@ static void mirror_once(struct mirror *mirror, struct shard *shard)
     }
 }
 
+/* The link must not look abandoned while the source is slow to respond. */
+static bool on_events_wait(struct channel *channel)
+{
+    return applier_poll(&CONTAINER_OF(channel, struct mirror, events)->applier);
+}
+
+static bool on_dumps_wait(struct channel *channel)
+{
+    return applier_poll(&CONTAINER_OF(channel, struct mirror, dumps)->applier);
+}
+
 enum link_end mirror_run(struct source *source)
 {
     struct migration *migration = source->migration;
@@ -299,6 +311,8 @@ enum link_end mirror_run(struct source *source)
     migrate_say(
         "With --scan, transactions are not atomic, and these are missed: FLUSHALL, FLUSHDB, "
         "SWAPDB, changes of functions, and reads and ACKs of consumer groups.");
+    mirror.events.on_wait = on_events_wait;
+    mirror.dumps.on_wait = on_dumps_wait;
     applier_init(&mirror.applier, &migration->target, &shard->link);
     mirror_once(&mirror, shard);
     while (applier_poll(&mirror.applier)) {

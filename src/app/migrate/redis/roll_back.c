@@ -10,23 +10,26 @@
 
 enum { POLL_MS = 5 };
 
+static bool check_no_errors(struct shard *shard)
+{
+    struct response info;
+    return shard_demand(shard, WORDS("INFO", "stats"), &info) &&
+           (response_info_number(info.text, "unexpected_error_replies") == 0 ||
+            migrate_fail("%s failed to apply some writes of the cluster; its log lists them. To "
+                         "roll back without them, send it CONFIG RESETSTAT.",
+                         shard->address));
+}
+
 static bool check_replica(struct source *source)
 {
     struct shard *shard = &source->shards[0];
-    struct response info;
     bool replicates = false;
-    if (!shard_replicates_cluster(source, shard, &replicates) ||
-        !shard_demand(shard, WORDS("INFO", "stats"), &info)) {
+    if (!shard_replicates_cluster(source, shard, &replicates)) {
         return false;
     }
     if (!replicates || source->is_cluster) {
         return migrate_fail("%s is not a replica of this cluster; make it one with REPLICAOF, and "
                             "wait until it is in sync",
-                            shard->address);
-    }
-    if (response_info_number(info.text, "unexpected_error_replies") > 0) {
-        return migrate_fail("%s failed to apply some writes of the cluster; its log lists them. To "
-                            "roll back without them, send it CONFIG RESETSTAT.",
                             shard->address);
     }
     /* An interrupted rollback leaves a link without a position. */
@@ -104,7 +107,7 @@ bool source_roll_back(struct source *source)
     struct migration *migration = source->migration;
     struct shard *shard = &source->shards[0];
     struct response reply;
-    if (!check_replica(source)) {
+    if (!check_replica(source) || !check_no_errors(shard)) {
         return false;
     }
     (void)snprintf(shard->link.source, sizeof shard->link.source, "%.*s", TARGET_TEXT_SIZE - 1,
@@ -113,7 +116,7 @@ bool source_roll_back(struct source *source)
         (void)migrate_fail_at_target(migration);
         return give_up(source);
     }
-    if (!await_replica(source)) {
+    if (!await_replica(source) || !check_no_errors(shard)) {
         return give_up(source);
     }
     if (!shard_call(shard, WORDS("REPLICAOF", "NO", "ONE"), &reply)) {

@@ -58,7 +58,7 @@ struct goal {
 
 static bool set_goal(struct shard *shard, struct goal *goal)
 {
-    struct response reply;
+    struct response reply = {0};
     if (mirror_token(shard->link.position) != NULL) {
         (void)snprintf(goal->token, sizeof goal->token, "%" PRIu64,
                        io_random(shard->channel.io) >> 1);
@@ -110,7 +110,7 @@ bool shard_await_cluster(struct source *source, struct shard *shard)
 
 bool shard_replicates_cluster(struct source *source, struct shard *shard, bool *ret_replicates)
 {
-    struct response info;
+    struct response info = {0};
     struct position stream = {0};
     if (!shard_demand(shard, WORDS("INFO", "replication"), &info)) {
         return false;
@@ -195,9 +195,9 @@ static bool discover(struct source *source, struct shard *asked)
     if (ranges.type != '*' || ranges.number < 1) {
         return channel_fail(&asked->channel, "no slots are assigned");
     }
-    struct shard *shards = NULL;
+    struct shard *shards = memory_new(1, sizeof *shards);
     size_t count = 0;
-    size_t capacity = 0;
+    size_t capacity = 1;
     while (ranges.text.size > 0) {
         const struct shard shard = shard_of_range(source, asked, response_next(&ranges));
         size_t i = 0;
@@ -211,7 +211,6 @@ static bool discover(struct source *source, struct shard *asked)
             shards[i] = shard;
         }
     }
-    CHECK(shards != NULL);
     qsort(shards, count, sizeof *shards, compare_shards);
     free_shards(source);
     source->shards = shards;
@@ -248,13 +247,30 @@ bool source_load_links(struct source *source)
     return true;
 }
 
+/* Uses the first of the URL's servers that responds. */
+static void choose_server(struct source *source)
+{
+    const struct address_list *servers = &source->migration->url.servers;
+    struct shard *shard = &source->shards[0];
+    for (size_t i = 1; i < servers->count && !reach(shard) && !shard->channel.is_refused; i++) {
+        memcpy(shard->address, servers->at[i].address, sizeof shard->address);
+    }
+}
+
 static bool open_source(struct source *source)
 {
-    struct response info;
-    if (!shard_demand(&source->shards[0], WORDS("INFO", "cluster"), &info)) {
+    struct response info = {0};
+    choose_server(source);
+    if (!shard_demand(&source->shards[0], WORDS("INFO"), &info)) {
         return false;
     }
-    source->is_cluster = response_info_number(info.text, "cluster_enabled") == 1;
+    source->is_kvapp = info_field(info.text, "kvapp_version").size > 0;
+    source->is_cluster =
+        !source->is_kvapp && response_info_number(info.text, "cluster_enabled") == 1;
+    if (source->migration->url.servers.count > 1 && !source->is_kvapp && !source->is_cluster) {
+        return migrate_fail("only a kvapp cluster or a Redis Cluster can have several addresses; "
+                            "name the primary alone");
+    }
     if (source->is_cluster && !discover(source, &source->shards[0])) {
         return shard_fail(&source->shards[0]);
     }

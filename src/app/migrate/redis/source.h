@@ -1,4 +1,4 @@
-/* A Redis, Valkey or Redis Cluster as the source of a migration: its primaries, and their links. */
+/* A Redis, Valkey, Redis Cluster or kvapp cluster as a source: its primaries, and their links. */
 #ifndef APP_MIGRATE_REDIS_SOURCE_H
 #define APP_MIGRATE_REDIS_SOURCE_H
 
@@ -13,7 +13,8 @@ struct shard {
 
 struct source {
     struct migration *migration;
-    bool is_cluster;
+    bool is_cluster;      /* a Redis Cluster */
+    bool is_kvapp;        /* another kvapp cluster, which counts as one primary */
     bool uses_scan;       /* --scan */
     struct shard *shards; /* ordered by their first slot */
     size_t count;

@@ -4,177 +4,180 @@
  */
 #include "app/migrate/redis/follower.h"
 
-/* Takes a command's arguments. Returns whether the command is passed on unchanged. */
-typedef bool (*filter_fn)(struct follower *follower, const void *detail, struct response arguments);
+/* Takes a command whose name was removed, but still counts in `number`. Returns whether the command
+ * is passed on unchanged. */
+typedef bool (*filter_fn)(struct follower *follower, struct response arguments);
 
-static bool drop(struct follower *follower, const void *detail, struct response arguments)
+static bool drop(struct follower *follower, struct response arguments)
 {
     (void)follower;
-    (void)detail;
     (void)arguments;
     return false;
 }
 
-static bool filter_select(struct follower *follower, const void *detail, struct response arguments)
+static bool filter_select(struct follower *follower, struct response arguments)
 {
-    (void)detail;
     if (!number_parse_digits(response_next(&arguments).text, &follower->position.database)) {
         (void)applier_fail(&follower->applier, "the source has sent a malformed SELECT");
     }
     return false;
 }
 
-static bool filter_publish(struct follower *follower, const void *detail, struct response arguments)
+static bool filter_publish(struct follower *follower, struct response arguments)
 {
     (void)follower;
-    (void)detail;
     return !slice_is_word(response_next(&arguments).text, "__sentinel__:hello");
 }
 
-static bool filter_function(struct follower *follower, const void *detail,
-                            struct response arguments)
+static bool filter_function(struct follower *follower, struct response arguments)
 {
-    (void)detail;
     (void)arguments;
     return follower->loads_functions;
 }
 
-static bool filter_flush(struct follower *follower, const void *detail, struct response arguments)
+static bool filter_flush(struct follower *follower, struct response arguments)
 {
-    (void)detail;
     (void)arguments;
     if (follower->is_one_of_many) {
-        migrate_say("%s was flushed, so all shards are copied again", follower->shard->address);
+        migrate_say("%s was flushed, so all shards are copied again", follower->address);
         return applier_end(&follower->applier, LINK_NEEDS_COPY);
     }
     return true;
 }
 
 /* The old shard's DEL could be applied after the new shard's RESTORE. */
-static bool refuse_resharding(struct follower *follower, const void *detail,
-                              struct response arguments)
+static bool refuse_resharding(struct follower *follower, struct response arguments)
 {
-    (void)detail;
     (void)arguments;
     return applier_fail(&follower->applier, "the Redis Cluster is moving slots; start again with "
                                             "--replace when it has finished");
 }
 
-static bool count_large_reply(struct follower *follower, const void *detail,
-                              struct response arguments)
+static bool count_costly(struct follower *follower, struct response arguments)
 {
-    (void)detail;
     (void)arguments;
-    follower->applier.large_reply_count++;
+    follower->applier.costly_count++;
     return true;
 }
 
-/* A pop would return its elements, which could exceed the reply limit. A trim has the same effect.
- * The range is `first + first_step * count` to `last + last_step * count`. */
-struct trim {
-    const char *name;
-    int64_t first, first_step, last, last_step;
-};
-
-static bool pop_by_trim(struct follower *follower, const void *detail, struct response arguments)
+/* Returns the last expiry among the options of SET or MSETEX, as encoded words. */
+static struct response find_expiry(struct response options)
 {
-    const struct trim *trim = detail;
-    const struct slice key = response_next(&arguments).text;
-    int64_t count = 1;
-    if (arguments.text.size > 0 &&
-        (!number_parse(response_next(&arguments).text, &count) || count < 1)) {
-        return true;
-    }
-    const int64_t range[] = {trim->first + trim->first_step * count,
-                             trim->last + trim->last_step * count};
-    struct buf *out = applier_add(&follower->applier, follower->position.database);
-    request_begin(out, 4);
-    request_add(out, slice_of_string(trim->name));
-    request_add(out, key);
-    for (size_t i = 0; i < 2; i++) {
-        char number[24];
-        (void)snprintf(number, sizeof number, "%" PRId64, range[i]);
-        request_add(out, slice_of_string(number));
-    }
-    return false;
-}
-
-/* Returns the encoded "LIMIT count" among the options of XADD or XTRIM, or an empty slice. */
-static struct slice find_limit(struct response options)
-{
-    for (;;) {
+    struct response expiry = {0};
+    while (options.text.size > 0) {
         const uint8_t *begin = options.text.data;
         const struct slice word = response_next(&options).text;
-        if (slice_is_word(word, "limit")) {
+        const bool is_time = slice_is_word(word, "pxat") || slice_is_word(word, "exat") ||
+                             slice_is_word(word, "px") || slice_is_word(word, "ex");
+        const bool is_comparison = word.size > 2 && slice_is_word(slice_of(word.data, 2), "if");
+        if (is_time || is_comparison) {
             (void)response_next(&options);
-            return slice_of(begin, (size_t)(options.text.data - begin));
         }
-        if (slice_is_word(word, "maxlen") || slice_is_word(word, "minid")) {
-            if (slice_is_word(response_next(&options).text, "=")) {
-                (void)response_next(&options);
-            }
-        } else if (!slice_is_word(word, "nomkstream") && !slice_is_word(word, "keepref") &&
-                   !slice_is_word(word, "delref") && !slice_is_word(word, "acked")) {
-            return slice_of(NULL, 0);
+        if (is_time || slice_is_word(word, "keepttl")) {
+            expiry.number = is_time ? 2 : 1;
+            expiry.text = slice_of(begin, (size_t)(options.text.data - begin));
         }
     }
+    return expiry;
 }
 
-/* Redis makes an approximate trim exact but keeps its LIMIT, which only replicas accept. */
-static bool drop_limit(struct follower *follower, const void *name, struct response arguments)
+/* Sources replicate combinations of options that kvapp rejects, such as IFEQ with XX, or EX with
+ * PXAT. They only replicate writes whose conditions were true, so only the last expiry is needed.
+ * The options come after `count` arguments. */
+static bool keep_only_expiry(struct follower *follower, const char *name, struct response arguments,
+                             int64_t count)
 {
-    struct response options = arguments;
-    (void)response_next(&options);
-    const struct slice limit = find_limit(options);
-    if (limit.size == 0) {
+    if (count >= arguments.number - 1) {
         return true;
     }
+    struct response options = arguments;
+    for (int64_t i = 0; i < count; i++) {
+        (void)response_next(&options);
+    }
+    const struct response expiry = find_expiry(options);
     struct buf *out = applier_add(&follower->applier, follower->position.database);
-    request_begin(out, (size_t)arguments.number - 2);
+    request_begin(out, (size_t)(1 + count + expiry.number));
     request_add(out, slice_of_string(name));
-    buf_append(out, arguments.text.data, (size_t)(limit.data - arguments.text.data));
-    buf_append(out, slice_end(limit), (size_t)(slice_end(arguments.text) - slice_end(limit)));
+    buf_append(out, arguments.text.data, arguments.text.size - options.text.size);
+    buf_append_slice(out, expiry.text);
     return false;
 }
 
-static const struct trim list_left = {"LTRIM", .first_step = 1, .last = -1};
-static const struct trim list_right = {"LTRIM", .last = -1, .last_step = -1};
-static const struct trim lowest = {"ZREMRANGEBYRANK", .last = -1, .last_step = 1};
-static const struct trim highest = {"ZREMRANGEBYRANK", .first_step = -1, .last = -1};
+static bool filter_set(struct follower *follower, struct response arguments)
+{
+    return keep_only_expiry(follower, "SET", arguments, 2);
+}
+
+static bool filter_msetex(struct follower *follower, struct response arguments)
+{
+    struct response rest = arguments;
+    int64_t pairs = 0;
+    return !number_parse(response_next(&rest).text, &pairs) || pairs < 1 || pairs > INT32_MAX ||
+           keep_only_expiry(follower, "MSETEX", arguments, 1 + 2 * pairs);
+}
+
+/* Redis 8 and Valkey only use the low 32 bits of LSET's index. */
+static bool wrap_index(struct follower *follower, struct response arguments)
+{
+    const struct slice key = response_next(&arguments).text;
+    int64_t index = 0;
+    if (!number_parse(response_next(&arguments).text, &index) || index == (int32_t)index) {
+        return true;
+    }
+    char wrapped[24];
+    (void)snprintf(wrapped, sizeof wrapped, "%" PRId32, (int32_t)index);
+    struct buf *out = applier_add(&follower->applier, follower->position.database);
+    request_begin(out, 4);
+    request_add(out, slice_of_string("LSET"));
+    request_add(out, key);
+    request_add(out, slice_of_string(wrapped));
+    request_add(out, response_next(&arguments).text);
+    return false;
+}
+
+#define NAME(text)                                                                                 \
+    {                                                                                              \
+        (const uint8_t *)(text), sizeof(text) - 1                                                  \
+    }
 
 static const struct {
-    const char *name;
+    struct slice name;
     filter_fn filter;
-    const void *detail;
 } filters[] = {
-    {"multi", drop, NULL},
-    {"exec", drop, NULL},
-    {"ping", drop, NULL},
-    {"replconf", drop, NULL},
-    {"select", filter_select, NULL},
-    {"publish", filter_publish, NULL},
-    {"function", filter_function, NULL},
-    {"flushall", filter_flush, NULL},
-    {"flushdb", filter_flush, NULL},
-    {"restore-asking", refuse_resharding, NULL},
-    {"lpop", pop_by_trim, &list_left},
-    {"rpop", pop_by_trim, &list_right},
-    {"zpopmin", pop_by_trim, &lowest},
-    {"zpopmax", pop_by_trim, &highest},
-    {"xadd", drop_limit, "XADD"},
-    {"xtrim", drop_limit, "XTRIM"},
-    {"lmove", count_large_reply, NULL},
-    {"rpoplpush", count_large_reply, NULL},
-    {"hgetdel", count_large_reply, NULL},
+    {NAME("set"), filter_set},
+    {NAME("multi"), drop},
+    {NAME("exec"), drop},
+    {NAME("ping"), drop},
+    {NAME("replconf"), drop},
+    {NAME("select"), filter_select},
+    {NAME("publish"), filter_publish},
+    {NAME("function"), filter_function},
+    {NAME("flushall"), filter_flush},
+    {NAME("flushdb"), filter_flush},
+    {NAME("restore-asking"), refuse_resharding},
+    {NAME("msetex"), filter_msetex},
+    {NAME("lset"), wrap_index},
+    {NAME("bitop"), count_costly},
+    {NAME("geosearchstore"), count_costly},
+    {NAME("linsert"), count_costly},
+    {NAME("lrem"), count_costly},
+    {NAME("sdiffstore"), count_costly},
+    {NAME("sinterstore"), count_costly},
+    {NAME("sort"), count_costly},
+    {NAME("sunionstore"), count_costly},
+    {NAME("zdiffstore"), count_costly},
+    {NAME("zinterstore"), count_costly},
+    {NAME("zrangestore"), count_costly},
+    {NAME("zunionstore"), count_costly},
 };
 
 static bool passes(struct follower *follower, struct response command)
 {
     const struct slice name = response_next(&command).text;
     for (size_t i = 0; i < sizeof filters / sizeof filters[0]; i++) {
-        if (name.size > 0 && (name.data[0] | 0x20) == filters[i].name[0] &&
-            slice_is_word(name, filters[i].name)) {
-            return filters[i].filter(follower, filters[i].detail, command);
+        if (name.size == filters[i].name.size &&
+            slice_is_word(name, (const char *)filters[i].name.data)) {
+            return filters[i].filter(follower, command);
         }
     }
     return true;
