@@ -4,7 +4,7 @@ takes over, gets random commands, and hands back. Both sides are compared after 
 later commands would overwrite a difference, and with --verify after every stage.
 
 $KVAPP_TEST_REDIS selects another server. $KVAPP_TEST_SECONDS is the length of the first stage; the
-second takes half as long. The commands depend only on the seed.
+second takes half as long. The commands of the first stage depend only on the seed.
 """
 # packages: redis-tools
 
@@ -44,10 +44,14 @@ def is_replicable(request: Request) -> bool:
     """
     Excludes what no replica can repeat. Redis does not replicate a BITFIELD that grows its string
     and then fails with OVERFLOW FAIL, or an XDELEX with DELREF that only removes pending entries.
-    The last digits of STOREDIST depend on the math library.
+    The last digits of STOREDIST depend on the math library, and ZRANGESTORE with a negative offset
+    depends on how the source encodes the set.
     """
-    words = {word.lower() for word in request}
-    return not any(excluded <= words for excluded in (
+    words = [word.lower() for word in request]
+    if b"zrangestore" in words and any(word == b"limit" and offset.startswith(b"-")
+                                       for word, offset in zip(words, words[1:])):
+        return False
+    return not any(excluded <= set(words) for excluded in (
         {b"overflow", b"fail"}, {b"xdelex", b"delref"}, {b"storedist"}))
 
 
@@ -138,7 +142,8 @@ class Migration:
         self.counts["kills of the leader"] += 1
 
     def break_link(self) -> None:
-        wait_until(lambda: self.redis.ask("CLIENT", "KILL", "TYPE", "replica"), PATIENCE_S, "a link")
+        wait_until(lambda: self.redis.ask("CLIENT", "KILL", "TYPE", "replica"), PATIENCE_S,
+                   "a link")
         self.counts["broken links"] += 1
 
     def wait_replicated(self) -> None:
@@ -159,8 +164,8 @@ class Migration:
         return differences(wanted, contents(self.cluster.servers[0].client_address))
 
     def run_round(self, failure: Optional[Callable[[], None]] = None) -> None:
-        if random.random() < 0.1:
-            resp.ask(self.primary, random.choice(sorted(FLUSHES)))
+        if self.writer.random.random() < 0.1:
+            resp.ask(self.primary, self.writer.random.choice(sorted(FLUSHES)))
         sent = self.write_round(failure)
         # A key may expire between the two reads.
         for key, at_redis, at_cluster in self.find_differences() and self.find_differences():

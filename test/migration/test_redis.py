@@ -187,7 +187,7 @@ def it_stops_at_what_it_cannot_apply_and_check_predicts_that(env: Environment) -
         redis.send(*requests, ("SELECT", 0), ("SET", "later", 1))
         migrate.expect_exit(1, message)
         Migrate(env, cluster, redis.url).expect_exit(1, message)
-        expect_equal(resp.ask(cluster.servers[0].client_address, "EXISTS", "far", "later"), 0, "keys")
+        expect_equal(resp.ask(cluster.servers[0].client_address, "EXISTS", "far", "later"), 0)
         redis.send(("FLUSHALL",))
 
 
@@ -196,7 +196,8 @@ def it_resumes_after_the_cluster_lacked_memory_or_a_permission(env: Environment)
     cluster, redis = env.cluster(size=1), Redis(env)
     address = cluster.servers[0].client_address
     for obstacle, fix, message in (
-            (("CONFIG", "SET", "maxmemory", "2mb"), ("CONFIG", "SET", "maxmemory", 0), "more memory"),
+            (("CONFIG", "SET", "maxmemory", "2mb"), ("CONFIG", "SET", "maxmemory", 0),
+             "more memory"),
             (("ACL", "SETUSER", "default", "-rpush"), ("ACL", "SETUSER", "default", "+rpush"),
              "that permission")):
         expect_equal(resp.ask(address, *obstacle), b"OK", "the obstacle")
@@ -217,7 +218,8 @@ def it_keeps_reporting_while_the_source_hangs(env: Environment) -> None:
     times = set()
 
     def has_reported_often() -> bool:
-        times.update(link[b"noted-at"] for link in links(cluster) if link[b"phase"] == b"connecting")
+        times.update(link[b"noted-at"] for link in links(cluster)
+                     if link[b"phase"] == b"connecting")
         return len(times) >= 3
     with resp.Connection(redis.address) as connection:
         connection.send(resp.encode("CLIENT", "KILL", "TYPE", "replica") +

@@ -135,6 +135,33 @@ static bool wrap_index(struct follower *follower, struct response arguments)
     return false;
 }
 
+/* Valkey accepts any word in place of FIELDS in HGETDEL and HPERSIST. */
+static bool restore_fields(struct follower *follower, const char *name, struct response arguments)
+{
+    const struct slice key = response_next(&arguments).text;
+    const struct response word = response_next(&arguments);
+    if (word.type == 0 || slice_is_word(word.text, "fields")) {
+        return true;
+    }
+    struct buf *out = applier_add(&follower->applier, follower->position.database);
+    request_begin(out, (size_t)arguments.number);
+    request_add(out, slice_of_string(name));
+    request_add(out, key);
+    request_add(out, slice_of_string("FIELDS"));
+    buf_append_slice(out, arguments.text);
+    return false;
+}
+
+static bool filter_hgetdel(struct follower *follower, struct response arguments)
+{
+    return restore_fields(follower, "HGETDEL", arguments);
+}
+
+static bool filter_hpersist(struct follower *follower, struct response arguments)
+{
+    return restore_fields(follower, "HPERSIST", arguments);
+}
+
 #define NAME(text)                                                                                 \
     {                                                                                              \
         (const uint8_t *)(text), sizeof(text) - 1                                                  \
@@ -157,6 +184,8 @@ static const struct {
     {NAME("restore-asking"), refuse_resharding},
     {NAME("msetex"), filter_msetex},
     {NAME("lset"), wrap_index},
+    {NAME("hgetdel"), filter_hgetdel},
+    {NAME("hpersist"), filter_hpersist},
     {NAME("bitop"), count_costly},
     {NAME("geosearchstore"), count_costly},
     {NAME("linsert"), count_costly},
