@@ -1,4 +1,4 @@
-"""Runs a program of queues/, and collects the job numbers that it prints."""
+"""Runs a program of test/accept/queues, and collects the job numbers that it prints."""
 
 import collections
 import os
@@ -7,7 +7,8 @@ import threading
 
 from cluster import die_with_parent
 
-QUEUES = os.path.join(os.path.dirname(os.path.abspath(__file__)), "queues")
+QUEUES = os.path.join(os.path.dirname(os.path.dirname(os.path.abspath(__file__))), "accept",
+                      "queues")
 
 
 class Program:
