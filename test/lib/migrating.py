@@ -104,7 +104,7 @@ def read_stream(connection: resp.Connection, key: bytes) -> Any:
     """Leaves out what Redis does not replicate exactly: times, counters and idle consumers."""
     stream = as_dict(connection.ask("XINFO", "STREAM", key, "FULL", "COUNT", 0))
     groups = [(group[b"name"], group[b"last-delivered-id"],
-               [(entry, consumer) for entry, consumer, *_ in group[b"pending"]])
+               [pending[:2] for pending in group[b"pending"]])
               for group in map(as_dict, stream[b"groups"])]
     return groups, stream[b"last-generated-id"], stream[b"entries-added"], stream[b"entries"]
 
