@@ -1,5 +1,5 @@
 # Made from deploy/chart by ./dev manifests. docs/KUBERNETES.md explains both.
-# Checksum of the chart: 196e482a7f4cbba3e06eed4624dcf1c54938395b060fbf7479194b547bd517f6
+# Checksum of the chart: 887a3fba7d0819753ffe3ec2fe15c0109d4b4395ea3dcecbbf59a1d026a660a5
 ---
 # Source: kvapp/templates/servers.yaml
 apiVersion: policy/v1

@@ -292,3 +292,47 @@ groups:
             It expires in {{ $value | humanizeDuration }}. After that, clients and other servers
             cannot connect. Replace the --tls-cert file. The server reloads it automatically.
           runbook: docs/SECURITY.md#certificates
+
+      - alert: KvappCacheThrashing
+        # A cold cache also misses, but does not evict.
+        expr: |-
+          sum by (job, namespace, cluster) (rate(kvapp_key_misses_total[15m]))
+            / sum by (job, namespace, cluster) (
+              rate(kvapp_key_hits_total[15m]) + rate(kvapp_key_misses_total[15m])) > 0.5
+            and sum by (job, namespace, cluster) (increase(kvapp_key_misses_total[15m])) >= 1000
+            and max by (job, namespace, cluster) (increase(kvapp_evicted_keys_total[15m])) >= 1000
+        for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: The cache {{ $labels.cluster }} evicts keys, and most reads miss
+          description: >-
+            {{ $value | humanizePercentage }} of reads miss. Raise maxmemory, or cache fewer keys.
+          runbook: docs/TROUBLESHOOTING.md#a-low-cache-hit-rate
+
+      - alert: KvappMigrationBroken
+        expr: max by (job, namespace, cluster) (kvapp_migration_broken_links) > 0
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: The migration to {{ $labels.cluster }} has failed
+          description: >-
+            A write from the source failed, so the copy is incomplete. Do not cut over. `kvapp
+            client kv.following` shows the error. Fix its cause, and run `kvapp migrate` again.
+          runbook: docs/TROUBLESHOOTING.md#a-migration-has-stopped
+
+      - alert: KvappMigrationSilent
+        # A lagging member has outdated reports, so the least silence counts.
+        expr: |-
+          min by (job, namespace, cluster) (kvapp_migration_silence_seconds) > 30
+            unless max by (job, namespace, cluster) (kvapp_migration_broken_links) > 0
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: The migration to {{ $labels.cluster }} has stopped reporting
+          description: >-
+            `kvapp migrate` has not reported for {{ $value | humanizeDuration }}. The copy may be
+            outdated, and clients still cannot write. Run `kvapp migrate` again to resume.
+          runbook: docs/TROUBLESHOOTING.md#a-migration-has-stopped

@@ -97,6 +97,9 @@ struct etcd_lease_walk {
     struct elements_place place;
 };
 
+/* Takes logarithmic time. */
+uint64_t etcd_leases_count(const struct map *map);
+
 /* Begins behind the lease `after`; 0: with the first. The order is that of ids without sign. */
 void etcd_leases_begin(struct etcd_lease_walk *walk, const struct map *map, int64_t after);
 bool etcd_leases_next(struct etcd_lease_walk *walk, struct etcd_lease *ret_lease);

@@ -94,6 +94,14 @@ uint64_t etcd_leases_first_end_ms(const struct map *map)
     return first_to_end(map, &lease) ? lease.end_ms : UINT64_MAX;
 }
 
+/* LEASE_FACTS sorts last, and no lease has the id 0. */
+uint64_t etcd_leases_count(const struct map *map)
+{
+    struct etcd_lease_walk walk;
+    etcd_leases_begin(&walk, map, 0);
+    return items_count(items_of(map)) - elements_rank(&items_of(map)->elements, &walk.place);
+}
+
 void etcd_leases_begin(struct etcd_lease_walk *walk, const struct map *map, int64_t after)
 {
     struct key_room room;

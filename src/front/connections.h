@@ -32,6 +32,7 @@ struct command_counts {
 
 /* How a protocol turns bytes into requests, and results into bytes. */
 struct protocol {
+    const char *name; /* of a protocol of the client port, for /cluster */
     /* A protocol is known by its first byte, or by a longer preface. Only one has a preface. */
     bool (*begins_with)(uint8_t byte);
     const char *preface;
@@ -72,6 +73,8 @@ struct protocol {
     void (*write_metrics)(struct front *front, struct buf *out);
     /* Appends the fields of the protocol's own section of INFO. Only gRPC has one. */
     void (*write_info)(struct front *front, struct buf *out);
+    /* Appends the protocol's own panels (http/panels.h), once the keys are loaded. May be NULL. */
+    void (*put_panels)(struct front *front, struct buf *out);
     /* Appends the number of requests of each command, and how long they took, as entries of
      * wire/activity.h. Returns how many entries there are. */
     uint32_t (*put_commands)(const struct front *front, struct buf *out);

@@ -3,6 +3,7 @@
 
 #include "base/memory.h"
 #include "front/activity.h"
+#include "front/http/history.h"
 
 #include <stdlib.h>
 
@@ -14,6 +15,15 @@ void port_add_protocol(struct port *port, const struct protocol *protocol)
     }
     CHECK(count < PROTOCOLS_MAX);
     port->protocols[count] = protocol;
+}
+
+struct command_counts front_count_commands(const struct front *front)
+{
+    struct command_counts counts = {0};
+    for (size_t i = 0; front->clients->protocols[i] != NULL; i++) {
+        front->clients->protocols[i]->count_commands(front, &counts);
+    }
+    return counts;
 }
 
 struct front *front_new(const struct front *process)
@@ -32,6 +42,7 @@ void front_free(struct front *front)
     native_stats_done(&front->native_stats);
     audit_done(&front->audit);
     activity_free(front->activity);
+    history_free(front->history);
     free(front->clients);
     free(front->http);
     free(front);

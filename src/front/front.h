@@ -71,8 +71,9 @@ struct front {
     struct memory_limit *limit;
     struct loans *loans;
     struct latency_monitor *latency;
-    struct peers *peers; /* for peers/messages.h */
-    struct reports *reports;
+    struct peers *peers;       /* for peers/messages.h */
+    struct reports *reports;   /* of the other members, for /cluster */
+    struct reports *histories; /* the same for /history */
     /* io_process, or NULL in the simulator, where the process is not this server */
     void (*process)(struct io_process *ret_process);
     uint64_t process_start_ms; /* io_process_start_ms */
@@ -86,6 +87,7 @@ struct front {
     struct client_buffers buffers;
     struct audit audit;
     struct activity *activity; /* NULL: nobody looks at what clients do */
+    struct history *history;   /* NULL before the first turn */
     struct users *users;
     struct native_stats native_stats;
     struct backup backups[BACKUPS_MAX];
@@ -110,6 +112,9 @@ static inline size_t port_client_count(const struct port *port)
 {
     return port->count - port->spares.count;
 }
+
+/* Returns how many commands of all protocols have read and written keys since the start. */
+struct command_counts front_count_commands(const struct front *front);
 
 struct port *port_new(struct front *front);
 /* A connection that begins with no preface gets the first protocol that accepts its first byte. */

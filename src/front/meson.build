@@ -3,7 +3,7 @@ front_lib = static_library(
     'activity.c', 'audit.c', 'client_buffers.c', 'connections.c', 'front.c', 'spare.c', 'unfinished.c',
     'http/http.c', 'http/http_activity.c',
     'http/http_cluster.c', 'http/http_host.c', 'http/http_pages.c', 'http/http_request.c',
-    'http/http_status.c', 'http/metrics.c', 'native/backup.c',
+    'http/history.c', 'http/http_status.c', 'http/metrics.c', 'http/panels.c', 'native/backup.c',
     'native/config.c', 'native/native.c', 'native/native_stats.c', 'http/browser_ports.c',
     'http/browse/browse.c', 'http/browse/etcd_keys.c', 'http/browse/key_list.c',
     'http/browse/reply.c', 'http/browse/streams.c', 'http/browse/values.c', 'http/browse/viewer.c',

@@ -345,8 +345,9 @@ static void check_migration(struct kvapp_node *node, struct health *health)
     }
     if (migration.broken > 0) {
         add(health, HEALTH_LINK_BROKEN, node->config.id,
-            "the copy differs from the source %.150s, because a write has failed (%s): fix the "
-            "cause, and run `kvapp migrate` again for a new copy",
+            "the copy differs from the source %.150s, because a write has failed (%s): "
+            "KV.FOLLOWING has the full error. Fix the cause, and run `kvapp migrate` again for a "
+            "new copy",
             migration.worst.source, migration.worst.error);
     } else if (migration.silent_ms > MIGRATION_SILENT_MS_MAX) {
         add(health, HEALTH_LINK_SILENT, node->config.id,
@@ -354,6 +355,16 @@ static void check_migration(struct kvapp_node *node, struct health *health)
             "clients still cannot write: run `kvapp migrate` again, which resumes it",
             migration.worst.source, number_describe_duration(migration.silent_ms, silence));
     }
+}
+
+struct quarantine_counts health_quarantine(const struct kvapp_node *node)
+{
+    return (struct quarantine_counts){
+        .held_index = node->quarantine.held.index,
+        .crashes = node->quarantine.record->crash_count,
+        .voided = node->quarantine.voided_count,
+        .refused = node->quarantine.refused_count,
+    };
 }
 
 static void check_serving(struct kvapp_node *node, struct health *health)
@@ -463,4 +474,15 @@ void health_check(struct kvapp_node *node, struct health *ret_health)
                             !other_cluster_refuses_writes(&node->other_cluster) &&
                             !(leads && (has(health, HEALTH_DISK_FULL) ||
                                         node->disk_full.quorum != PEER_DISK_HAS_SPACE));
+}
+
+void health_check_redacted(struct kvapp_node *node, struct health *ret_health)
+{
+    health_check(node, ret_health);
+    for (size_t i = 0; i < ret_health->count; i++) {
+        struct health_finding *finding = &ret_health->findings[i];
+        if (finding->problem == HEALTH_HELD || finding->problem == HEALTH_QUARANTINE) {
+            quarantine_remove_key(finding->sentence);
+        }
+    }
 }

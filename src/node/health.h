@@ -62,6 +62,9 @@ struct health {
 
 void health_check(struct kvapp_node *node, struct health *ret_health);
 
+/* As health_check, but omits key names. For HTTP, whose clients may have no access to keys. */
+void health_check_redacted(struct kvapp_node *node, struct health *ret_health);
+
 /* Whether a linearizable read has succeeded here in the last seconds. Servers make such a read
  * regularly, even without clients. */
 bool health_is_caught_up(const struct kvapp_node *node);
@@ -80,6 +83,15 @@ struct last_backup {
 
 /* Knows of no backup while the server loads its data. */
 void health_last_backup(struct kvapp_node *node, struct last_backup *ret_backup);
+
+struct quarantine_counts {
+    uint64_t held_index; /* the entry that this server does not apply; 0: none */
+    uint64_t crashes;    /* that requests have caused since the machine booted */
+    uint64_t voided;     /* writes */
+    uint64_t refused;    /* requests */
+};
+
+struct quarantine_counts health_quarantine(const struct kvapp_node *node);
 
 /* Whether both servers are connected to each other. */
 bool health_takes_part(const struct shared *shared, uint64_t id);

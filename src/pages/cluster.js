@@ -1,21 +1,35 @@
-// The page of a running cluster. It asks its server twice a second how all members are. While
-// nobody sees the page, it asks nothing.
+// The page of a running cluster. While it is visible, it polls its server twice per second for the
+// status of all members.
 import { watchActivity } from './activity.js';
+import { drawChart } from './chart.js';
 import { drawVerdict, leaderOf, problemsOf, verdictOf } from './cluster_health.js';
-import { loadNodes, showLoad } from './cluster_load.js';
 import { linkTo, showMembers } from './cluster_members.js';
+import { drawPanels } from './cluster_panels.js';
+import { addSample, pastElections, setHistory } from './cluster_samples.js';
 import {
-    becomeVisible, element, fetchData, formatAge, formatBytes, formatCount, show, sleep,
+    becomeVisible, element, fetchData, formatAge, formatBytes, formatCount, formatMicroseconds,
+    most, show, sleep, total,
 } from './common.js';
 
 const PERIOD_MS = 500;
+const HISTORY_PERIOD_MS = 60 * 1000;
 const TIMEOUT_MS = 4000;
 const CHANGES_MAX = 20;
+
+const CHARTS = [
+    ['Reads per second', formatCount, [{ key: 'reads', name: '', colour: 'good' }]],
+    ['Writes per second', formatCount, [{ key: 'writes', name: '', colour: 'accent' }]],
+    ['Write latency', formatMicroseconds, [
+        { key: 'p50', name: 'median', colour: 'accent' },
+        { key: 'p99', name: 'p99', colour: 'second' },
+    ]],
+].map(([title, format, curves]) => ({ title, format, curves }));
 
 const place = (id) => document.getElementById(id);
 const timeOf = (time) => new Date(time).toLocaleTimeString();
 
 let last = null; // the last answer, with its `time`
+let historyTime = 0; // when /history was last loaded
 let changes = []; // of the leader: {time, leader, term}, the newest first
 
 // ---- elections ----
@@ -31,6 +45,13 @@ function showElections(leader, now) {
         element('span', { class: 'quiet number' }, timeOf(change.time)), ' ',
         change.leader === null
             ? 'no leader' : `node ${change.leader} leads in term ${change.term}`)));
+}
+
+// Returns the times of elections. The oldest change is only what the page found when it opened.
+function electionTimes() {
+    const seen = changes.map(({ time }) => time);
+    const first = seen.pop();
+    return [...pastElections().filter((time) => time < first), ...seen];
 }
 
 // ---- the whole cluster in four numbers ----
@@ -50,13 +71,13 @@ function drawBackup(backup, problems) {
 }
 
 function showTotals({ members, backup }, problems) {
-    const most = (name) => Math.max(0, ...members.map((member) => member[name] || 0));
-    const clients = members.reduce((sum, member) => sum + (member.clients || 0), 0);
+    const largest = (name) => most(members, (member) => member[name]);
+    const clients = total(members, (member) => member.clients);
     show(place('totals'),
-        drawTotal('Keys', formatCount(most('keys') + most('etcd_keys')),
-            `${formatBytes(most('state_bytes'))} in memory`),
+        drawTotal('Keys', formatCount(largest('keys') + largest('etcd_keys')),
+            `${formatBytes(largest('state_bytes'))} in memory`),
         drawTotal('Clients', formatCount(clients), 'across all members'),
-        drawTotal('Elections', formatCount(most('leader_changes')), 'since the servers started'),
+        drawTotal('Elections', formatCount(largest('leader_changes')), 'since the servers started'),
         drawBackup(backup, problems));
 }
 
@@ -67,8 +88,16 @@ function showVerdict(verdict, problems) {
     show(place('health'), drawVerdict(verdict, problems));
 }
 
+// A server omits some panels while it executes a long command. They keep their last content.
+function complete(response) {
+    const members = response.members.map((member) => (member.memory === undefined ? member
+        : { etcd: last?.members.find(({ id }) => id === member.id)?.etcd, ...member }));
+    return { migration: last?.migration, ...response, members };
+}
+
 function showAnswer(answer) {
     const now = Date.now();
+    const samples = addSample(answer, now);
     const problems = problemsOf(answer.members);
     last = { ...answer, time: now };
     place('cluster').classList.remove('outdated');
@@ -77,8 +106,9 @@ function showAnswer(answer) {
     showMembers(place('members'), answer, problems);
     showTotals(answer, problems);
     showElections(leaderOf(answer.members), now);
-    // The first change is only what the page found when it was opened.
-    showLoad(answer.members, changes.slice(0, -1).map(({ time }) => time), now);
+    show(place('load'), CHARTS.map((chart) =>
+        element('div', { class: 'card' }, drawChart(chart, samples, electionTimes()))));
+    show(place('panels'), drawPanels(answer, samples));
 }
 
 function showUnknown(title, detail) {
@@ -108,11 +138,11 @@ function showRefusal(sentence) {
 // ---- asking ----
 
 // Returns {answer}, {refusal}, or neither if the server does not answer.
-async function ask() {
+async function ask(path) {
     const stop = new AbortController();
     const limit = setTimeout(() => stop.abort(), TIMEOUT_MS);
     try {
-        const reply = await fetchData('cluster', { signal: stop.signal });
+        const reply = await fetchData(path, { signal: stop.signal });
         if (reply.status >= 500) {
             return {}; // A proxy says so for a server that is away.
         }
@@ -124,11 +154,22 @@ async function ask() {
     }
 }
 
+// Reloads the history regularly, and after polling has paused.
+async function loadHistory() {
+    const hasPaused = last !== null && Date.now() - last.time > TIMEOUT_MS;
+    if (hasPaused || Date.now() - historyTime > HISTORY_PERIOD_MS) {
+        historyTime = Date.now();
+        const { answer } = await ask('history');
+        if (answer !== undefined) {
+            setHistory(answer, Date.now());
+        }
+    }
+}
+
 async function run() {
-    place('load').append(...loadNodes);
     for (;;) {
         await becomeVisible();
-        const { answer, refusal } = await ask();
+        const { answer, refusal } = await ask('cluster');
         place('cluster').hidden = false;
         if (refusal !== undefined) {
             showRefusal(refusal);
@@ -137,7 +178,8 @@ async function run() {
         if (answer === undefined) {
             showSilence();
         } else {
-            showAnswer(answer);
+            await loadHistory();
+            showAnswer(complete(answer));
         }
         await sleep(PERIOD_MS);
     }

@@ -1,8 +1,10 @@
-// How the cluster is: what `kvapp client health` says, and how many more losses it survives.
-import { element, formatAmount } from './common.js';
+// The verdict: what `kvapp client health` reports, and how many more failures the cluster survives.
+import { recentCount } from './cluster_samples.js';
+import { element, formatAmount, formatPercent, most, total } from './common.js';
 
 // A member with one of these problems does not help to commit a write.
 const DISABLING = ['member_away', 'repairing', 'no_member', 'disk_full', 'starting', 'stopping'];
+const THRASHING_MIN = 1000; // evictions and misses; src/cli/status/overview.c has the same rule
 const SIGNS = { good: '✓', warning: '!', bad: '✕', plain: '?' };
 
 export function leaderOf(members) {
@@ -10,17 +12,33 @@ export function leaderOf(members) {
         .reduce((best, member) => (best && best.term > member.term ? best : member), null);
 }
 
+// Returns a problem if a cache evicts many keys and most reads miss, otherwise null. It is a matter
+// of sizing, so servers do not report it as a health problem.
+export function thrashingOf(members) {
+    const hits = total(members, (member) => recentCount(member, 'hits'));
+    const misses = total(members, (member) => recentCount(member, 'misses'));
+    const evictions = most(members, (member) => recentCount(member, 'evictions'));
+    return evictions < THRASHING_MIN || misses < THRASHING_MIN || misses <= hits ? null : {
+        problem: 'cache',
+        message: `the hit rate is ${formatPercent(100 * hits / (hits + misses))}, with ` +
+            `${formatAmount(evictions, 'eviction')} in the last 15 minutes: consider raising ` +
+            'maxmemory',
+    };
+}
+
 export function problemsOf(members) {
     const found = new Map();
     for (const problem of members.flatMap((member) => member.problems || [])) {
-        // Only the leader knows that it refuses puts; others say that the memory is low.
+        // Only the leader knows that it refuses writes; others say that the memory is low.
         const kind = problem.problem.replace('memory_low', 'memory_full');
-        const key = `${problem.member} ${kind}`;
-        if (!found.has(key) || problem.problem === 'memory_full') {
+        // All members report a quarantined request, but only the one that crashed can name it.
+        const key = kind === 'quarantine' ? kind : `${problem.member} ${kind}`;
+        const isVague = found.get(key)?.message.startsWith('a request has crashed');
+        if (!found.has(key) || isVague || problem.problem === 'memory_full') {
             found.set(key, problem);
         }
     }
-    return [...found.values()];
+    return [...found.values(), thrashingOf(members)].filter(Boolean);
 }
 
 function countWorking({ members, voters }, problems) {
@@ -40,7 +58,7 @@ export function verdictOf(answer) {
     const count = voters === 0 ? '' : `${working} of ${formatAmount(voters, 'voter')} ` +
         `${working === 1 ? 'is' : 'are'} healthy, and a write needs ${quorum}.`;
     if (problems.some(({ problem }) => problem === 'other_cluster')) {
-        return { colour: 'bad', title: 'The servers are not one cluster', detail: '' };
+        return { colour: 'bad', title: 'The servers belong to different clusters', detail: '' };
     }
     if (!leader?.serves_reads) {
         const title = 'The cluster serves neither reads nor writes';
@@ -57,13 +75,20 @@ export function verdictOf(answer) {
     const detail = voters > 1
         ? `It survives the loss of ${formatAmount(working - quorum, 'server')}: ${count}`
         : 'It has a single voter. Three would survive the loss of one.';
-    return problems.length > 0
-        ? { colour: 'warning', title: 'The cluster works, but needs attention', detail }
-        : { colour: 'good', title: 'OK, the cluster serves reads and writes', detail };
+    if (problems.length > 0) {
+        return { colour: 'warning', title: 'The cluster works, but needs attention', detail };
+    }
+    if (answer.migration) {
+        const keys = answer.migration.sources[0].keyspace === 'etcd' ? 'etcd' : 'Redis';
+        const title = `OK, a migration is running, and ${keys} keys are read-only`;
+        return { colour: 'good', title, detail };
+    }
+    return { colour: 'good', title: 'OK, the cluster serves reads and writes', detail };
 }
 
 function drawProblem({ member, problem, message }) {
-    const isNamed = new RegExp(`node ${member}(?!\\d)`).test(message);
+    const isNamed = member === undefined || problem.startsWith('migration') ||
+        new RegExp(`node ${member}(?!\\d)`).test(message);
     return element('li', {}, element('strong', {}, problem), ': ',
         isNamed ? '' : `node ${member}: `, message);
 }

@@ -52,9 +52,9 @@ function numbersOf(member) {
             (member.state_bytes === undefined ? '' : `, ${formatBytes(member.state_bytes)}`))],
         ['Memory', known(member.memory_used, (bytes) => formatBytes(bytes) +
             (member.memory_available === undefined
-                ? '' : `, ${formatBytes(member.memory_available)} left`))],
+                ? '' : `, ${formatBytes(member.memory_available)} free`))],
         ['Disk', known(member.disk_free, (bytes) =>
-            `${formatBytes(bytes)} left of ${formatBytes(member.disk_size)}`)],
+            `${formatBytes(bytes)} free of ${formatBytes(member.disk_size)}`)],
         ['Clients', known(member.clients, formatCount)],
         ['Uptime', known(member.uptime_ms, formatAge)],
         ['Version', known(member.version, String)],
@@ -67,7 +67,7 @@ function drawNumbers(member) {
     return numbers.length === 0 ? null
         : element('details', { id, open: document.getElementById(id)?.open },
             element('summary', {}, 'Details'),
-            element('dl', {}, numbers.map(([title, text]) =>
+            element('dl', { class: 'facts' }, numbers.map(([title, text]) =>
                 [element('dt', {}, title), element('dd', {}, text)])));
 }
 

@@ -69,6 +69,19 @@ export function formatMicroseconds(time) {
     return formatScaled(time, 1000, ['µs', 'ms', 's']);
 }
 
+export function formatPercent(percent) {
+    return `${percent.toLocaleString(undefined, { maximumFractionDigits: 1 })} %`;
+}
+
+// The sum and the maximum of a value of each item. A missing value counts as 0.
+export function total(items, valueOf) {
+    return items.reduce((sum, item) => sum + (valueOf(item) || 0), 0);
+}
+
+export function most(items, valueOf) {
+    return items.reduce((largest, item) => Math.max(largest, valueOf(item) || 0), 0);
+}
+
 export function sleep(ms) {
     return new Promise((resolve) => {
         setTimeout(resolve, ms);

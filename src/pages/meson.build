@@ -2,7 +2,8 @@ page_files = custom_target(
     'page_files',
     input: [
         'activity.js', 'chart.js', 'cluster.css', 'cluster.html', 'cluster.js', 'cluster_health.js',
-        'cluster_load.js', 'cluster_members.js', 'common.css', 'common.js', 'icon.svg',
+        'cluster_members.js', 'cluster_panels.js', 'cluster_samples.js',
+        'common.css', 'common.js', 'icon.svg',
         'keys.css', 'keys.html', 'keys.js', 'keys_api.js', 'keys_bytes.js', 'keys_list.js',
         'keys_value.js',
         'watch.css', 'watch.html', 'watch.js', 'watch_cluster.js', 'watch_labels.js', 'watch_list.js',

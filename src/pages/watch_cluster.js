@@ -54,7 +54,7 @@ function changeServer(cluster, event) {
 function addMessage(cluster, event) {
     const { from, to, name, group } = event;
     const answers = group === 'answer' ? cluster.lastSent[`${to}-${from}`] : null;
-    const isRoutine = name === 'heartbeat' || (answers === 'heartbeat' && name !== 'does not fit');
+    const isRoutine = name === 'heartbeat' || (answers === 'heartbeat' && name !== 'log mismatch');
     return {
         ...cluster,
         messages: [...messagesAt(cluster, event.at), { ...event, isRoutine }],

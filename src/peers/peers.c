@@ -353,6 +353,7 @@ void peers_stop(struct peers *peers)
 {
     snapshot_sends_stop(peers);
     reports_stop(&peers->reports);
+    reports_stop(&peers->histories);
     for (size_t i = 0; i < peers->outbound_count; i++) {
         if (peers->outbounds[i].id != 0) {
             stop(&peers->outbounds[i]);
@@ -386,6 +387,7 @@ void peers_free(struct peers *peers)
     }
     forwards_done(&peers->forwards);
     reports_done(&peers->reports);
+    reports_done(&peers->histories);
     buf_done(&peers->inbox);
     free(peers);
 }
@@ -396,7 +398,8 @@ struct peers *peers_new(struct kvapp_node *node)
     peers->node = node;
     list_init(&peers->inbound);
     inbound_init(peers);
-    reports_init(&peers->reports, node);
+    reports_init(&peers->reports, node, REPORT_STATUS);
+    reports_init(&peers->histories, node, REPORT_HISTORY);
     return peers;
 }
 

@@ -399,6 +399,7 @@ struct peers {
     struct admission admission;
     struct forwards forwards;
     struct reports reports;
+    struct reports histories;
 };
 
 struct peers *peers_new(struct kvapp_node *node);

@@ -6,9 +6,18 @@
 #include "wire/report.h"
 
 enum {
+    LEVEL_HISTORY = 8,       /* Servers tell each other their history. */
     ANSWER_US = 1000 * 1000, /* A member that takes longer counts as away. */
     FRESH_US = 300 * 1000,
 };
+
+/* This bit of a tag asks for the history instead of the status. */
+static const uint64_t TAG_HISTORY = UINT64_C(1) << 63;
+
+static struct reports *reports_for(struct kvapp_node *node, uint64_t tag)
+{
+    return (tag & TAG_HISTORY) != 0 ? &node->peers->histories : &node->peers->reports;
+}
 
 static void forget(struct reports *reports)
 {
@@ -51,8 +60,8 @@ static bool ask(const struct reports *reports, uint64_t id)
 {
     const struct shared *shared = &reports->node->shared;
     struct send_buffer *out = peers_send_buffer(shared->peers, id);
-    if (out == NULL || !health_takes_part(shared, id) ||
-        !level_is_spoken_by(shared, id, LEVEL_REPORTS)) {
+    const uint32_t level = reports->kind == REPORT_HISTORY ? LEVEL_HISTORY : LEVEL_REPORTS;
+    if (out == NULL || !health_takes_part(shared, id) || !level_is_spoken_by(shared, id, level)) {
         return false;
     }
     report_request_encode(reports->tag, send_buffer_begin(out));
@@ -118,7 +127,7 @@ static int take_request(struct kvapp_node *node, uint64_t from, struct slice pay
         return err;
     }
     struct buf text = {0};
-    node->peers->reports.write_own(node->front, &text);
+    reports_for(node, tag)->write_own(node->front, &text);
     const struct report_response response = {.tag = tag, .report = buf_slice(&text)};
     report_response_encode(&response, send_buffer_begin(out));
     send_buffer_end(out);
@@ -127,14 +136,18 @@ static int take_request(struct kvapp_node *node, uint64_t from, struct slice pay
 }
 
 /* A response that comes too late is dropped. */
-static int take_response(struct reports *reports, uint64_t from, struct slice payload)
+static int take_response(struct kvapp_node *node, uint64_t from, struct slice payload)
 {
     struct report_response response;
     const int err = report_response_decode(payload, &response);
-    struct member_report *report = find(reports, from);
-    if (err != 0 || reports->state != REPORTS_ASKING || response.tag != reports->tag ||
-        report == NULL || !report->is_missing) {
+    if (err != 0) {
         return err;
+    }
+    struct reports *reports = reports_for(node, response.tag);
+    struct member_report *report = find(reports, from);
+    if (reports->state != REPORTS_ASKING || response.tag != reports->tag || report == NULL ||
+        !report->is_missing) {
+        return 0;
     }
     report->is_missing = false;
     buf_append_slice(&report->text, response.report);
@@ -146,14 +159,15 @@ static int take_response(struct reports *reports, uint64_t from, struct slice pa
 
 int reports_frame(struct kvapp_node *node, uint64_t from, const struct frame *frame)
 {
-    return frame->type == FRAME_REPORT_REQUEST
-               ? take_request(node, from, frame->payload)
-               : take_response(&node->peers->reports, from, frame->payload);
+    return frame->type == FRAME_REPORT_REQUEST ? take_request(node, from, frame->payload)
+                                               : take_response(node, from, frame->payload);
 }
 
-void reports_init(struct reports *reports, struct kvapp_node *node)
+void reports_init(struct reports *reports, struct kvapp_node *node, enum report_kind kind)
 {
     reports->node = node;
+    reports->kind = kind;
+    reports->tag = kind == REPORT_HISTORY ? TAG_HISTORY : 0;
     io_timer_init(&reports->timer, on_timer);
 }
 

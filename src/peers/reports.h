@@ -6,7 +6,8 @@
  *      ▲                                                                        │
  *      └──────────────────── a moment later, the reports are forgotten ─────────┘
  *
- * All pages that ask meanwhile get the same reports, so many of them cost no more than one.
+ * All pages that ask meanwhile get the same reports, so many of them cost no more than one. Each
+ * kind of report has its own instance of this state machine.
  */
 #ifndef PEERS_REPORTS_H
 #define PEERS_REPORTS_H
@@ -21,6 +22,8 @@ struct kvapp_node;
 
 enum reports_state { REPORTS_IDLE, REPORTS_ASKING, REPORTS_READY };
 
+enum report_kind { REPORT_STATUS, REPORT_HISTORY };
+
 /* The report of one member. */
 struct member_report {
     uint64_t id;     /* of the member */
@@ -30,6 +33,7 @@ struct member_report {
 
 struct reports {
     struct kvapp_node *node;
+    enum report_kind kind;
     enum reports_state state;
     uint64_t tag; /* of the newest requests */
     struct io_timer timer;
@@ -39,7 +43,7 @@ struct reports {
     void (*write_own)(struct front *front, struct buf *out);
 };
 
-void reports_init(struct reports *reports, struct kvapp_node *node);
+void reports_init(struct reports *reports, struct kvapp_node *node, enum report_kind kind);
 void reports_stop(struct reports *reports);
 void reports_done(struct reports *reports);
 

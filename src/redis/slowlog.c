@@ -4,6 +4,8 @@
  */
 #include "redis/slowlog.h"
 
+#include "base/amounts.h"
+#include "base/json.h"
 #include "base/memory.h"
 #include "redis/secrets.h"
 
@@ -20,6 +22,7 @@ struct slow_entry {
     struct slow_entry *newer;
     struct slow_entry *older;
     uint64_t id;
+    const char *command;
     uint64_t time_s;
     uint64_t duration_us;
     size_t argument_count;
@@ -104,6 +107,7 @@ static void append(struct slowlog *slowlog, struct slow_entry *entry, size_t ent
 void slowlog_add(struct slowlog *slowlog, const struct slow_request *request, size_t entries_max)
 {
     struct slow_entry *entry = memory_new(1, sizeof *entry);
+    entry->command = request->command;
     entry->time_s = request->time_s;
     entry->duration_us = request->duration_us;
     (void)buf_reserve(&entry->texts, USUAL_SIZE + request->steps.size);
@@ -167,4 +171,18 @@ void slowlog_put(const struct slowlog *slowlog, size_t count, bool has_steps,
             put_steps(texts, writer);
         }
     }
+}
+
+void slowlog_put_json(const struct slowlog *slowlog, size_t count, uint64_t now_s, struct buf *out)
+{
+    const struct slow_entry *entry = slowlog->newest;
+    buf_put_u8(out, '[');
+    for (size_t i = 0; i < count && entry != NULL; i++, entry = entry->older) {
+        buf_print(out, i == 0 ? "{" : ",{");
+        json_put_text(out, "command", entry->command);
+        json_put_number(out, "duration_us", entry->duration_us);
+        json_put_number(out, "age_seconds", minus(now_s, entry->time_s));
+        buf_put_u8(out, '}');
+    }
+    buf_put_u8(out, ']');
 }

@@ -17,6 +17,7 @@ struct slowlog {
 /* A request that took long. All strings are borrowed. */
 struct slow_request {
     struct resp_request request;
+    const char *command;     /* the name in the command table, which outlives the entry */
     bool is_about_keys;      /* So it has no password. */
     bool runs_secret_script; /* see request_secrets_of */
     uint64_t time_s;         /* Unix time */
@@ -41,5 +42,9 @@ void slowlog_move(struct slowlog *to, struct slowlog *from, size_t entries_max);
  * element, which not all clients would understand: the steps, with the microseconds behind each. */
 void slowlog_put(const struct slowlog *slowlog, size_t count, bool has_steps,
                  const struct resp_writer *writer);
+
+/* Appends a JSON array of the newest `count` entries with their command, duration and age. It omits
+ * everything that the client has chosen. */
+void slowlog_put_json(const struct slowlog *slowlog, size_t count, uint64_t now_s, struct buf *out);
 
 #endif

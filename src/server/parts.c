@@ -13,6 +13,7 @@
 #include "base/amounts.h"
 #include "front/activity.h"
 #include "front/etcd/etcd_front.h"
+#include "front/http/history.h"
 #include "front/redis/connection.h"
 #include "node/node.h"
 #include "peers/peers.h"
@@ -120,6 +121,7 @@ static const struct part parts[] = {
     {.step = etcd_duties_step, .wake_us = etcd_duties_next_us},
     {.step = configured_settings_step},
     {.step = activity_step, .wake_us = activity_next_us},
+    {.step = history_step},
     {.step = free_deleted},
     {.step = starved_reads_step},
     {.step = reads_reply_ready},

@@ -4,6 +4,7 @@
 #include "base/version.h"
 #include "front/etcd/etcd_front.h"
 #include "front/front.h"
+#include "front/http/history.h"
 #include "front/http/http_cluster.h"
 #include "front/native/native.h"
 #include "front/redis/connection.h"
@@ -305,13 +306,15 @@ static void init_rooms(struct kvapp_node *node)
                                             .loans = &node->machine.loans,
                                             .latency = &node->latency,
                                             .peers = node->peers,
-                                            .reports = &node->peers->reports});
+                                            .reports = &node->peers->reports,
+                                            .histories = &node->peers->histories});
     port_add_protocol(node->front->clients, &native_protocol);
     redis_server_init(node->front);
     etcd_front_init(node->front);
     observers_add_all(node);
     node->peers->events = &pubsub_peer_events;
     node->peers->reports.write_own = http_cluster_write_own;
+    node->peers->histories.write_own = history_write_own;
     if (node->server->owns_io) {
         node->front->process = io_process;
         node->small_disk.read_space = io_disk_space;

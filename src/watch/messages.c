@@ -72,7 +72,7 @@ static void name_message(const struct raft_message *message, struct message_seen
                            message->append_response.match_index);
             return;
         }
-        name = "does not fit";
+        name = "log mismatch";
         break;
     case RAFT_TIMEOUT_NOW:
         name = "take over";

@@ -108,7 +108,7 @@ static void mend_all(struct orders *orders)
     for (size_t i = 0; i < SERVERS_MAX; i++) {
         mend(orders, &cluster->servers[i]);
     }
-    say(orders, "all links are good again");
+    say(orders, "all links are restored");
 }
 
 /* ---- servers ---- */
@@ -124,15 +124,13 @@ static uint64_t newest_snapshot(const struct orders *orders, const struct server
 static void stop(struct orders *orders, struct server *server, enum sim_crash crash)
 {
     if (server->node == NULL) {
-        say(orders, "server %zu is down already", server->number + 1);
+        say(orders, "server %zu is already down", server->number + 1);
         return;
     }
     server->supervised = false;
     orders->snapshots[server->number] = newest_snapshot(orders, server);
     cluster_crash(server, crash, 0);
-    say(orders,
-        crash == SIM_CRASH_POWER ? "the machine of server %zu loses power"
-                                 : "the process of server %zu is killed",
+    say(orders, crash == SIM_CRASH_POWER ? "server %zu loses power" : "server %zu is killed",
         server->number + 1);
 }
 
@@ -141,7 +139,7 @@ static void start(struct orders *orders, struct server *server)
     if (server->node != NULL || server->retired) {
         say(orders,
             server->retired ? "server %zu was removed from the cluster"
-                            : "server %zu is running already",
+                            : "server %zu is already running",
             server->number + 1);
         return;
     }
@@ -156,10 +154,10 @@ static void pause_or_resume(struct orders *orders, struct server *server, bool p
         say(orders, "server %zu is down", server->number + 1);
     } else if (pauses) {
         sim_host_pause(server->host, UINT64_MAX);
-        say(orders, "the process of server %zu stands still", server->number + 1);
+        say(orders, "server %zu is paused", server->number + 1);
     } else {
         sim_host_resume(server->host);
-        say(orders, "the process of server %zu goes on", server->number + 1);
+        say(orders, "server %zu resumes", server->number + 1);
     }
 }
 
@@ -172,12 +170,12 @@ static void damage(struct orders *orders, struct server *server)
     const uint64_t index = newest_snapshot(orders, server) + 1;
     const uint64_t enough = index + ENTRIES_BEHIND;
     if (view->durable < enough) {
-        say(orders, "its log is too short to be damaged: write %" PRIu64 " more keys first",
+        say(orders, "the log is too short to damage: write %" PRIu64 " more keys first",
             enough - view->durable);
         return;
     }
     if (!quorums_may_damage(server->cluster, server)) {
-        say(orders, "a majority of the disks must stay whole, or committed entries could be lost");
+        say(orders, "a majority of the disks must stay intact, or committed entries could be lost");
         return;
     }
     if (server->node != NULL) {
@@ -188,7 +186,7 @@ static void damage(struct orders *orders, struct server *server)
         say(orders, "a bit on the disk of server %zu has flipped; start it to see what it does",
             server->number + 1);
     } else {
-        say(orders, "the disk of server %zu is damaged already", server->number + 1);
+        say(orders, "the disk of server %zu is already damaged", server->number + 1);
     }
 }
 
@@ -208,14 +206,14 @@ static void change_members(struct orders *orders, enum watch_verb verb, const st
         say(orders, "an operator removes server %zu", server->number + 1);
         is_possible = operator_remove(operators, server->number + 1);
     } else if (server == cluster_leader(orders->simulation->cluster)) {
-        say(orders, "server %zu leads already", server->number + 1);
+        say(orders, "server %zu is already the leader", server->number + 1);
         return;
     } else {
-        say(orders, "an operator wants server %zu to lead", server->number + 1);
+        say(orders, "an operator transfers leadership to server %zu", server->number + 1);
         is_possible = operator_transfer(operators, server->number + 1);
     }
     if (!is_possible) {
-        say(orders, "that is not possible now: another change is not finished, or too few servers "
+        say(orders, "that is not possible now: another change is in progress, or too few servers "
                     "would remain");
     }
 }
@@ -225,7 +223,7 @@ static void put(struct orders *orders, bool is_large)
     const bool is_sent =
         workload_put(orders->simulation->workload, is_large ? LARGE_VALUE : SMALL_VALUE);
     say(orders, is_sent ? "a client writes a key"
-                        : "the client still waits for answers to its last writes");
+                        : "the client is still waiting for replies to earlier writes");
 }
 
 /* The orders that need a server. */
@@ -253,11 +251,11 @@ static void give_to_server(struct orders *orders, enum watch_verb verb, struct s
     case WATCH_ISOLATE:
         orders->is_isolated[server->number] = true;
         set_links(orders, server);
-        say(orders, "server %zu reaches no other server", server->number + 1);
+        say(orders, "server %zu is isolated", server->number + 1);
         break;
     case WATCH_MEND:
         mend(orders, server);
-        say(orders, "the links of server %zu are good again", server->number + 1);
+        say(orders, "the links of server %zu are restored", server->number + 1);
         break;
     case WATCH_DAMAGE:
         damage(orders, server);

@@ -180,7 +180,7 @@ void scene_play(struct scene_player *player, struct orders *orders)
     if (has_end && player->step == scene->step_count && now_us >= player->step_us + END_US) {
         player->step++;
         say(player, orders->report,
-            "This was the scene. The servers go on: click one of them or the client, go back in "
+            "End of the scene. The servers keep running: click a server or the client, go back in "
             "time, or choose another scene.");
     }
 }

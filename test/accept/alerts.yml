@@ -380,3 +380,47 @@ tests:
             value: 1
           - labels: '{alertname="KvappClusterGone", cluster="gone"}'
             value: 1
+
+  # Three migrations and three caches. In `lagging`, only one member has outdated reports.
+  - interval: 1m
+    input_series:
+      - series: kvapp_migration_broken_links{job="kvapp", cluster="broken", instance="a"}
+        values: 1x60
+      - series: kvapp_migration_silence_seconds{job="kvapp", cluster="broken", instance="a"}
+        values: 0+60x60
+      - series: kvapp_migration_broken_links{job="kvapp", cluster="silent", instance="a"}
+        values: 0x60
+      - series: kvapp_migration_silence_seconds{job="kvapp", cluster="silent", instance="a"}
+        values: 0+60x60
+      - series: kvapp_migration_silence_seconds{job="kvapp", cluster="lagging", instance="a"}
+        values: 0+60x60
+      - series: kvapp_migration_silence_seconds{job="kvapp", cluster="lagging", instance="b"}
+        values: 1x60
+      - series: kvapp_key_hits_total{job="kvapp", cluster="small", instance="a"}
+        values: 0+100x60
+      - series: kvapp_key_misses_total{job="kvapp", cluster="small", instance="a"}
+        values: 0+900x60
+      - series: kvapp_evicted_keys_total{job="kvapp", cluster="small", instance="a"}
+        values: 0+900x60
+      - series: kvapp_key_hits_total{job="kvapp", cluster="cold", instance="a"}
+        values: 0+100x60
+      - series: kvapp_key_misses_total{job="kvapp", cluster="cold", instance="a"}
+        values: 0+900x60
+      - series: kvapp_evicted_keys_total{job="kvapp", cluster="cold", instance="a"}
+        values: 0x60
+      - series: kvapp_key_hits_total{job="kvapp", cluster="full", instance="a"}
+        values: 0+9000x60
+      - series: kvapp_key_misses_total{job="kvapp", cluster="full", instance="a"}
+        values: 0+900x60
+      - series: kvapp_evicted_keys_total{job="kvapp", cluster="full", instance="a"}
+        values: 0+900x60
+    promql_expr_test:
+      - expr: count by (alertname, cluster) (ALERTS{alertstate="firing"})
+        eval_time: 50m
+        exp_samples:
+          - labels: '{alertname="KvappMigrationBroken", cluster="broken"}'
+            value: 1
+          - labels: '{alertname="KvappMigrationSilent", cluster="silent"}'
+            value: 1
+          - labels: '{alertname="KvappCacheThrashing", cluster="small"}'
+            value: 1

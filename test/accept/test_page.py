@@ -18,8 +18,9 @@ sys.path.insert(0, os.path.join(ROOT, "test", "lib"))
 
 import resp
 from browser import ENTER, ESCAPE, RIGHT, TAB
-from cluster import die_with_parent
-from tap import case, expect, expect_equal, run, wait_until
+from cluster import Environment, die_with_parent
+from features import SECRET, SOURCE, break_migration, features_in_use, start_migration
+from tap import Skip, case, expect, expect_equal, run, wait_until
 from web_pages import HAS_TEXT, SCREENS, opened, take_pictures
 
 STEPS = "return [...document.querySelectorAll('#steps li')].map((line) => line.innerText)"
@@ -134,28 +135,28 @@ def the_first_scene_tells_its_story_without_a_click(env):
         browser.wait("return document.querySelectorAll('.timer').length === 3")
         first = browser.run(arcs)
         browser.wait("return (() => {%s})().every((arc, i) => arc < arguments[0][i])" % arcs, first)
-        browser.wait(HAS_TEXT, "#text", "ran out first", seconds=40)
+        browser.wait(HAS_TEXT, "#text", "timed out first", seconds=40)
         browser.run("""window.told = new Set();
             new MutationObserver(() => told.add(document.querySelector('#text').innerText))
                 .observe(document.querySelector('#text'), {childList: true});""")
         set_value(browser, "#speed", "20")
-        browser.wait(HAS_TEXT, "#text", "This was the scene", seconds=60)
+        browser.wait(HAS_TEXT, "#text", "End of the scene", seconds=60)
         told = " ".join(browser.run("return [...told]"))
-        expect(re.search("candidate.*leads.*writes.*commits.*dies.*new leader.*comes back", told),
-               "the story", told)
+        expect(re.search("candidate.*the leader.*writes.*commits.*crashes.*new leader.*rejoins",
+                         told), "the story", told)
         expect_equal(browser.text(".client").split("\n"), ["Client", "OK", "put key-02"], "client")
 
 
 @case(timeout=180)
 def the_first_scene_fits_each_screen_and_no_labels_collide(env):
     with watching(env) as browser:
-        for name, text, label in (("timers", "ran out first", "would you vote"),
+        for name, text, label in (("timers", "timed out first", "would you vote"),
                                   ("write", "The client writes a key", "entry 3"),
-                                  ("new-leader", "there is a new leader", "entry 5")):
+                                  ("new-leader", "they elect a new leader", "entry 5")):
             browser.wait(GO_ON, text)
             step_to_label(browser, label)
             take_pictures(env, browser, "watch-" + name, "watch.png" if name == "write" else None)
-        browser.wait(GO_ON, "This was the scene")
+        browser.wait(GO_ON, "End of the scene")
         for screen, size in SCREENS.items():
             browser.resize(*size)
             labels = sweep(browser, range(10), must_fit=True)
@@ -175,7 +176,7 @@ def each_scene_can_be_watched_to_its_end(env):
             if name == "figure-8":
                 browser.wait(GO_ON, "Now a majority has the old entry")
                 take_pictures(env, browser, "watch-figure-8", "figure-8.png")
-            browser.wait(GO_ON, "Five servers start" if name == "five" else "This was the scene",
+            browser.wait(GO_ON, "Five servers start" if name == "five" else "End of the scene",
                          seconds=60)
             if name == "split-vote":
                 for size in SCREENS.values():
@@ -322,8 +323,70 @@ def reads_and_writes_become_curves(env):
             # The picture of the manual needs longer curves.
             time.sleep(40 if os.environ.get("KVAPP_PICTURES") else 3)
             take_pictures(env, browser, "cluster-ok", "cluster.png")
-        expect(browser.run("return document.documentElement.scrollHeight <= innerHeight"),
-               "the page fits the screen")
+        expect(browser.run("return document.querySelector('#totals').getBoundingClientRect().bottom"
+                           " <= innerHeight"), "all but the panels fit the screen")
+
+
+@case(timeout=60)
+def graphs_have_a_past_when_the_page_opens(env: Environment) -> None:
+    cluster = env.cluster(size=3)
+    cluster.wait_leader()
+    page, busy = cluster.servers[:2]
+    with resp.Connection(busy.client_address) as redis:
+        redis.pipeline([("GET", "key")] * 5000)
+    wait_until(lambda: busy.status().uptime_ms > 11000, 20, "a second sample")
+    with opened(env, "http://%s/" % page.http_address) as browser:
+        browser.wait("return /^(500|1,000)$/.test(document.querySelector('.plot')?.innerText)")
+
+
+@case(timeout=120)
+def each_panel_appears_when_its_feature_is_in_use(env: Environment) -> None:
+    panels = "return [...document.querySelectorAll('.panel')].map((panel) => panel.id.slice(6))"
+    planted = os.path.join(os.path.dirname(env.binary), "test", "quarantine", "kvapp_planted")
+    if not os.path.exists(planted):
+        raise Skip("there is no kvapp_planted")
+    cluster = env.cluster(size=3, binary=planted, arguments=["--slowlog-log-slower-than=-1"])
+    leader = cluster.wait_settled()
+    with opened(env, "http://%s/" % leader.http_address) as browser:
+        browser.wait(LEADER)
+        expect(set(browser.run(panels)) <= {"clients"}, "an unused cluster", browser.run(panels))
+        with features_in_use(env, cluster) as redis, \
+                resp.Connection(leader.client_address) as replica:
+            browser.wait(HAS_TEXT, "#panel-etcd", "Leases\n1")
+            browser.wait(HAS_TEXT, "#panel-cache", "33.3 %")
+            browser.wait(HAS_TEXT, "#panel-slow", "SET")
+            start_migration(redis)
+            browser.wait(HAS_TEXT, ".verdict.good", "Redis keys are read-only")
+            redis.ask("KV.FOLLOW", "STOP")
+            browser.wait(HAS_TEXT, ".verdict.good", "serves reads and writes")
+
+            redis.ask("CONFIG", "SET", "maxmemory", "64mb")
+            for batch in range(60):
+                redis.pipeline([("SET", "key%d-%d" % (batch, number), "x" * 16000)
+                                for number in range(100)] + [("GET", "missing")] * 46
+                               + [("GET", "key%d-99" % batch)] * 4)
+            browser.wait(HAS_TEXT, ".verdict.warning", "consider raising maxmemory")
+            expect(b"most reads miss" in env.client(cluster, "status").stderr, "status agrees")
+
+            replica.send(resp.encode("SYNC"))  # The first replica has fallen too far behind.
+            epoch = start_migration(redis)
+            browser.wait(HAS_TEXT, "#panel-migration", SOURCE + "\nfollowing\n\nLag 2 KiB")
+            break_migration(redis, epoch)
+            browser.wait(HAS_TEXT, "#panel-migration.bad", "xclaim: NOGROUP")
+
+            crashed = cluster.followers()[0]
+            with contextlib.suppress(OSError, resp.Closed):
+                resp.ask(crashed.client_address, "HRANDFIELD", "execute:segfault")
+            crashed.wait()
+            crashed.start()
+            browser.wait(HAS_TEXT, "#panel-quarantine.warning", "Crashes\n1")
+            browser.wait(HAS_TEXT, ".verdict", "hrandfield has crashed a server")
+            expect_equal(browser.run(panels), ["quarantine", "migration", "replicas", "cache",
+                                               "etcd", "memory", "clients", "slow"], "the panels")
+            expect(SECRET not in browser.text("body"), "the page", browser.text("body"))
+            expect_equal(browser.run("return document.querySelectorAll('main b').length"), 0,
+                         "elements that the source's name has made")
+            take_pictures(env, browser, "cluster-panels", whole=True)
 
 
 @case(timeout=90)
@@ -409,7 +472,7 @@ def busy_keys_are_on_the_page_as_text(env):
         browser.wait(LEADER)
         browser.run("document.querySelector('#activity').open = true")
         end = time.monotonic() + 20
-        while name not in browser.text("#activity") or "<b>cart</b>:" not in browser.text("td"):
+        while name not in browser.text("#activity td"):
             expect(time.monotonic() < end, "the key is on the page:", browser.text("#activity"))
             for _ in range(50):
                 resp.ask(server.client_address, "SET", name, "x" * 1000)

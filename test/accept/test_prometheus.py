@@ -148,6 +148,7 @@ def promtool_finds_nothing_wrong_with_the_metrics_of_any_server(env):
 @case(timeout=60)
 def the_dashboard_shows_a_healthy_cluster_and_no_alert_fires(env):
     cluster = env.cluster(arguments=["--memory-max", "1G"])
+    env.client(cluster, "--keyspace", "etcd", "put", "key", "value")
     load = env.writers(cluster, count=2, rate=100)
     with open(DASHBOARD, encoding="utf-8") as file:
         panels = json.load(file)["panels"]

@@ -386,6 +386,7 @@ def once_there_are_users_it_shows_them_what_info_would(env):
         for path, headers, wanted in (
                 ("/", login, 200), ("/status", login, 200), ("/status", {}, 401), ("/", {}, 401),
                 ("/cluster", login, 200), ("/cluster", {}, 401), ("/common.css", {}, 200),
+                ("/history", login, 200), ("/history", {}, 401),
                 ("/status", as_user("reader", "secret"), 403),
                 ("/activity", login, 403), ("/activity", as_user("chief", "secret"), 200),
                 ("/status", {"Authorization": "Bearer abc"}, 401),

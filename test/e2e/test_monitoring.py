@@ -67,12 +67,14 @@ def servers_print_every_series_that_alerts_and_dashboard_use(env):
     with resp.Connection(leader.client_address) as connection:
         connection.pipeline([("SET", "planet", "earth"), ("INCR", "planet"), ("GET", "planet")])
         connection.pipeline([("KV.BACKUP", "DONE", "folder", "3600000", "program", "0", "vault")])
+    env.client(cluster, "--keyspace", "etcd", "put", "planet", "earth")
     printed = [series for server in cluster.servers for series in series_on(server)]
     known = {label for _, labels in printed for label in labels} | SCRAPE_LABELS
     missing = []
     asked = 0
     for expression in expressions():
-        for name, selector in re.findall(r"\b((?:kvapp|process)_\w+)(?:\{(.*?)\})?", expression):
+        pattern = r"\b((?:kvapp|process|etcd)_\w+)(?:\{(.*?)\})?"
+        for name, selector in re.findall(pattern, expression):
             matchers = re.findall(r'(\w+)(=~|=)"(.*?)"', selector)
             asked += 1
             if not any(name == other and all(is_met(labels, matcher) for matcher in matchers)

@@ -25,3 +25,11 @@ test(
     protocol: 'tap',
     suite: 'cases',
 )
+
+test(
+    'http-panels',
+    python,
+    args: [files('test_panels.py'), binaries],
+    protocol: 'tap',
+    suite: 'cases',
+)

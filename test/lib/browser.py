@@ -165,7 +165,7 @@ class Browser:
             if result:
                 return result
             if time.monotonic() > end:
-                raise AssertionError("this never became true: " + script)
+                raise AssertionError("this never became true: %s %r" % (script, arguments))
             time.sleep(0.05)
 
     def low_contrast(self):

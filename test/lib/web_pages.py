@@ -13,14 +13,17 @@ SCREENS = {"phone": (390, 844), "desktop": (1280, 800)}
 HAS_TEXT = "return document.querySelector(arguments[0])?.innerText.includes(arguments[1])"
 
 
-def take_pictures(env, browser, name, manual=None):
+def take_pictures(env, browser, name, manual=None, whole=False):
     """Takes one for each screen in both modes, and checks contrast and width. The last one becomes
-    the picture `manual` of the documentation."""
+    the picture `manual` of the documentation. With `whole`, they include what is off screen."""
     folder = os.path.join(os.path.dirname(os.path.abspath(env.binary)), "pictures")
     os.makedirs(folder, exist_ok=True)
     for screen, scheme in itertools.product(SCREENS, ("dark", "light")):
         browser.resize(*SCREENS[screen])
         browser.media(scheme)
+        if whole:
+            browser.resize(SCREENS[screen][0],
+                           browser.run("return document.documentElement.scrollHeight"))
         path = os.path.join(folder, "%s-%s-%s.png" % (name, screen, scheme))
         browser.picture(path)
         expect_equal(browser.low_contrast(), [], "texts with a low contrast in " + path)

@@ -3,6 +3,7 @@ debian/kvapp.service does it: a second after a signal has ended them."""
 
 import contextlib
 import functools
+import http.client
 import os
 import re
 import resource
@@ -183,6 +184,15 @@ def survive_write(env: Environment, size: int, kind: str,
         expect_equal(attempt(cluster.servers[-1], ("EXISTS", "victim")), [0], "the voided key")
 
 
+def expect_held_on_the_web_page(server: Server) -> None:
+    """The HTTP port names the command, but not its key."""
+    for path, part in (("/cluster", '"quarantine":{"held_index":'), ("/health/ready", "(hset")):
+        with contextlib.closing(http.client.HTTPConnection(server.http_address, timeout=10)) as web:
+            web.request("GET", path)
+            page = web.getresponse().read().decode()
+        expect(part in page and "victim" not in page, path, page)
+
+
 def operator_voids(env: Environment, kind: str) -> None:
     prepare = preparation(env, kind)
     cluster = start(env, 3, WATCHDOG if kind in ENDLESS else ())
@@ -197,6 +207,7 @@ def operator_voids(env: Environment, kind: str) -> None:
         told = health(env, cluster)
         expect(re.search(r'held: .* entry \d+ \(hset.* on key "victim", logged at 2.*node %d does '
                          r"not report" % down.id, told), "health explains it", told)
+        expect_held_on_the_web_page(rest[0])
         dry = env.client(cluster, "quarantine", "void", "--dry-run")
         expect(dry.returncode == 0 and b"risk: node %d" % down.id in dry.stdout, "a dry run", dry)
         expect(all(map(is_held, rest)), "nothing is voided without the operator")

@@ -7,9 +7,12 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-enum { WAIT_MS = 1000 };
+enum {
+    WAIT_MS = 1000,
+    THRASHING_MIN = 1000, /* evictions and misses; src/pages/cluster_health.js has the same rule */
+};
 
-enum part { CACHE, ETCD, MEMORY, MIGRATION, PARTS };
+enum part { CACHE, ETCD, MEMORY, CLIENTS, MIGRATION, REPLICAS, PARTS };
 
 static const struct {
     const char *field; /* of INFO */
@@ -19,6 +22,10 @@ static const struct {
     [OVERVIEW_HITS] = {"keyspace_hits", CACHE, "hits"},
     [OVERVIEW_MISSES] = {"keyspace_misses", CACHE, "misses"},
     [OVERVIEW_WATCHERS] = {"etcd_watchers", ETCD, "watchers"},
+    [OVERVIEW_CLIENTS] = {"connected_clients", CLIENTS, "count"},
+    [OVERVIEW_BLOCKED] = {"blocked_clients", CLIENTS, "blocked"},
+    [OVERVIEW_SLOW] = {"kvapp_slow_requests", CLIENTS, "slow_requests"},
+    [OVERVIEW_REPLICAS] = {"migration_replicas", REPLICAS, "count"},
     [OVERVIEW_LIMIT] = {"maxmemory", CACHE, "limit_bytes"},
     [OVERVIEW_EVICTED] = {"evicted_keys", CACHE, "evictions"},
     [OVERVIEW_ETCD_KEYS] = {"etcd_keys", ETCD, "keys"},
@@ -34,6 +41,7 @@ static const struct {
     [OVERVIEW_BROKEN_LINKS] = {"migration_broken_links", MIGRATION, "broken_links"},
     [OVERVIEW_LAG] = {"migration_lag", MIGRATION, "lag"},
     [OVERVIEW_SILENCE_MS] = {"migration_silence_ms", MIGRATION, "silence_ms"},
+    [OVERVIEW_REPLICA_LAG] = {"migration_replica_lag", REPLICAS, "lag_bytes"},
 };
 
 static void take_text(const struct kvapp_reply *info, const char *field,
@@ -52,7 +60,7 @@ uint64_t overview_add(struct overview *overview, struct cli *cli, const char *me
     struct redis_link *link = redis_link_new(cli->client, member, WAIT_MS);
     struct kvapp_reply info;
     uint64_t etcd_keys = 0;
-    if (info_ask(link, "memory stats etcd migration", &info)) {
+    if (info_ask(link, "clients memory stats etcd migration", &info)) {
         for (size_t i = 0; i < OVERVIEW_NUMBERS; i++) {
             const uint64_t number = info_number(&info, rows[i].field);
             if (i < OVERVIEW_SUMS) {
@@ -82,6 +90,10 @@ static bool is_used(const struct overview *overview, enum part part)
                numbers[OVERVIEW_LEASES] + numbers[OVERVIEW_WATCHERS] > 0;
     case MEMORY:
         return numbers[OVERVIEW_KEY_MEMORY] + numbers[OVERVIEW_CLIENT_MEMORY] > 0;
+    case CLIENTS:
+        return numbers[OVERVIEW_CLIENTS] > 0;
+    case REPLICAS:
+        return numbers[OVERVIEW_REPLICAS] > 0;
     default:
         return numbers[OVERVIEW_LINKS] > 0;
     }
@@ -118,6 +130,10 @@ static void print_cache(FILE *out, const struct overview *overview)
                       100 * (double)numbers[OVERVIEW_HITS] / (double)reads);
     }
     print_count(out, ", ", numbers[OVERVIEW_EVICTED], "eviction");
+    if (numbers[OVERVIEW_EVICTED] >= THRASHING_MIN && numbers[OVERVIEW_MISSES] >= THRASHING_MIN &&
+        numbers[OVERVIEW_MISSES] > numbers[OVERVIEW_HITS]) {
+        (void)fputs("; most reads miss, so consider raising maxmemory", out);
+    }
 }
 
 static void print_etcd(FILE *out, const struct overview *overview)
@@ -145,6 +161,20 @@ static void print_memory(FILE *out, const struct overview *overview)
     print_size(out, ", clients ", numbers[OVERVIEW_CLIENT_MEMORY]);
 }
 
+static void print_clients(FILE *out, const struct overview *overview)
+{
+    const uint64_t *numbers = overview->numbers;
+    print_count(out, "Clients:   ", numbers[OVERVIEW_CLIENTS], "connection");
+    (void)fprintf(out, ", %" PRIu64 " blocked", numbers[OVERVIEW_BLOCKED]);
+    print_count(out, ", ", numbers[OVERVIEW_SLOW], "slow request");
+}
+
+static void print_replicas(FILE *out, const struct overview *overview)
+{
+    print_count(out, "Replicas:  ", overview->numbers[OVERVIEW_REPLICAS], "Redis replica");
+    print_size(out, ", lag ", overview->numbers[OVERVIEW_REPLICA_LAG]);
+}
+
 static void print_migration(FILE *out, const struct overview *overview)
 {
     const uint64_t *numbers = overview->numbers;
@@ -167,13 +197,13 @@ static void print_migration(FILE *out, const struct overview *overview)
 }
 
 typedef void part_printer(FILE *out, const struct overview *overview);
-static part_printer *const printers[PARTS] = {print_cache, print_etcd, print_memory,
-                                              print_migration};
+static part_printer *const printers[PARTS] = {print_cache,   print_etcd,      print_memory,
+                                              print_clients, print_migration, print_replicas};
 
 size_t overview_print(FILE *out, const struct overview *overview, bool always)
 {
     const bool has_feature = is_used(overview, CACHE) || is_used(overview, ETCD) ||
-                             is_used(overview, MIGRATION) ||
+                             is_used(overview, MIGRATION) || is_used(overview, REPLICAS) ||
                              overview->numbers[OVERVIEW_STREAM_MEMORY] > 0;
     size_t lines = 0;
     for (enum part part = CACHE; part < PARTS && (always || has_feature); part++) {
@@ -190,11 +220,14 @@ size_t overview_print(FILE *out, const struct overview *overview, bool always)
 
 void overview_set_json(json_t *object, const struct overview *overview)
 {
-    static const char *const names[PARTS] = {"cache", "etcd", "memory", "migration"};
+    static const char *const names[PARTS] = {"cache",       "etcd",      "memory",
+                                             "connections", "migration", "replicas"};
     json_t *parts[PARTS] = {
         [CACHE] = json_pack("{s:o}", "policy", output_json_text(overview->policy)),
         [ETCD] = json_object(),
         [MEMORY] = json_object(),
+        [CLIENTS] = json_object(),
+        [REPLICAS] = json_object(),
         [MIGRATION] = json_pack("{s:o, s:o, s:o}", "keyspace", output_json_text(overview->followed),
                                 "source", output_json_text(overview->source), "phase",
                                 output_json_text(overview->phase)),

@@ -1,4 +1,4 @@
-/* What the store holds, for `status` and `top`: the cache, etcd's keyspace, memory, a migration. */
+/* A summary for `status` and `top`: the same facts as the web page's panels. */
 #ifndef CLI_STATUS_OVERVIEW_H
 #define CLI_STATUS_OVERVIEW_H
 
@@ -9,6 +9,10 @@ enum overview_number {
     OVERVIEW_HITS,
     OVERVIEW_MISSES,
     OVERVIEW_WATCHERS,
+    OVERVIEW_CLIENTS,
+    OVERVIEW_BLOCKED,
+    OVERVIEW_SLOW,
+    OVERVIEW_REPLICAS,
     OVERVIEW_SUMS,
     /* the largest value of any member */
     OVERVIEW_LIMIT = OVERVIEW_SUMS,
@@ -26,6 +30,7 @@ enum overview_number {
     OVERVIEW_BROKEN_LINKS,
     OVERVIEW_LAG,
     OVERVIEW_SILENCE_MS,
+    OVERVIEW_REPLICA_LAG,
     OVERVIEW_NUMBERS,
 };
 
@@ -43,11 +48,11 @@ struct overview {
 /* Adds the INFO of a member, unless it refuses or is slow. Returns its number of etcd keys. */
 uint64_t overview_add(struct overview *overview, struct cli *cli, const char *member);
 
-/* Prints a line for each feature in use, and one for the memory if there is such a line or if
- * `always` is set. Returns the number of lines. */
+/* Prints a line for each feature in use, and lines for memory and clients if there is such a line
+ * or if `always` is set. Returns the number of lines. */
 size_t overview_print(FILE *out, const struct overview *overview, bool always);
 
-/* Sets "cache", "etcd", "memory" and "migration"; null for what is unused or unknown. */
+/* Sets a member for each feature; null for what is unused or unknown. */
 void overview_set_json(json_t *object, const struct overview *overview);
 
 #endif

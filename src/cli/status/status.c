@@ -111,7 +111,6 @@ static json_t *member_object(const struct kvapp_member *member, uint64_t etcd_ke
     set(object, "last_index", number_of(member, member->last_index));
     set(object, "digest", hash_of(member, member->digest));
     set(object, "keys", number_of(member, member->key_count));
-    set(object, "etcd_keys", number_of(member, etcd_keys));
     set(object, "io", text_of(member, member->io_backend));
     set(object, "version", text_of(member, member->version));
     set(object, "cluster_id", hash_of(member, member->cluster_id));
@@ -120,6 +119,7 @@ static json_t *member_object(const struct kvapp_member *member, uint64_t etcd_ke
     set(object, "log_syncs", number_of(member, member->log_syncs));
     set(object, "log_entries", number_of(member, member->log_entries));
     set(object, "log_bytes", number_of(member, member->log_bytes));
+    set(object, "etcd_keys", number_of(member, etcd_keys));
     return object;
 }
 

@@ -222,7 +222,6 @@ json_t *top_output_json(struct output *output, const struct top_report *report)
     output_set(object, "writes_per_second", json_real(report->writes));
     output_set_number(object, "key_count", report->keys);
     output_set_number(object, "keys_looked_at", report->visited);
-    overview_set_json(object, &report->overview);
     for (size_t i = 0; i < TOP_KINDS; i++) {
         json_t *rows = json_array();
         for (size_t j = 0; j < report->tables[i].count; j++) {
@@ -230,5 +229,6 @@ json_t *top_output_json(struct output *output, const struct top_report *report)
         }
         output_set(object, names[i], rows);
     }
+    overview_set_json(object, &report->overview);
     return object;
 }

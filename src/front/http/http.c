@@ -35,8 +35,8 @@ struct http_connection {
     struct buf unread;
     uint64_t body_left; /* bytes that still belong to the last request; UINT64_MAX: all that come */
     bool is_ending;     /* Close the connection when these bytes have arrived. */
-    bool needs_reports; /* The reply waits until other servers have answered: http_page_is_ready. */
-    uint64_t last_us;   /* when the last request arrived, or the client connected */
+    const struct reports *awaited; /* what the reply waits for, or NULL: http_page_awaits */
+    uint64_t last_us;              /* when the last request arrived, or the client connected */
     struct io_timer timer;
     struct browse *browse; /* NULL until the first request of the key browser */
 };
@@ -142,8 +142,8 @@ static bool write_allowed_page(struct client_connection *connection,
                       ret_page);
     } else {
         struct http_connection *http = connection->state;
-        http->needs_reports = !http_page_is_ready(connection->front, request->path);
-        if (http->needs_reports) {
+        http->awaited = http_page_awaits(connection->front, request->path);
+        if (http->awaited != NULL) {
             return false;
         }
         http_page_write(connection->front, request->path, ret_page);
@@ -275,9 +275,8 @@ static void skip_body(struct http_connection *http)
 static bool takes_more(const struct client_connection *connection)
 {
     const struct http_connection *http = connection->state;
-    const bool is_waiting =
-        (http->needs_reports && connection->front->reports->state == REPORTS_ASKING) ||
-        (http->browse != NULL && browse_is_waiting(http->browse));
+    const bool is_waiting = (http->awaited != NULL && http->awaited->state == REPORTS_ASKING) ||
+                            (http->browse != NULL && browse_is_waiting(http->browse));
     return send_buffer_size(&connection->out) == 0 && !is_waiting &&
            front_now_ms(connection->front) >= connection->login_due_ms;
 }

@@ -3,6 +3,7 @@
 #include "base/json.h"
 #include "front/front.h"
 #include "front/http/http_status.h"
+#include "front/http/panels.h"
 #include "io/process.h"
 #include "node/health.h"
 #include "peers/reports.h"
@@ -74,10 +75,7 @@ static void put_writes(const struct histogram *writes, struct buf *out)
 /* Writes how many clients there are, and how many of their commands have read and written keys. */
 static void put_clients(const struct front *front, struct buf *out)
 {
-    struct command_counts counts = {0};
-    for (size_t i = 0; front->clients->protocols[i] != NULL; i++) {
-        front->clients->protocols[i]->count_commands(front, &counts);
-    }
+    const struct command_counts counts = front_count_commands(front);
     json_put_number(out, "clients", port_client_count(front->clients));
     json_put_number(out, "client_reads", counts.reads);
     json_put_number(out, "client_writes", counts.writes);
@@ -98,6 +96,7 @@ void http_cluster_write_own(struct front *front, struct buf *out)
     put_resources(front, out);
     put_clients(front, out);
     put_writes(view_stats(front->node).write_phases->writes, out);
+    panels_put_own(front, out);
     buf_put_u8(out, '}');
 }
 
@@ -177,5 +176,7 @@ void http_cluster_write(struct front *front, struct buf *out)
         }
         put_member(front, &membership->members[i], out);
     }
-    buf_print(out, "]}\n");
+    buf_put_u8(out, ']');
+    panels_put_migration(front, out);
+    buf_print(out, "}\n");
 }

@@ -2,6 +2,7 @@
 
 #include "base/version.h"
 #include "front/front.h"
+#include "front/http/history.h"
 #include "front/http/http_activity.h"
 #include "front/http/http_cluster.h"
 #include "front/http/http_status.h"
@@ -33,7 +34,7 @@ static void write_findings(const struct health *health, struct http_page *page)
 static void write_ready(struct front *front, struct http_page *page)
 {
     struct health health;
-    health_check(front->node, &health);
+    health_check_redacted(front->node, &health);
     if (health.serves_reads && health.serves_writes) {
         buf_print(&page->body, "ok\n");
     } else {
@@ -44,7 +45,7 @@ static void write_ready(struct front *front, struct http_page *page)
 static void write_leader(struct front *front, struct http_page *page)
 {
     struct health health;
-    health_check(front->node, &health);
+    health_check_redacted(front->node, &health);
     const uint64_t leader = kvapp_node_leader(front->node);
     const struct raft_member *member = leader == 0 ? NULL : view_member(front->node, leader);
     if (view_is_leader(front->node) && health.serves_writes) {
@@ -84,6 +85,12 @@ static void write_cluster(struct front *front, struct http_page *page)
     http_cluster_write(front, &page->body);
 }
 
+static void write_history(struct front *front, struct http_page *page)
+{
+    page->is_web = true;
+    history_write(front, &page->body);
+}
+
 static const char plain[] = "text/plain; charset=utf-8";
 
 static void write_activity(struct front *front, struct http_page *page)
@@ -102,6 +109,7 @@ static void write_index(struct front *front, struct http_page *page);
 
 static const char activity_path[] = "/activity";
 static const char cluster_path[] = "/cluster";
+static const char history_path[] = "/history";
 
 /* Load balancers and service managers, which cannot log in, ask for the health. */
 static const struct page {
@@ -113,14 +121,16 @@ static const struct page {
 } pages[] = {
     {"/", "text/html; charset=utf-8", "the cluster, for browsers", write_index, true},
     {"/metrics", "text/plain; version=0.0.4; charset=utf-8", "for Prometheus", write_metrics, true},
-    {"/health/live", plain, "whether the server runs", write_live, false},
+    {"/health/live", plain, "whether the server is running", write_live, false},
     {"/health/ready", plain, "whether it serves reads and writes", write_ready, false},
     {"/health/leader", plain, "whether it leads the cluster and serves writes", write_leader,
      false},
     {"/health/voter", plain, "whether it votes and has all data, so that another may stop",
      write_voter, false},
-    {"/status", "application/json", "its state, and what is wrong", write_status, true},
-    {cluster_path, "application/json", "the same of all members", write_cluster, true},
+    {"/status", "application/json", "its state and its problems", write_status, true},
+    {cluster_path, "application/json", "the state of all members", write_cluster, true},
+    {history_path, "application/json", "the load of all members in the last hour", write_history,
+     true},
     {activity_path, "application/json", "the busiest and largest keys", write_activity, true},
 };
 
@@ -170,26 +180,21 @@ bool http_page_has_keys(struct slice path)
     return slice_equal(path, slice_of_string(activity_path));
 }
 
-bool http_page_is_ready(struct front *front, struct slice path)
+const struct reports *http_page_awaits(struct front *front, struct slice path)
 {
-    return !slice_equal(path, slice_of_string(cluster_path)) || reports_collect(front->reports);
+    struct reports *reports = slice_equal(path, slice_of_string(cluster_path))   ? front->reports
+                              : slice_equal(path, slice_of_string(history_path)) ? front->histories
+                                                                                 : NULL;
+    return reports == NULL || reports_collect(reports) ? NULL : reports;
 }
 
-/* Returns a file of the cluster page or of the key browser, or NULL. */
+/* Returns a file of the cluster page or of the key browser, or NULL. The simulator's files are not
+ * served here, and cluster.html only as "/", which needs a login. */
 static const struct page_file *find_file(struct slice path)
 {
-    static const char *const paths[] = {
-        "/activity.js",       "/chart.js",        "/cluster.css",        "/cluster.js",
-        "/cluster_health.js", "/cluster_load.js", "/cluster_members.js", "/common.css",
-        "/common.js",         "/icon.svg",        "/keys.css",           "/keys.html",
-        "/keys.js",           "/keys_api.js",     "/keys_bytes.js",      "/keys_list.js",
-        "/keys_value.js"};
-    for (size_t i = 0; i < sizeof paths / sizeof paths[0]; i++) {
-        if (slice_equal(path, slice_of_string(paths[i]))) {
-            return pages_find(path);
-        }
-    }
-    return NULL;
+    const bool is_hidden = slice_has_prefix(path, slice_of_string("/watch")) ||
+                           slice_equal(path, slice_of_string("/cluster.html"));
+    return is_hidden ? NULL : pages_find(path);
 }
 
 static const struct page *find_page(struct slice path)

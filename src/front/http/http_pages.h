@@ -7,6 +7,7 @@
 #include <stdbool.h>
 
 struct front;
+struct reports;
 
 struct http_page {
     int status;
@@ -25,9 +26,9 @@ bool http_page_has_keys(struct slice path);
  * path is only that part. */
 struct slice http_page_path(const struct front *front, struct slice path);
 
-/* Returns false if the page has to wait for reports of other servers; then asks for them. They are
- * there when peers->reports.state is not REPORTS_ASKING any more. */
-bool http_page_is_ready(struct front *front, struct slice path);
+/* Requests the reports of other servers that the page lacks, and returns them. Call it again when
+ * their state is no longer REPORTS_ASKING. Returns NULL if the page can be written now. */
+const struct reports *http_page_awaits(struct front *front, struct slice path);
 
 /* Writes the page. If there is none at this path, it is a list of the paths, with status 404. */
 void http_page_write(struct front *front, struct slice path, struct http_page *ret_page);

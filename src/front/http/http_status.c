@@ -7,8 +7,8 @@
 
 static void put_state(const struct front *front, struct buf *out)
 {
-    static const char *const names[] = {"role",       "term",   "leader", "commit",   "applied",
-                                        "last_index", "digest", "keys",   "etcd_keys"};
+    static const char *const names[] = {"role",    "term",       "leader", "commit",
+                                        "applied", "last_index", "digest", "keys"};
     if (!view_of(front->node).is_recovered || view_keys(front->node) == NULL) {
         for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
             json_put_null(out, names[i]);
@@ -27,14 +27,22 @@ static void put_state(const struct front *front, struct buf *out)
     json_put_number(out, "last_index", view_of(front->node).last_index);
     json_put_hash(out, "digest", kv_digest(view_keys(front->node)));
     json_put_number(out, "keys", kv_key_count(view_keys(front->node)));
-    json_put_number(out, "etcd_keys",
-                    kv_database_counts(view_keys(front->node), ETCD_KEYS_DATABASE).stored);
+}
+
+static void put_etcd_keys(const struct front *front, struct buf *out)
+{
+    if (!view_of(front->node).is_recovered || view_keys(front->node) == NULL) {
+        json_put_null(out, "etcd_keys");
+    } else {
+        json_put_number(out, "etcd_keys",
+                        kv_database_counts(view_keys(front->node), ETCD_KEYS_DATABASE).stored);
+    }
 }
 
 static void put_health(struct front *front, struct buf *out)
 {
     struct health health;
-    health_check(front->node, &health);
+    health_check_redacted(front->node, &health);
     json_put_bool(out, "serves_reads", health.serves_reads);
     json_put_bool(out, "serves_writes", health.serves_writes);
     json_put_name(out, "problems");
@@ -64,6 +72,7 @@ void http_status_put(struct front *front, struct buf *out)
     json_put_number(out, "log_entries", stats.entries);
     json_put_number(out, "log_bytes", stats.bytes);
     put_health(front, out);
+    put_etcd_keys(front, out);
 }
 
 void http_status_write(struct front *front, struct buf *out)

@@ -472,6 +472,7 @@ static void shrink(struct client_connection *connection)
 }
 
 const struct protocol native_protocol = {
+    .name = "native",
     .begins_with = begins_with,
     .open = open_state,
     .close = close_state,

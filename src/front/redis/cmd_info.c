@@ -6,6 +6,7 @@
 #include "front/front.h"
 #include "front/redis/execute.h"
 #include "front/redis/info.h"
+#include "front/redis/replication/replication.h"
 #include "node/interface/migration.h"
 
 #include <inttypes.h>
@@ -35,6 +36,8 @@ static void info_etcd(struct front *front, struct buf *out)
 static void info_migration(struct front *front, struct buf *out)
 {
     struct migration migration;
+    buf_print(out, "migration_replicas:%zu\r\nmigration_replica_lag:%" PRIu64 "\r\n",
+              replication_count(front), replication_lag(front));
     if (!view_migration(front->node, &migration)) {
         return;
     }

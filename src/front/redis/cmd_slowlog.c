@@ -131,6 +131,7 @@ static void after_replies(const struct redis_answered *answered)
                 pipeline_batch_arguments(&redis->batch, request, &decoder);
             const struct slow_request slow = {
                 .request = arguments,
+                .command = request->form.row->name,
                 .is_about_keys =
                     request->kind == REPLY_STORE &&
                     (request->form.row->flags &

@@ -1,13 +1,16 @@
-/* The durations of each command's requests, for the page /metrics and for those who look at what
- * clients do. */
+/* What Redis clients do, for the metrics, `top` and the web page. */
 #include "front/redis/connection.h"
 
+#include "base/json.h"
+#include "base/metrics_text.h"
 #include "front/front.h"
 #include "front/http/metrics.h"
 #include "front/redis/replication/replication.h"
 #include "wire/activity.h"
 
 #include <stdlib.h>
+
+enum { SLOW_REQUESTS_SHOWN = 5 };
 
 static void merge(struct histogram *histogram, const struct histogram *other)
 {
@@ -40,7 +43,29 @@ void redis_write_metrics(struct front *front, struct buf *out)
         }
     }
     free(durations);
+    metric_gauge(out, "kvapp_blocked_clients",
+                 "Redis clients that wait in a blocking command, such as BLPOP.",
+                 redis_blocked_count(front));
+    metric_counter(out, "kvapp_slow_requests_total", "Redis requests that were added to SLOWLOG.",
+                   front->redis->slowlog.next_id);
     replication_write_metrics(front, out);
+}
+
+void redis_put_panels(struct front *front, struct buf *out)
+{
+    const struct slowlog *slowlog = &front->redis->slowlog;
+    json_put_number(out, "blocked_clients", redis_blocked_count(front));
+    replication_put_panel(front, out);
+    if (slowlog->count == 0) {
+        json_put_null(out, "slow");
+        return;
+    }
+    json_put_name(out, "slow");
+    buf_put_u8(out, '{');
+    json_put_number(out, "total", slowlog->next_id);
+    json_put_name(out, "newest");
+    slowlog_put_json(slowlog, SLOW_REQUESTS_SHOWN, io_wall_ms(front->io) / 1000, out);
+    buf_put_u8(out, '}');
 }
 
 uint32_t redis_put_commands(const struct front *front, struct buf *out)

@@ -396,6 +396,7 @@ static void shrink(struct client_connection *connection)
 }
 
 const struct protocol redis_protocol = {
+    .name = "redis",
     .begins_with = begins_with,
     .open = open_state,
     .close = close_state,
@@ -409,6 +410,7 @@ const struct protocol redis_protocol = {
     .memory = memory,
     .shrink = shrink,
     .write_metrics = redis_write_metrics,
+    .put_panels = redis_put_panels,
     .put_commands = redis_put_commands,
     .count_commands = redis_count_commands,
 };

@@ -50,6 +50,7 @@ void info_stats(struct front *front, struct buf *out)
               "\r\ntracking_total_prefixes:%zu\r\n",
               tracking->keys.table.count, tracking->keys.item_count,
               tracking->prefixes.table.count);
+    buf_print(out, "kvapp_slow_requests:%" PRIu64 "\r\n", front->redis->slowlog.next_id);
 }
 
 /* Appends one line for each command that was sent, by the function `put`. */

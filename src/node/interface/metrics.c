@@ -158,6 +158,19 @@ static void write_state(const struct kvapp_node *node, struct buf *out)
                  kv_expiring_count(node->machine.kv));
 }
 
+static void write_cache(const struct kvapp_node *node, struct buf *out)
+{
+    const struct metric_label labels[] = {
+        {"policy", kv_setting(node->machine.kv, SETTING_MAXMEMORY_POLICY)->text}, {0}};
+    metric_head(out, "kvapp_eviction_policy_info", "gauge", "The setting maxmemory-policy.");
+    metric_value(out, "kvapp_eviction_policy_info", labels, 1);
+    if (memory_limit_max(&node->memory) != 0) {
+        metric_gauge(out, "kvapp_memory_limit_bytes",
+                     "The setting maxmemory, or else --memory-max.",
+                     memory_limit_max(&node->memory));
+    }
+}
+
 static void write_keys(const struct kvapp_node *node, struct buf *out)
 {
     const struct key_counts *keys = &node->apply.keys;
@@ -213,6 +226,7 @@ void view_write_metrics(struct kvapp_node *node, struct buf *out)
     }
     if (!node->load.has_dropped_state) {
         write_state(node, out);
+        write_cache(node, out);
         write_migration(node, out);
     }
 }

@@ -2,15 +2,52 @@
 
 #include "node/interface/view.h"
 
+/* Turns "redis://user:password@host:6379?query" into "redis://host:6379". */
+static void redact_source(char *source)
+{
+    char *scheme_end = source + strspn(source, "abcdefghijklmnopqrstuvwxyz+");
+    char *host = strncmp(scheme_end, "://", 3) == 0 ? scheme_end + 3 : source;
+    const char *at = strrchr(host, '@');
+    if (at != NULL) {
+        memmove(host, at + 1, strlen(at + 1) + 1);
+    }
+    host[strcspn(host, "?")] = '\0';
+}
+
+/* Turns "xack: NOGROUP No such key 'jobs'" into "xack: NOGROUP". */
+static void redact_error(char *error)
+{
+    char *reason = strstr(error, ": ");
+    if (reason != NULL) {
+        const size_t code_size = strspn(reason + 2, "ABCDEFGHIJKLMNOPQRSTUVWXYZ");
+        reason[code_size > 1 ? 2 + code_size : 0] = '\0';
+    }
+}
+
+static const struct map *readable_map(const struct kvapp_node *node)
+{
+    return view_of(node).is_recovered ? view_map(node) : NULL;
+}
+
+bool view_next_link(const struct kvapp_node *node, struct source_link *link)
+{
+    const struct map *map = readable_map(node);
+    if (map == NULL || !link_next(map, link)) {
+        return false;
+    }
+    redact_source(link->source);
+    redact_error(link->error);
+    return true;
+}
+
 bool view_migration(struct kvapp_node *node, struct migration *ret_migration)
 {
-    const struct map *map = view_of(node).is_recovered ? view_map(node) : NULL;
-    if (map == NULL) {
+    if (readable_map(node) == NULL) {
         return false;
     }
     const uint64_t now_ms = view_time_ms(node);
     struct migration migration = {0};
-    for (struct source_link link = {0}; link_next(map, &link);) {
+    for (struct source_link link = {0}; view_next_link(node, &link);) {
         const uint64_t silent_ms = now_ms > link.noted_ms ? now_ms - link.noted_ms : 0;
         const bool is_broken = link.error[0] != '\0';
         if (migration.broken == 0 && (is_broken || silent_ms >= migration.silent_ms)) {

@@ -1,4 +1,8 @@
-/* A summary of a running migration (values/links.h), for health, INFO and the metrics. */
+/*
+ * A running migration (values/links.h), for health, INFO, the metrics and the web page. Their
+ * readers may have no access to keys, so links are redacted: a source has no credentials, and an
+ * error has only the command and the error code. KV.FOLLOWING returns the full texts.
+ */
 #ifndef NODE_INTERFACE_MIGRATION_H
 #define NODE_INTERFACE_MIGRATION_H
 
@@ -18,5 +22,8 @@ struct migration {
 
 /* Returns false while the state cannot be read: see view_map. */
 bool view_migration(struct kvapp_node *node, struct migration *ret_migration);
+
+/* As link_next. Returns false while the state cannot be read. */
+bool view_next_link(const struct kvapp_node *node, struct source_link *link);
 
 #endif

@@ -161,6 +161,16 @@ bool quarantine_explain_suspects(const struct quarantine *quarantine,
     return true;
 }
 
+/* The key may contain quotes, but the rest of the sentence has none. */
+void quarantine_remove_key(char *sentence)
+{
+    char *key = strstr(sentence, " on key \"");
+    if (key != NULL) {
+        const char *rest = strrchr(key, '"') + 1;
+        memmove(key, rest, strlen(rest) + 1);
+    }
+}
+
 /* ---- the operator's VOID ---- */
 
 static void describe_plan(const struct quarantine *quarantine, const struct testimony *testimony,

@@ -24,6 +24,8 @@ bool quarantine_explain_held(const struct quarantine *quarantine,
                              char ret_text[HEALTH_SENTENCE_SIZE]);
 bool quarantine_explain_suspects(const struct quarantine *quarantine,
                                  char ret_text[HEALTH_SENTENCE_SIZE]);
+/* Removes the name of the key from one of these two sentences. */
+void quarantine_remove_key(char *sentence);
 
 /*
  * Leader: appends what voiding the entry `index` would do and could lose. 0 stands for the held

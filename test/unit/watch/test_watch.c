@@ -99,9 +99,9 @@ static void the_first_scene_explains_each_step(void **state)
 {
     (void)state;
     expect_story("election", 5,
-                 (const char *const[]){"follower -> pre-candidate", "ran out first",
+                 (const char *const[]){"follower -> pre-candidate", "timed out first",
                                        "becomes a candidate", "elected in term 1",
-                                       "Two votes of three", "\"from\":0,", "put key-01",
+                                       "two of three votes", "\"from\":0,", "put key-01",
                                        "commit 3:1", "\"to\":0,", "the leader commits it", NULL});
 }
 
@@ -144,8 +144,8 @@ static void a_leader_without_a_majority_commits_nothing(void **state)
 {
     (void)state;
     expect_story("cut-off", 14,
-                 (const char *const[]){"reaches no other server", "a client writes a key",
-                                       "elected in term 2", "put key-02: OK", "truncates", NULL});
+                 (const char *const[]){"is isolated", "a client writes a key", "elected in term 2",
+                                       "put key-02: OK", "truncates", NULL});
 }
 
 static void figure_8_overwrites_an_entry_that_a_majority_had(void **state)
@@ -154,7 +154,7 @@ static void figure_8_overwrites_an_entry_that_a_majority_had(void **state)
     expect_story("figure-8", 20,
                  (const char *const[]){"elected in term 1", "elected in term 2",
                                        "elected in term 3", "not committed: ", "elected in term 4",
-                                       "truncates", "all links are good again", NULL});
+                                       "truncates", "all links are restored", NULL});
 }
 
 static void a_server_that_was_away_gets_a_snapshot(void **state)
@@ -220,7 +220,7 @@ static void an_order_changes_the_course_of_a_scene(void **state)
     assert_null(missing(seen, (const char *const[]){"server 2 is killed", "server 3 is killed",
                                                     "no quorum replied", NULL}));
     assert_null(strstr(seen, "put key-02: OK"));
-    assert_null(strstr(seen, "The leader dies"));
+    assert_null(strstr(seen, "the leader, crashes"));
     free(seen);
 }
 
@@ -234,7 +234,7 @@ static void impossible_orders_say_why(void **state)
         uint32_t other;
         const char *sentence;
     } orders[] = {
-        {WATCH_START, 1, 0, "is running already"},
+        {WATCH_START, 1, 0, "is already running"},
         {WATCH_DAMAGE, 1, 0, "more keys first"},
         {WATCH_KILL, 7, 0, "there is no such server"},
         {WATCH_CUT, 1, 1, "a link has two ends"},

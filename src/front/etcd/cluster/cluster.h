@@ -23,8 +23,9 @@ uint64_t etcd_database_quota(const struct front *front);
 /* The write_metrics of gRPC. It is the last protocol, so other metrics may follow its requests. */
 void etcd_write_metrics(struct front *front, struct buf *out);
 
-/* Appends the fields of INFO etcd. */
+/* Append the fields of INFO etcd, and the same figures for the web page. */
 void etcd_write_info(struct front *front, struct buf *out);
+void etcd_put_panels(struct front *front, struct buf *out);
 
 extern const struct etcd_service etcd_cluster_service;
 extern const struct etcd_service etcd_maintenance_service;

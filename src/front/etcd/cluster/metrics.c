@@ -1,4 +1,5 @@
 /* Figures under the names that dashboards and alerts for etcd look for. */
+#include "base/json.h"
 #include "base/metrics_text.h"
 #include "etcd/keyspace.h"
 #include "front/etcd/cluster/cluster.h"
@@ -103,6 +104,11 @@ static uint64_t count_watchers(const struct front *front)
     return count;
 }
 
+static uint64_t compacted_revision(const struct map *map)
+{
+    return etcd_compacted(map) < 0 ? 0 : (uint64_t)etcd_compacted(map);
+}
+
 static void write_state(const struct front *front, const struct map *map, struct buf *out)
 {
     metric_gauge(out, "etcd_mvcc_db_total_size_in_bytes",
@@ -125,8 +131,8 @@ static void write_state(const struct front *front, const struct map *map, struct
     metric_gauge(out, "etcd_debugging_mvcc_current_revision",
                  "The current revision of the etcd keyspace.", (uint64_t)etcd_revision(map));
     metric_gauge(out, "etcd_debugging_mvcc_compact_revision",
-                 "The revision of the last compaction.",
-                 etcd_compacted(map) < 0 ? 0 : (uint64_t)etcd_compacted(map));
+                 "The revision of the last compaction.", compacted_revision(map));
+    metric_gauge(out, "kvapp_etcd_leases", "Leases in the etcd keyspace.", etcd_leases_count(map));
 }
 
 void etcd_write_metrics(struct front *front, struct buf *out)
@@ -154,16 +160,32 @@ void etcd_write_info(struct front *front, struct buf *out)
     if (map == NULL) {
         return;
     }
-    uint64_t leases = 0;
-    struct etcd_lease_walk walk;
-    etcd_leases_begin(&walk, map, 0);
-    for (struct etcd_lease lease; etcd_leases_next(&walk, &lease);) {
-        leases++;
-    }
     buf_print(out,
               "etcd_keys:%" PRIu64 "\r\netcd_revision:%" PRId64
-              "\r\netcd_compacted_revision:%" PRId64 "\r\netcd_leases:%" PRIu64
+              "\r\netcd_compacted_revision:%" PRIu64 "\r\netcd_leases:%" PRIu64
               "\r\netcd_watchers:%" PRIu64 "\r\n",
-              etcd_sizes(map).keys, etcd_revision(map),
-              etcd_compacted(map) < 0 ? 0 : etcd_compacted(map), leases, count_watchers(front));
+              etcd_sizes(map).keys, etcd_revision(map), compacted_revision(map),
+              etcd_leases_count(map), count_watchers(front));
+}
+
+void etcd_put_panels(struct front *front, struct buf *out)
+{
+    const struct map *map = view_map(front->node);
+    if (map == NULL) {
+        return;
+    }
+    const uint64_t leases = etcd_leases_count(map);
+    const uint64_t watchers = count_watchers(front);
+    if (etcd_revision(map) <= 1 && leases + watchers == 0) {
+        json_put_null(out, "etcd");
+        return;
+    }
+    json_put_name(out, "etcd");
+    buf_put_u8(out, '{');
+    json_put_number(out, "keys", etcd_sizes(map).keys);
+    json_put_number(out, "revision", (uint64_t)etcd_revision(map));
+    json_put_number(out, "compacted_revision", compacted_revision(map));
+    json_put_number(out, "leases", leases);
+    json_put_number(out, "watchers", watchers);
+    buf_put_u8(out, '}');
 }

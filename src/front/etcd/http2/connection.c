@@ -299,6 +299,7 @@ static size_t memory(const struct client_connection *connection)
 }
 
 const struct protocol http2_protocol = {
+    .name = "etcd",
     .preface = "PRI * HTTP/2.0",
     .has_probes = true,
     .open = open_state,
@@ -313,6 +314,7 @@ const struct protocol http2_protocol = {
     .memory = memory,
     .write_metrics = etcd_write_metrics,
     .write_info = etcd_write_info,
+    .put_panels = etcd_put_panels,
     .put_commands = call_stats_put,
     .count_commands = call_stats_count,
 };

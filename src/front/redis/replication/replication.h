@@ -26,6 +26,12 @@ void replication_put_stats(const struct front *front, struct buf *out);
 /* Appends an array for each replica, as ROLE has them. */
 void replication_put_role(const struct front *front, const struct resp_writer *writer);
 
+/* Returns the bytes of the stream that the slowest replica has not acknowledged. */
+uint64_t replication_lag(const struct front *front);
+
 void replication_write_metrics(const struct front *front, struct buf *out);
+
+/* Appends "replicas": see front/http/panels.h. */
+void replication_put_panel(const struct front *front, struct buf *out);
 
 #endif

@@ -2,6 +2,7 @@
 #include "front/redis/replication/replica.h"
 
 #include "base/amounts.h"
+#include "base/json.h"
 #include "base/metrics_text.h"
 #include "front/redis/execute.h"
 
@@ -97,10 +98,9 @@ void replication_put_stats(const struct front *front, struct buf *out)
         replication->full_syncs, replication->partial_syncs, replication->refused_partial_syncs);
 }
 
-void replication_write_metrics(const struct front *front, struct buf *out)
+uint64_t replication_lag(const struct front *front)
 {
-    const struct replication *replication = front->redis->replication;
-    const struct backlog *backlog = &replication->stream.backlog;
+    const struct backlog *backlog = &front->redis->replication->stream.backlog;
     uint64_t slowest = backlog->end;
     for (const struct replica *at = NULL; (at = next_replica(front, at)) != NULL;) {
         if (at->state != REPLICA_JOINING) {
@@ -108,11 +108,38 @@ void replication_write_metrics(const struct front *front, struct buf *out)
             slowest = least(slowest, acknowledges ? at->acked_offset : at->offset);
         }
     }
+    return backlog->end - slowest;
+}
+
+void replication_put_panel(const struct front *front, struct buf *out)
+{
+    uint64_t online = 0;
+    for (const struct replica *at = NULL; (at = next_replica(front, at)) != NULL;) {
+        online += at->state == REPLICA_ONLINE;
+    }
+    if (replication_count(front) == 0) {
+        json_put_null(out, "replicas");
+        return;
+    }
+    json_put_name(out, "replicas");
+    buf_put_u8(out, '{');
+    json_put_number(out, "count", replication_count(front));
+    json_put_number(out, "online", online);
+    json_put_number(out, "lag_bytes", replication_lag(front));
+    json_put_number(out, "full_syncs", front->redis->replication->full_syncs);
+    json_put_number(out, "dropped", front->redis->replication->dropped);
+    buf_put_u8(out, '}');
+}
+
+void replication_write_metrics(const struct front *front, struct buf *out)
+{
+    const struct replication *replication = front->redis->replication;
+    const struct backlog *backlog = &replication->stream.backlog;
     metric_gauge(out, "kvapp_redis_replicas", "Redis replicas that are connected to this server.",
                  replication_count(front));
     metric_gauge(out, "kvapp_redis_replica_lag_bytes",
                  "Bytes of the replication stream that the slowest replica has not acknowledged.",
-                 backlog->end - slowest);
+                 replication_lag(front));
     metric_gauge(out, "kvapp_redis_backlog_bytes",
                  "Bytes of the replication stream that this server keeps in memory.",
                  backlog->end - backlog->begin);
