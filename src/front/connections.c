@@ -202,22 +202,34 @@ static const struct protocol *protocol_by_byte(const struct port *port, uint8_t 
     return *protocol;
 }
 
-/* Chooses the protocol, unless the bytes so far are only the start of the preface. Returns the
- * bytes that have arrived before these. */
+/* Returns the only protocol whose preface the connection may be sending. */
+static const struct protocol *protocol_by_preface(const struct client_connection *connection)
+{
+    const struct port *port = connection->port;
+    const bool may_want_ticket = port->ticket != NULL && !connection->is_at_etcd_port &&
+                                 connection->first_byte == (uint8_t)port->ticket->preface[0];
+    return may_want_ticket ? port->ticket : port->grpc;
+}
+
+/* Chooses the protocol, unless the bytes so far are only the start of a preface. Returns the bytes
+ * that have arrived before these. */
 static struct slice choose_protocol(struct client_connection *connection, struct slice bytes)
 {
     const struct port *port = connection->port;
-    const struct slice earlier = slice_of(port->grpc->preface, connection->preface_size);
-    const struct slice missing = slice_of_string(port->grpc->preface + earlier.size);
+    if (connection->preface_size == 0) {
+        connection->first_byte = bytes.data[0];
+    }
+    const struct protocol *prefaced = protocol_by_preface(connection);
+    const struct slice earlier = slice_of(prefaced->preface, connection->preface_size);
+    const struct slice missing = slice_of_string(prefaced->preface + earlier.size);
     if (slice_has_prefix(bytes, missing)) {
-        use_protocol(connection, port->grpc);
+        use_protocol(connection, prefaced);
     } else if (slice_has_prefix(missing, bytes)) {
         connection->preface_size += (uint8_t)bytes.size;
     } else if (connection->is_at_etcd_port) {
         use_protocol(connection, port->gateway);
     } else {
-        use_protocol(connection,
-                     protocol_by_byte(port, *(earlier.size > 0 ? earlier : bytes).data));
+        use_protocol(connection, protocol_by_byte(port, connection->first_byte));
     }
     return earlier;
 }

@@ -32,7 +32,8 @@ struct command_counts {
 
 /* How a protocol turns bytes into requests, and results into bytes. */
 struct protocol {
-    /* A protocol is known by its first byte, or by a longer preface. Only one has a preface. */
+    /* A protocol is known by its first byte, or by a longer preface. Prefaces differ in their
+     * first byte. */
     bool (*begins_with)(uint8_t byte);
     const char *preface;
     bool has_probes; /* It serves health probes on spare connections (spare.h). */
@@ -100,6 +101,7 @@ struct client_connection {
     bool is_at_etcd_port;
     struct spare *spare;  /* NULL: the connection is within the limits */
     uint8_t preface_size; /* how many bytes of a preface have arrived, while there is no protocol */
+    uint8_t first_byte;   /* which tells the prefaces apart */
     size_t unfinished;    /* bytes of a request that has not arrived completely (unfinished.h) */
     size_t call_memory;   /* bytes that its calls of etcd's API keep: etcd_call_count_memory */
     uint64_t active_us;   /* when it last received bytes, or was resumed */

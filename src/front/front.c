@@ -32,6 +32,7 @@ void front_free(struct front *front)
     native_stats_done(&front->native_stats);
     audit_done(&front->audit);
     activity_free(front->activity);
+    free(front->recent_reads);
     free(front->clients);
     free(front->http);
     free(front);

@@ -49,7 +49,8 @@ struct port {
     struct io_accept accept;
     const struct protocol *protocols[PROTOCOLS_MAX]; /* in the order in which they are asked; the
                                                         last one is followed by NULL */
-    const struct protocol *grpc; /* the last of `protocols`, but its preface is tried first */
+    const struct protocol *grpc;   /* the last of `protocols`, but its preface is tried first */
+    const struct protocol *ticket; /* has a preface too: http/browse/ticket.h. May be NULL. */
     /* The etcd port is a second entrance to the clients' port. A connection that does not begin
      * with the preface of gRPC speaks `gateway` there. */
     struct io_listeners etcd_listeners;
@@ -82,6 +83,8 @@ struct front {
      * connect. NULL: there is none. */
     struct port *http;
     char http_address[ADDRESS_SIZE_MAX + 16]; /* where browsers find it; "" if there is none */
+    char browse_ticket[33];                   /* http/browse/ticket.h */
+    struct recent_reads *recent_reads;        /* http/browse/read_log.h; NULL until first used */
 
     struct client_buffers buffers;
     struct audit audit;

@@ -3,10 +3,11 @@
 import { drawVerdict, problemsOf, verdictOf } from './cluster_health.js';
 import { becomeVisible, element, fetchData, formatCount, show, sleep } from './common.js';
 import {
-    Refusal, addressOf, ask, bytesOfText, currentState, link, listState, loginHeaders, setLogin,
+    Refusal, addressOf, ask, basicLoginHeaders, bytesOfText, currentState, link, listState,
+    setLogin, shareLogin,
 } from './keys_api.js';
 import { decodeUtf8 } from './keys_bytes.js';
-import { drawList, loadList } from './keys_list.js';
+import { drawList, keyspaceName, loadList } from './keys_list.js';
 import { drawHeading, drawValue, loadValue } from './keys_value.js';
 
 const PERIOD_MS = 2000;
@@ -17,7 +18,7 @@ const field = place('search').elements.text;
 
 let state = {};
 let page = null; // of the list
-const keyspaces = { 0: { keyspaces: [{ db: '0' }] }, etcd: { keyspaces: [{ db: 'etcd' }] } };
+let overview = { keyspaces: [], etcd_has_users: true }; // the last response about keyspaces
 const tasks = new Map(); // by name: {identity, stop}
 
 function sentenceOf({ message }) {
@@ -39,7 +40,7 @@ function showLogin(refusal) {
 // ---- tasks ----
 
 // Calls `load` until it returns false or is denied. Denials are not repeated, because the server
-// counts wrong passwords and writes each denial to the audit log.
+// counts wrong passwords.
 async function repeat(load, onRefusal, signal) {
     for (let goesOn = true; goesOn && !signal.aborted; await becomeVisible()) {
         try {
@@ -81,23 +82,54 @@ function showRefusal(id, refusal, heading) {
 
 // ---- the parts of the page ----
 
+// Returns the keyspaces to choose from. One that needs another login may have keys.
+function keyspacesToOffer() {
+    const { keyspaces, etcd_has_users: etcdHasUsers } = overview;
+    const names = new Set(['0', ...keyspaces.filter(({ keys }) => keys !== 0).map(({ db }) => db),
+        state.db, ...(etcdHasUsers ? ['etcd'] : [])]);
+    return [...names].sort((one, other) => one.localeCompare(other, 'en', { numeric: true }))
+        .map((db) => keyspaces.find((keyspace) => keyspace.db === db) ?? { db });
+}
+
 function showKeyspaces() {
-    const all = [...keyspaces[0].keyspaces, ...keyspaces.etcd.keyspaces];
-    show(place('keyspaces'), all
-        .filter(({ db, keys }) => keys !== 0 || db === state.db || db === '0')
-        .map(({ db, keys }) => link({ db, search: state.search },
-            { 'aria-current': db === state.db && 'true' }, db === 'etcd' ? 'etcd' : `db ${db}`,
+    show(place('keyspaces'), keyspacesToOffer().map(({ db, keys }) =>
+        link({ db, search: state.search }, { 'aria-current': db === state.db && 'true' },
+            keyspaceName(db),
             keys === undefined ? null : element('small', { class: 'number' }, formatCount(keys)))));
-    const { user } = keyspaces[state.db === 'etcd' ? 'etcd' : 0];
-    show(place('user'), user === undefined ? 'read-only' : `read-only, as ${user}`, ' ',
+    const { user } = overview;
+    show(place('user'), user === undefined ? 'read-only' : [`read-only, as ${user} `,
         element('button', { type: 'button', click: () => showLogin({ message: 'choose a user' }) },
-            'Switch user'));
+            'Switch user')]);
+}
+
+function showList() {
+    show(place('list'), drawList(page, state, keyspacesToOffer()));
 }
 
 async function loadKeyspaces(db, signal) {
-    keyspaces[db] = await ask('keyspaces', { db }, signal);
+    overview = await ask('keyspaces', { db }, signal);
+    if (!overview.etcd_has_users) {
+        shareLogin(db);
+    }
     showKeyspaces();
-    return true;
+}
+
+function watchKeyspaces() {
+    const db = state.db === 'etcd' ? 'etcd' : '0';
+    keepRunning('keyspaces', db, async (signal) => {
+        await loadKeyspaces(db, signal);
+        // A store that has only etcd's keys opens with those.
+        const used = overview.keyspaces.filter(({ keys }) => keys > 0);
+        if (location.hash === '' && used.length === 1 && used[0].db === 'etcd') {
+            location.replace(addressOf({ db: 'etcd' }));
+        }
+        return true;
+    }, (refusal) => {
+        if (refusal.status === 401) {
+            overview = { ...overview, user: undefined };
+            showKeyspaces();
+        }
+    });
 }
 
 function watchList() {
@@ -107,13 +139,13 @@ function watchList() {
         page = { entries: [], isDone: false };
     }
     if (page !== null) {
-        show(place('list'), drawList(page, state));
+        showList();
     }
     keepRunning('list', identity, async (signal) => {
         await loadList(shown, signal, (part) => {
             if (!signal.aborted && (part.isDone || !page?.isDone)) {
                 page = part;
-                show(place('list'), drawList(page, state));
+                showList();
             }
         });
         return !shown.search;
@@ -152,13 +184,14 @@ function showState() {
         showLogin(null);
     }
     showKeyspaces();
+    watchKeyspaces();
     watchList();
     watchValue();
 }
 
 // The verdict needs +info, which a user of this page may lack. It is then left out.
 async function loadHealth(signal) {
-    const reply = await fetchData('cluster', { signal, headers: loginHeaders('0') })
+    const reply = await fetchData('cluster', { signal, headers: basicLoginHeaders() })
         .catch(() => null);
     const answer = reply?.ok ? await reply.json().catch(() => null) : null;
     place('health').hidden = answer === null;
@@ -168,22 +201,8 @@ async function loadHealth(signal) {
     return reply === null || reply.ok || reply.status >= 500;
 }
 
-function watchKeyspaces(db) {
-    keepRunning(`keyspaces ${db}`, db, async (signal) => {
-        await loadKeyspaces(db, signal);
-        // A store that has only etcd's keys opens with those.
-        if (location.hash === '' && keyspaces.etcd.keyspaces[0].keys > 0 &&
-            keyspaces[0].keyspaces.every(({ keys }) => keys === 0)) {
-            location.replace(addressOf({ db: 'etcd' }));
-        }
-        return true;
-    }, () => {});
-}
-
 function start() {
     showState();
-    watchKeyspaces('0');
-    watchKeyspaces('etcd');
     keepRunning('health', 'health', loadHealth, () => {});
 }
 
@@ -193,7 +212,7 @@ function start() {
 async function logIn(user, password) {
     [...tasks.keys()].forEach(stopTask);
     setLogin(state.db, user, password);
-    const refusal = await ask('keyspaces', { db: state.db }).then(() => null, (error) => error);
+    const refusal = await loadKeyspaces(state.db).then(() => null, (error) => error);
     if (refusal?.status === 401) {
         showLogin(refusal);
     } else {

@@ -24,6 +24,10 @@ export function factsOf({ type, length, size, ttl_ms: ttl, revision }) {
     ].filter((fact) => fact !== null).join(' · ');
 }
 
+export function keyspaceName(db) {
+    return db === 'etcd' ? 'etcd' : `db ${db}`;
+}
+
 export function drawType(type) {
     return type === undefined ? null : element('span', { class: 'pill accent' }, type);
 }
@@ -51,16 +55,21 @@ function drawPath({ db, prefix = '', search }) {
         search ? [' › ', drawName(patternOf(search))] : parts);
 }
 
-function drawStatus({ entries, total, visited, next, isDone }, state) {
+function drawNoMatch({ db, search }, keyspaces) {
+    return [`No key in ${keyspaceName(db)} matches. The search is case-sensitive.`,
+        keyspaces.filter((other) => other.db !== db && other.keys !== 0).map((other) =>
+            link({ db: other.db, search }, {}, `Search in ${keyspaceName(other.db)} ›`))];
+}
+
+function drawStatus({ entries, total, visited, next, isDone }, state, keyspaces) {
     const found = formatAmount(entries.length, 'match', 'matches');
     if (!isDone) {
         return [element('progress', total ? { max: total, value: visited } : {}),
             total ? `Searched ${formatCount(visited)} of ${formatAmount(total, 'key')}: ${found}`
-                : 'Searching…'];
+                : 'Loading…'];
     }
     if (state.search) {
-        return entries.length === 0
-            ? 'No key matches in this keyspace. The search is case-sensitive.'
+        return entries.length === 0 ? drawNoMatch(state, keyspaces)
             : `${found}${next === undefined ? '' : ' on this page'}`;
     }
     if (entries.length === 0) {
@@ -69,7 +78,7 @@ function drawStatus({ entries, total, visited, next, isDone }, state) {
     return total === undefined ? 'Updates live' : `${formatAmount(total, 'key')} · updates live`;
 }
 
-export function drawList(page, state) {
+export function drawList(page, state, keyspaces) {
     const pages = [
         state.start === undefined ? null
             : link({ ...listState(state), start: undefined }, {}, '« First page'),
@@ -77,7 +86,7 @@ export function drawList(page, state) {
             ? link({ ...listState(state), start: page.next }, {}, 'Next page »') : null,
     ];
     return [drawPath(state),
-        element('p', { class: 'quiet status number' }, drawStatus(page, state)),
+        element('p', { class: 'quiet status number' }, drawStatus(page, state, keyspaces)),
         element('ul', {}, page.entries.map((entry) => element('li', {}, drawEntry(entry, state)))),
         element('p', { class: 'pager' }, pages)];
 }

@@ -15,10 +15,12 @@ extern const struct page_file page_files[];
 
 /* HTTP headers for these files and for the data that they load, each with its line end. The browser
  * then runs no script and loads nothing but what comes from the same server, and other sites can
- * neither frame the page nor read it. */
-#define PAGE_HEADERS                                                                               \
+ * neither frame the page nor read it. `sources` are further origins from which scripts may fetch,
+ * each after a space. */
+#define PAGE_HEADERS PAGE_HEADERS_WITH("")
+#define PAGE_HEADERS_WITH(sources)                                                                 \
     "Content-Security-Policy: default-src 'none'; script-src 'self'; style-src 'self'; "           \
-    "connect-src 'self'; img-src 'self' data:; base-uri 'none'; form-action 'none'; "              \
+    "connect-src 'self'" sources "; img-src 'self' data:; base-uri 'none'; form-action 'none'; "   \
     "frame-ancestors 'none'\r\n"                                                                   \
     "X-Frame-Options: DENY\r\n"                                                                    \
     "X-Content-Type-Options: nosniff\r\n"                                                          \

@@ -10,94 +10,134 @@ sys.path[:0] = [os.path.join(TESTS, "lib"), os.path.join(TESTS, "etcd")]
 
 import resp
 from browser import ENTER, TAB, Browser
-from cluster import Environment
+from browsing import add_sessions, reverse_proxy, session_key
+from cluster import Environment, Server
 from tap import case, expect, expect_equal, run
-from web_pages import HAS_TEXT, opened, take_pictures
+from web_pages import HAS_TEXT, SCREENS, click_link, opened, search_keys, take_pictures
 
 import etcd
 
-CLICK = """const found = [...document.querySelectorAll(arguments[0])]
-        .find((node) => node.checkVisibility() && node.innerText.includes(arguments[1]));
-    found?.click();
-    return found !== undefined;"""
+SESSIONS = 1_000_000
+CLICKS_MAX = 4
 MARKUP = b"<img src=x onerror=alert(1)>\x1b\xff\xe2\x80\xae\xc3\xa9"
 SHOWN = r"<img src=x onerror=alert(1)>\x1b\xff\xe2\x80\xae" + "\u00e9"
+COUNT_CLICKS = """window.clicks = 0;
+    window.countClick ??= () => window.clicks++;
+    addEventListener('click', window.countClick, true);"""
+IS_IN_VIEW = """const texts = document.createTreeWalker(document.querySelector('#value'),
+        NodeFilter.SHOW_TEXT);
+    while (texts.nextNode() && !texts.currentNode.data.includes(arguments[0]));
+    const box = texts.currentNode.parentElement.getBoundingClientRect();
+    return texts.currentNode.data?.includes(arguments[0]) && box.height > 0 && box.top >= 0 &&
+        box.top < innerHeight;"""
 
 
-def click(browser: Browser, place: str, text: str) -> None:
-    browser.wait(CLICK, place + " a", text)
-
-
-def search(browser: Browser, text: str) -> None:
-    browser.click("#search input")
-    browser.run("document.querySelector('#search input').select()")
-    browser.press(*text, ENTER)
-
-
-def fill(client: resp.Connection) -> None:
-    for at in range(0, 100_000, 1000):
-        client.ask("MSET", *(word for n in range(at, at + 1000) for word in (
-            "session:%08x" % (n * 2654435761 % 2**32),
-            json.dumps({"user": n, "cart": [2**63 + 1], "theme": "dark"}))))
-    client.ask("HSET", "user:7", "name", "Ada", "plan", "pro", MARKUP, MARKUP)
-    client.ask("SET", MARKUP, MARKUP, "EX", 7200)
-    client.ask("SET", "image:logo", bytes(range(256)) * 1000)
+def add_jobs(client: resp.Connection, field: bytes = b"template", group: bytes = b"senders") -> None:
     for number in range(1, 6):
-        client.ask("XADD", "jobs:mail", "%d-0" % number, "to", "user%d@example.com" % number)
-    client.ask("XGROUP", "CREATE", "jobs:mail", "senders", "0")
-    client.ask("XREADGROUP", "GROUP", "senders", "worker-1", "COUNT", 2,
+        client.ask("XADD", "jobs:mail", "%d-0" % (1_700_000_000_000 + number),
+                   "to", "user%d@example.com" % number, field, field + b"-welcome")
+    client.ask("XGROUP", "CREATE", "jobs:mail", group, "0")
+    client.ask("XREADGROUP", "GROUP", group, b"worker-" + group, "COUNT", 2,
                "STREAMS", "jobs:mail", ">")
 
 
-@case(timeout=180)
+def add_versions(server: Server) -> None:
+    etcd.post(server, "lease/grant", {"ID": 7, "TTL": 600})
+    for number in range(1, 6):
+        value = json.dumps({"replicas": number}).encode()
+        etcd.post(server, "kv/put", {"key": b"/config/api", "value": value,
+                                     "lease": 7 if number == 5 else 0})
+
+
+def solve(browser: Browser, text: str, links: list[str], wanted: list[str]) -> None:
+    """Searches from the first page, follows the links, and then sees the texts without scrolling."""
+    browser.run("location.hash = ''; scrollTo(0, 0)")
+    browser.wait(HAS_TEXT, "#list", "jobs:mail")
+    search_keys(browser, text)
+    browser.run(COUNT_CLICKS)
+    for link in links:
+        click_link(browser, "main", link)
+    for one in wanted:
+        browser.wait(IS_IN_VIEW, one)
+    expect(0 < browser.run("return window.clicks") <= CLICKS_MAX, "few clicks to find", text)
+
+
+@case(timeout=300)
 def a_session_a_stuck_job_and_old_versions_take_few_clicks(env: Environment):
     server = etcd.cluster(env, size=1).servers[0]
-    etcd.post(server, "lease/grant", {"ID": 7, "TTL": 600})
-    for number in range(1, 4):
-        etcd.post(server, "kv/put", {"key": b"/config/api", "value": b'{"replicas":%d}' % number,
-                                     "lease": 7 if number == 3 else 0})
-    with resp.Connection(server.client_address) as client, \
+    add_versions(server)
+    session = session_key(SESSIONS // 2)
+    tasks = {
+        "session": (session[-8:], [session], ['"user": %d' % (SESSIONS // 2)]),
+        "pending": ("mail", ["jobs:mail", "2 pending"], ["worker-senders", "user1@example.com"]),
+        "etcd": ("api", ["Search in etcd", "/config/api"],
+                 ['"replicas": %d' % number for number in (5, 4, 3)] + ["of 600 seconds left"]),
+    }
+    with resp.Connection(server.client_address, timeout=60) as client, \
             opened(env, "http://%s/" % server.http_address) as browser:
-        fill(client)
-        click(browser, "header", "Keys")
-        browser.wait(HAS_TEXT, "#list", "100,000 keys")
-        click(browser, "#list", SHOWN)
-        browser.wait(HAS_TEXT, "#value pre", SHOWN)
-        click(browser, "#list", "user:7")
-        browser.wait(HAS_TEXT, "#value table", SHOWN)
-        expect_equal(browser.run("return document.querySelectorAll('main img').length"), 0)
-        take_pictures(env, browser, "keys-hash")
-        click(browser, "#list", "image:logo")
-        click(browser, "#value", "Last")
-        browser.wait(HAS_TEXT, "#value", "to 256,000 of 256,000")
-        take_pictures(env, browser, "keys-hex")
-        click(browser, "#list", "session:")
-        client.ask("SET", "session:0", "new")
-        browser.wait(HAS_TEXT, "#list", "100,001 keys")
-        click(browser, "#list", "All keys")
-        browser.wait(HAS_TEXT, "#list", "jobs:mail")
+        add_sessions(client, SESSIONS)
+        add_jobs(client)
+        client.ask("HSET", "user:7", "name", "Ada", "plan", "pro")
+        click_link(browser, "header", "Keys")
+        browser.wait(HAS_TEXT, "#list", "1,000,000 keys")
         take_pictures(env, browser, "keys-tree")
-
-        search(browser, "9e3779b1")
-        click(browser, "#list", "session:9e3779b1")
-        browser.wait(HAS_TEXT, "#value", '"cart": [\n    9223372036854775809\n')
-        take_pictures(env, browser, "keys-session")
-
-        search(browser, "mail")
-        click(browser, "#list", "jobs:mail")
-        browser.wait(HAS_TEXT, "#value", "2 pending")
+        for name, task in tasks.items():
+            for screen in SCREENS.values():
+                browser.resize(*screen)
+                solve(browser, *task)
+            take_pictures(env, browser, "keys-" + name)
+        solve(browser, "mail", ["jobs:mail"], ["2 pending"])
         take_pictures(env, browser, "keys-stream")
-        click(browser, "#value", "2 pending")
-        browser.wait(HAS_TEXT, "#value", "worker-1")
-        expect("user1@example.com" in browser.text("#value"), "the job", browser.text("#value"))
-        take_pictures(env, browser, "keys-pending")
+        click_link(browser, "#list", "All keys")
+        click_link(browser, "#list", "session:")
+        client.ask("SET", "session:0", "new")
+        browser.wait(HAS_TEXT, "#list", "1,000,001 keys")
 
-        search(browser, "api")
-        click(browser, "#keyspaces", "etcd")
-        click(browser, "#list", "/config/api")
-        for text in '"replicas": 1', '"replicas": 2', '"replicas": 3', "of 600 seconds left":
+
+@case(timeout=120)
+def markup_and_invalid_bytes_are_shown_as_text(env: Environment):
+    server = etcd.cluster(env, size=1).servers[0]
+    etcd.post(server, "kv/put", {"key": MARKUP, "value": MARKUP})
+    with resp.Connection(server.client_address) as client, \
+            opened(env, "http://%s/keys.html" % server.http_address) as browser:
+        client.pipeline([("SET", MARKUP, MARKUP, "EX", 7200), ("RPUSH", "list", MARKUP),
+                         ("SADD", "set", MARKUP), ("ZADD", "ranking", 1, MARKUP),
+                         ("SET", "json", b'{"a":[9223372036854775809,"<img src=x>"]}'),
+                         ("SET", "image", bytes(range(256)) * 1000),
+                         ("HSET", "user:7", "name", "Ada", MARKUP, MARKUP)])
+        add_jobs(client, MARKUP, MARKUP)
+        click_link(browser, "#keyspaces", "db 0")
+        for links, text, picture in (
+                ([SHOWN], SHOWN, ""), (["list"], SHOWN, ""), (["set"], SHOWN, ""),
+                (["ranking"], SHOWN, ""), (["user:7"], SHOWN, "hash"),
+                (["json"], '9223372036854775809,\n    "<img src=x>"', ""),
+                (["image", "Last"], "to 256,000 of 256,000", "hex"),
+                (["jobs:mail", "2 pending"], "worker-" + SHOWN, ""), (["etcd", SHOWN], SHOWN, "")):
+            for link in links:
+                click_link(browser, "main", link)
+            browser.wait("return !document.querySelector('#value progress')")
             browser.wait(HAS_TEXT, "#value", text)
-        take_pictures(env, browser, "keys-etcd")
+            expect_equal(browser.run("return document.querySelectorAll('main img').length"), 0)
+            if picture:
+                take_pictures(env, browser, "keys-" + picture)
+
+
+@case(timeout=120)
+def a_proxy_shows_no_keys_and_a_restart_needs_no_reload(env: Environment):
+    server = env.cluster(size=1).servers[0]
+    resp.ask(server.client_address, "SET", "secret", "v")
+    with reverse_proxy(server) as port, \
+            opened(env, "http://localhost:%d/keys.html" % port, may_fail=True) as browser:
+        browser.wait(HAS_TEXT, "#list", "--http-browse anywhere")
+        expect("secret" not in browser.text("body"), "no key", browser.text("body"))
+        take_pictures(env, browser, "keys-proxy")
+        browser.console()  # It has the CORS error.
+        browser.open("http://%s/keys.html" % server.http_address)
+        browser.wait(HAS_TEXT, "#list", "secret")
+        server.terminate()
+        browser.wait(HAS_TEXT, "#list", "not responding")
+        server.start()
+        browser.wait(HAS_TEXT, "#list", "secret")
 
 
 @case(timeout=90)

@@ -49,6 +49,7 @@ static int transcribe(struct slice bytes, struct buf *out)
         check_inside(request.path, slice_of(head.data, size));
         check_inside(request.host, slice_of(head.data, size));
         check_inside(request.authorization, slice_of(head.data, size));
+        check_inside(request.browse_login, slice_of(head.data, size));
         buf_put_u64(out, size);
         buf_put_u64(out, request.body_size);
         buf_put_u8(out, (uint8_t)request.method);

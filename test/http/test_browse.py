@@ -1,20 +1,19 @@
 """The routes of the key browser: what they return, and to whom."""
 
 import base64
-import http.client
 import json
 import os
 import socket
 import ssl
 import sys
-import urllib.parse
 
 TESTS = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 sys.path[:0] = [os.path.join(TESTS, "lib"), os.path.join(TESTS, "etcd")]
 
 import resp
+from browsing import Viewer, fetch_ticket, get, raw, reverse_proxy
 from certificates import Authority
-from cluster import HOST, HTTP_OFFSET, Environment, Server
+from cluster import CLIENT_OFFSET, HOST, HTTP_OFFSET, Environment, Server
 from namespaces import add_address, enter_namespaces, need_namespaces
 from tap import case, expect, expect_equal, run, wait_until
 
@@ -22,59 +21,6 @@ import etcd
 
 REMOTE = "192.0.2.1"  # in the network namespace of the test
 ODD = b"<b>\x00\xff\xc3 %+&#\"\\"
-
-
-class Viewer:
-    """A client of the routes, with a login such as "alice:secret"."""
-
-    def __init__(self, server: Server, login: str = "", headers: dict | None = None,
-                 tls: ssl.SSLContext | None = None) -> None:
-        self.port, self.tls = server.port + HTTP_OFFSET, tls
-        self.headers = {"X-Requested-With": "test", **(headers or {})}
-        if login:
-            self.headers["Authorization"] = "Basic " + base64.b64encode(login.encode()).decode()
-
-    def ask(self, route: str, **parameters) -> tuple[int, str]:
-        connection = (http.client.HTTPSConnection(HOST, self.port, timeout=20, context=self.tls)
-                      if self.tls else http.client.HTTPConnection(HOST, self.port, timeout=20))
-        query = urllib.parse.urlencode({name.rstrip("_"): value
-                                        for name, value in parameters.items()})
-        try:
-            connection.request("GET", "/browse/%s?%s" % (route, query), headers={
-                name: value for name, value in self.headers.items() if value is not None})
-            response = connection.getresponse()
-            return response.status, response.read().decode("ascii")
-        finally:
-            connection.close()
-
-    def status(self, route: str = "keys", **parameters) -> int:
-        return self.ask(route, **parameters)[0]
-
-    def get(self, route: str, **parameters) -> dict:
-        status, text = self.ask(route, **parameters)
-        expect(status == 200 and "<" not in text, route, parameters, status, text[:200])
-        return json.loads(text)
-
-    def pages(self, route: str, **parameters) -> list[dict]:
-        pages = [self.get(route, **parameters)]
-        while "next" in pages[-1]:
-            pages.append(self.get(route, **parameters, from_=raw(pages[-1]["next"])))
-        return pages
-
-    def all(self, route: str, member: str, **parameters) -> list[dict]:
-        return [one for page in self.pages(route, **parameters) for one in page[member]]
-
-    def names(self, **parameters) -> list[tuple[bytes, int | None]]:
-        """Returns each key or folder with its count."""
-        return [(raw(entry.get("key", entry.get("prefix"))), entry.get("keys"))
-                for entry in self.all("keys", "entries", **parameters)]
-
-    def whole(self, **parameters) -> bytes:
-        return b"".join(raw(page["value"]["bytes"]) for page in self.pages("value", **parameters))
-
-
-def raw(escaped: str) -> bytes:
-    return urllib.parse.unquote_to_bytes(escaped)
 
 
 def send(server: Server, *commands) -> None:
@@ -87,9 +33,16 @@ def send(server: Server, *commands) -> None:
 
 def is_serving(server: Server) -> bool:
     try:
-        return resp.ask(server.client_address, "GET", "k") is None
+        reply = resp.ask(server.client_address, "GET", "k")
+        return not isinstance(reply, resp.Error) or reply.startswith(b"NOAUTH")
     except (OSError, resp.Closed):
         return False
+
+
+def restart(server: Server, *options: str) -> None:
+    server.terminate()
+    server.start(*options)
+    wait_until(lambda: is_serving(server), 20, "a restarted server")
 
 
 def populate(server: Server, prefix: str, count: int) -> None:
@@ -112,7 +65,8 @@ def the_tree_and_a_search_reach_every_key_at_a_follower(env: Environment):
     expect_equal(viewer.names(prefix=b"\xff:"), [(b"\xff:", None), (b"\xff:\xff", None)])
     expect_equal(viewer.names(db=3) + viewer.names(db=15), [(b"other", None)])
     expect_equal(viewer.get("keyspaces")["keyspaces"],
-                 [{"db": "0", "keys": 120_254}, {"db": "3", "keys": 1}])
+                 [{"db": "0", "keys": 120_254}, {"db": "3", "keys": 1},
+                  {"db": "etcd", "keys": 0}])
     facts = viewer.get("keys")["entries"][0]
     expect(facts["type"] == "string" and facts["size"] == 1 and 0 < facts["ttl_ms"] <= 100_000 and
            facts["revision"] > 0, facts)
@@ -178,6 +132,7 @@ def a_user_learns_nothing_of_hidden_keys_and_reads_are_audited(env: Environment)
     send(server, "SET secret v", "SET z:shared v", "HSET app:mine:h f v", "SET inbox:secret v",
          "ACL SETUSER alice on >pw %R~app:mine:* %W~inbox:* +@read -hgetall",
          "ACL SETUSER bob on >pw ~*:shared +@read", "ACL SETUSER monitor on >pw ~* +info",
+         "ACL SETUSER carol on >pw +scan (~z:* +get) (~app:mine:h +hgetall +select|2)",
          "ACL SETUSER default >chief")
     alice, bob, monitor = (Viewer(server, name + ":pw") for name in ("alice", "bob", "monitor"))
     expect_equal(alice.names(), [(b"app:", None)])
@@ -198,7 +153,12 @@ def a_user_learns_nothing_of_hidden_keys_and_reads_are_audited(env: Environment)
                   monitor.status("value", key="absent")], [403] * 6)
     expect_equal([Viewer(server, login).status() for login in ("", "alice:no", ":chief")],
                  [401, 401, 200])
-    expect_equal(alice.whole(key="app:mine:000007"), b"v")
+    carol = Viewer(server, "carol:pw")
+    expect_equal(carol.names(match="*"), [(b"app:mine:h", None), (b"z:shared", None)], "selectors")
+    expect_equal([carol.status("value", key=key) for key in ("z:shared", "app:mine:h", "secret")] +
+                 [carol.status(db=db) for db in (1, 2)], [200, 200, 403, 403, 200])
+    for viewer in alice, alice, Viewer(server, ":chief"), alice:
+        expect_equal(viewer.whole(key="app:mine:000007"), b"v")
     send(server, "AUTH chief", "ACL SETUSER alice off")
     expect_equal(alice.status(), 401)
     cluster.stop()
@@ -208,12 +168,15 @@ def a_user_learns_nothing_of_hidden_keys_and_reads_are_audited(env: Environment)
                    {"event": "read", "user": "bob", "match": "*"},
                    {"event": "refusal", "user": "bob", "name": "secret"}):
         expect(any(wanted.items() <= event.items() for event in events), wanted)
+    expect_equal([event["user"] for event in events if event.get("key") == "app:mine:000007"],
+                 ["alice", "default"], "one record for each user's repeated reads")
     expect(any(event.get("name") == "alice" and "error" in event for event in events),
            "the failed login")
 
 
 @case()
 def etcd_keys_have_history_and_leases_and_obey_roles(env: Environment):
+    need_namespaces()
     server = etcd.cluster(env, size=1).servers[0]
     viewer, key = Viewer(server), b"/app/\x00k"
     for number in range(25):
@@ -243,64 +206,125 @@ def etcd_keys_have_history_and_leases_and_obey_roles(env: Environment):
     expect_equal([Viewer(server, login).status(db="etcd")
                   for login in ("", "default:x", "app:no", "root:pw")], [401, 401, 401, 200])
     expect_equal(app.names(db="etcd"), [(b"/", None)])
+    expect_equal(Viewer(server, "root:pw").names(db="etcd"), [(b"/", 5)])
+    expect_equal((viewer.get("keyspaces")["keyspaces"], viewer.get("keyspaces")["etcd_has_users"]),
+                 ([{"db": "0", "keys": 0}], True), "what the open Redis side tells about etcd")
     expect_equal(app.names(db="etcd", prefix="/"), [(b"/app/", 2), (b"/z", None)])
     expect_equal(app.get("keyspaces", db="etcd")["keyspaces"], [{"db": "etcd"}])
     expect_equal([app.status("value", db="etcd", key=name) for name in (key, "/secret/a", "/no")],
                  [200, 403, 403])
-
-
-def status_of(server: Server, version: bytes, source: str) -> int:
-    """Of a request that claims to be for localhost."""
-    with socket.create_connection((HOST, server.port + HTTP_OFFSET), 10, (source, 0)) as connection:
-        connection.sendall(b"GET /browse/keys HTTP/%s\r\nHost: localhost\r\n"
-                           b"X-Requested-With: test\r\n\r\n" % version)
-        return int(connection.makefile("rb").readline().split()[1])
+    restart(server, "--listen", "0.0.0.0:%d" % server.port)
+    expect_equal([Viewer(server, login, "").status(db=db) for login in ("", "app:pw")
+                  for db in ("etcd", 0)], [401, 401, 200, 401], "without a ticket")
 
 
 @case()
-def without_a_password_only_this_machine_may_browse(env: Environment):
-    need_namespaces()
-    add_address(1, REMOTE)
-    remote = [{"X-Forwarded-For": "192.0.2.1"}, {"Forwarded": "for=192.0.2.1"}, {"Via": "1.1 p"},
-              {"Host": "192.0.2.1"}]
+def only_the_servers_own_page_gets_a_ticket(env: Environment):
     server = env.cluster(size=1).servers[0]
-    send(server, "ACL SETUSER alice on >pw ~* +@all", "ACL SETUSER guest on nopass ~* +@all")
+    client_port, http_port = server.port + CLIENT_OFFSET, server.port + HTTP_OFFSET
+    ticket, client_origin = fetch_ticket(server), "http://" + server.client_address
+    for origin, is_own in (("http://localhost:%d", True), ("https://[::1]:%d", True),
+                           ("http://rebound.example:%d", False), ("http://localhost:1%d", False),
+                           ("http://localhost.example:%d", False), ("ftp://localhost:%d", False),
+                           ("null", False), (None, False)):
+        origin = origin and origin.replace("%d", str(http_port))
+        _, headers, body = get(client_port, "/browse/ticket", {"Origin": origin})
+        expect_equal((ticket.encode() in body, headers.get("Access-Control-Allow-Origin")),
+                     (is_own, origin if is_own else None), origin)
+    expect_equal(get(http_port, "/browse/ticket", {"Origin": "http://" + server.http_address})[0],
+                 404, "at the HTTP port")
+    expect_equal(Viewer(server, ticket="").get("access"), {"ticket_origin": client_origin})
+    expect_equal([client_origin in get(http_port, path, {})[1]["Content-Security-Policy"]
+                  for path in ("/keys.html", "/")], [True, False])
+    with resp.Connection(server.client_address) as inline:
+        inline.send(b"GET /browse/tick")
+        expect(inline.is_silent(0.05), "no reply to half a request")
+        inline.send(b"et\r\n")
+        expect_equal(inline.receive(), None, "the Redis command that begins in the same way")
+    with socket.create_connection((HOST, client_port), 10) as slow:
+        slow.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        for byte in b"GET /browse/ticket HTTP/1.1\r\nHost: h\r\nOrigin: http://%s\r\n\r\n" % (
+                server.http_address.encode()):
+            slow.sendall(bytes([byte]))
+        expect(ticket.encode() in slow.makefile("rb").read(), "a ticket for a request in parts")
     expect_equal([Viewer(server, headers=headers).status() for headers in (
         {}, {"Host": "localhost:1"}, {"Host": "[::1]"}, {"X-Requested-With": None},
-        {"Host": "rebound.example"})], [200, 200, 200, 403, 421])
-    expect_equal({Viewer(server, "alice:pw", headers).status() for headers in remote}, {403},
-                 "while the client port listens only on loopback")
-    expect_equal([status_of(server, b"1.1", HOST), status_of(server, b"1.0", HOST),
-                  status_of(server, b"1.1", REMOTE)], [200, 403, 403])
-    for more, expected in ((["--listen", "0.0.0.0:%d" % server.port], [200, 401, 401, 401, 200]),
-                           (["--http-url", "https://example.com/"], [403] * 5),
-                           (["--http-browse", "anywhere"], [200] * 5),
-                           (["--http-browse", "off"], [403] * 5)):
-        server.terminate()
-        server.start(*more)
-        wait_until(lambda: is_serving(server), 20, "a restarted server")
-        expect_equal([Viewer(server).status()] + [
-            Viewer(server, login, remote[0]).status()
-            for login in ("", "default:any", "guest:any", "alice:pw")], expected, more)
-        expect_equal(status_of(server, b"1.1", REMOTE), expected[1], more)
+        {"Host": REMOTE}, {"Host": "rebound.example"})], [200, 200, 200, 403, 403, 421])
+    restart(server)
+    expect_equal([Viewer(server, ticket=one).status()
+                  for one in (ticket, fetch_ticket(server)[:-1], None)], [409, 409, 200])
 
 
 @case()
-def a_certificate_is_a_login_unless_it_is_that_of_a_proxy(env: Environment):
+def a_local_proxy_reveals_nothing_without_a_typed_password(env: Environment):
+    need_namespaces()
+    add_address(1, REMOTE)
+    server = env.cluster(size=1).servers[0]
+    send(server, "ACL SETUSER alice on >pw ~* +@all", "ACL SETUSER guest on nopass ~* +@all")
+    expect_equal(Viewer(server).via(source=REMOTE).status(), 403, "with a ticket, but remote")
+    own_login = {"Authorization": "Basic " + base64.b64encode(b"alice:pw").decode()}
+    with reverse_proxy(server, own_login) as port:
+        for options, expected in (([], [403] * 4),
+                                  (["--listen", "0.0.0.0:%d" % server.port], [401, 401, 401, 200]),
+                                  (["--http-browse", "anywhere"], [200] * 4),
+                                  (["--http-browse", "off"], [403] * 4)):
+            restart(server, *options)
+            expect_equal(get(port, "/status", {})[0], 200, "a page that the proxy showed before")
+            for route in "keys", "keyspaces":
+                expect_equal([Viewer(server, login, "").via(port).status(route)
+                              for login in ("", "default:any", "guest:any", "alice:pw")],
+                             expected, options)
+
+
+@case()
+def a_certificate_counts_only_with_the_option_since_a_proxy_may_have_one(env: Environment):
     need_namespaces()
     authority = Authority(env.folder)
     server = env.cluster(size=1, start=False, arguments=[
-        "--tls", "allow", "--tls-clients", "optional", "--tls-cert", authority.sign("server"),
-        "--tls-ca", authority.path]).servers[0]
-    server.start("--listen", "0.0.0.0:%d" % server.port)
-    wait_until(lambda: is_serving(server), 20, "a server")
-    send(server, "MSET mine v secret v", "ACL SETUSER alice on ~mine +@read",
-         "ACL SETUSER default >chief")
+        "--tls-cert", authority.sign("server"), "--tls-ca", authority.path]).servers[0]
+    server.arguments += ["--listen", "0.0.0.0:%d" % server.port]
     context = ssl.create_default_context(cafile=authority.path)
-    expect_equal(Viewer(server, tls=context).status(), 401)
     context.load_cert_chain(authority.sign("alice", purposes="clientAuth"))
-    expect_equal(Viewer(server, tls=context).names(), [(b"mine", None)])
-    expect_equal(Viewer(server, headers={"Via": "1.1 proxy"}, tls=context).status(), 401)
+    optional = ["--tls", "allow", "--tls-clients", "optional"]
+    required = ["--tls", "require", "--tls-clients", "required"]
+    server.start(*optional)
+    wait_until(lambda: is_serving(server), 20, "a server")
+    send(server, "MSET mine v secret v", "ACL SETUSER alice on >pw ~mine +@read")
+
+    def status(login: str, port: int | None = None) -> int | None:
+        """None while the server starts."""
+        try:
+            found = Viewer(server, login, "").via(port, tls=None if port else context).status()
+        except OSError:
+            return None
+        return None if found == 503 else found
+
+    with reverse_proxy(server, tls=context) as port:
+        for options, expected in ((optional, [401, 200]), (required, [403, 403]),
+                                  (required + ["--http-browse", "anywhere"], [200, 200])):
+            server.terminate()
+            server.start(*options)
+            wait_until(lambda: status(""), 20, "a restarted server")
+            expect_equal([status("", port), status("alice:pw", port)], expected, options)
+    expect_equal(Viewer(server, ticket="").via(tls=context).names(), [(b"mine", None)])
+
+
+@case()
+def browsing_works_while_the_server_refuses_writes_or_clients(env: Environment):
+    server = env.cluster(size=1, arguments=["--clients-max", "3"]).servers[0]
+    populate(server, "k:", 20_000)
+    with resp.Connection(server.client_address) as client:
+        for command, error in (("CONFIG SET maxmemory 100000", b"OOM"),
+                               ("CONFIG SET maxmemory 0", None),
+                               ("KV.FOLLOW START old REDIS old.example:6379", b"READONLY")):
+            expect(not isinstance(client.ask(*command.split()), resp.Error), command)
+            expect(client.ask("SET", "k:new", "v").startswith(error or b"OK"), error)
+            expect_equal(Viewer(server).names(match="*019999"), [(b"k:019999", None)], command)
+            expect_equal(Viewer(server).whole(key="k:000001"), b"v", command)
+        expect_equal([one["db"] for one in Viewer(server).get("keyspaces")["keyspaces"]],
+                     ["0", "etcd"], "the link is in no keyspace")
+        with resp.Connection(server.client_address), resp.Connection(server.client_address):
+            expect_equal(Viewer(server).status(), 200, "with too many clients")
 
 
 if __name__ == "__main__":

@@ -152,6 +152,11 @@ class Browser:
         found = self.call("/element", {"using": "css selector", "value": selector})
         self.call("/element/%s/click" % found[ELEMENT], {})
 
+    def click_at(self, x: int, y: int) -> None:
+        steps = [{"type": "pointerMove", "x": x, "y": y}, {"type": "pointerDown", "button": 0},
+                 {"type": "pointerUp", "button": 0}]
+        self.call("/actions", {"actions": [{"type": "pointer", "id": "mouse", "actions": steps}]})
+
     def press(self, *keys):
         """Presses one key after the other, such as TAB."""
         strokes = [{"type": way, "value": key} for key in keys for way in ("keyDown", "keyUp")]

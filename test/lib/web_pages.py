@@ -5,12 +5,29 @@ import itertools
 import os
 import shutil
 
-from browser import Browser
+from browser import ENTER, Browser
 from tap import expect, expect_equal
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 SCREENS = {"phone": (390, 844), "desktop": (1280, 800)}
 HAS_TEXT = "return document.querySelector(arguments[0])?.innerText.includes(arguments[1])"
+LINK_CENTER = """const found = [...document.querySelectorAll(`${arguments[0]} a`)]
+        .find((node) => node.checkVisibility() && node.innerText.startsWith(arguments[1]));
+    found?.scrollIntoView({ block: 'nearest' });
+    const box = found?.getClientRects()[0];
+    return box && [box.x + box.width / 2, box.y + box.height / 2].map(Math.round);"""
+
+
+def click_link(browser: Browser, place: str, text: str) -> None:
+    """Waits for a link that begins with the text, and clicks it with the mouse."""
+    browser.click_at(*browser.wait(LINK_CENTER, place, text, seconds=60))
+
+
+def search_keys(browser: Browser, text: str) -> None:
+    browser.click("#search input")
+    browser.run("document.querySelector('#search input').select()")
+    browser.press(*text, ENTER)
+    browser.wait("return document.querySelector('#list h2')?.innerText.includes(arguments[0])", text)
 
 
 def take_pictures(env, browser, name, manual=None):

@@ -55,7 +55,7 @@ ARROWS = {
     "front": FOR_FRONTS + ["pages", "redis", "access", "commands", "wire", "io",
                            "front/http/browse/browse.h"],
     "front/http/browse": FOR_FRONTS + ["front", "redis", "access", "etcd/auth.h", "etcd/keyspace.h",
-                                       "etcd/versions.h", "tree", "values", "io"],
+                                       "etcd/versions.h", "tree", "values", "io", "pages"],
     "front/redis": FOR_FRONTS + ["front", "scripts", "redis", "values/events.h", "commands",
                                  "access", "wire", "io"],
     "front/etcd": FOR_FRONTS + ["front", "etcd", "kv", "storage/snapshot_format.h", "tree",

@@ -560,9 +560,9 @@ const struct option option_table[OPTION_COUNT] = {
             FIELD(http_browse),
             .initial = "auto",
             .choices = "auto|off|anywhere",
-            .help = "Who may read keys on the web page. auto: users who log in, and without a "
-                    "password only this machine. anywhere: also other machines and proxies "
-                    "without a password.",
+            .help = "Who may read keys on the web page. auto: users who type a password, and "
+                    "local browsers that reach the client port. anywhere: everybody who reaches "
+                    "the HTTP port, as on the client port.",
         },
     [OPTION_ETCD_PORT] =
         {

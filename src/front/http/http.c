@@ -16,7 +16,6 @@
 #include "front/http/http_pages.h"
 #include "front/http/http_request.h"
 #include "front/users/login_native.h"
-#include "pages/pages.h"
 #include "peers/reports.h"
 #include "wire/frame_reader.h"
 
@@ -90,9 +89,14 @@ static void reply(const struct http_connection *http, const struct http_page *pa
     put_special_headers(out, connection->front->config, request, page);
     buf_print(out,
               "Content-Type: %s\r\nContent-Length: %zu\r\nConnection: %s\r\n"
-              "Cache-Control: no-store\r\n%s\r\n",
-              page->type, page->body.size, http->is_ending ? "close" : "keep-alive",
-              page->is_web ? PAGE_HEADERS : "X-Content-Type-Options: nosniff\r\n");
+              "Cache-Control: no-store\r\n",
+              page->type, page->body.size, http->is_ending ? "close" : "keep-alive");
+    if (page->is_web) {
+        browse_put_page_headers(connection, request, out);
+    } else {
+        buf_print(out, "X-Content-Type-Options: nosniff\r\n");
+    }
+    buf_print(out, "\r\n");
     if (request->method != HTTP_HEAD) {
         buf_append(out, page->body.data, page->body.size);
     }
@@ -359,6 +363,7 @@ int http_listen(struct kvapp_node *node, const struct io_addresses *addresses)
         return err;
     }
     front->http = http;
+    browse_init(front);
     return 0;
 }
 

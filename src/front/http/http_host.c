@@ -131,11 +131,17 @@ bool http_host_is_loopback(struct slice host)
 {
     char address[ADDRESS_SIZE_MAX + 4];
     const size_t size = host_size(host);
-    if (size == 0 || size >= ADDRESS_SIZE_MAX) {
+    if (size == 0 || size >= ADDRESS_SIZE_MAX || memchr(host.data, 0, size) != NULL) {
         return false;
     }
     (void)snprintf(address, sizeof address, "%.*s:1", (int)size, (const char *)host.data);
     return address_is_loopback(address);
+}
+
+struct slice http_host_port(struct slice host)
+{
+    const size_t size = host_size(host);
+    return slice_of(host.data + size, host.size - size);
 }
 
 bool http_host_take_names(const char *list, struct node_config *config)

@@ -21,6 +21,9 @@ bool http_host_is_known(const struct front *front, struct slice host);
 /* Whether the header names this machine: localhost, or a loopback address. */
 bool http_host_is_loopback(struct slice host);
 
+/* Returns what follows the name in the header, such as ":8080". */
+struct slice http_host_port(struct slice host);
+
 /* Notes more names, which commas or spaces separate. Returns false if the list is too long, or a
  * name has a scheme, a port, or a wildcard other than in "*.domain" and "*". */
 bool http_host_take_names(const char *list, struct node_config *config);

@@ -242,10 +242,9 @@ static int take_requested_with(struct head *head, struct slice value)
     return 0;
 }
 
-static int take_forwarded(struct head *head, struct slice value)
+static int take_browse_login(struct head *head, struct slice value)
 {
-    (void)value;
-    head->request.is_forwarded = true;
+    head->request.browse_login = value;
     return 0;
 }
 
@@ -336,12 +335,7 @@ static const struct {
     {"Authorization", take_authorization},
     {"X-Requested-With", take_requested_with},
     {"Origin", take_origin},
-    {"Forwarded", take_forwarded},
-    {"Via", take_forwarded},
-    {"X-Forwarded-For", take_forwarded},
-    {"X-Forwarded-Host", take_forwarded},
-    {"X-Forwarded-Proto", take_forwarded},
-    {"X-Real-IP", take_forwarded},
+    {"Kvapp-Login", take_browse_login},
     {"Grpc-Metadata-Hasleader", take_has_leader},
     {"Grpc-Timeout", take_grpc_timeout},
     {"Grpc-Metadata-Token", take_token},

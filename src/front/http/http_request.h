@@ -18,13 +18,13 @@ struct http_request {
     struct slice query;         /* behind the "?" */
     struct slice host;          /* "host" or "host:port"; empty: the client does not name one */
     struct slice authorization; /* the header's value; empty: there is none */
+    struct slice browse_login;  /* the value of Kvapp-Login, which has the form of a query */
     bool is_persistent;         /* The client may send another request on this connection. */
     bool expects;               /* Before it sends the body, the client waits for a reply. */
     bool is_by_script;          /* X-Requested-With: the script of a web page asks, not a person. */
     bool is_post;               /* which is one of HTTP_OTHER */
     bool is_version_1_0;
-    bool is_forwarded; /* It has a header that proxies add, such as Via. */
-    bool has_origin;   /* A browser sends the request for a web page. */
+    bool has_origin; /* A browser sends the request for a web page. */
     struct slice origin;
     /* bytes that follow the headers; UINT64_MAX: not known, because of a Transfer-Encoding */
     uint64_t body_size;

@@ -8,18 +8,24 @@
  */
 #include "front/http/browse/browse.h"
 
+#include "base/glob.h"
+#include "base/json.h"
 #include "base/memory.h"
 #include "base/number.h"
 #include "front/front.h"
+#include "front/http/browse/admission.h"
+#include "front/http/browse/read_log.h"
 #include "front/http/browse/reply.h"
+#include "front/http/browse/ticket.h"
 #include "front/http/http_pages.h"
 #include "front/http/http_request.h"
 #include "front/users/login.h"
+#include "pages/pages.h"
 
 #include <stdlib.h>
 
 enum {
-    PAUSE_US = 1000,               /* between steps, in which other clients have the server */
+    PAUSE_US = 1000,               /* between steps, while clients are sending requests */
     PATIENCE_US = 5 * 1000 * 1000, /* for the leader, or for the end of a suspended command */
 };
 
@@ -28,9 +34,10 @@ enum phase { PHASE_IDLE, PHASE_READING, PHASE_LOGIN, PHASE_STEPS, PHASE_FAILED }
 struct browse {
     struct client_connection *connection;
     enum phase phase;
-    const struct route *route;
-    uint64_t read_id; /* of the newest linearizable read; older ones have timed out */
+    const struct route *route; /* NULL: the request is for access_path */
+    uint64_t read_id;          /* of the newest linearizable read; older ones have timed out */
     uint64_t deadline_us;
+    uint64_t client_bytes; /* that the client port had received at the last step */
     struct io_timer timer; /* set while the request waits */
     struct query query;
 };
@@ -48,13 +55,14 @@ static const struct route {
     {"pending", route_pending, NULL, true},
 };
 
-static const char *const parameter_names[PARAMETERS] = {
+const char *const parameter_names[PARAMETERS] = {
     [PARAMETER_DB] = "db",       [PARAMETER_KEY] = "key",     [PARAMETER_PREFIX] = "prefix",
     [PARAMETER_MATCH] = "match", [PARAMETER_GROUP] = "group", [PARAMETER_ITEM] = "item",
     [PARAMETER_FIELD] = "field", [PARAMETER_FROM] = "from",
 };
 
 static const char path_prefix[] = "/browse/";
+static const char access_path[] = "/browse/access";
 
 static const struct route *find_route(struct slice path)
 {
@@ -71,7 +79,38 @@ static const struct route *find_route(struct slice path)
 
 bool browse_has_path(struct slice path)
 {
-    return find_route(path) != NULL;
+    return find_route(path) != NULL || slice_equal(path, slice_of_string(access_path));
+}
+
+/* ---- the way to the ticket ---- */
+
+void browse_init(struct front *front)
+{
+    ticket_offer(front);
+}
+
+void browse_put_page_headers(const struct client_connection *connection,
+                             const struct http_request *request, struct buf *out)
+{
+    char origin[TICKET_ORIGIN_SIZE_MAX];
+    if (!slice_equal(request->path, slice_of_string("/keys.html")) ||
+        !admission_looks_local(connection, request) || !ticket_origin(connection->front, origin)) {
+        buf_print(out, PAGE_HEADERS);
+    } else if (strchr(origin, '[') != NULL) {
+        /* A content security policy cannot name an IPv6 address. */
+        buf_print(out, PAGE_HEADERS_WITH(" http://*%s/browse/ticket"), strrchr(origin, ':'));
+    } else {
+        buf_print(out, PAGE_HEADERS_WITH(" %s/browse/ticket"), origin);
+    }
+}
+
+static void put_ticket_origin(const struct client_connection *connection,
+                              const struct http_request *request, struct buf *out)
+{
+    char origin[TICKET_ORIGIN_SIZE_MAX];
+    if (admission_looks_local(connection, request) && ticket_origin(connection->front, origin)) {
+        json_put_text(out, "ticket_origin", origin);
+    }
 }
 
 /* ---- waiting ---- */
@@ -85,6 +124,15 @@ static enum route_step wait_until(struct browse *browse, uint64_t time_us)
 {
     io_timer_set(browse->connection->front->io, &browse->timer, time_us);
     return ROUTE_AGAIN;
+}
+
+/* A search gets a small share of a busy server, and all of an idle one. */
+static enum route_step pause_after_step(struct browse *browse)
+{
+    const struct front *front = browse->connection->front;
+    const bool is_idle = browse->client_bytes == front->clients->counts.received_bytes;
+    browse->client_bytes = front->clients->counts.received_bytes;
+    return wait_until(browse, io_now_us(front->io) + (is_idle ? 0 : PAUSE_US));
 }
 
 bool browse_is_waiting(const struct browse *browse)
@@ -128,25 +176,44 @@ static bool take_parameters(struct browse *browse, struct slice text)
     return true;
 }
 
-/* Returns false if the query has failed. */
+static bool is_available(const struct front *front, const struct http_request *request,
+                         struct http_refusal *ret_refusal)
+{
+    if (front->options->http_browse == KVAPP_BROWSE_OFF) {
+        *ret_refusal =
+            (struct http_refusal){403, "the key browser is disabled by --http-browse off"};
+    } else if (!request->is_by_script) {
+        /* Another site can make a browser send a request, but not with this header. */
+        *ret_refusal = (struct http_refusal){
+            403, "this route needs the header X-Requested-With, with any value"};
+    } else if (!view_is_serving(front->node)) {
+        *ret_refusal = (struct http_refusal){503, "this server is starting or stopping"};
+    } else {
+        return true;
+    }
+    return false;
+}
+
+/* Returns false if the response is already complete. */
 static bool begin(struct browse *browse, const struct http_request *request)
 {
     struct client_connection *connection = browse->connection;
     struct front *front = connection->front;
     struct query *query = &browse->query;
-    struct viewer_refusal refusal;
+    struct http_refusal refusal;
     *query = (struct query){.status = 200, .viewer.connection = connection};
     buf_put_u8(&query->out, '{');
     browse->route = find_route(request->path);
-    if (!viewer_admits(connection, request, &refusal)) {
+    if (!is_available(front, request, &refusal) ||
+        (browse->route != NULL && !admission_check(connection, request, &refusal))) {
         reply_fail(query, refusal.status, refusal.sentence);
         return false;
     }
-    if (!take_parameters(browse, request->query)) {
+    if (browse->route == NULL) {
+        put_ticket_origin(connection, request, &query->out);
         return false;
     }
-    if (!view_is_serving(front->node)) {
-        reply_fail(query, 503, "this server is starting or stopping");
+    if (!take_parameters(browse, request->query)) {
         return false;
     }
     browse->phase = PHASE_READING;
@@ -174,8 +241,7 @@ static bool may_enter(struct query *query)
         return reply_needs(query, "kv.etcd", slice_of(NULL, 0));
     }
     if (!viewer_may_select(viewer, viewer->database)) {
-        audit_refusal(viewer->connection, "command", slice_of_string("select"));
-        reply_fail(query, 403, "this user lacks a permission for this database: +select");
+        reply_lacks(query, "select");
         return false;
     }
     return true;
@@ -200,9 +266,9 @@ static enum route_step step(struct browse *browse, const struct http_request *re
                    ? wait_until(browse, now_us + PAUSE_US)
                    : reply_fail(query, 503, "this server is busy with a long command; try again");
     }
-    struct viewer_refusal refusal;
+    struct http_refusal refusal;
     if (browse->phase == PHASE_LOGIN &&
-        !viewer_log_in(&query->viewer, query->map, request, &refusal)) {
+        !admission_log_in(&query->viewer, query->map, request, &refusal)) {
         return refusal.status == 0 ? wait_until(browse, browse->connection->login_due_ms * 1000)
                                    : reply_fail(query, refusal.status, refusal.sentence);
     }
@@ -217,25 +283,7 @@ static enum route_step step(struct browse *browse, const struct http_request *re
     if (!may_enter(query) || run(query) == ROUTE_DONE) {
         return ROUTE_DONE;
     }
-    return wait_until(browse, now_us + PAUSE_US);
-}
-
-static void record_read(const struct browse *browse)
-{
-    const struct query *query = &browse->query;
-    struct buf *record = audit_begin(browse->connection, "read");
-    audit_text(record, "command", slice_of_string(browse->route->name));
-    if (query->viewer.is_etcd) {
-        audit_text(record, "keyspace", slice_of_string("etcd"));
-    } else {
-        audit_number(record, "database", query->viewer.database);
-    }
-    for (enum parameter i = PARAMETER_KEY; i <= PARAMETER_GROUP; i++) {
-        if (query->parameters[i].size > 0) {
-            audit_text(record, parameter_names[i], query_text(query, i));
-        }
-    }
-    audit_end(browse->connection, record);
+    return pause_after_step(browse);
 }
 
 static void forget_query(struct query *query)
@@ -244,6 +292,7 @@ static void forget_query(struct query *query)
         buf_done(&query->parameters[i]);
     }
     buf_done(&query->scan.position);
+    glob_free(query->scan.glob);
     buf_done(&query->out);
     *query = (struct query){0};
 }
@@ -263,8 +312,8 @@ bool browse_continue(struct browse *browse, const struct http_request *request,
     if (is_json) {
         buf_print(&query->out, "}\n");
     }
-    if (is_json && browse->route->is_audited) {
-        record_read(browse);
+    if (is_json && browse->route != NULL && browse->route->is_audited) {
+        read_log_success(query, browse->route->name);
     }
     *ret_page =
         (struct http_page){.status = query->status,

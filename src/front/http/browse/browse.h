@@ -6,12 +6,20 @@
 
 struct browse;
 struct client_connection;
+struct front;
 struct http_page;
 struct http_request;
 struct request;
 struct result;
 
+/* Call it when the HTTP port opens. */
+void browse_init(struct front *front);
+
 bool browse_has_path(struct slice path);
+
+/* Appends PAGE_HEADERS. Those of the key browser's page also let it fetch the ticket. */
+void browse_put_page_headers(const struct client_connection *connection,
+                             const struct http_request *request, struct buf *out);
 
 /* The state of one connection, which has one request at a time. */
 struct browse *browse_new(struct client_connection *connection);

@@ -8,53 +8,71 @@
 #include "base/glob.h"
 #include "base/json.h"
 #include "etcd/versions.h"
+#include "front/front.h"
 #include "front/http/browse/reply.h"
+
+#include <stdio.h>
 
 enum {
     MATCH_SIZE_MAX = 256,
-    STEPS_MAX = 100, /* after which a search reports its progress */
-    /* Work is estimated in nanoseconds. */
-    STEP_WORK = 80 * 1000,
-    KEY_WORK = 30,
-    CHECK_WORK = 150,
-    SEEK_WORK = 1000,
-    ENTRY_WORK = 4000,
+    STEP_US = 10,             /* which a request of another client may have to wait */
+    KEYS_PER_CLOCK_READ = 16, /* Reading the clock costs about as much as skipping a key. */
+    REPORT_US = 300 * 1000,   /* after which a search responds with its progress */
 };
 
-/* Returns NULL for a database that was never used. */
-static const struct items *items_of(const struct query *query, unsigned database)
+static const struct items *database_items(const struct map *map, unsigned database)
 {
-    if (query->viewer.is_etcd) {
-        return etcd_current_keys(query->map);
-    }
-    return database < query->map->database_count ? &query->map->databases[database].items : NULL;
+    static const struct items none = {
+        .elements = {.is_sorted = true, .has_values = true, .has_items = true}};
+    return database < map->database_count ? &map->databases[database].items : &none;
 }
 
 /* ---- keyspaces ---- */
 
+static void put_keyspace(struct buf *out, const char *name, bool may_count,
+                         const struct items *items)
+{
+    reply_begin_object(out);
+    json_put_text(out, "db", name);
+    if (may_count) {
+        json_put_number(out, "keys", items_count(items));
+    }
+    buf_put_u8(out, '}');
+}
+
+/* Appends the databases that the user may select, except those that it knows to be empty. */
+static void put_databases(struct query *query)
+{
+    struct viewer viewer = query->viewer;
+    viewer.is_etcd = false;
+    const bool may_count = viewer_may_read_all(&viewer, slice_of(NULL, 0));
+    for (unsigned i = 0; i < DATABASES; i++) {
+        const struct items *items = database_items(query->map, i);
+        const bool is_empty = may_count && items_count(items) == 0;
+        if (viewer_may_select(&viewer, i) && (i == 0 || !is_empty)) {
+            char name[12];
+            (void)snprintf(name, sizeof name, "%u", i);
+            put_keyspace(&query->out, name, may_count, items);
+        }
+    }
+}
+
 enum route_step route_keyspaces(struct query *query)
 {
     const struct viewer *viewer = &query->viewer;
-    const bool may_count = viewer_may_read_all(viewer, slice_of(NULL, 0));
+    const struct items *etcd_keys = etcd_current_keys(query->map);
+    const bool etcd_has_users = auth_facts(viewer->auth).enabled != 0;
     json_put_text(&query->out, "user", viewer->name);
+    json_put_bool(&query->out, "etcd_has_users", etcd_has_users);
     reply_begin_array(&query->out, "keyspaces");
-    for (unsigned i = 0; i < (viewer->is_etcd ? 1 : DATABASES); i++) {
-        const struct items *items = items_of(query, i);
-        const uint64_t count = items == NULL ? 0 : items_count(items);
-        if (!viewer_may_select(viewer, i) || (may_count && count == 0 && i > 0)) {
-            continue;
-        }
-        reply_begin_object(&query->out);
-        json_put_name(&query->out, "db");
-        if (viewer->is_etcd) {
-            buf_print(&query->out, "\"etcd\"");
-        } else {
-            buf_print(&query->out, "\"%u\"", i);
-        }
-        if (may_count) {
-            json_put_number(&query->out, "keys", count);
-        }
-        buf_put_u8(&query->out, '}');
+    if (viewer->has_etcd_login) {
+        put_keyspace(&query->out, "etcd", viewer_may_read_all(viewer, slice_of(NULL, 0)),
+                     etcd_keys);
+    } else {
+        put_databases(query);
+    }
+    if (!etcd_has_users && viewer_may_use_etcd(viewer)) {
+        put_keyspace(&query->out, "etcd", true, etcd_keys);
     }
     buf_put_u8(&query->out, ']');
     return ROUTE_DONE;
@@ -67,10 +85,8 @@ struct walk {
     struct query *query;
     const struct items *items;
     struct slice prefix; /* of all keys that it visits */
-    struct glob *glob;   /* NULL: it lists a level of the tree */
     bool sees_all;
     struct elements_place place;
-    uint64_t work;
     struct buf bound; /* scratch space */
 };
 
@@ -147,17 +163,16 @@ static void put_folder(struct walk *walk, struct slice folder, const struct item
     elements_seek(&walk->items->elements, end, &walk->place);
 }
 
-static void visit(struct walk *walk, const struct item *item)
+/* Appends an entry for the key if it matches. Returns whether it did. */
+static bool visit(struct walk *walk, const struct item *item)
 {
     struct query *query = walk->query;
-    if (walk->glob != NULL) {
-        walk->work += glob_steps(walk->glob, item->key);
-        if (!glob_fits(walk->glob, item->key)) {
-            return;
-        }
+    struct glob *glob = query->scan.glob;
+    if (map_is_expired(query->map, item) || (glob != NULL && !glob_fits(glob, item->key))) {
+        return false;
     }
     const struct slice folder =
-        walk->glob == NULL ? folder_of(item->key, walk->prefix.size) : slice_of(NULL, 0);
+        glob == NULL ? folder_of(item->key, walk->prefix.size) : slice_of(NULL, 0);
     reply_begin_object(&query->out);
     if (folder.size > 0) {
         put_folder(walk, folder, item);
@@ -166,7 +181,7 @@ static void visit(struct walk *walk, const struct item *item)
     }
     buf_put_u8(&query->out, '}');
     query->scan.entries++;
-    walk->work += ENTRY_WORK;
+    return true;
 }
 
 /* Skips the keys that are certainly hidden like this one. */
@@ -177,7 +192,6 @@ static void skip_hidden(struct walk *walk, struct slice key)
         elements_seek(&walk->items->elements, items_count(walk->items), &walk->place);
     } else if (bound.size > 0) {
         items_seek(walk->items, bound, &walk->place);
-        walk->work += SEEK_WORK;
     }
 }
 
@@ -205,25 +219,31 @@ static enum route_step walk_on(struct walk *walk)
 {
     struct query *query = walk->query;
     struct key_scan *scan = &query->scan;
+    const struct io *io = query->viewer.connection->front->io;
+    const uint64_t start_us = io_clock_us(io);
     struct item room;
+    bool has_time = true;
     items_seek(walk->items, buf_slice(&scan->position), &walk->place);
-    for (;;) {
+    for (unsigned count = 1;; count++) {
         const struct item *item = items_next(walk->items, &walk->place, &room);
         if (item == NULL || !slice_has_prefix(item->key, walk->prefix)) {
             return finish(walk, NULL);
         }
-        if (walk->work >= STEP_WORK) {
+        if (!has_time) {
             buf_clear(&scan->position);
             buf_append_slice(&scan->position, item->key);
             return ROUTE_AGAIN;
         }
-        walk->work += walk->sees_all ? KEY_WORK : CHECK_WORK + item->key.size;
+        bool was_costly = !walk->sees_all;
         if (!walk->sees_all && !viewer_may_read(&query->viewer, item->key)) {
             skip_hidden(walk, item->key);
-        } else if (scan->steps > STEPS_MAX || !reply_has_room(query, scan->entries)) {
+        } else if (start_us > scan->report_us || !reply_has_room(query, scan->entries)) {
             return finish(walk, item);
-        } else if (!map_is_expired(query->map, item)) {
-            visit(walk, item);
+        } else if (visit(walk, item)) {
+            was_costly = true;
+        }
+        if (was_costly || count % KEYS_PER_CLOCK_READ == 0) {
+            has_time = io_clock_us(io) < start_us + STEP_US;
         }
     }
 }
@@ -233,7 +253,8 @@ enum route_step route_keys(struct query *query)
     const struct slice match = query_text(query, PARAMETER_MATCH);
     struct walk walk = {
         .query = query,
-        .items = items_of(query, query->viewer.database),
+        .items = query->viewer.is_etcd ? etcd_current_keys(query->map)
+                                       : database_items(query->map, query->viewer.database),
         .prefix = match.size > 0 ? glob_prefix(match) : query_text(query, PARAMETER_PREFIX),
     };
     if (match.size > MATCH_SIZE_MAX) {
@@ -245,19 +266,15 @@ enum route_step route_keys(struct query *query)
     if (!reply_needs(query, "scan", slice_of(NULL, 0))) {
         return ROUTE_DONE;
     }
-    if (query->scan.steps++ == 0) {
+    if (query->scan.report_us == 0) {
+        query->scan.report_us = io_clock_us(query->viewer.connection->front->io) + REPORT_US;
+        query->scan.glob = match.size > 0 ? glob_new(match) : NULL;
         buf_append_slice(&query->scan.position, walk.prefix);
         buf_append_slice(&query->scan.position, query_text(query, PARAMETER_FROM));
         reply_begin_array(&query->out, "entries");
     }
-    if (walk.items == NULL) {
-        buf_put_u8(&query->out, ']');
-        return ROUTE_DONE;
-    }
     walk.sees_all = viewer_may_read_all(&query->viewer, walk.prefix);
-    walk.glob = match.size > 0 ? glob_new(match) : NULL;
     const enum route_step result = walk_on(&walk);
-    glob_free(walk.glob);
     buf_done(&walk.bound);
     return result;
 }

@@ -24,10 +24,13 @@ enum parameter {
     PARAMETERS,
 };
 
+extern const char *const parameter_names[PARAMETERS];
+
 /* What a listing keeps between its steps. */
 struct key_scan {
     struct buf position; /* No key before it is left to visit. It may be a hidden key. */
-    unsigned steps;
+    struct glob *glob;   /* NULL: it lists a level of the tree */
+    uint64_t report_us;  /* when to respond with the progress so far; 0: before the first step */
     unsigned entries;
 };
 

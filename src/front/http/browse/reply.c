@@ -2,7 +2,7 @@
 
 #include "base/json.h"
 #include "base/number.h"
-#include "front/audit.h"
+#include "front/http/browse/read_log.h"
 
 #include <inttypes.h>
 
@@ -21,15 +21,21 @@ bool reply_needs(struct query *query, const char *command, struct slice key)
         return true;
     }
     if (key.size > 0 && !viewer_may_read(viewer, key)) {
-        audit_refusal(viewer->connection, "key", key);
+        read_log_refusal(query, "key", key);
         reply_fail(query, 403, "this user has no permission to read this key");
     } else {
-        audit_refusal(viewer->connection, "command", slice_of_string(command));
-        reply_fail(query, 403, "this user lacks a permission for this view:");
-        query->out.size--;
-        buf_print(&query->out, " +%s\n", command);
+        reply_lacks(query, command);
     }
     return false;
+}
+
+enum route_step reply_lacks(struct query *query, const char *command)
+{
+    read_log_refusal(query, "command", slice_of_string(command));
+    query->status = 403;
+    buf_clear(&query->out);
+    buf_print(&query->out, "this user lacks a permission for this view: +%s\n", command);
+    return ROUTE_DONE;
 }
 
 bool reply_needs_number(struct query *query, enum parameter parameter, uint64_t absent,

@@ -11,6 +11,9 @@
 /* Replaces the response by an error. Returns ROUTE_DONE. */
 enum route_step reply_fail(struct query *query, int status, const char *sentence);
 
+/* Fails the query because the user may not run this command, and records the refusal. */
+enum route_step reply_lacks(struct query *query, const char *command);
+
 /* Checks a permission of the user. If it is missing, fails the query and records the refusal. */
 bool reply_needs(struct query *query, const char *command, struct slice key);
 

@@ -8,7 +8,6 @@
 #include "etcd/auth.h"
 
 struct client_connection;
-struct http_request;
 
 struct viewer {
     struct client_connection *connection;
@@ -23,18 +22,8 @@ struct viewer {
     struct slice etcd_user;
 };
 
-struct viewer_refusal {
-    int status; /* of HTTP; 0: the login has to wait until connection->login_due_ms */
-    const char *sentence;
-};
-
-/* Whether the request may use the key browser at all, whatever its login. */
-bool viewer_admits(const struct client_connection *connection, const struct http_request *request,
-                   struct viewer_refusal *ret_refusal);
-
-/* Checks the login. The map and the server's accounts must be up to date. */
-bool viewer_log_in(struct viewer *viewer, const struct map *map, const struct http_request *request,
-                   struct viewer_refusal *ret_refusal);
+/* Prepares for the login: notes which users apply, and their present version. */
+void viewer_begin(struct viewer *viewer, const struct map *map);
 
 /* Call it before each step. Returns false if users or roles have changed since the login. */
 bool viewer_refresh(struct viewer *viewer, const struct map *map);
@@ -42,6 +31,9 @@ bool viewer_refresh(struct viewer *viewer, const struct map *map);
 /* Whether the user may run a Redis command on a key; SCAN takes an empty one. For etcd's
  * keyspace, the command does not matter. */
 bool viewer_may_run(const struct viewer *viewer, const char *command, struct slice key);
+
+/* Whether the user may see etcd's keyspace while it has no users of its own. */
+bool viewer_may_use_etcd(const struct viewer *viewer);
 
 bool viewer_may_select(const struct viewer *viewer, unsigned database);
 
