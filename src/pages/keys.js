@@ -74,7 +74,8 @@ function keepRunning(name, identity, load, onRefusal) {
 }
 
 function showRefusal(id, refusal, heading) {
-    show(place(id), heading, element('p', { role: 'alert' }, sentenceOf(refusal)));
+    show(place(id), heading,
+        element('p', { role: 'alert', class: 'refusal warning' }, sentenceOf(refusal)));
     if (refusal.status === 401) {
         showLogin(refusal);
     }
@@ -97,7 +98,7 @@ function showKeyspaces() {
             keyspaceName(db),
             keys === undefined ? null : element('small', { class: 'number' }, formatCount(keys)))));
     const { user } = overview;
-    show(place('user'), user === undefined ? 'read-only' : [`read-only, as ${user} `,
+    show(place('user'), user === undefined ? 'Read-only' : [`Read-only · user “${user}” `,
         element('button', { type: 'button', click: () => showLogin({ message: 'choose a user' }) },
             'Switch user')]);
 }
@@ -137,6 +138,8 @@ function watchList() {
     const identity = addressOf(shown);
     if (tasks.get('list')?.identity !== identity) {
         page = { entries: [], isDone: false };
+        place('list').scrollTop = 0;
+        scrollTo(0, 0);
     }
     if (page !== null) {
         showList();
@@ -164,6 +167,7 @@ function watchValue() {
     stopTask('value');
     if (hasKey) {
         place('value').scrollTop = 0;
+        scrollTo(0, 0);
         keepRunning('value', addressOf(shown), async (signal) => {
             const answer = await loadValue(shown, signal);
             if (!signal.aborted) {
@@ -249,5 +253,6 @@ place('login').addEventListener('submit', (event) => {
     logIn(user.value, password.value);
     password.value = '';
 });
+place('login').addEventListener('reset', showState);
 addEventListener('hashchange', showState);
 start();

@@ -127,7 +127,7 @@ async function askOnce(route, parameters, signal) {
             forgetLogin(login);
         }
         if (found.unreachable !== undefined && refusal.message.includes('client port')) {
-            refusal.message = `${refusal.message}. This page could not reach ${found.unreachable}`;
+            refusal.message += `. This page tried ${found.unreachable} without success`;
         }
         throw refusal;
     }

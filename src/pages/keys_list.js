@@ -9,9 +9,12 @@ const ELEMENTS = {
     stream: ['entry', 'entries'],
 };
 
+const isPattern = (search) => /[*?[]/.test(search);
+const quote = (text) => text.replace(/\\/g, '\\\\');
+
 // Text without wildcards is searched for anywhere in a key.
 function patternOf(search) {
-    return /[*?[]/.test(search) ? search : `*${search.replace(/\\/g, '\\\\')}*`;
+    return isPattern(search) ? search : `*${quote(search)}*`;
 }
 
 // Returns a key's facts as short texts, without those that the user may not know.
@@ -94,10 +97,18 @@ export function drawList(page, state, keyspaces) {
 // Loads a page, in as many requests as that takes. Calls `onProgress` with the page so far.
 export async function loadList({ db, prefix, search, start }, signal, onProgress) {
     const keys = search ? { match: patternOf(search) } : { prefix };
-    let page = { entries: [], next: start };
+    let page = { entries: [], next: start, isDone: false };
+    // Keys that begin with the text come first, since they are found without a scan.
+    const first = search && !isPattern(search)
+        ? (await ask('keys', { db, match: `${quote(search)}*` }, signal)).entries : [];
+    const leading = new Set(first.map(({ key }) => key));
+    if (first.length > 0 && start === undefined) {
+        page.entries = first;
+        onProgress(page);
+    }
     do {
         const part = await ask('keys', { db, ...keys, from: page.next }, signal);
-        const entries = [...page.entries, ...part.entries];
+        const entries = [...page.entries, ...part.entries.filter(({ key }) => !leading.has(key))];
         const next = part.next === undefined ? undefined : decode(part.next);
         const isDone = next === undefined || entries.length >= ENTRIES_MIN;
         page = { ...part, entries, next, isDone };

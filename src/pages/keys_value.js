@@ -89,9 +89,17 @@ function drawFields({ item, fields, field_count: count }, state) {
         : null];
 }
 
+// An id begins with the time at which the entry was added, unless the application chose another.
+function drawId(id) {
+    const time = new Date(Number(id.split('-')[0]));
+    const isTime = time.getFullYear() >= 2000 && time.getFullYear() < 2100;
+    return element('h4', { class: 'number' }, id,
+        isTime ? element('span', { class: 'quiet' }, ` ${time.toLocaleString()}`) : null);
+}
+
 function drawEntries({ items, next }, state, describe) {
     return [items.length === 0 ? quiet('none') : items.map((one) => element('article', {},
-        element('h4', { class: 'number' }, one.item), describe?.(one), drawFields(one, state))),
+        drawId(one.item), describe?.(one), drawFields(one, state))),
     drawPager(state, next)];
 }
 
@@ -109,8 +117,10 @@ function drawGroups({ groups, next, refusal }, state) {
 
 function drawPending(answer, state) {
     return [element('h3', {}, 'Pending in group ', drawName(state.group), ', oldest first'),
-        drawEntries(answer, state, (one) => quiet('with ', drawName(decode(one.consumer)),
-            ` for ${formatAge(one.idle_ms)} · delivered ${formatAmount(one.deliveries, 'time')}`))];
+        drawEntries(answer, state, (one) => quiet(
+            element('span', { class: 'pill warning' }, `idle for ${formatAge(one.idle_ms)}`),
+            ' consumer ', drawName(decode(one.consumer)),
+            ` · ${formatAmount(one.deliveries, 'delivery', 'deliveries')}`))];
 }
 
 // ---- etcd ----

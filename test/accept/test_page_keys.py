@@ -1,17 +1,22 @@
 """The key browser, in headless Chromium. Its pictures go to `pictures` beside the program."""
-# packages: chromium chromium-driver
+# packages: chromium chromium-driver redis-tools
 
+import csv
 import json
 import os
+import statistics
+import subprocess
 import sys
+import threading
+import time
 
 TESTS = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 sys.path[:0] = [os.path.join(TESTS, "lib"), os.path.join(TESTS, "etcd")]
 
 import resp
 from browser import ENTER, TAB, Browser
-from browsing import add_sessions, reverse_proxy, session_key
-from cluster import Environment, Server
+from browsing import Viewer, add_sessions, raw, reverse_proxy, session_key
+from cluster import CLIENT_OFFSET, HOST, Environment, Server
 from tap import case, expect, expect_equal, run
 from web_pages import HAS_TEXT, SCREENS, click_link, opened, search_keys, take_pictures
 
@@ -32,7 +37,7 @@ IS_IN_VIEW = """const texts = document.createTreeWalker(document.querySelector('
         box.top < innerHeight;"""
 
 
-def add_jobs(client: resp.Connection, field: bytes = b"template", group: bytes = b"senders") -> None:
+def add_jobs(client: resp.Connection, field: bytes = b"kind", group: bytes = b"senders") -> None:
     for number in range(1, 6):
         client.ask("XADD", "jobs:mail", "%d-0" % (1_700_000_000_000 + number),
                    "to", "user%d@example.com" % number, field, field + b"-welcome")
@@ -50,7 +55,7 @@ def add_versions(server: Server) -> None:
 
 
 def solve(browser: Browser, text: str, links: list[str], wanted: list[str]) -> None:
-    """Searches from the first page, follows the links, and then sees the texts without scrolling."""
+    """Searches from the first page, follows the links, and sees the texts without scrolling."""
     browser.run("location.hash = ''; scrollTo(0, 0)")
     browser.wait(HAS_TEXT, "#list", "jobs:mail")
     search_keys(browser, text)
@@ -158,6 +163,97 @@ def a_login_shows_the_keys_of_its_user(env: Environment):
         browser.wait(HAS_TEXT, "#list", "mine")
         browser.wait(HAS_TEXT, "#user", "alice")
         expect("secret" not in browser.text("body"), "no other key", browser.text("body"))
+
+
+# ---- a large store ----
+
+# The full size is 10,000,000 keys and 512 MiB.
+KEYS = int(os.environ.get("KVAPP_TEST_KEYS", 500_000))
+VALUE_SIZE = int(os.environ.get("KVAPP_TEST_VALUE_MIB", 32)) * 1024 * 1024
+ROUNDS = 15
+REQUESTS = 40_000  # in each round
+REFRESH_S = 2.0  # as on the page
+VIEW_S_MAX = 1.0
+P99_RISE_MAX = 1.1
+
+SHOWS = """const place = document.querySelector(arguments[0]);
+    return place?.innerText.includes(arguments[1]) ||
+        place?.querySelector('progress')?.value > 0;"""
+
+
+def open_view(browser: Browser, address: str, place: str, text: str) -> None:
+    start = time.monotonic()
+    browser.run("location.hash = arguments[0]", address)
+    browser.wait(SHOWS, place, text)
+    first = time.monotonic() - start
+    browser.wait(HAS_TEXT, place, text, seconds=120)
+    print("# %s: appeared after %.2f s, complete after %.2f s"
+          % (address, first, time.monotonic() - start))
+    expect(first < VIEW_S_MAX, "the view or its progress within a second", address, first)
+
+
+def open_views(env: Environment, server: Server) -> None:
+    session = session_key(KEYS // 2)
+    with opened(env, "http://%s/keys.html#db=1" % server.http_address) as browser:
+        browser.wait(HAS_TEXT, "#list", "No keys")
+        for view in (("db=0", "#list", "{:,} keys".format(KEYS)),
+                     ("prefix=session:", "#list", "Next page"),
+                     ("search=" + session[-8:], "#list .status", "1 match"),
+                     ("search=" + session, "#list ul", session),
+                     ("search=session:ff*", "#list", "on this page"),
+                     ("key=" + session, "#value", "theme"),
+                     ("key=large", "#value", "Bytes 0 to"),
+                     ("key=large&format=hex&from=%d" % (VALUE_SIZE - 65536), "#value",
+                      "{0:,} of {0:,}".format(VALUE_SIZE))):
+            open_view(browser, *view)
+
+
+def browse(server: Server, is_over: threading.Event) -> None:
+    """Sends the page's requests: a search of all keys, and the refreshes of a list and a value. A
+    browser would mostly measure its own use of the CPUs."""
+    viewer, cursor, refresh_at = Viewer(server), b"", 0.0
+    while not is_over.is_set():
+        if time.monotonic() >= refresh_at:
+            viewer.get("keys", prefix="session:")
+            viewer.get("value", key="large", from_=VALUE_SIZE // 2)
+            refresh_at = time.monotonic() + REFRESH_S
+        cursor = raw(viewer.get("keys", match="*absent*", from_=cursor).get("next", ""))
+
+
+def p99_ms(server: Server) -> float:
+    """Of 50 clients that read. Writes would hide a delay behind that of the disk."""
+    output = subprocess.run(
+        ["redis-benchmark", "-h", HOST, "-p", str(server.port + CLIENT_OFFSET), "--csv",
+         "-n", str(REQUESTS), "GET", session_key(1)],
+        check=True, capture_output=True, text=True, timeout=120).stdout
+    return float(next(csv.DictReader(output.splitlines()))["p99_latency_ms"])
+
+
+def p99_ms_while_browsing(server: Server) -> float:
+    is_over = threading.Event()
+    viewer = threading.Thread(target=browse, args=(server, is_over))
+    viewer.start()
+    try:
+        result = p99_ms(server)
+        expect(viewer.is_alive(), "a viewer that has not failed")
+        return result
+    finally:
+        is_over.set()
+        viewer.join()
+
+
+@case(timeout=900, alone=True)
+def views_of_a_large_store_are_quick_and_other_clients_hardly_notice(env: Environment):
+    """The times hold for a release build on a quiet machine."""
+    server = env.cluster(size=1).servers[0]
+    with resp.Connection(server.client_address, timeout=120) as client:
+        add_sessions(client, KEYS)
+        expect_equal(client.ask("SET", "large", bytes(range(256)) * (VALUE_SIZE // 256)), b"OK")
+    open_views(env, server)
+    rounds = [(p99_ms(server), p99_ms_while_browsing(server)) for _ in range(ROUNDS)]
+    rise = statistics.median(browsed / alone for alone, browsed in rounds)
+    print("# p99 in ms, alone and while browsing: %s; median ratio %.3f" % (rounds, rise))
+    expect(rise < P99_RISE_MAX, "a p99 latency that rises little", rise)
 
 
 if __name__ == "__main__":

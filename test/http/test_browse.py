@@ -313,11 +313,13 @@ def a_certificate_counts_only_with_the_option_since_a_proxy_may_have_one(env: En
 def browsing_works_while_the_server_refuses_writes_or_clients(env: Environment):
     server = env.cluster(size=1, arguments=["--clients-max", "3"]).servers[0]
     populate(server, "k:", 20_000)
+    send(server, ["SET", "large", bytes(2**20)])
     with resp.Connection(server.client_address) as client:
-        for command, error in (("CONFIG SET maxmemory 100000", b"OOM"),
+        for command, error in (("CONFIG SET maxmemory 1mb", b"OOM"),
                                ("CONFIG SET maxmemory 0", None),
                                ("KV.FOLLOW START old REDIS old.example:6379", b"READONLY")):
-            expect(not isinstance(client.ask(*command.split()), resp.Error), command)
+            reply = client.ask(*command.split())
+            expect(not isinstance(reply, resp.Error), command, reply)
             expect(client.ask("SET", "k:new", "v").startswith(error or b"OK"), error)
             expect_equal(Viewer(server).names(match="*019999"), [(b"k:019999", None)], command)
             expect_equal(Viewer(server).whole(key="k:000001"), b"v", command)

@@ -152,9 +152,9 @@ class Browser:
         found = self.call("/element", {"using": "css selector", "value": selector})
         self.call("/element/%s/click" % found[ELEMENT], {})
 
-    def click_at(self, x: int, y: int) -> None:
-        steps = [{"type": "pointerMove", "x": x, "y": y}, {"type": "pointerDown", "button": 0},
-                 {"type": "pointerUp", "button": 0}]
+    def click_at(self, left: int, top: int) -> None:
+        steps = [{"type": "pointerMove", "x": left, "y": top},
+                 {"type": "pointerDown", "button": 0}, {"type": "pointerUp", "button": 0}]
         self.call("/actions", {"actions": [{"type": "pointer", "id": "mouse", "actions": steps}]})
 
     def press(self, *keys):

@@ -27,7 +27,8 @@ def search_keys(browser: Browser, text: str) -> None:
     browser.click("#search input")
     browser.run("document.querySelector('#search input').select()")
     browser.press(*text, ENTER)
-    browser.wait("return document.querySelector('#list h2')?.innerText.includes(arguments[0])", text)
+    browser.wait("return document.querySelector('#list h2')?.innerText.includes(arguments[0])",
+                 text)
 
 
 def take_pictures(env, browser, name, manual=None):

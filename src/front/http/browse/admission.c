@@ -10,7 +10,8 @@
 
 #include <stdio.h>
 
-#define TICKET_REMEDY "forward both ports with ssh -L, or set --http-browse anywhere"
+#define OPTION_REMEDY "--http-browse anywhere, which trusts everybody who reaches the HTTP port"
+#define TICKET_REMEDY "forward both ports with ssh -L, or set " OPTION_REMEDY
 
 static bool refuse(int status, const char *sentence, struct http_refusal *ret_refusal)
 {
@@ -54,20 +55,19 @@ static const char *why_password_is_not_enough(const struct front *front)
 {
     const bool requires_tls = front->tls->mode == KVAPP_TLS_REQUIRE;
     if (requires_tls && front->tls->clients == IO_TLS_CLIENTS_REQUIRED) {
-        return "the client port needs a certificate, and the one sent here may be a proxy's. Set "
-               "--http-browse anywhere if everybody who reaches the HTTP port may be a client";
+        return "the client port needs a certificate, and the one sent here may be a proxy's. To "
+               "accept it, set " OPTION_REMEDY;
     }
     if (!address_is_loopback(front->config->client_listen)) {
         return NULL;
     }
-    return requires_tls
-               ? "the client port listens only on loopback, and with --tls require a browser "
-                 "cannot "
-                 "prove that it reaches that port. Set --http-browse anywhere if everybody who "
-                 "reaches the HTTP port may be a client"
-               : "the client port listens only on loopback, so keys are shown only to a browser "
-                 "that reaches that port too. Open this page on the server's "
-                 "machine, " TICKET_REMEDY;
+    if (requires_tls) {
+        return "the client port listens only on loopback, and with --tls require a browser cannot "
+               "prove that it reaches that port. Set " OPTION_REMEDY;
+    }
+    return "the client port listens only on loopback, so keys are shown only to a browser that "
+           "reaches that port too. Open this page on the server's machine without a "
+           "proxy, " TICKET_REMEDY;
 }
 
 bool admission_check(const struct client_connection *connection, const struct http_request *request,
