@@ -112,7 +112,7 @@ async function fetchAccess() {
 
 async function askOnce(route, parameters, signal) {
     const login = logins[realmOf(parameters.db)];
-    access ??= fetchAccess();
+    access = access ?? fetchAccess();
     const used = access;
     let found = {};
     try {

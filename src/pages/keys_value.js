@@ -93,8 +93,8 @@ function drawFields({ item, fields, field_count: count }, state) {
 function drawId(id) {
     const time = new Date(Number(id.split('-')[0]));
     const isTime = time.getFullYear() >= 2000 && time.getFullYear() < 2100;
-    return element('h4', { class: 'number' }, id,
-        isTime ? element('span', { class: 'quiet' }, ` ${time.toLocaleString()}`) : null);
+    return element('h4', { class: 'number' }, id, ' ',
+        isTime ? element('span', { class: 'quiet' }, time.toLocaleString()) : null);
 }
 
 function drawEntries({ items, next }, state, describe) {
@@ -119,8 +119,8 @@ function drawPending(answer, state) {
     return [element('h3', {}, 'Pending in group ', drawName(state.group), ', oldest first'),
         drawEntries(answer, state, (one) => quiet(
             element('span', { class: 'pill warning' }, `idle for ${formatAge(one.idle_ms)}`),
-            ' consumer ', drawName(decode(one.consumer)),
-            ` · ${formatAmount(one.deliveries, 'delivery', 'deliveries')}`))];
+            ` ${formatAmount(one.deliveries, 'delivery', 'deliveries')} · consumer `,
+            drawName(decode(one.consumer))))];
 }
 
 // ---- etcd ----
@@ -141,8 +141,9 @@ function drawVersions({ versions, next, compacted }, state) {
         element('article', {},
             element('h4', {}, `Version ${one.version} `,
                 one.until === undefined ? element('span', { class: 'pill good' }, 'current') : null,
+                ' ',
                 element('span', { class: 'quiet' },
-                    ` revision ${one.revision} · ${formatBytes(one.size)}`)),
+                    `revision ${one.revision} · ${formatBytes(one.size)}`)),
             drawLease(one), drawPreview(one.value, { ...keyState(state), item: one.revision }))]),
     next === undefined && versions[versions.length - 1].version > 1
         ? quiet(`Older versions were compacted at revision ${compacted}.`) : null,

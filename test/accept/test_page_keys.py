@@ -147,7 +147,9 @@ def a_proxy_shows_no_keys_and_a_restart_needs_no_reload(env: Environment):
 
 @case(timeout=90)
 def a_login_shows_the_keys_of_its_user(env: Environment):
-    server = env.cluster(size=1).servers[0]
+    server = etcd.cluster(env, size=1).servers[0]
+    for words in "put /config v", "user add root:key", "user grant-role root root", "auth enable":
+        etcd.ctl(server, *words.split())
     with resp.Connection(server.client_address) as client:
         client.ask("MSET", "mine", "v", "secret", "v")
         client.ask("ACL", "SETUSER", "alice", "on", ">pw", "~mine", "+@read")
@@ -163,6 +165,13 @@ def a_login_shows_the_keys_of_its_user(env: Environment):
         browser.wait(HAS_TEXT, "#list", "mine")
         browser.wait(HAS_TEXT, "#user", "alice")
         expect("secret" not in browser.text("body"), "no other key", browser.text("body"))
+        click_link(browser, "#keyspaces", "etcd")
+        browser.wait(HAS_TEXT, "#login", "log in as an etcd user")
+        browser.run("document.querySelector('#login').elements.user.select()")
+        browser.press(*"root", TAB, *"key", ENTER)
+        browser.wait(HAS_TEXT, "#list", "/config")
+        click_link(browser, "#keyspaces", "db 0")
+        browser.wait(HAS_TEXT, "#list", "mine")
 
 
 # ---- a large store ----
