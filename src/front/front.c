@@ -43,6 +43,7 @@ void front_free(struct front *front)
     audit_done(&front->audit);
     activity_free(front->activity);
     history_free(front->history);
+    free(front->recent_reads);
     free(front->clients);
     free(front->http);
     free(front);

@@ -9,9 +9,12 @@ const ELEMENTS = {
     stream: ['entry', 'entries'],
 };
 
+const isPattern = (search) => /[*?[]/.test(search);
+const quote = (text) => text.replace(/\\/g, '\\\\');
+
 // Text without wildcards is searched for anywhere in a key.
 function patternOf(search) {
-    return /[*?[]/.test(search) ? search : `*${search.replace(/\\/g, '\\\\')}*`;
+    return isPattern(search) ? search : `*${quote(search)}*`;
 }
 
 // Returns a key's facts as short texts, without those that the user may not know.
@@ -22,6 +25,10 @@ export function factsOf({ type, length, size, ttl_ms: ttl, revision }) {
         ttl === undefined ? null : `expires in ${formatAge(ttl)}`,
         revision === undefined ? null : `revision ${revision}`,
     ].filter((fact) => fact !== null).join(' · ');
+}
+
+export function keyspaceName(db) {
+    return db === 'etcd' ? 'etcd' : `db ${db}`;
 }
 
 export function drawType(type) {
@@ -51,16 +58,21 @@ function drawPath({ db, prefix = '', search }) {
         search ? [' › ', drawName(patternOf(search))] : parts);
 }
 
-function drawStatus({ entries, total, visited, next, isDone }, state) {
+function drawNoMatch({ db, search }, keyspaces) {
+    return [`No key in ${keyspaceName(db)} matches. The search is case-sensitive.`,
+        keyspaces.filter((other) => other.db !== db && other.keys !== 0).map((other) =>
+            link({ db: other.db, search }, {}, `Search in ${keyspaceName(other.db)} ›`))];
+}
+
+function drawStatus({ entries, total, visited, next, isDone }, state, keyspaces) {
     const found = formatAmount(entries.length, 'match', 'matches');
     if (!isDone) {
         return [element('progress', total ? { max: total, value: visited } : {}),
             total ? `Searched ${formatCount(visited)} of ${formatAmount(total, 'key')}: ${found}`
-                : 'Searching…'];
+                : 'Loading…'];
     }
     if (state.search) {
-        return entries.length === 0
-            ? 'No key matches in this keyspace. The search is case-sensitive.'
+        return entries.length === 0 ? drawNoMatch(state, keyspaces)
             : `${found}${next === undefined ? '' : ' on this page'}`;
     }
     if (entries.length === 0) {
@@ -69,7 +81,7 @@ function drawStatus({ entries, total, visited, next, isDone }, state) {
     return total === undefined ? 'Updates live' : `${formatAmount(total, 'key')} · updates live`;
 }
 
-export function drawList(page, state) {
+export function drawList(page, state, keyspaces) {
     const pages = [
         state.start === undefined ? null
             : link({ ...listState(state), start: undefined }, {}, '« First page'),
@@ -77,7 +89,7 @@ export function drawList(page, state) {
             ? link({ ...listState(state), start: page.next }, {}, 'Next page »') : null,
     ];
     return [drawPath(state),
-        element('p', { class: 'quiet status number' }, drawStatus(page, state)),
+        element('p', { class: 'quiet status number' }, drawStatus(page, state, keyspaces)),
         element('ul', {}, page.entries.map((entry) => element('li', {}, drawEntry(entry, state)))),
         element('p', { class: 'pager' }, pages)];
 }
@@ -85,10 +97,18 @@ export function drawList(page, state) {
 // Loads a page, in as many requests as that takes. Calls `onProgress` with the page so far.
 export async function loadList({ db, prefix, search, start }, signal, onProgress) {
     const keys = search ? { match: patternOf(search) } : { prefix };
-    let page = { entries: [], next: start };
+    let page = { entries: [], next: start, isDone: false };
+    // Keys that begin with the text come first, since they are found without a scan.
+    const first = search && !isPattern(search)
+        ? (await ask('keys', { db, match: `${quote(search)}*` }, signal)).entries : [];
+    const leading = new Set(first.map(({ key }) => key));
+    if (first.length > 0 && start === undefined) {
+        page.entries = first;
+        onProgress(page);
+    }
     do {
         const part = await ask('keys', { db, ...keys, from: page.next }, signal);
-        const entries = [...page.entries, ...part.entries];
+        const entries = [...page.entries, ...part.entries.filter(({ key }) => !leading.has(key))];
         const next = part.next === undefined ? undefined : decode(part.next);
         const isDone = next === undefined || entries.length >= ENTRIES_MIN;
         page = { ...part, entries, next, isDone };
