@@ -13,6 +13,7 @@
 #include "base/amounts.h"
 #include "base/number.h"
 #include "base/sorter.h"
+#include "commands/admin/follow.h"
 #include "commands/arguments.h"
 #include "commands/executor/executor.h"
 #include "commands/list/list_commands.h"
@@ -239,6 +240,19 @@ static bool parse_weight(struct store *store, struct slice text, double *ret_num
     return number_parse_weight((const char *)store->value.data, ret_number);
 }
 
+/* The source has accepted this weight, which may be subnormal, or a large string with a zero byte
+ * after the number. */
+static bool parse_source_weight(struct store *store, const struct string_value *text,
+                                double *ret_number)
+{
+    const size_t size = least(text->size, FLOAT_TEXT_SIZE_MAX);
+    buf_clear(&store->value);
+    string_value_read(text, 0, size, buf_extend(&store->value, size + 1));
+    store->value.data[size] = 0;
+    const struct slice number = slice_of_string((const char *)store->value.data);
+    return number_parse_double_loosely(number, ret_number);
+}
+
 /* Sets what the element at this position is sorted by. Returns false if it should be a number and
  * is not, or if BY names a large value. */
 static bool weigh(struct store *store, const struct sort_options *options,
@@ -250,6 +264,9 @@ static bool weigh(struct store *store, const struct sort_options *options,
         entry->position_and_size = position << TEXT_SIZE_BITS;
     }
     const bool exists = options->by.data == NULL || find_value(store, options->by, element, &found);
+    if (exists && !options->is_text && follow_is_source(store)) {
+        return parse_source_weight(store, &found, &entry->number);
+    }
     if (!exists || string_value_has_blocks(&found)) {
         return !exists || (options->is_text && options->by.data == NULL);
     }

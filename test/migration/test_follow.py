@@ -15,9 +15,12 @@ from tap import case, expect, expect_equal, release_of, run, wait_until
 Request = tuple[Any, ...]
 
 
+def transaction(epoch: int, old: str, new: str, *writes: Request) -> list[Request]:
+    return [("MULTI",), ("KV.FOLLOW", "AT", "old", epoch, old, new), *writes, ("EXEC",)]
+
+
 def follow(redis: resp.Connection, epoch: int, old: str, new: str, *writes: Request) -> Any:
-    head = [("MULTI",), ("KV.FOLLOW", "AT", "old", epoch, old, new)]
-    return redis.pipeline([*head, *writes, ("EXEC",)])[-1]
+    return redis.pipeline(transaction(epoch, old, new, *writes))[-1]
 
 
 def link(redis: resp.Connection) -> dict[bytes, Any]:
@@ -67,9 +70,13 @@ def large_replies_do_not_break_a_link(env: Environment) -> None:
         redis.ask("RPUSH", "jobs", b"x" * 3_000_000)
         epoch = redis.ask("KV.FOLLOW", "START", "old", "REDIS", "redis://old:6379")
         moves = [("LMOVE", "jobs", "taken", "LEFT", "LEFT")] * 1200
-        replies = follow(redis, epoch, "", "1", *moves, ("LPOP", "jobs", 1200),
-                         ("RPOPLPUSH", "jobs", "taken"))
-        expect_equal(set(replies), {b"OK"}, "the replies")
+        # Pipelined transactions may share an entry, which the leader prepares on a fork.
+        replies = redis.pipeline([*transaction(epoch, "", "1"),
+                                  *transaction(epoch, "1", "2", *moves),
+                                  *transaction(epoch, "2", "3", ("LPOP", "jobs", 1200))])
+        replies.append(follow(redis, epoch, "3", "4", ("RPOPLPUSH", "jobs", "taken")))
+        results = [reply for reply in replies if isinstance(reply, list)]
+        expect_equal([set(result) for result in results], [{b"OK"}] * 4, "the replies")
         expect_equal((link(redis)[b"error"], redis.ask("LLEN", "taken"), redis.ask("LLEN", "jobs")),
                      (b"", 1201, 0))
     cluster.wait_equal()
@@ -93,12 +100,15 @@ def forms_that_only_a_source_sends_are_applied(env: Environment) -> None:
     with resp.Connection(env.cluster(size=1).wait_leader().client_address) as redis:
         epoch = redis.ask("KV.FOLLOW", "START", "old", "REDIS", "redis://old:6379")
         writes = [*(("XADD", "s", n, "f", "v") for n in (1, 2, 3)), ("HSET", "h", "a", 1, "b", 2),
+                  ("RPUSH", "l", "a", "b", "c"), ("MSET", "w:a", "4e-320", "w:b", -1),
+                  ("SETRANGE", "w:b", 2_000_000, "x"), ("SORT", "l", "BY", "w:*", "STORE", "l"),
                   ("XTRIM", "s", "MAXLEN", "=", 0, "LIMIT", 1),
                   ("HPEXPIREAT", "h", 2 ** 50, "LT", "LT", "FIELDS", 1, "a"),
                   ("HPEXPIREAT", "h", 2 ** 45, "XX", "LT", "FIELDS", 2, "a", "b")]
         expect_equal(follow(redis, epoch, "", "1", *writes)[-3:], [3, [1], [1, 0]], "replies")
+        expect_equal(redis.ask("LRANGE", "l", 0, -1), [b"b", b"c", b"a"], "the sorted list")
         redis.ask("KV.FOLLOW", "STOP")
-        expect_equal(codes(redis.pipeline(writes[-3:])), [b"ERR"] * 3, "the same from a client")
+        expect_equal(codes(redis.pipeline(writes[-4:])), [b"ERR"] * 4, "the same from a client")
 
 
 @case()

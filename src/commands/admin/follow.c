@@ -3,6 +3,7 @@
 #include "commands/admin/etcd_import.h"
 #include "commands/arguments.h"
 #include "commands/call.h"
+#include "commands/executor/fork_notes.h"
 #include "commands/internal_call.h"
 
 #include <stdio.h>
@@ -46,8 +47,8 @@ bool follow_admits(const struct store *store, const struct command *command)
 
 bool follow_discards_reply(const struct store *store, const struct command *command)
 {
-    const bool is_in_fork = store->notes != NULL; /* A script may need the reply. */
-    return follow_is_source(store) && !is_in_fork && command->operation == OPERATION_CALL &&
+    const bool is_for_script = store->notes != NULL && store->notes->is_for_script;
+    return follow_is_source(store) && !is_for_script && command->operation == OPERATION_CALL &&
            keyspace_written(command) == FOLLOWED_REDIS;
 }
 
