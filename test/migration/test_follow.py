@@ -67,14 +67,17 @@ def large_replies_do_not_break_a_link(env: Environment) -> None:
     with resp.Connection(cluster.followers()[0].client_address) as redis:
         for _ in range(24):
             redis.ask("RPUSH", "jobs", *[b"x" * 5000] * 100)
-        redis.ask("RPUSH", "jobs", b"x" * 3_000_000)
+        redis.ask("RPUSH", "jobs", b"x" * 5000, b"x" * 3_000_000)
+        # The stream for replicas reads the reply to BLPOP.
+        expect_equal(redis.ask("KV.SOURCE", "START", "a" * 40, ""), b"OK", "the start of a stream")
         epoch = redis.ask("KV.FOLLOW", "START", "old", "REDIS", "redis://old:6379")
         moves = [("LMOVE", "jobs", "taken", "LEFT", "LEFT")] * 1200
         # Pipelined transactions may share an entry, which the leader prepares on a fork.
         replies = redis.pipeline([*transaction(epoch, "", "1"),
                                   *transaction(epoch, "1", "2", *moves),
                                   *transaction(epoch, "2", "3", ("LPOP", "jobs", 1200))])
-        replies.append(follow(redis, epoch, "3", "4", ("RPOPLPUSH", "jobs", "taken")))
+        replies.append(follow(redis, epoch, "3", "4", ("RPOPLPUSH", "jobs", "taken"),
+                              ("BLPOP", "jobs", 0)))
         results = [reply for reply in replies if isinstance(reply, list)]
         expect_equal([set(result) for result in results], [{b"OK"}] * 4, "the replies")
         expect_equal((link(redis)[b"error"], redis.ask("LLEN", "taken"), redis.ask("LLEN", "jobs")),

@@ -48,7 +48,7 @@ bool follow_admits(const struct store *store, const struct command *command)
 bool follow_discards_reply(const struct store *store, const struct command *command)
 {
     const bool is_for_script = store->notes != NULL && store->notes->is_for_script;
-    return follow_is_source(store) && !is_for_script && command->operation == OPERATION_CALL &&
+    return !is_for_script && command->operation == OPERATION_CALL &&
            keyspace_written(command) == FOLLOWED_REDIS;
 }
 

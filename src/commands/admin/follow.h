@@ -41,7 +41,7 @@ bool follow_admits(const struct store *store, const struct command *command);
 
 enum { FOLLOWED_REPLY_SIZE_MAX = 64 };
 
-/* Whether this is a call of the source, whose reply becomes OK if it exceeds that size. */
+/* Whether the reply to this write of the source becomes OK if it exceeds that size. */
 bool follow_discards_reply(const struct store *store, const struct command *command);
 
 /* Breaks the link if this was a followed write and has failed. */

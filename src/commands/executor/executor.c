@@ -178,41 +178,19 @@ static void write_and_check(struct store *store, const struct command *command, 
     }
 }
 
-/* The source has already executed this call, so the size of its reply must not stop it. */
-static void write_without_large_reply(struct store *store, const struct command *command,
-                                      struct reply *reply)
-{
-    const size_t room = store->room;
-    const uint64_t first_loan = store->loans != NULL ? store->loans->next_number : 0;
-    store->room = LOCAL_REPLY_SIZE_MAX;
-    write_and_check(store, command, reply);
-    store->room = room;
-    const bool is_large = reply->data.size > FOLLOWED_REPLY_SIZE_MAX || reply->has_loans;
-    if (reply->status == 0 && is_large && reply->data.data[0] != VALUE_ERROR) {
-        if (store->loans != NULL) {
-            loans_end_from(store->loans, first_loan);
-        }
-        buf_clear(&store->page);
-        reply_put_ok(&store->page);
-        reply->data = buf_slice(&store->page);
-        reply->has_loans = false;
-    }
-}
-
 static __attribute__((noinline)) void
 write_while_following(struct store *store, const struct command *command, struct reply *reply)
 {
-    if (!follow_admits(store, command)) {
-        reply->status = KV_ERR_READ_ONLY;
-    } else if (follow_discards_reply(store, command)) {
-        write_without_large_reply(store, command, reply);
-    } else {
+    if (follow_admits(store, command)) {
         write_and_check(store, command, reply);
+    } else {
+        reply->status = KV_ERR_READ_ONLY;
     }
     follow_check_result(store, command, reply);
 }
 
-void executor_write(struct store *store, const struct command *command, struct reply *reply)
+static inline void write_with_effects(struct store *store, const struct command *command,
+                                      struct reply *reply)
 {
     if (store->effects != NULL) {
         effects_before_write(store, command);
@@ -226,6 +204,36 @@ void executor_write(struct store *store, const struct command *command, struct r
     }
     if (store->effects != NULL) {
         effects_after_write(store, command, reply);
+    }
+}
+
+/* The source has already executed this call, so the size of its reply must not stop it. */
+static __attribute__((noinline)) void
+write_without_large_reply(struct store *store, const struct command *command, struct reply *reply)
+{
+    const size_t room = store->room;
+    const uint64_t first_loan = store->loans != NULL ? store->loans->next_number : 0;
+    store->room = LOCAL_REPLY_SIZE_MAX;
+    write_with_effects(store, command, reply);
+    store->room = room;
+    const bool is_large = reply->data.size > FOLLOWED_REPLY_SIZE_MAX || reply->has_loans;
+    if (reply->status == 0 && is_large && reply->data.data[0] != VALUE_ERROR) {
+        if (store->loans != NULL) {
+            loans_end_from(store->loans, first_loan);
+        }
+        buf_clear(&store->page);
+        reply_put_ok(&store->page);
+        reply->data = buf_slice(&store->page);
+        reply->has_loans = false;
+    }
+}
+
+void executor_write(struct store *store, const struct command *command, struct reply *reply)
+{
+    if (follow_is_source(store) && follow_discards_reply(store, command)) {
+        write_without_large_reply(store, command, reply);
+    } else {
+        write_with_effects(store, command, reply);
     }
     if (reply->data.size > store->room) {
         /* The reply overflowed without a savepoint: the effect stays, but the result is lost. */
