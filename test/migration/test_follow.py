@@ -41,6 +41,9 @@ def writes_of_the_source_are_applied_once_and_others_are_refused(env: Environmen
                   ("EVAL", "return redis.call('INCR', 'a')", 0), ("SWAPDB", 0, 1)]
         for request in others:
             expect_equal(codes([redis.ask(*request)]), [b"READONLY"], request[0])
+        expect_equal(env.run("client", "--cluster", cluster.wait_leader().address, "health").stdout,
+                     b"OK, the cluster follows redis://old:6379, so its Redis keys are read-only "
+                     b"until the cut-over\n")
         expect_equal(redis.ask("ACL", "SETUSER", "reader"), b"OK", "a new user")
         expect_equal(follow(redis, first, "", "1", ("INCR", "a")), [b"OK", 1], "a write")
         expect_equal(codes(follow(redis, first, "", "1", ("INCR", "a"))),

@@ -4,6 +4,7 @@
 #include "cli/cli.h"
 #include "cli/clock.h"
 #include "cli/interrupt.h"
+#include "cli/status/overview.h"
 #include "cli/status/status.h"
 
 #include "base/limits.h"
@@ -192,14 +193,32 @@ static bool reads_work(struct cli *cli)
     return status == 0 || status == KV_ERR_NOT_FOUND || status == KV_ERR_FORBIDDEN;
 }
 
+/* A migration is no health problem, but the verdict must not promise that clients can write. */
+static void ask_for_overview(struct cli *cli, const struct kvapp_member *members, size_t count,
+                             struct overview *overview)
+{
+    for (size_t i = 0; i < count; i++) {
+        if (members[i].reachable) {
+            (void)overview_add(overview, cli, members[i].address);
+            return;
+        }
+    }
+}
+
 /* `failure` says why a read has failed, or is "". */
-static void print_verdict(FILE *out, const struct cluster_health *health, const char *failure)
+static void print_verdict(FILE *out, const struct cluster_health *health, const char *failure,
+                          const struct overview *overview)
 {
     if (advice_is_leader_out_of_reach(failure)) {
         (void)fprintf(out, "The cluster has a leader, but does not serve this client (%s); %s\n",
                       failure, advice_for(KV_ERR_TIMEOUT, failure, false));
     } else if (health->serves_reads && health->serves_writes && has_other_cluster(health)) {
         (void)fputs("The servers are not one cluster\n", out);
+    } else if (overview->numbers[OVERVIEW_LINKS] > 0) {
+        (void)fprintf(out,
+                      "OK, the cluster follows %s, so its %s keys are read-only until the "
+                      "cut-over\n",
+                      overview->source, strcmp(overview->followed, "etcd") == 0 ? "etcd" : "Redis");
     } else if (health->serves_reads && health->serves_writes) {
         (void)fputs("OK, the cluster serves reads and writes\n", out);
     } else if (health->serves_reads) {
@@ -251,7 +270,11 @@ enum exit_status commands_health_run(struct cli *cli, const struct cli_call *cal
                               "problems", commands_health_json(&health), "backup",
                               backup_json(&health)));
     } else {
-        print_verdict(cli->output.out, &health, failure);
+        struct overview overview = {0};
+        if (is_well) {
+            ask_for_overview(cli, members, count, &overview);
+        }
+        print_verdict(cli->output.out, &health, failure, &overview);
         commands_health_print(cli->output.out, &health);
         print_backup(cli->output.out, &health);
     }
