@@ -268,8 +268,7 @@ def dump_export_backup_restore_and_the_native_client_carry_large_strings(env):
         expect(connection.ask("MEMORY", "USAGE", "k") > len(value), "MEMORY USAGE")
     expect_same(env.client(cluster, "--raw", "get", "k").stdout, value + b"\n",
                 "the native client")
-    said = env.client(cluster, "dump", "k").stderr
-    expect(b"getrange" in said, "it names the cure", said)
+    expect_same(env.client(cluster, "--raw", "dump", "k").stdout, dumped + b"\n", "its DUMP")
 
     done = env.run("export", "--cluster", cluster.text, os.path.join(env.folder, "dump.rdb"))
     expect_equal(done.returncode, 0, "export: %r" % done.stderr)
