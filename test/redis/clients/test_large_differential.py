@@ -87,7 +87,10 @@ def replies_with_large_elements_equal_those_of_redis(env: Environment) -> None:
     seed, protocol = random.randrange(2 ** 32), random.choice([2, 3])
     print("# requests by seed %d, RESP%d" % (seed, protocol))
     requests = Requests(seed)
-    cluster = env.cluster(arguments=["--redis-mode", "standalone"])
+    # With sanitizers on a busy machine, one request can stall a server for a second.
+    differential.TIMEOUT_S = 30
+    cluster = env.cluster(arguments=["--redis-mode", "standalone", "--election-timeout-min", "2000",
+                                     "--election-timeout-max", "3000"])
     redis = differential.RedisServer(env.ports.take(), env.folder)
     comparison = differential.Comparison(cluster, redis.address, protocol)
     last_look = [Step(0, [part(*words.split())]) for words in (
