@@ -56,7 +56,9 @@ def every_command_of_the_table_gets_a_reply(env):
     cluster = env.cluster(size=1)
     server, = cluster.servers
     cluster.wait_leader()
-    names = [name for name in ask(server, "COMMAND", "LIST") if name not in (b"quit", b"shutdown")]
+    # The reply to SYNC and PSYNC is not RESP; test/migration/test_source.py reads it.
+    names = [name for name in ask(server, "COMMAND", "LIST")
+             if name not in (b"quit", b"shutdown", b"sync", b"psync")]
     expect(len(names) > 80, "commands", names)
     for name in names:
         arity = ask(server, "COMMAND", "INFO", name)[0][1]
