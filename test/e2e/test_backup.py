@@ -3,6 +3,7 @@ Backups, and what is made of them and of what is left: kvapp client backup, kvap
 recover, on real servers and directories.
 """
 
+import glob
 import os
 import random
 import re
@@ -107,15 +108,34 @@ def a_backup_needs_the_name_of_a_file(env):
         expect(b"is not the name of a file" in done.stderr, "why", done.stderr)
 
 
+def start_paused_backup(command: list[str], path: str) -> subprocess.Popen:
+    """Returns a backup that is stopped while it writes. One that finishes first is repeated."""
+    def has_written() -> bool:
+        try:
+            return os.path.getsize(path + ".unfinished") > 0
+        except FileNotFoundError:
+            return os.path.exists(path)
+
+    while True:
+        backup = subprocess.Popen(command, stdout=subprocess.PIPE, env=environment_of())
+        wait_until(has_written, 10, "the backup writes")
+        os.kill(backup.pid, signal.SIGSTOP)
+        os.waitid(os.P_PID, backup.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)
+        if not os.path.exists(path):
+            return backup
+        backup.kill()
+        backup.communicate()
+        for name in glob.glob(path + "*"):
+            os.remove(name)
+
+
 @case(timeout=60)
 def a_backup_is_not_touched_by_a_second_one_of_the_same_name(env):
     cluster = env.cluster(size=1)
     fill(cluster, 100, 100000)
     path = os.path.join(env.folder, "backup")
     command = [env.binary, "client", "--cluster", cluster.text, "backup", path]
-    with subprocess.Popen(command, stdout=subprocess.PIPE, env=environment_of()) as first:
-        wait_until(lambda: os.path.exists(path + ".unfinished"), 10, "the first begins")
-        first.send_signal(signal.SIGSTOP)
+    with start_paused_backup(command, path) as first:
         second = env.client(cluster, "backup", path, "--force")
         first.send_signal(signal.SIGCONT)
         said = first.communicate(timeout=30)[0]
