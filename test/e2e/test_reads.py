@@ -229,9 +229,12 @@ def a_follower_that_is_alone_answers_stale_reads_only_and_says_how_old_they_are(
 def a_server_that_just_started_does_not_claim_to_be_up_to_date(env):
     cluster = env.cluster()
     put(cluster, b"v")
-    for server in cluster.servers:
+    cluster.wait_settled()
+    alone, *others = cluster.servers
+    for server in others:
         server.kill()
-    alone = cluster.servers[0]
+    # If killed, it could lack an entry that it has applied. It would then refuse stale reads.
+    alone.terminate()
     alone.start()
     wait_until(lambda: alone.status() is not None, 10, "it serves")
     answer = ask(alone, native.STALE)
