@@ -19,14 +19,21 @@ class Waiter(threading.Thread):
 
     def __init__(self, address, *words):
         super().__init__(daemon=True)
+        self.address = address
         self.connection = resp.Connection(address, timeout=WAIT_S)
         self.words = words
         self.answer = None
         self.ended = None
 
     def begin(self):
+        """Returns when the request has a reply, or its place in the leader's queue."""
+        number = self.connection.ask("CLIENT", "ID")
         self.start()
-        time.sleep(0.1)  # Its place in the order of waiting clients is certain then.
+        with resp.Connection(self.address, timeout=WAIT_S) as other:
+            wait_until(lambda: not self.is_alive() or
+                       b" flags=b " in other.ask("CLIENT", "LIST", "ID", number),
+                       WAIT_S, "the client is blocked")
+            other.ask("EXISTS", "any")  # A read reaches the leader after the blocked request.
         return self
 
     def run(self):
@@ -45,10 +52,6 @@ class Waiter(threading.Thread):
         expect(not self.is_alive(), "it has an answer", self.words)
         self.connection.close()
         return self.answer
-
-
-def blocked_clients(address):
-    return int(resp.ask(address, "INFO", "clients").split(b"blocked_clients:")[1].split()[0])
 
 
 @case(timeout=60)
@@ -135,8 +138,6 @@ def a_wrong_destination_is_an_error_and_the_next_client_gets_the_element(env):
         for first, second in (addresses, addresses[::-1], addresses[1:] * 2):
             wrong = [Waiter(first, *words).begin() for words in moves]
             right = Waiter(second, "BLPOP", "jobs", 0).begin()
-            wait_until(lambda: sum(blocked_clients(address) for address in addresses) == 3, 10,
-                       "all wait")
             answers = connection.pipeline([("SET", "to", "x"), ("RPUSH", "jobs", "job"),
                                            ("DEL", "to", "jobs")])
             expect_equal(answers, [b"OK", 1, 1], "the element is taken behind the push")
