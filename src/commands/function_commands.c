@@ -110,10 +110,7 @@ static bool add_library(struct store *store, struct slice bytes, bool replaces)
     if (reader.failed) {
         return fail(store, "ERR the record of a library is malformed");
     }
-    map_select(&store->map, LIBRARIES_DATABASE);
-    struct item_place place;
-    (void)map_locate(&store->map, name, &place);
-    map_put(&store->map, &place, name, record, 0);
+    map_put_in(&store->map, LIBRARIES_DATABASE, name, record);
     return true;
 }
 

@@ -77,6 +77,21 @@ bool link_next(const struct map *map, struct source_link *link)
     return item != NULL && decode(item, link);
 }
 
+size_t links_count(const struct map *map, unsigned keyspaces, struct source_link *ret_last)
+{
+    size_t count = 0;
+    for (struct source_link link = {0}; link_next(map, &link);) {
+        if ((link.keyspace & keyspaces) == 0) {
+            continue;
+        }
+        count++;
+        if (ret_last != NULL) {
+            *ret_last = link;
+        }
+    }
+    return count;
+}
+
 bool links_load(struct map *map)
 {
     struct source_link link = {0};
@@ -103,11 +118,7 @@ void link_store(struct map *map, const struct source_link *link)
     buf_put_sized(&value, slice_of_string(link->phase));
     buf_put_sized(&value, slice_of_string(link->error));
     char room[KEY_ROOM];
-    const struct slice key = key_of(link->name, room);
-    struct item_place place;
-    map_select(map, MIGRATION_DATABASE);
-    (void)map_locate(map, key, &place);
-    map_put(map, &place, key, buf_slice(&value), 0);
+    map_put_in(map, MIGRATION_DATABASE, key_of(link->name, room), buf_slice(&value));
     map->followed |= link->keyspace;
     buf_done(&value);
 }

@@ -30,6 +30,9 @@ bool link_find(const struct map *map, const char *name, struct source_link *ret_
 /* Replaces `link` with the next one by name, or returns false. Begin with an empty name. */
 bool link_next(const struct map *map, struct source_link *link);
 
+/* Counts the links of these keyspaces (bits of enum followed_keyspace). `ret_last` may be NULL. */
+size_t links_count(const struct map *map, unsigned keyspaces, struct source_link *ret_last);
+
 /* Both select MIGRATION_DATABASE, and update map->followed. */
 void link_store(struct map *map, const struct source_link *link);
 void link_remove(struct map *map, const char *name);

@@ -298,6 +298,14 @@ void map_put(struct map *map, struct item_place *place, struct slice key, struct
     map_put_typed(map, place, key, value, TYPE_STRING, expires_ms, 0);
 }
 
+void map_put_in(struct map *map, unsigned database, struct slice key, struct slice value)
+{
+    struct item_place place;
+    map_select(map, database);
+    (void)map_locate(map, key, &place);
+    map_put(map, &place, key, value, 0);
+}
+
 void map_put_typed(struct map *map, struct item_place *place, struct slice key, struct slice value,
                    unsigned type, uint64_t expires_ms, uint64_t fields_ms)
 {

@@ -188,6 +188,9 @@ const struct item *map_locate_known(struct map *map, struct slice key,
 void map_put(struct map *map, struct item_place *place, struct slice key, struct slice value,
              uint64_t expires_ms);
 
+/* Selects the database, and writes a string that never expires. For the server's own records. */
+void map_put_in(struct map *map, unsigned database, struct slice key, struct slice value);
+
 /* As map_put, with a value of any type, in the form in which items store it (tree/item.h). If the
  * value has trees, the new item takes over the caller's reference to each. `fields_ms` is when the
  * first field of a hash expires, or 0. */

@@ -180,11 +180,7 @@ void setting_note_configured(struct map *map, const char *name, const char *valu
 {
     struct database *selected = map->database;
     char room[SETTING_SIZE_MAX];
-    const struct slice key = configured_key(name, room);
-    struct item_place place;
-    map_select(map, SETTINGS_DATABASE);
-    (void)map_locate(map, key, &place);
-    map_put(map, &place, key, slice_of_string(value), 0);
+    map_put_in(map, SETTINGS_DATABASE, configured_key(name, room), slice_of_string(value));
     map->database = selected;
 }
 

@@ -107,10 +107,7 @@ static void save(struct store *store, const struct backups *backups)
         buf_put_u64(value, schedule->taken_ms);
         buf_put_u64(value, schedule->took_ms);
     }
-    struct item_place place;
-    map_select(&store->map, BACKUPS_DATABASE);
-    (void)map_locate(&store->map, item_key(), &place);
-    map_put(&store->map, &place, item_key(), buf_slice(value), 0);
+    map_put_in(&store->map, BACKUPS_DATABASE, item_key(), buf_slice(value));
 }
 
 void backups_summarize(const struct map *map, struct backup_summary *ret_summary)

@@ -115,11 +115,7 @@ static bool parse_own_link(struct store *store, struct reader *arguments, struct
 
 static size_t count_links(const struct map *map)
 {
-    size_t count = 0;
-    for (struct source_link link = {0}; link_next(map, &link);) {
-        count++;
-    }
-    return count;
+    return links_count(map, FOLLOWED_REDIS | FOLLOWED_ETCD, NULL);
 }
 
 static bool start(struct store *store, struct reader *arguments)
@@ -267,7 +263,7 @@ static void execute_following(struct store *store, struct reader *arguments, str
 
 static const struct command_row rows[] = {
     {.name = "kv.follow",
-     .number = 2901,
+     .number = FOLLOW_NUMBER,
      .level = LEVEL_MIGRATION,
      .arity = -2,
      .flags = ROW_WRITES | ROW_ADMIN | ROW_NOSCRIPT,

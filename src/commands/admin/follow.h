@@ -24,6 +24,8 @@
 
 #include "commands/store.h"
 
+enum { FOLLOW_NUMBER = 2901 }; /* of the row of KV.FOLLOW */
+
 /* Whether writes need the next two functions. */
 static inline bool follow_is_active(const struct store *store)
 {

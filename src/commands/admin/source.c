@@ -47,7 +47,6 @@ struct source source_of(const struct map *map)
 /* Stores the stream, and replies OK. */
 static bool put_source(struct store *store, const struct source *source)
 {
-    const struct slice key = slice_of_string(source_key);
     struct buf value = {0};
     buf_put_sized(&value, slice_of_string(source->id));
     buf_put_sized(&value, slice_of_string(source->previous_id));
@@ -55,10 +54,7 @@ static bool put_source(struct store *store, const struct source *source)
     buf_put_u64(&value, source->mark_index);
     buf_put_u64(&value, source->mark_offset);
     buf_put_u64(&value, store->map.time_ms);
-    struct item_place place;
-    map_select(&store->map, MIGRATION_DATABASE);
-    (void)map_locate(&store->map, key, &place);
-    map_put(&store->map, &place, key, buf_slice(&value), 0);
+    map_put_in(&store->map, MIGRATION_DATABASE, slice_of_string(source_key), buf_slice(&value));
     buf_done(&value);
     reply_put_ok(&store->page);
     return true;
@@ -86,7 +82,7 @@ static bool parse_position(struct store *store, struct reader *arguments, uint64
 static bool expect_id(struct store *store, const struct source *source, struct slice id)
 {
     return slice_equal(id, slice_of_string(source->id)) ||
-           fail(store, "ERR the replication stream has another id");
+           fail(store, "ERR this is not the current replication id: see INFO replication");
 }
 
 static bool start(struct store *store, struct reader *arguments, const struct source *old)
@@ -98,19 +94,6 @@ static bool start(struct store *store, struct reader *arguments, const struct so
            put_source(store, &source);
 }
 
-/* Returns the number of links to Redis, and the last of them. */
-static size_t find_redis_link(const struct map *map, struct source_link *ret_link)
-{
-    size_t count = 0;
-    for (struct source_link link = {0}; link_next(map, &link);) {
-        if (link.keyspace == FOLLOWED_REDIS) {
-            *ret_link = link;
-            count++;
-        }
-    }
-    return count;
-}
-
 static bool take_over(struct store *store, struct reader *arguments, const struct source *old)
 {
     struct source source = {.mark_index = store->map.applied};
@@ -119,7 +102,7 @@ static bool take_over(struct store *store, struct reader *arguments, const struc
         return false;
     }
     struct source_link link = {0};
-    const size_t count = find_redis_link(&store->map, &link);
+    const size_t count = links_count(&store->map, FOLLOWED_REDIS, &link);
     if (count == 0 && strcmp(old->previous_id, source.previous_id) == 0 &&
         old->first_offset == source.first_offset) {
         reply_put_ok(&store->page); /* The reply to an earlier attempt was lost. */
