@@ -52,7 +52,7 @@ enum {
     LEVEL_MIGRATION = 8,      /* Servers follow sources: admin/follow.h. */
 };
 
-enum { EVICT_NUMBER = 207 }; /* of the row of KV.EVICT */
+enum { SWAPDB_NUMBER = 201, EVICT_NUMBER = 207 }; /* of the rows of SWAPDB and KV.EVICT */
 
 /*
  * Below LEVEL_DATABASES there is only one database, and servers do not know a CLEAR of all of them.

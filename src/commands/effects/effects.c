@@ -146,9 +146,8 @@ static void emit_flush(struct emitter *out, uint8_t database, struct replica *re
 
 static bool has_swapped(const struct command *command, const struct reply *reply)
 {
-    return command->operation == OPERATION_CALL && reply->status == 0 &&
-           strcmp(call_row(command->number)->name, "swapdb") == 0 &&
-           reply->data.data[0] == VALUE_OK;
+    return command->operation == OPERATION_CALL && command->number == SWAPDB_NUMBER &&
+           reply->status == 0 && reply->data.data[0] == VALUE_OK;
 }
 
 static void emit_swap(struct emitter *out, struct reader arguments, struct replica *replica)

@@ -14,6 +14,7 @@
  * did not exist at WATCH, and was created and deleted since: it is again as it was.
  */
 #include "base/amounts.h"
+#include "commands/admin/follow.h"
 #include "front/front.h"
 #include "front/redis/execute.h"
 #include "front/redis/large/large.h"
@@ -287,7 +288,7 @@ static bool lacks_space(const struct front *front)
 static bool is_followed(const struct redis_transaction *transaction)
 {
     return pipeline_batch_count(&transaction->queued) > 0 &&
-           strcmp(pipeline_batch_requests(&transaction->queued)->form.row->name, "kv.follow") == 0;
+           pipeline_batch_requests(&transaction->queued)->form.row->number == FOLLOW_NUMBER;
 }
 
 static enum redis_taken queue_request(struct client_connection *connection,
