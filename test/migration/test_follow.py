@@ -44,6 +44,8 @@ def writes_of_the_source_are_applied_once_and_others_are_refused(env: Environmen
         expect_equal(env.run("client", "--cluster", cluster.wait_leader().address, "health").stdout,
                      b"OK, the cluster follows redis://old:6379, so its Redis keys are read-only "
                      b"until the cut-over\n")
+        expect_equal(env.json(cluster, "health")["migration"],
+                     {"keyspace": "redis", "source": "redis://old:6379"})
         expect_equal(redis.ask("ACL", "SETUSER", "reader"), b"OK", "a new user")
         expect_equal(follow(redis, first, "", "1", ("INCR", "a")), [b"OK", 1], "a write")
         expect_equal(codes(follow(redis, first, "", "1", ("INCR", "a"))),

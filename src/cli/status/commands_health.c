@@ -193,7 +193,8 @@ static bool reads_work(struct cli *cli)
     return status == 0 || status == KV_ERR_NOT_FOUND || status == KV_ERR_FORBIDDEN;
 }
 
-/* A migration is no health problem, but the verdict must not promise that clients can write. */
+/* A migration is no health problem, but the verdict must not promise that clients can write. It is
+ * not in a server's health report, because released clients reject a report with new fields. */
 static void ask_for_overview(struct cli *cli, const struct kvapp_member *members, size_t count,
                              struct overview *overview)
 {
@@ -245,6 +246,14 @@ static json_t *backup_json(const struct cluster_health *health)
                            "by", output_json_text(health->backup_by));
 }
 
+static json_t *migration_json(const struct overview *overview)
+{
+    return overview->numbers[OVERVIEW_LINKS] == 0
+               ? json_null()
+               : json_pack("{s:o, s:o}", "keyspace", output_json_text(overview->followed), "source",
+                           output_json_text(overview->source));
+}
+
 enum exit_status commands_health_run(struct cli *cli, const struct cli_call *call)
 {
     (void)call;
@@ -263,17 +272,17 @@ enum exit_status commands_health_run(struct cli *cli, const struct cli_call *cal
         health.serves_writes = false;
     }
     const bool is_well = health.serves_reads && health.serves_writes && !has_other_cluster(&health);
+    struct overview overview = {0};
+    if (is_well) {
+        ask_for_overview(cli, members, count, &overview);
+    }
     if (cli->output.json) {
         output_json(&cli->output,
-                    json_pack("{s:b, s:b, s:b, s:o, s:o}", "ok", is_well, "serves_reads",
+                    json_pack("{s:b, s:b, s:b, s:o, s:o, s:o}", "ok", is_well, "serves_reads",
                               health.serves_reads, "serves_writes", health.serves_writes,
                               "problems", commands_health_json(&health), "backup",
-                              backup_json(&health)));
+                              backup_json(&health), "migration", migration_json(&overview)));
     } else {
-        struct overview overview = {0};
-        if (is_well) {
-            ask_for_overview(cli, members, count, &overview);
-        }
         print_verdict(cli->output.out, &health, failure, &overview);
         commands_health_print(cli->output.out, &health);
         print_backup(cli->output.out, &health);
