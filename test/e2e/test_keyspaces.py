@@ -111,6 +111,19 @@ def redis_and_etcd_commands_log_in_and_find_the_leader(env: Environment) -> None
 
 
 @case()
+def stale_reads_of_etcd_keys_need_no_majority(env: Environment) -> None:
+    cluster = env.cluster()
+    leader = cluster.wait_leader()
+    env.client(cluster, "--keyspace", "etcd", "put", "k", "v")
+    for follower in cluster.followers():
+        follower.kill()
+    for words, output in ((("get", "k"), b"v\n"), (("list",), b"k\n")):
+        done = env.run("client", "--cluster", leader.address, "--keyspace", "etcd", "--reads",
+                       "stale", *words)
+        expect_equal(done.stdout, output, words[0])
+
+
+@case()
 def a_script_runs_once_and_server_commands_stay_at_the_named_server(env: Environment) -> None:
     cluster = env.cluster(arguments=["--redis-writes", "moved"])
     leader = cluster.wait_settled()

@@ -3,7 +3,8 @@
 #include "client/links/grpc_link.h"
 
 /* Field numbers. Every request for keys begins with KEY, and every response with HEADER. */
-enum { KEY = 1, RANGE_END = 2, RANGE_LIMIT = 3, RANGE_KEYS_ONLY = 8, PUT_VALUE = 2, PUT_LEASE = 3 };
+enum { KEY = 1, RANGE_END = 2, RANGE_LIMIT = 3, RANGE_SERIALIZABLE = 7, RANGE_KEYS_ONLY = 8 };
+enum { PUT_VALUE = 2, PUT_LEASE = 3 };
 enum { HEADER = 1, HEADER_REVISION = 3, RANGE_KVS = 2, RANGE_MORE = 3, DELETED = 2 };
 enum { KV_CREATED = 2, KV_MODIFIED = 3, KV_VERSION = 4, KV_VALUE = 5, KV_LEASE = 6 };
 enum { TXN_COMPARE = 1, TXN_SUCCESS = 2, TXN_FAILURE = 3, TXN_SUCCEEDED = 2, TXN_RESPONSES = 3 };
@@ -24,6 +25,13 @@ static struct slice call(struct grpc_link *link, const char *method, bool is_wri
     return response;
 }
 
+static struct slice call_range(struct grpc_link *link, struct buf *request,
+                               struct kvapp_reply *ret_reply)
+{
+    protobuf_put_number(request, RANGE_SERIALIZABLE, grpc_link_reads_stale(link));
+    return call(link, "KV/Range", false, request, ret_reply);
+}
+
 /* ---- single keys ---- */
 
 /* Returns the KeyValue. */
@@ -32,8 +40,7 @@ static struct slice read_key(struct grpc_link *link, struct slice key,
 {
     struct buf request = {0};
     protobuf_put_bytes(&request, KEY, key);
-    const struct slice found =
-        protobuf_bytes(call(link, "KV/Range", false, &request, ret_reply), RANGE_KVS);
+    const struct slice found = protobuf_bytes(call_range(link, &request, ret_reply), RANGE_KVS);
     if (found.size > 0) {
         ret_reply->revision = protobuf_number(found, KV_MODIFIED);
     } else if (ret_reply->status == 0) {
@@ -174,7 +181,7 @@ int etcd_keys_list(struct grpc_link *link, const struct kvapp_range *range,
     put_bounds(range, &request);
     protobuf_put_number(&request, RANGE_LIMIT, range->limit);
     protobuf_put_number(&request, RANGE_KEYS_ONLY, !range->values);
-    const struct slice response = call(link, "KV/Range", false, &request, ret_reply);
+    const struct slice response = call_range(link, &request, ret_reply);
     struct buf *page = grpc_link_page(link);
     struct reader fields = reader_of(response);
     for (struct protobuf_field field; protobuf_next(&fields, &field);) {

@@ -33,6 +33,11 @@ void grpc_link_free(struct grpc_link *grpc)
     }
 }
 
+bool grpc_link_reads_stale(const struct grpc_link *grpc)
+{
+    return grpc->link.client->reads == KVAPP_READS_STALE;
+}
+
 struct buf *grpc_link_page(struct grpc_link *grpc)
 {
     buf_clear(&grpc->page);
