@@ -483,6 +483,8 @@ struct faults *faults_new(struct simulation *simulation)
         bool on = simulation_chance(simulation, (uint32_t)percent);
         uint64_t interval_us = simulation_draw_wide(simulation, INTERVAL_US_MIN, INTERVAL_US_MAX);
         uint64_t first_us = FIRST_FAULT_US + simulation_draw(simulation, 0, interval_us);
+        /* Old servers would keep the cluster below the feature level that a migration needs. */
+        on = on && (i != FAULT_UPGRADE || simulation->migration == NULL);
         if (on && (simulation->options->faults & 1u << i) != 0) {
             faults->drawn |= 1u << i;
             kind_of_fault->interval_us = interval_us;
