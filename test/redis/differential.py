@@ -145,11 +145,11 @@ class Pair:
 
     successes = None  # counts them, if anybody wants to know
 
-    def __init__(self, ours, theirs, protocol, number):
+    def __init__(self, ours, theirs, protocol, number, timeout_s):
         # After wrong passwords from one address, kvapp's answers to it would be slow.
         source = "127.1.%d.%d" % (number // 250 % 250, number % 250 + 1)
-        self.ours = resp.Connection(ours, TIMEOUT_S, protocol, source)
-        self.theirs = resp.Connection(theirs, TIMEOUT_S, protocol)
+        self.ours = resp.Connection(ours, timeout_s, protocol, source)
+        self.theirs = resp.Connection(theirs, timeout_s, protocol)
         self.queue = None
 
     def close(self):
@@ -206,8 +206,9 @@ class Pair:
 class Comparison:
     """Compares two servers that start empty. `ours` is a cluster; connections choose a server."""
 
-    def __init__(self, ours, theirs, protocol):
+    def __init__(self, ours, theirs, protocol, timeout_s=TIMEOUT_S):
         self.ours, self.theirs, self.protocol = ours, theirs, protocol
+        self.timeout_s = timeout_s
         self.crashes = 0
         self.pairs, self.pair_count = {}, 0
         self.random = random.Random(1)
@@ -243,7 +244,7 @@ class Comparison:
         if number not in self.pairs:
             self.pair_count += 1
             self.pairs[number] = Pair(self.random.choice(self.ours.client_addresses),
-                                      self.theirs, self.protocol, self.pair_count)
+                                      self.theirs, self.protocol, self.pair_count, self.timeout_s)
         return self.pairs[number]
 
     def run(self, step):

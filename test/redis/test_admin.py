@@ -433,6 +433,7 @@ def debug_sleep_holds_all_clients_back_and_keeps_the_leadership(env):
     term = leader.status().term
     with resp.Connection(leader.client_address) as one, \
             resp.Connection(leader.client_address) as other:
+        one.ask("PING")
         other.ask("PING")
         start = time.monotonic()
         one.send(resp.encode("DEBUG", "SLEEP", "1.2"))

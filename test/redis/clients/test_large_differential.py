@@ -88,11 +88,10 @@ def replies_with_large_elements_equal_those_of_redis(env: Environment) -> None:
     print("# requests by seed %d, RESP%d" % (seed, protocol))
     requests = Requests(seed)
     # With sanitizers on a busy machine, one request can stall a server for a second.
-    differential.TIMEOUT_S = 30
     cluster = env.cluster(arguments=["--redis-mode", "standalone", "--election-timeout-min", "2000",
                                      "--election-timeout-max", "3000"])
     redis = differential.RedisServer(env.ports.take(), env.folder)
-    comparison = differential.Comparison(cluster, redis.address, protocol)
+    comparison = differential.Comparison(cluster, redis.address, protocol, timeout_s=30)
     last_look = [Step(0, [part(*words.split())]) for words in (
         "LRANGE l1 0 -1", "LRANGE l2 0 -1", "HGETALL h1", "HGETALL h2", "XRANGE s1 - +",
         "XRANGE s2 - +")]
