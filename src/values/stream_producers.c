@@ -50,7 +50,7 @@ static uint64_t rank_of(const struct elements *records, struct message_key key)
     return elements_rank(records, &place);
 }
 
-/* Copies the first key with this prefix, which is of a kind with three parts. */
+/* Copies the first key with this prefix. Keys of that kind must have all three parts. */
 static bool find_first(const struct elements *records, struct message_key prefix,
                        struct message_key *ret_key)
 {

@@ -72,7 +72,7 @@ static void print_option(FILE *out, const struct option *option, enum option_own
     size_t at = wrap_text(out, option_help(option, owner), HELP_COLUMN, HELP_COLUMN);
     char range[256];
     option_write_range(option, range, sizeof range);
-    /* Arguments have no default, and variables for servers do not count for commands. */
+    /* No default is shown for an argument, or for a server's option that a command reuses. */
     bool is_argument = (option->gathered & owner) != 0 ||
                        (option->environment != NULL && (owner & OWNERS_OF_COMMANDS) != 0);
     if (range[0] != '\0' && !is_argument) {
