@@ -25,6 +25,7 @@ import etcd  # pylint: disable=wrong-import-position
 CONTAINER_MIB = 128
 MB = 1000 * 1000
 PAGE = b"p" * 100000
+SHORTAGE_S = 9  # a little less than the server waits before it disconnects active clients
 GONE = (resp.Closed, resp.NoAnswer, OSError)
 
 
@@ -63,10 +64,15 @@ class Cache:
     def together(self, count: int, work: Callable[[resp.Connection], Any]) -> list[Any]:
         """Runs so many clients concurrently. The result of a disconnected one is None."""
         def guarded(redis: resp.Connection) -> Any:
-            try:
-                return work(redis)
-            except GONE:
-                return None
+            while True:
+                try:
+                    return work(redis)
+                except GONE:
+                    # On a slow machine the shortage lasts so long that active clients must go, too.
+                    if not SHORTAGE_S < time.monotonic() - started < 4 * SHORTAGE_S:
+                        return None
+                    redis = self.connect()
+        started = time.monotonic()
         clients = [self.connect() for _ in range(count)]
         with concurrent.futures.ThreadPoolExecutor(count) as pool:
             return list(pool.map(guarded, clients))
