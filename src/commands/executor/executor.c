@@ -53,7 +53,10 @@ static bool is_heavy(const struct command *command)
         return operation_has(command->operation, IS_HEAVY);
     }
     const struct command_row *row = call_row(command->number);
-    return (row->flags & (ROW_FAST | ROW_BLOCKING)) == 0 || row_delivers_entries(row);
+    /* KV.FOLLOW begins each transaction of a migration. With ROW_FAST, +@fast would allow it. */
+    const bool is_light =
+        (row->flags & (ROW_FAST | ROW_BLOCKING)) != 0 || row->number == FOLLOW_NUMBER;
+    return !is_light || row_delivers_entries(row);
 }
 
 /* Whether the transaction needs a savepoint. A savepoint may double the state's memory, and deletes

@@ -146,6 +146,34 @@ static void values_that_a_transaction_overwrites_count_once(void **state)
     buf_done(&commands);
 }
 
+/* A savepoint would keep the old value. It would also double the CPU time of a migration. */
+static void a_followed_put_needs_no_room_for_the_old_value(void **state)
+{
+    struct driver *driver = *state;
+    static const uint8_t zeros[MB];
+    struct buf commands = {0};
+    char epoch[24];
+    put_sized(driver, text("key"), MB);
+    (void)execute_line(driver, "kv.follow start old redis redis://old");
+    (void)snprintf(epoch, sizeof epoch, "%d", (int)kv_map(driver->kv)->applied);
+    struct words at = words_begin("kv.follow");
+    const char *const arguments[] = {"at", "old", epoch, "", "1"};
+    for (size_t i = 0; i < sizeof arguments / sizeof arguments[0]; i++) {
+        add_text(&at, arguments[i]);
+    }
+    const struct command call = {.operation = OPERATION_CALL,
+                                 .number = at.row->number,
+                                 .arguments = buf_slice(&at.arguments)};
+    const struct command write = {
+        .operation = OPERATION_PUT, .key = text("key"), .value = slice_of(zeros, MB - 1)};
+    command_encode_into_batch(&call, &commands);
+    command_encode_into_batch(&write, &commands);
+    assert_int_equal(apply(driver, batch_of(&commands, 0, allowing(driver, MB / 2))).status, 0);
+    assert_int_equal(get(driver, "key").data.size, MB - 1);
+    buf_done(&at.arguments);
+    buf_done(&commands);
+}
+
 static void writes_that_free_memory_work_above_the_ceiling(void **state)
 {
     struct driver *driver = *state;
@@ -366,6 +394,7 @@ int main(void)
         TEST(a_pipeline_ends_before_the_command_that_does_not_fit),
         TEST(entries_in_flight_share_one_budget),
         TEST(values_that_a_transaction_overwrites_count_once),
+        TEST(a_followed_put_needs_no_room_for_the_old_value),
         TEST(writes_that_free_memory_work_above_the_ceiling),
         TEST(a_session_can_retry_after_a_cache_has_made_room),
         TEST(a_cache_keeps_the_upload_of_a_join_for_the_retry),
