@@ -178,15 +178,18 @@ def a_cache_evicts_nothing_until_the_cut_over(env: Environment) -> None:
     with resp.Connection(cluster.servers[0].client_address) as redis:
         epoch = redis.ask("KV.FOLLOW", "START", "old", "REDIS", "redis://old:6379")
         follow(redis, epoch, "", "0")
+        value = b"v" * 100_000
         for count in range(1000):
-            reply = follow(redis, epoch, str(count), str(count + 1), ("SET", count, b"v" * 100_000))
-            if isinstance(reply, resp.Error):
+            requests = transaction(epoch, str(count), str(count + 1), ("SET", count, value))
+            errors = [reply for reply in redis.pipeline(requests) if isinstance(reply, resp.Error)]
+            if errors:
                 break
-        expect(b"OOM" in reply, "the source's write is refused", reply)
+        # A server that already knows that it is full refuses the SET. Otherwise it refuses EXEC.
+        expect(errors and b"OOM" in errors[0], "the source's write is refused", errors)
         expect_equal([redis.ask("DBSIZE"), link(redis)[b"position"], link(redis)[b"error"]],
                      [count, b"%d" % count, b""], "keys, position and error")
         redis.ask("KV.FOLLOW", "STOP")
-        wait_until(lambda: redis.ask("SET", "new", b"v" * 100_000) == b"OK", 10, "a write")
+        wait_until(lambda: redis.ask("SET", "new", value) == b"OK", 10, "a write")
         wait_until(lambda: b"evicted_keys:0" not in redis.ask("INFO"), 10, "evictions")
 
 
