@@ -346,8 +346,8 @@ static void check_migration(struct kvapp_node *node, struct health *health)
     if (migration.broken > 0) {
         add(health, HEALTH_LINK_BROKEN, node->config.id,
             "the copy differs from the source %.150s, because a write has failed (%s): "
-            "KV.FOLLOWING has the full error. Fix the cause, and run `kvapp migrate` again for a "
-            "new copy",
+            "KV.FOLLOWING has the full error. Fix the cause, and run `kvapp migrate` with "
+            "--replace",
             migration.worst.source, migration.worst.error);
     } else if (migration.silent_ms > MIGRATION_SILENT_MS_MAX) {
         add(health, HEALTH_LINK_SILENT, node->config.id,
