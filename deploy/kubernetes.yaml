@@ -1,5 +1,5 @@
 # Made from deploy/chart by ./dev manifests. docs/KUBERNETES.md explains both.
-# Checksum of the chart: 887a3fba7d0819753ffe3ec2fe15c0109d4b4395ea3dcecbbf59a1d026a660a5
+# Checksum of the chart: 0aec1cfe6f14d30e28e80a9bb91db94d4349fe263b722baf89d2a48cc5dc557e
 ---
 # Source: kvapp/templates/servers.yaml
 apiVersion: policy/v1

@@ -319,7 +319,8 @@ groups:
           summary: The migration to {{ $labels.cluster }} has failed
           description: >-
             A write from the source failed, so the copy is incomplete. Do not cut over. `kvapp
-            client kv.following` shows the error. Fix its cause, and run `kvapp migrate` again.
+            client kv.following` shows the error. Fix its cause, and run `kvapp migrate` with
+            `--replace`.
           runbook: docs/TROUBLESHOOTING.md#a-migration-has-stopped
 
       - alert: KvappMigrationSilent
