@@ -126,6 +126,9 @@ def no_request_ends_the_rollback_while_the_level_is_held(env: Any, release: str)
     for words in writes:
         reply = ask(server, *words)
         expect(isinstance(reply, resp.Error) and b"upgrade finish" in reply, words[0], reply)
+    check = env.run("migrate", "redis://" + server.client_address, "--check",
+                    "--cluster", server.address)
+    expect(b"upgrade finish" in check.stderr, "migrate --check names the remedy", check.stderr)
     expect_equal(client(env, server, "upgrade")["level"], level, "the feature level")
     held, server.arguments = server.arguments, usual
     restart(server, old)

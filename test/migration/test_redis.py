@@ -165,6 +165,52 @@ def a_full_copy_survives_a_broken_link_and_a_failover(env: Environment) -> None:
     Migrate(env, cluster, redis.url, "--verify").expect_exit(0, "20000 keys: 0 differ")
 
 
+@case(timeout=60)
+def a_complete_copy_survives_a_source_that_fails_or_restarts_empty(env: Environment) -> None:
+    cluster, redis = env.cluster(size=1), Redis(env, "--rdbcompression", "no")
+    address = cluster.servers[0].client_address
+    redis.send(("DEBUG", "POPULATE", 1000, "key", 10_000))
+    Migrate(env, cluster, redis.url).wait_for("caught up").stop_quietly()
+    redis.send(("DEBUG", "CHANGE-REPL-ID"), ("CONFIG", "SET", "rdb-key-save-delay", 10_000),
+               ("CONFIG", "RESETSTAT"))
+    migrate = Migrate(env, cluster, redis.url).wait_for("cannot resume")
+    wait_until(lambda: int(redis.info("total_net_repl_output_bytes")) > 2_000_000, 30,
+               "a part of the new copy")
+    redis.send(("CLIENT", "KILL", "TYPE", "replica"), ("FLUSHALL",), ("SET", "new", 1))
+    migrate.expect_exit(1, "may have lost its data")
+    Migrate(env, cluster, redis.url).expect_exit(1, "may have lost its data")
+    expect_equal(resp.ask(address, "DBSIZE"), 1000, "the keys of the first copy")
+    Migrate(env, cluster, redis.url, "--replace").wait_for("caught up")
+    expect_same(redis, cluster)
+
+
+@case(timeout=60)
+def a_cluster_follows_neither_itself_nor_its_standby(env: Environment) -> None:
+    site, standby = env.cluster(), env.cluster(size=1)
+    address = site.followers()[0].client_address
+    resp.ask(address, "SET", "precious", 1)
+    Migrate(env, standby, f"redis://{address}").wait_for("caught up")
+    for source, message in ((address, "this cluster itself"),
+                            (standby.servers[0].client_address, "a standby of this cluster")):
+        for mode in (["--check"], []):
+            Migrate(env, site, f"redis://{source}", "--replace", *mode).expect_exit(1, message)
+    expect_equal(resp.ask(address, "INCR", "precious"), 2, "a write at the first site")
+
+
+@case()
+def a_standby_may_have_the_same_cluster_id_as_its_source(env: Environment) -> None:
+    """The id depends on the members' addresses, which two Kubernetes clusters can share."""
+    site, standby = env.cluster(size=1), env.cluster(size=1, start=False)
+    first, twin = site.servers[0], standby.servers[0]
+    twin.arguments = [word.replace(twin.address, first.address) for word in twin.arguments]
+    twin.start("--listen", twin.address)
+    wait_until(lambda: "feature level" in twin.log(), 30, "the standby's start")
+    resp.ask(first.client_address, "SET", "a", 1)
+    Migrate(env, standby, f"redis://{first.client_address}").wait_for("caught up")
+    expect_equal(info(twin.client_address, "run_id"), info(first.client_address, "run_id"))
+    expect_equal(resp.ask(twin.client_address, "GET", "a"), b"1", "the copied key")
+
+
 @case()
 def it_stops_at_what_it_cannot_apply_and_check_predicts_that(env: Environment) -> None:
     cluster, redis = env.cluster(size=1), Redis(env, "--databases", "20")
@@ -317,13 +363,33 @@ def a_source_without_psync_is_followed_by_its_events(env: Environment) -> None:
 
 @case()
 def a_failed_cut_over_leaves_the_source_writable(env: Environment) -> None:
-    cluster, redis = env.cluster(size=1), Redis(env)
+    """Without CONFIG, the missing password only shows during FAILOVER."""
+    cluster, redis = env.cluster(size=1), Redis(env, "--rename-command", "CONFIG", "HIDDEN")
     resp.ask(cluster.servers[0].client_address, "ACL", "SETUSER", "default", ">secret")
     login = {"KVAPP_PASSWORD": "secret"}
     Migrate(env, cluster, redis.url, **login).wait_for("caught up")
     Migrate(env, cluster, redis.url, "--cut-over", "--timeout", "1s", **login).expect_exit(1)
-    redis.send(("SET", "a", 1), ("CONFIG", "SET", "masterauth", "secret"))
+    redis.send(("SET", "a", 1), ("HIDDEN", "SET", "masterauth", "secret"))
     Migrate(env, cluster, redis.url, "--cut-over", **login).expect_exit(0)
+
+
+@case(timeout=60)
+def a_cut_over_does_not_start_until_the_source_can_log_in(env: Environment) -> None:
+    authority, redis = Authority(env.folder), Redis(env)
+    certificate = authority.sign("server")
+    cluster = env.cluster(size=1, wait=False, arguments=(
+        "--tls-ca", authority.path, "--tls-cert", certificate, "--requirepass", "secret"))
+    wait_until(lambda: "feature level" in cluster.servers[0].log(), 30, "the cluster's start")
+    login = {"KVAPP_PASSWORD": "secret", "KVAPP_TLS_CA": authority.path}
+    Migrate(env, cluster, redis.url, **login).wait_for("caught up")
+    Migrate(env, cluster, redis.url, "--check", **login).expect_exit(0, "tls-replication")
+    Migrate(env, cluster, redis.url, "--cut-over", **login).expect_exit(1, "tls-replication")
+    redis.send(("CONFIG", "SET", "tls-ca-cert-file", authority.path, "tls-cert-file", certificate,
+                "tls-key-file", certificate, "tls-replication", "yes", "masterauth", "wrong"))
+    Migrate(env, cluster, redis.url, "--cut-over", **login).expect_exit(1, "WRONGPASS")
+    expect(b"failover" not in redis.ask("INFO", "commandstats"), "FAILOVER was sent")
+    redis.send(("CONFIG", "SET", "masterauth", "secret"))
+    Migrate(env, cluster, redis.url, "--cut-over", **login).expect_exit(0, "--roll-back")
 
 
 def redis_cluster(env: Environment) -> list[Redis]:

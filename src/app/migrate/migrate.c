@@ -136,6 +136,10 @@ void migration_close(struct migration *migration)
 
 static bool run(struct migration *migration)
 {
+    /* No link has an empty name, so this only tests the feature level and the permission. */
+    if (migration->mode == MIGRATE_CHECK && !target_stop(&migration->target, "")) {
+        return migrate_fail_at_target(migration);
+    }
     if (migration->url.is_etcd) {
         return migrate_etcd(migration);
     }

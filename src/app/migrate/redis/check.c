@@ -1,8 +1,10 @@
 /* --check lists what would stop the migration (problems) or endanger it (warnings). Read-only. */
 #include "app/migrate/redis/source.h"
 
+#include "app/migrate/redis/cycle.h"
 #include "app/migrate/redis/mirror.h"
 #include "app/migrate/redis/scan.h"
+#include "app/migrate/redis/trial_login.h"
 #include "base/number.h"
 
 #include <inttypes.h>
@@ -284,6 +286,9 @@ static bool check_cluster(struct check *check)
 bool source_check(struct source *source)
 {
     struct check check = {.source = source};
+    if (!source_check_no_cycle(source)) {
+        return false;
+    }
     for (size_t i = 0; i < source->count; i++) {
         check.shard = &source->shards[i];
         check.scan = (struct scan){.channel = &check.shard->channel, .on_page = on_page};
@@ -296,8 +301,12 @@ bool source_check(struct source *source)
     if (!check_cluster(&check)) {
         return false;
     }
+    if (!source->is_cluster && !source->is_kvapp && !source->uses_scan) {
+        (void)source_can_log_in(source, source->migration->target.channel.address);
+    }
     migrate_say("Checked %" PRIu64 " keys (%" PRIu64 " MiB): %" PRIu64 " do not fit, %" PRIu64
-                " other problems.",
-                check.key_count, check.memory / MIB, check.bad_key_count, check.problem_count);
+                " other problem%s.",
+                check.key_count, check.memory / MIB, check.bad_key_count, check.problem_count,
+                check.problem_count == 1 ? "" : "s");
     return check.bad_key_count + check.problem_count == 0;
 }

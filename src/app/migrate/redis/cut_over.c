@@ -9,6 +9,7 @@
 
 #include "app/migrate/redis/mirror.h"
 #include "app/migrate/redis/position.h"
+#include "app/migrate/redis/trial_login.h"
 #include "base/memory.h"
 #include "cli/interrupt.h"
 
@@ -249,6 +250,10 @@ bool source_cut_over(struct source *source)
     if (server == NULL) {
         return migrate_fail("the source has no replica with an address of the cluster; check that "
                             "`kvapp migrate` is running with the same --cluster");
+    }
+    if (!source_can_log_in(source, server)) {
+        return migrate_fail("the cut-over was not started, and the source still accepts writes. "
+                            "Fix its login, or add --one-way.");
     }
     char host[ADDRESS_SIZE_MAX];
     char timeout[24];

@@ -6,6 +6,7 @@
  */
 #include "app/migrate/redis/follower.h"
 
+#include "app/migrate/redis/cycle.h"
 #include "app/migrate/redis/mirror.h"
 #include "base/memory.h"
 
@@ -64,14 +65,8 @@ static bool check_resumable(struct source *source)
 
 static bool may_start(struct source *source)
 {
-    bool is_cycle = false;
-    if ((source->uses_scan && !mirror_is_possible(source)) ||
-        !shard_replicates_cluster(source, &source->shards[0], &is_cycle)) {
+    if ((source->uses_scan && !mirror_is_possible(source)) || !source_check_no_cycle(source)) {
         return false;
-    }
-    if (is_cycle) {
-        return migrate_fail("the source is a replica of this cluster; use --roll-back to reverse "
-                            "a cut-over");
     }
     return source->migration->replaces ||
            (source->link_count == 0 ? check_empty(source) : check_resumable(source));

@@ -114,10 +114,9 @@ static bool connect_source(struct follower *follower)
     struct feed *feed = &follower->feed;
     applier->phase = connecting;
     memcpy(follower->announced, applier->target->channel.address, sizeof follower->announced);
-    /* A kvapp server that has restarted may lack a part of the stream that the others still have.
-     */
+    /* A restarted kvapp server may lack a part of the stream that the others still have. */
     feed->declines_copy =
-        follower->is_kvapp && follower->declined_count + 1 < follower->servers->count;
+        follower->is_kvapp && follower->declined_count + 1 < follower->migration->url.servers.count;
     switch (feed_connect(feed, follower->address, follower->announced)) {
     case FEED_CONTINUES:
         follower->declined_count = 0;
@@ -166,7 +165,7 @@ static bool is_still_followed(struct follower *follower)
 /* All servers of a kvapp cluster have the same stream. */
 static void choose_next_server(struct follower *follower)
 {
-    const struct address_list *servers = follower->servers;
+    const struct address_list *servers = &follower->migration->url.servers;
     const struct listed_member *last = address_list_find_address(servers, follower->address);
     follower->address = servers->at[(size_t)(last - servers->at + 1) % servers->count].address;
 }
@@ -197,7 +196,7 @@ enum link_end follower_run(struct follower *follower, struct migration *migratio
 {
     char error[512];
     follower->address = follower->shard->address;
-    follower->servers = &migration->url.servers;
+    follower->migration = migration;
     follower->position = position_parse(follower->shard->link.position);
     follower->is_quiet = options_number(migration->options, OPTION_QUIET) != 0;
     follower->reported_us = io_clock_us(migration->io);

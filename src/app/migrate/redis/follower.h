@@ -22,8 +22,8 @@ struct follower {
     const struct shard *shard;
     bool is_one_of_many;  /* a shard of a Redis Cluster, which must not delete the others' keys */
     bool loads_functions; /* All shards have the same libraries, so only one copies them. */
-    bool is_kvapp;        /* Any of `servers` can continue the stream. */
-    const struct address_list *servers;
+    bool is_kvapp;        /* Any of the URL's servers can continue the stream. */
+    const struct migration *migration;
     const char *address;   /* of the server in use */
     size_t declined_count; /* full copies that were declined since the last connection */
     struct feed feed;

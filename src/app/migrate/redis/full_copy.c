@@ -32,6 +32,13 @@ static bool await_more(struct follower *follower)
     return follower->feed.awaits_rdb && channel_wait(&follower->feed.channel, 0);
 }
 
+static bool await_whole_file(struct follower *follower)
+{
+    while (follower_poll(follower) && await_more(follower)) {
+    }
+    return !follower->feed.awaits_rdb;
+}
+
 static struct slice on_more(struct rdb_input *input)
 {
     struct copy *copy = CONTAINER_OF(input, struct copy, input);
@@ -143,14 +150,76 @@ static bool load(struct copy *copy)
                             copy->input.error, copy->input.cure == NULL ? "" : "; ",
                             copy->input.cure == NULL ? "" : copy->input.cure);
     }
-    while (follower_poll(follower) && await_more(follower)) {
+    return await_whole_file(follower);
+}
+
+/* ---- replacing a complete copy ---- */
+
+static uint64_t count_keys(struct slice keyspace_info)
+{
+    uint64_t total = 0;
+    while (keyspace_info.size > 0) {
+        struct slice line = text_split(&keyspace_info, '\n'); /* db0:keys=1,expires=0 */
+        uint64_t count = 0;
+        (void)text_split(&line, '=');
+        total += number_parse_digits(text_split(&line, ','), &count) ? count : 0;
     }
-    return !follower->feed.awaits_rdb;
+    return total;
+}
+
+/* If a side does not respond, fails the feed's channel, so that the follower reconnects. */
+static bool check_source_has_keys(struct follower *follower)
+{
+    struct channel *feed = &follower->feed.channel;
+    struct target *target = follower->applier.target;
+    struct response info = {0};
+    if (!target_demand(target, WORDS("INFO", "keyspace"), &info)) {
+        return channel_fail(feed, "%s", target->channel.error);
+    }
+    const uint64_t at_cluster = count_keys(info.text);
+    struct channel source = source_channel(follower->migration, feed->timeout_ms);
+    const bool is_counted = channel_open(&source, follower->address) &&
+                            channel_demand(&source, WORDS("INFO", "keyspace"), &info);
+    const uint64_t at_source = is_counted ? count_keys(info.text) : 0;
+    channel_close(&source);
+    if (!is_counted) {
+        return channel_fail(feed, "%s", source.error);
+    }
+    return 2 * at_source >= at_cluster ||
+           applier_fail(&follower->applier,
+                        "the source may have lost its data: its replication id has changed, and it "
+                        "has %" PRIu64 " keys, while the cluster has %" PRIu64 ". To keep the "
+                        "cluster's keys and accept writes there, send it KV.FOLLOW STOP. To delete "
+                        "them and copy the source, start again with --replace.",
+                        at_source, at_cluster);
+}
+
+/* If the source fails, the cluster's copy may be the only one left. So a complete copy is not
+ * deleted before the whole new file has arrived, or for a source that has restarted empty. */
+static bool may_replace(struct follower *follower)
+{
+    if (!applier_drain(&follower->applier)) {
+        return false;
+    }
+    const struct position old = position_parse(follower->applier.committed);
+    if (old.id[0] == '\0') {
+        return true;
+    }
+    if (strcmp(old.id, follower->feed.start.id) != 0 && !check_source_has_keys(follower)) {
+        return false;
+    }
+    return await_whole_file(follower);
 }
 
 bool follower_copy(struct follower *follower)
 {
     struct applier *applier = &follower->applier;
+    follower->key_count = 0;
+    if (!may_replace(follower)) {
+        /* Even if the whole file has arrived, the stream after it must not be resumed. */
+        follower->feed.received = (struct position){0};
+        return false;
+    }
     struct copy copy = {
         .follower = follower,
         .visitor = {.key = on_key,
@@ -159,7 +228,6 @@ bool follower_copy(struct follower *follower)
                     .module_data = on_module_data},
         .load = {.part = on_part},
     };
-    follower->key_count = 0;
     follower->position = follower->feed.start;
     if (!follower->is_one_of_many) {
         applier_add_flush(applier);

@@ -1,0 +1,81 @@
+#include "app/migrate/redis/cycle.h"
+
+#include "app/migrate/redis/position.h"
+
+enum { CLUSTER_ID_SIZE = 16 }; /* A kvapp server's run_id starts with the id of its cluster. */
+
+static void read_cluster_id(struct slice info, char ret_id[CLUSTER_ID_SIZE + 1])
+{
+    const struct slice run_id = info_field(info, "run_id");
+    (void)snprintf(ret_id, CLUSTER_ID_SIZE + 1, "%.*s", SHOWN(run_id));
+}
+
+/* Two sites whose servers have the same names also have the same cluster id. Only servers of the
+ * same site see each other's subscriptions. */
+static bool check_other_site(struct source *source)
+{
+    struct migration *migration = source->migration;
+    struct response reply = {0};
+    char name[48];
+    (void)snprintf(name, sizeof name, "__kvapp_migrate__:%" PRIx64, io_random(migration->io));
+    const bool is_subscribed =
+        target_demand(&migration->target, WORDS("SUBSCRIBE", name), &reply) ||
+        migrate_fail_at_target(migration);
+    const bool is_counted =
+        is_subscribed && shard_demand(&source->shards[0], WORDS("PUBSUB", "NUMSUB", name), &reply);
+    const bool is_seen = is_counted && response_field(reply, name).number > 0;
+    channel_close(&migration->target.channel);
+    if (!is_counted) {
+        return migrate_fail("the source has the same cluster id as --cluster, so it may be the "
+                            "same cluster. Ruling that out requires Pub/Sub permissions.");
+    }
+    return !is_seen || migrate_fail("the source is this cluster itself; set --cluster or "
+                                    "KVAPP_CLUSTER to the cluster that should receive the data");
+}
+
+/* The check is skipped if the source's user may not list the links. */
+static bool check_no_standby(struct shard *shard, const char *stream_id)
+{
+    struct response links = {0};
+    if (!shard_call(shard, WORDS("KV.FOLLOWING"), &links)) {
+        return false;
+    }
+    while (links.type == '*' && links.text.size > 0) {
+        struct slice position = response_field(response_next(&links), "position").text;
+        if (slice_is_word(text_split(&position, ' '), stream_id)) {
+            return migrate_fail("the source is a standby of this cluster; promote it first, with "
+                                "--cut-over or KV.FOLLOW STOP");
+        }
+    }
+    return true;
+}
+
+static bool check_kvapp(struct source *source)
+{
+    struct response info = {0};
+    struct position stream = {0};
+    char source_id[CLUSTER_ID_SIZE + 1];
+    char target_id[CLUSTER_ID_SIZE + 1];
+    if (!shard_demand(&source->shards[0], WORDS("INFO", "server"), &info)) {
+        return false;
+    }
+    read_cluster_id(info.text, source_id);
+    if (!target_demand(&source->migration->target, WORDS("INFO"), &info)) {
+        return migrate_fail_at_target(source->migration);
+    }
+    read_cluster_id(info.text, target_id);
+    (void)position_set_id(&stream, info_field(info.text, "master_replid"));
+    return (strcmp(source_id, target_id) != 0 || check_other_site(source)) &&
+           check_no_standby(&source->shards[0], stream.id);
+}
+
+bool source_check_no_cycle(struct source *source)
+{
+    bool is_replica = false;
+    if (source->is_kvapp) {
+        return check_kvapp(source);
+    }
+    return shard_replicates_cluster(source, &source->shards[0], &is_replica) &&
+           (!is_replica || migrate_fail("the source is a replica of this cluster; use --roll-back "
+                                        "to reverse a cut-over"));
+}
