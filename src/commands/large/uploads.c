@@ -166,7 +166,7 @@ void upload_add_part(struct store *store, const struct command *command, struct 
 void upload_drop_parts(struct store *store, const struct command *command, struct reply *reply)
 {
     struct map *map = &store->map;
-    uint8_t id[sizeof(uint64_t)];
+    uint8_t id[sizeof(uint64_t)] = {0};
     const struct slice prefix = slice_of(id, sizeof id);
     put_u64(id, (uint64_t)command->last);
     map_select(map, UPLOADS_DATABASE);
