@@ -6,12 +6,13 @@
 
 #include "base/amounts.h"
 #include "node/node.h"
+#include "values/victims.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 
 enum {
-    CAUSE_SIZE = 100,
+    CAUSE_SIZE = 120,
     ADVICE_SIZE = 100,
     LOW_PARTS = 10, /* Memory is low when less than this part of the state's room is left. */
 };
@@ -32,7 +33,8 @@ static void put_cause(const struct memory_limit *limit, char *text, size_t size)
         [PEER_MEMORY_MACHINE] = "its machine",
         [PEER_MEMORY_GROUP] = "its control group",
         [PEER_MEMORY_PROCESS] = "its ulimit",
-        [PEER_MEMORY_OPTION] = "its --memory-max",
+        /* Outside a cache, CONFIG SET maxmemory changes this option. */
+        [PEER_MEMORY_OPTION] = "its --memory-max (maxmemory)",
     };
     const struct memory_report *report = &limit->nearest;
     const uint64_t state = kv_memory(limit->machine->kv);
@@ -70,12 +72,38 @@ static struct memory_usage usage_of_nearest(const struct memory_limit *limit)
     return usage;
 }
 
+/* Whether the configured limit leaves no room for any state, so that deleting would not help. */
+static bool is_below_overhead(const struct memory_limit *limit, const struct memory_usage *usage)
+{
+    const struct peer_memory *memory = &limit->nearest.memory;
+    return memory->kind == PEER_MEMORY_OPTION && memory->state_max == 0 &&
+           memory_usage_largest(usage) != MEMORY_CLIENTS;
+}
+
+/* Returns a sentence to append that says why no keys are evicted, or "" if that would not help. */
+static const char *policy_hint(const struct memory_limit *limit)
+{
+    const struct memory_usage usage = usage_of_nearest(limit);
+    if (memory_usage_largest(&usage) != MEMORY_KEYS || is_below_overhead(limit, &usage)) {
+        return "";
+    }
+    if (!limit->is_cache) {
+        return ". For a cache, set maxmemory-policy";
+    }
+    return policy_needs_expiry(kv_policy(limit->machine->kv))
+               ? ". maxmemory-policy evicts only keys with a TTL"
+               : ". maxmemory-policy could not make room";
+}
+
 static void put_advice(const struct memory_limit *limit, char text[ADVICE_SIZE])
 {
     const struct memory_usage usage = usage_of_nearest(limit);
     if (limit->nearest.memory.kind == PEER_MEMORY_DISK &&
         memory_usage_largest(&usage) == MEMORY_KEYS) {
         (void)snprintf(text, ADVICE_SIZE, "delete keys or add disk space");
+    } else if (is_below_overhead(limit, &usage)) {
+        (void)snprintf(text, ADVICE_SIZE,
+                       "the server needs more than that even without keys: raise the limit");
     } else {
         memory_usage_advise(&usage, text, ADVICE_SIZE);
     }
@@ -99,8 +127,9 @@ enum memory_left memory_limit_look(const struct memory_limit *limit, uint64_t *r
                          (memory_limit_is_reached(limit) && !memory_limit_can_evict(limit));
     put_cause(limit, cause, sizeof cause);
     put_advice(limit, advice);
-    (void)snprintf(text, size, "%s: puts %s; %s", cause,
-                   refuses ? "are refused" : "will soon be refused", advice);
+    (void)snprintf(text, size, "%s: puts %s; %s%s", cause,
+                   refuses ? "are refused" : "will soon be refused", advice,
+                   limit->is_cache ? policy_hint(limit) : "");
     *ret_member = nearest->id;
     return refuses ? MEMORY_FULL : MEMORY_LOW;
 }
@@ -109,7 +138,7 @@ void memory_limit_refuse(struct memory_limit *limit, const struct request *reque
 {
     char cause[CAUSE_SIZE];
     char advice[ADVICE_SIZE];
-    char sentence[CAUSE_SIZE + ADVICE_SIZE + 64];
+    char sentence[CAUSE_SIZE + ADVICE_SIZE + 80];
     put_cause(limit, cause, sizeof cause);
     put_advice(limit, advice);
     if (limit->refused_us == 0) {
@@ -118,12 +147,9 @@ void memory_limit_refuse(struct memory_limit *limit, const struct request *reque
               cause, advice);
     }
     limit->refused_us = io_now_us(limit->shared->io);
-    const struct memory_usage usage = usage_of_nearest(limit);
-    const char *policy = memory_usage_largest(&usage) != MEMORY_KEYS ? ""
-                         : limit->is_cache ? ". maxmemory-policy could not make room"
-                                           : ". For a cache, set maxmemory-policy";
     /* A server that forwards the reply keeps 255 bytes, see OUT_OF_MEMORY_SIZE. */
-    (void)snprintf(sentence, sizeof sentence, "%s: puts are refused; %s%s", cause, advice, policy);
+    (void)snprintf(sentence, sizeof sentence, "%s: puts are refused; %s%s", cause, advice,
+                   policy_hint(limit));
     const struct result result = {
         .reply.status = KV_ERR_FULL,
         .sentence = sentence,
@@ -135,7 +161,7 @@ void memory_limit_refuse(struct memory_limit *limit, const struct request *reque
 void memory_limit_refuse_size(const struct memory_limit *limit, const struct request *request,
                               const char *what, uint64_t bytes)
 {
-    char cause[120];
+    char cause[CAUSE_SIZE];
     char size[SIZE_TEXT];
     char sentence[220];
     put_cause(limit, cause, sizeof cause);

@@ -77,6 +77,7 @@ def the_first_refusal_after_a_fast_fill_says_what_the_keys_take(env: Any) -> Non
         stored_mib = connection.ask("DBSIZE") * 200000 / 2**20
     reported = re.search(rb"keys take ([\d.]+) MiB", refusal)
     expect(reported and 1 < stored_mib < float(reported[1]) + 1, "the keys' size", refusal)
+    expect(refusal.endswith(b"For a cache, set maxmemory-policy"), "the hint", refusal)
 
 
 @case(timeout=60)

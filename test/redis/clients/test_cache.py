@@ -123,7 +123,10 @@ def without_a_policy_maxmemory_is_the_servers_own_and_the_error_names_the_cure(e
     expect_equal(resp.ask(leader, "CONFIG", "SET", "maxmemory", "1mb"), b"OK")
     answer = wait_until(lambda: resp.ask(leader, "SET", "k", "v").startswith(b"OOM")
                         and resp.ask(leader, "SET", "k", "v"), 10, "writes are refused")
-    expect(answer.endswith(b"For a cache, set maxmemory-policy"), "the error", answer)
+    for text in answer, env.client(cluster, "health").stdout:
+        expect(b"of its --memory-max (maxmemory)" in text, "both names of the limit", text)
+        expect(b"even without keys: raise the limit" in text, "the remedy", text)
+        expect(b"maxmemory-policy" not in text, "eviction would not help", text)
     expect_equal(setting(cluster.followers()[0].client_address, "maxmemory"), b"0")
 
 
@@ -137,10 +140,10 @@ def a_volatile_policy_keeps_other_keys_and_then_refuses(env):
         while (answer := connection.ask("SET", "kept%d" % kept, VALUE)) == b"OK":
             kept += 1
             expect(kept < KEYS, "writes are refused in the end")
-        expect(answer.startswith(b"OOM") and b"maxmemory-policy could not" in answer, "", answer)
+        expect(answer.startswith(b"OOM") and b"only keys with a TTL" in answer, "", answer)
         expect_equal(connection.ask("DBSIZE"), kept, "keys")
         expect_equal(connection.ask("EXISTS", *["kept%d" % n for n in range(kept)]), kept)
-        expect(b"memory" in env.client(cluster, "health").stdout, "now health tells of memory")
+        expect(b"only keys with a TTL" in env.client(cluster, "health").stdout, "health says why")
         connection.pipeline([("EXPIRE", "kept%d" % number, 1000) for number in range(kept)])
         expect_equal(connection.ask("SET", "another", VALUE), b"OK")
 
