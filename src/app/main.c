@@ -20,6 +20,7 @@
 #include "base/memory.h"
 #include "base/secret.h"
 #include "io/io.h"
+#include "wire/membership.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -36,12 +37,23 @@ static const char *environment(void *context, const char *name)
 
 static bool read_backup_facts(struct slice bytes, struct backup_facts *ret_facts)
 {
-    STATIC_CHECK((int)BACKUP_HEADER_SIZE == (int)SNAPSHOT_HEADER_SIZE, "a backup is a snapshot");
+    STATIC_CHECK(BACKUP_START_SIZE >= SNAPSHOT_SIZE_MIN + sizeof(struct raft_membership),
+                 "the largest membership fits");
     struct snapshot_header header;
-    if (bytes.size < SNAPSHOT_HEADER_SIZE || snapshot_header_decode(bytes.data, &header) != 0) {
+    struct raft_membership membership;
+    struct buf encoded = {0};
+    const bool is_valid = snapshot_decode_start(bytes, &encoded, &header) &&
+                          membership_decode(buf_slice(&encoded), &membership) == 0;
+    buf_done(&encoded);
+    if (!is_valid) {
         return false;
     }
-    *ret_facts = (struct backup_facts){.cluster_id = header.cluster_id, .index = header.index};
+    *ret_facts =
+        (struct backup_facts){.origin.cluster_id = header.cluster_id, .index = header.index};
+    for (size_t i = 0; i < membership.count; i++) {
+        const struct raft_member *member = &membership.members[i];
+        ret_facts->origin.members[i] = (struct backup_member){member->id, member->incarnation};
+    }
     return true;
 }
 

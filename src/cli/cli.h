@@ -6,10 +6,19 @@
 #include "cli/password.h"
 #include "kvapp/client.h"
 
-enum { BACKUP_HEADER_SIZE = 512 };
+enum { BACKUP_START_SIZE = 4096 }; /* covers the header and the membership */
+
+/* The cluster that a backup was taken from. */
+struct backup_origin {
+    uint64_t cluster_id;
+    struct backup_member {
+        uint64_t id;
+        uint64_t incarnation; /* 0: not recorded yet, or an unused element */
+    } members[MEMBERS_MAX];
+};
 
 struct backup_facts {
-    uint64_t cluster_id;
+    struct backup_origin origin;
     uint64_t index; /* of the last log entry in the backup */
 };
 
@@ -19,7 +28,7 @@ struct backup_functions {
     /* Checks every byte. Returns 0, or KV_ERR_DAMAGED, KV_ERR_VERSION or KV_ERR_IO with a message
      * that names the file. */
     int (*verify)(const char *path, char *error, size_t error_size);
-    /* Reads the header in the first bytes of a backup. Returns false if there is none. */
+    /* Parses the first BACKUP_START_SIZE bytes of a backup. Returns false if they are invalid. */
     bool (*read)(struct slice bytes, struct backup_facts *ret_facts);
 };
 

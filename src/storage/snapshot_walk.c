@@ -281,3 +281,26 @@ enum snapshot_step snapshot_walk_step(struct snapshot_walk *walk)
     step_over_chunk(walk);
     return SNAPSHOT_CHUNK;
 }
+
+bool snapshot_decode_start(struct slice bytes, struct buf *membership,
+                           struct snapshot_header *ret_header)
+{
+    const size_t stored_at = SNAPSHOT_HEADER_SIZE + SNAPSHOT_CHUNK_HEADER_SIZE;
+    struct snapshot_header header;
+    if (bytes.size < stored_at || snapshot_header_decode(bytes.data, &header) != 0) {
+        return false;
+    }
+    const struct snapshot_place place = {.salt = header.salt, .offset = SNAPSHOT_HEADER_SIZE};
+    const uint8_t *at = bytes.data + place.offset;
+    struct snapshot_chunk chunk;
+    if (snapshot_chunk_decode(at, &chunk) != 0 || chunk.end ||
+        chunk.stored_size > bytes.size - stored_at ||
+        chunk.raw_size > STORAGE_MEMBERSHIP_SIZE_MAX ||
+        !snapshot_chunk_check(at, chunk.stored_size, place) ||
+        !decompress(slice_of(bytes.data + stored_at, chunk.stored_size), chunk.raw_size,
+                    membership)) {
+        return false;
+    }
+    *ret_header = header;
+    return true;
+}

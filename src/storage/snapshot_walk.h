@@ -63,4 +63,9 @@ void snapshot_walk_close(struct snapshot_walk *walk);
 
 enum snapshot_step snapshot_walk_step(struct snapshot_walk *walk);
 
+/* Decodes the header and the membership from the first bytes of a snapshot, without I/O. Returns
+ * false if they are incomplete or damaged. */
+bool snapshot_decode_start(struct slice bytes, struct buf *membership,
+                           struct snapshot_header *ret_header);
+
 #endif

@@ -3,6 +3,7 @@
 import fcntl
 import json
 import os
+import shutil
 import subprocess
 import sys
 import time
@@ -330,6 +331,26 @@ def clusters_share_a_folder_and_never_replace_a_backup(env: Environment) -> None
     expect_equal({os.path.join(folder, name) for name in os.listdir(folder)},
                  {*others, path, unfinished.name}, "files")
     expect_equal(env.run("verify", path).returncode, 0, "verify")
+
+
+@case(timeout=60)
+def servers_that_restart_empty_keep_the_backups_of_their_lost_data(env: Environment) -> None:
+    cluster = env.cluster()
+    folder = new_folder(env)
+
+    def back_up(count: int) -> list[str]:
+        cluster.wait_settled()
+        return [succeed(env, cluster, "backup", "--keep", "2", folder) for _ in range(count)]
+
+    old = back_up(2)
+    cluster.stop()
+    for server in cluster.servers:
+        shutil.rmtree(server.data)
+    cluster.start()
+    new = back_up(5)
+    expect_equal({os.path.join(folder, name) for name in os.listdir(folder)},
+                 {text.split(": OK")[0] for text in old + new[-2:]}, "files")
+    expect("has 2 backups with this cluster's id" in new[-1], "the note", new)
 
 
 if __name__ == "__main__":

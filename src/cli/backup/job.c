@@ -29,7 +29,7 @@ struct attempt {
     const char *temporary; /* a path that opens `file` */
     int file;
     uint64_t written;
-    uint64_t cluster_id;         /* 0: no header has come yet */
+    struct backup_origin origin; /* zero until the header arrives */
     char name[BACKUP_NAME_SIZE]; /* in the job's place */
     time_t name_time;
     unsigned names_tried;
@@ -78,7 +78,7 @@ static bool write_piece(struct kvapp_backup *backup, const void *bytes, size_t s
     struct backup_facts facts;
     if (attempt->written == 0 && attempt->job->place != NULL &&
         cli->backups->read(slice_of(bytes, size), &facts)) {
-        attempt->cluster_id = facts.cluster_id;
+        attempt->origin = facts.origin;
     }
     if (!destination_write(attempt->file, slice_of(bytes, size))) {
         return fail(attempt, "writing");
@@ -258,7 +258,7 @@ static struct backup_rotation rotation_of(const struct attempt *attempt)
     return (struct backup_rotation){
         .place = attempt->job->place,
         .functions = attempt->job->cli->backups,
-        .cluster_id = attempt->cluster_id,
+        .origin = attempt->origin,
     };
 }
 
@@ -276,12 +276,25 @@ static uint64_t ask_cluster_id(struct cli *cli)
     return cluster_id;
 }
 
+/* What the cluster cannot tell stays zero. */
+static struct backup_origin ask_origin(struct cli *cli)
+{
+    struct backup_origin origin = {.cluster_id = ask_cluster_id(cli)};
+    struct kvapp_peers peers;
+    if (origin.cluster_id != 0 && kvapp_members(cli->client, &peers) == 0) {
+        for (size_t i = 0; i < peers.count; i++) {
+            origin.members[i] = (struct backup_member){peers.at[i].id, peers.at[i].incarnation};
+        }
+    }
+    return origin;
+}
+
 /* The newest data matter more than the oldest. Returns whether there is more room now. */
 static bool make_room(struct backup_job *job, const struct attempt *attempt)
 {
     struct backup_rotation rotation = rotation_of(attempt);
-    if (rotation.cluster_id == 0) { /* There was no room even for an empty file. */
-        rotation.cluster_id = ask_cluster_id(job->cli);
+    if (rotation.origin.cluster_id == 0) { /* There was no room even for an empty file. */
+        rotation.origin = ask_origin(job->cli);
     }
     const int deleted = backup_rotation_make_room(&rotation, attempt->backup.size);
     if (deleted < 0) {
@@ -319,6 +332,14 @@ static int trim(struct attempt *attempt)
 static void note_what_stays(const struct backup_job *job)
 {
     const struct backup_place *place = job->place;
+    if (place->unrelated_count > 0) {
+        (void)fprintf(job->cli->remarks,
+                      "Note: %s has %zu %s with this cluster's id but from other data directories, "
+                      "which --keep neither counts nor deletes; if the servers lost their disks, "
+                      "restore from a backup taken before that\n",
+                      place->name, place->unrelated_count,
+                      place->unrelated_count == 1 ? "backup" : "backups");
+    }
     if (place->archived_count > 0) {
         (void)fprintf(
             job->cli->remarks,

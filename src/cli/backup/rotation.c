@@ -13,15 +13,47 @@ static int compare_age(const void *left, const void *right)
     return (a->time < b->time) - (a->time > b->time);
 }
 
+static bool has_incarnations(const struct backup_origin *origin)
+{
+    for (size_t i = 0; i < MEMBERS_MAX; i++) {
+        if (origin->members[i].incarnation != 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/*
+ * Whether most of the members that both have in common have the same incarnation. One match is not
+ * enough, since a majority with empty disks may record a survivor of the old cluster. Nor is one
+ * mismatch, since a new member may have the id of a removed one.
+ */
+static bool are_related(const struct backup_origin *left, const struct backup_origin *right)
+{
+    int balance = 0;
+    for (size_t i = 0; i < MEMBERS_MAX; i++) {
+        for (size_t j = 0; j < MEMBERS_MAX; j++) {
+            const struct backup_member *a = &left->members[i];
+            const struct backup_member *b = &right->members[j];
+            if (a->id == b->id && a->incarnation != 0 && b->incarnation != 0) {
+                balance += a->incarnation == b->incarnation ? 1 : -1;
+            }
+        }
+    }
+    return balance > 0;
+}
+
 /* Leaves the backups of the cluster in the list, the newest first, without the one named
  * `except`. */
 static bool choose_own(const struct backup_rotation *rotation, const char *except,
                        struct placed_backups *list)
 {
+    struct backup_origin newer = rotation->origin;
     struct buf header = {0};
     bool is_read = true;
     size_t count = 0;
     rotation->place->archived_count = 0;
+    rotation->place->unrelated_count = 0;
     if (list->count > 0) {
         qsort(list->at, list->count, sizeof *list->at, compare_age);
     }
@@ -30,9 +62,18 @@ static bool choose_own(const struct backup_rotation *rotation, const char *excep
         struct backup_facts facts;
         buf_clear(&header);
         is_read = strcmp(backup.name, except) == 0 ||
-                  backup_place_read(rotation->place, backup.name, BACKUP_HEADER_SIZE, &header);
-        if (rotation->functions->read(buf_slice(&header), &facts) && facts.index == backup.index &&
-            facts.cluster_id == rotation->cluster_id) {
+                  backup_place_read(rotation->place, backup.name, BACKUP_START_SIZE, &header);
+        if (!rotation->functions->read(buf_slice(&header), &facts) || facts.index != backup.index ||
+            facts.origin.cluster_id != rotation->origin.cluster_id) {
+            continue;
+        }
+        if (are_related(&newer, &facts.origin)) {
+            newer = facts.origin;
+            list->at[count++] = backup;
+        } else if (has_incarnations(&facts.origin)) {
+            rotation->place->unrelated_count++;
+        } else { /* It was taken right after the first election, and would otherwise stay forever.
+                  */
             list->at[count++] = backup;
         }
     }

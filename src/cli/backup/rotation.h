@@ -2,6 +2,10 @@
  * Which old backups `kvapp client backup --keep N` deletes. A file counts as one of them only if it
  * has the name of a backup (place.h), and if its header has the same revision and the same cluster:
  * other files are never touched.
+ *
+ * The cluster id does not suffice: servers that restart with empty disks and the same member list
+ * form a new cluster with the old id. So the members' incarnations must match too. Each backup is
+ * compared with the next newer one of the cluster, so all members may be replaced over time.
  */
 #ifndef CLI_BACKUP_ROTATION_H
 #define CLI_BACKUP_ROTATION_H
@@ -12,7 +16,7 @@
 struct backup_rotation {
     struct backup_place *place;
     const struct backup_functions *functions;
-    uint64_t cluster_id;
+    struct backup_origin origin;
 };
 
 /* Deletes the oldest backups until `keep` (at least 1) are left. `newest` is the name of the one

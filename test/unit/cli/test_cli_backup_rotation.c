@@ -24,9 +24,19 @@ static bool read_facts(struct slice bytes, struct backup_facts *ret_facts)
 
 static const struct backup_functions functions = {.read = read_facts};
 
+/* The cluster that takes the next backups. */
+static struct backup_origin origin;
+
+/* Sets the incarnations of three members with consecutive ids. */
+static void set_members(uint64_t id, uint64_t first, uint64_t second, uint64_t third)
+{
+    origin = (struct backup_origin){1, {{id, first}, {id + 1, second}, {id + 2, third}}};
+}
+
 static void write_file(const char *path, uint64_t cluster_id, uint64_t index)
 {
-    const struct backup_facts facts = {.cluster_id = cluster_id, .index = index};
+    struct backup_facts facts = {.origin = origin, .index = index};
+    facts.origin.cluster_id = cluster_id;
     FILE *file = fopen(path, "w");
     assert_non_null(file);
     assert_int_equal(fwrite(&facts, sizeof facts, 1, file), 1);
@@ -47,6 +57,7 @@ static int set_up(void **state)
     static char folder[32];
     (void)snprintf(folder, sizeof folder, "/tmp/kvapp-rotation-XXXXXX");
     *state = folder;
+    set_members(1, 11, 12, 13);
     return mkdtemp(folder) != NULL && chdir(folder) == 0 ? 0 : -1;
 }
 
@@ -64,7 +75,7 @@ static int trim(const char *newest, uint64_t keep)
 {
     struct backup_place place;
     assert_true(backup_place_init(&place, "."));
-    const struct backup_rotation rotation = {&place, &functions, .cluster_id = 1};
+    const struct backup_rotation rotation = {&place, &functions, origin};
     const int deleted = backup_rotation_trim(&rotation, newest, keep);
     assert_string_equal(place.error, "");
     backup_place_done(&place);
@@ -97,6 +108,47 @@ static void the_oldest_backups_of_the_same_cluster_are_deleted(void **state)
     assert_int_equal(access("kvapp-20261223T130000Z-101.backup", F_OK), -1);
     assert_int_equal(access("kvapp-20261223T140000Z-102.backup", F_OK), 0);
     assert_int_equal(access("kvapp-20261223T120000Z-50.backup", F_OK), 0);
+}
+
+static void backups_of_an_earlier_cluster_with_the_same_id_stay(void **state)
+{
+    (void)state;
+    (void)add(noon, 1, 50);
+    set_members(1, 21, 22, 23);
+    assert_int_equal(trim(add(noon + 1, 1, 5), 1), 0);
+    assert_int_equal(trim(add(noon + 2, 1, 60), 1), 1);
+    assert_int_equal(newest_time(noon + 1), noon);
+}
+
+static void a_survivor_does_not_make_two_clusters_one(void **state)
+{
+    (void)state;
+    (void)add(noon, 1, 50);
+    set_members(1, 21, 22, 13);
+    assert_int_equal(trim(add(noon + 1, 1, 60), 1), 0);
+}
+
+static void backups_from_before_members_were_replaced_are_deleted(void **state)
+{
+    (void)state;
+    (void)add(noon, 1, 10);
+    set_members(3, 13, 14, 15);
+    (void)add(noon + 1, 1, 20);
+    set_members(4, 14, 15, 16);
+    (void)add(noon + 2, 1, 30);
+    set_members(4, 24, 15, 16);
+    assert_int_equal(trim(add(noon + 3, 1, 40), 1), 3);
+}
+
+static void a_backup_without_incarnations_deletes_no_others_and_expires(void **state)
+{
+    (void)state;
+    (void)add(noon, 1, 3);
+    set_members(1, 0, 0, 0);
+    assert_int_equal(trim(add(noon + 1, 1, 4), 1), 0);
+    set_members(1, 21, 22, 23);
+    assert_int_equal(trim(add(noon + 2, 1, 5), 1), 1);
+    assert_int_equal(newest_time(noon + 1), noon);
 }
 
 static void files_that_the_command_has_not_written_stay(void **state)
@@ -156,6 +208,10 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         IN_FOLDER(the_oldest_backups_of_the_same_cluster_are_deleted),
+        IN_FOLDER(backups_of_an_earlier_cluster_with_the_same_id_stay),
+        IN_FOLDER(a_survivor_does_not_make_two_clusters_one),
+        IN_FOLDER(backups_from_before_members_were_replaced_are_deleted),
+        IN_FOLDER(a_backup_without_incarnations_deletes_no_others_and_expires),
         IN_FOLDER(files_that_the_command_has_not_written_stay),
         IN_FOLDER(the_newest_backup_stays_when_the_clock_was_wrong),
         IN_FOLDER(a_newer_backup_of_another_program_stays),
