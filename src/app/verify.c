@@ -210,6 +210,23 @@ static int verify_directory(const char *path, const struct options *options)
     return applied > verified ? applied : verified;
 }
 
+/* Whether the directory has backups and no files of a server. */
+static bool is_backup_directory(const char *path)
+{
+    char error[OPTIONS_ERROR_SIZE];
+    struct backup_file newest;
+    if (!backup_file_open(&newest, path, error, sizeof error)) {
+        return false;
+    }
+    backup_file_close(&newest);
+    struct inspection inspection;
+    if (inspection_open(&inspection, path, error, sizeof error) != 0) {
+        return true;
+    }
+    inspection_done(&inspection);
+    return false;
+}
+
 int verify_main(const struct options *options)
 {
     if (options->argument_count != 1) {
@@ -217,12 +234,13 @@ int verify_main(const struct options *options)
     }
     const char *word = (const char *)options->arguments[0].data;
     struct stat about;
-    bool is_directory = stat(word, &about) == 0 && S_ISDIR(about.st_mode);
+    const bool is_data_directory =
+        stat(word, &about) == 0 && S_ISDIR(about.st_mode) && !is_backup_directory(word);
     if (options_given(options, OPTION_SKIP) && options_number(options, OPTION_APPLY) == 0) {
         return refuse("--skip needs --apply");
     }
-    if (!is_directory && options_number(options, OPTION_APPLY) != 0) {
+    if (!is_data_directory && options_number(options, OPTION_APPLY) != 0) {
         return refuse("--apply needs a data directory: a backup has no log entries to apply");
     }
-    return is_directory ? verify_directory(word, options) : verify_backup(word);
+    return is_data_directory ? verify_directory(word, options) : verify_backup(word);
 }

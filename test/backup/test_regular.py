@@ -353,5 +353,18 @@ def servers_that_restart_empty_keep_the_backups_of_their_lost_data(env: Environm
     expect("has 2 backups with this cluster's id" in new[-1], "the note", new)
 
 
+@case(timeout=60)
+def verify_chooses_the_newest_backup_except_in_a_data_directory(env: Environment) -> None:
+    cluster = env.cluster(size=1)
+    folder, data = new_folder(env), cluster.servers[0].data
+    paths = [env.client(cluster, "backup", "--keep", "2", place).stdout.split(b": OK")[0]
+             for place in (folder, folder, data)]
+    cluster.stop()
+    done = env.run("verify", folder)
+    expect(done.returncode == 0 and done.stdout.startswith(paths[1] + b": a backup"), "which", done)
+    done = env.run("verify", data)
+    expect(os.path.exists(paths[2]) and b" batches, " in done.stdout, "the log is verified", done)
+
+
 if __name__ == "__main__":
     run()
