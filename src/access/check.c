@@ -112,10 +112,37 @@ bool user_may_read_key(const struct user *user, struct slice key)
     return false;
 }
 
-bool user_next_readable(const struct user *user, struct slice key, struct slice *ret_bound)
+static bool allows_any(const struct selector *selector, const struct command_set *commands)
+{
+    for (size_t i = 0; i < sizeof commands->bits / sizeof commands->bits[0]; i++) {
+        if ((selector->allowed.bits[i] & commands->bits[i]) != 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool user_may_read_key_with(const struct user *user, const struct command_set *commands,
+                            struct slice key)
+{
+    for (size_t i = 0; i < user->selector_count; i++) {
+        const struct selector *selector = &user->selectors[i];
+        if (allows_any(selector, commands) &&
+            (selector->has_all_keys || may_use_key(selector, key, KEY_READ))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool user_next_readable(const struct user *user, const struct command_set *commands,
+                        struct slice key, struct slice *ret_bound)
 {
     struct slice least = {0};
     for (size_t i = 0; i < user->selector_count; i++) {
+        if (!allows_any(&user->selectors[i], commands)) {
+            continue;
+        }
         struct reader keys = reader_of(buf_slice(&user->selectors[i].keys));
         while (keys.left > 0) {
             const bool reads = (reader_u8(&keys) & KEY_READ) != 0;

@@ -36,12 +36,17 @@ enum access_result user_check(const struct user *user, const struct access_comma
 bool user_check_prefix(const struct user *user, const struct access_commands *commands,
                        const struct access_request *request, struct slice prefix, unsigned use);
 
-/* Whether the user may read the key with some command. */
+/* Whether a key pattern of the user allows reading the key, whatever its selector's commands. */
 bool user_may_read_key(const struct user *user, struct slice key);
 
-/* For a key that the user may not read: finds a bound before which all larger keys are forbidden,
+/* Whether one selector allows both reading the key and at least one of the commands. */
+bool user_may_read_key_with(const struct user *user, const struct command_set *commands,
+                            struct slice key);
+
+/* For a key that fails that check: finds a bound before which all larger keys are forbidden,
  * too. It is empty if the next key may be readable. Returns false if no larger key is. */
-bool user_next_readable(const struct user *user, struct slice key, struct slice *ret_bound);
+bool user_next_readable(const struct user *user, const struct command_set *commands,
+                        struct slice key, struct slice *ret_bound);
 
 /* Whether the user may do everything, so that its requests need no checks. */
 bool user_may_do_everything(const struct user *user, const struct access_commands *commands);

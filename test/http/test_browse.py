@@ -175,6 +175,18 @@ def a_user_learns_nothing_of_hidden_keys_and_reads_are_audited(env: Environment)
 
 
 @case()
+def a_key_is_listed_only_if_one_selector_allows_the_key_and_a_read(env: Environment) -> None:
+    server = env.cluster(size=1).servers[0]
+    send(server, "MSET a:secret v pub:a v secret:a v secret:b v")
+    for selector in "(~secret:* +set)", "(~* +set)", "(~*secret*)", "(%W~secret:* +@all)":
+        send(server, "ACL SETUSER alice reset on >pw ~pub:* +@read " + selector)
+        alice = Viewer(server, "alice:pw")
+        expect_equal(alice.names() + alice.names(match="*"), [(b"pub:a", None)] * 2, selector)
+        expect_equal(alice.get("keys", prefix="secret:"), {"entries": []}, selector)
+        expect_equal(alice.ask("value", key="secret:a"), alice.ask("value", key="secret:absent"))
+
+
+@case()
 def etcd_keys_have_history_and_leases_and_obey_roles(env: Environment):
     need_namespaces()
     server = etcd.cluster(env, size=1).servers[0]

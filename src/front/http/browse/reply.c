@@ -20,7 +20,7 @@ bool reply_needs(struct query *query, const char *command, struct slice key)
     if (viewer_may_run(viewer, command, key)) {
         return true;
     }
-    if (key.size > 0 && !viewer_may_read(viewer, key)) {
+    if (key.size > 0 && !viewer_has_key_rule(viewer, key)) {
         read_log_refusal(query, "key", key);
         reply_fail(query, 403, "this user has no permission to read this key");
     } else {

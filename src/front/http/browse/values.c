@@ -7,12 +7,6 @@
 #include "values/sorted_set.h"
 #include "values/stream.h"
 
-/* The command that a user needs to see a value of each type. */
-static const char *const read_commands[VALUE_TYPES] = {
-    [TYPE_STRING] = "get",        [TYPE_HASH] = "hgetall", [TYPE_SET] = "smembers",
-    [TYPE_SORTED_SET] = "zrange", [TYPE_LIST] = "lrange",  [TYPE_STREAM] = "xrange",
-};
-
 static enum value_type type_of(const struct item *item)
 {
     return (enum value_type)(item->type & ITEM_TYPE);
@@ -31,7 +25,7 @@ void values_put_facts(struct query *query, const struct item *item)
     const struct viewer *viewer = &query->viewer;
     struct buf *out = &query->out;
     json_put_text(out, "type", value_type_name(type_of(item)));
-    if (!viewer_may_run(viewer, read_commands[type_of(item)], item->key)) {
+    if (!viewer_may_run(viewer, viewer_read_commands[type_of(item)], item->key)) {
         return;
     }
     if (item_is_string(item)) {
@@ -58,10 +52,10 @@ const struct item *values_find(struct query *query, struct item *room)
     /* A user who can read no type of value here must not learn whether the key exists. */
     bool may_read_some = false;
     for (size_t type = 0; type < VALUE_TYPES && !may_read_some; type++) {
-        may_read_some = viewer_may_run(viewer, read_commands[type], key);
+        may_read_some = viewer_may_run(viewer, viewer_read_commands[type], key);
     }
     if (!may_read_some || exists) {
-        const char *command = read_commands[may_read_some ? type_of(item) : TYPE_STRING];
+        const char *command = viewer_read_commands[may_read_some ? type_of(item) : TYPE_STRING];
         return reply_needs(query, command, key) ? item : NULL;
     }
     reply_fail(query, 404, "this key does not exist");

@@ -8,15 +8,31 @@
 
 #include <stdio.h>
 
+const char *const viewer_read_commands[VALUE_TYPES] = {
+    [TYPE_STRING] = "get",        [TYPE_HASH] = "hgetall", [TYPE_SET] = "smembers",
+    [TYPE_SORTED_SET] = "zrange", [TYPE_LIST] = "lrange",  [TYPE_STREAM] = "xrange",
+};
+
 static uint64_t users_version(const struct viewer *viewer, const struct map *map)
 {
     return login_accounts(viewer->connection)->digest + auth_facts(auth_items(map)).revision;
+}
+
+static void add_revealing(struct viewer *viewer, const char *name)
+{
+    const struct access_commands *commands = &login_accounts(viewer->connection)->commands;
+    command_set_change(&viewer->revealing, commands,
+                       access_command_named(commands, slice_of_string(name)), true);
 }
 
 void viewer_begin(struct viewer *viewer, const struct map *map)
 {
     viewer->has_etcd_login = viewer->is_etcd && auth_facts(auth_items(map)).enabled != 0;
     viewer->users_version = users_version(viewer, map);
+    add_revealing(viewer, "scan");
+    for (size_t type = 0; type < VALUE_TYPES; type++) {
+        add_revealing(viewer, viewer_read_commands[type]);
+    }
 }
 
 bool viewer_refresh(struct viewer *viewer, const struct map *map)
@@ -78,7 +94,13 @@ bool viewer_may_read(const struct viewer *viewer, struct slice key)
         const struct etcd_use use = {.key = key, .reads = true};
         return auth_permits(viewer->auth, viewer->etcd_user, &use);
     }
-    return viewer->is_etcd || user_may_read_key(acl_user(viewer), key);
+    return viewer->is_etcd || user_may_read_key_with(acl_user(viewer), &viewer->revealing, key);
+}
+
+bool viewer_has_key_rule(const struct viewer *viewer, struct slice key)
+{
+    return viewer->is_etcd ? viewer_may_read(viewer, key)
+                           : user_may_read_key(acl_user(viewer), key);
 }
 
 bool prefix_to_end(struct buf *prefix)
@@ -125,5 +147,5 @@ bool viewer_next_readable(const struct viewer *viewer, struct slice key, struct 
 {
     return viewer->has_etcd_login
                ? auth_next_readable(viewer->auth, viewer->etcd_user, key, ret_bound)
-               : user_next_readable(acl_user(viewer), key, ret_bound);
+               : user_next_readable(acl_user(viewer), &viewer->revealing, key, ret_bound);
 }

@@ -5,9 +5,14 @@
 #ifndef FRONT_HTTP_BROWSE_VIEWER_H
 #define FRONT_HTTP_BROWSE_VIEWER_H
 
+#include "access/command_set.h"
 #include "etcd/auth.h"
+#include "values/map.h"
 
 struct client_connection;
+
+/* The command that a user needs to see a value of each type. */
+extern const char *const viewer_read_commands[VALUE_TYPES];
 
 struct viewer {
     struct client_connection *connection;
@@ -15,7 +20,8 @@ struct viewer {
     unsigned database;   /* or else for this database. */
     bool has_etcd_login; /* `name` is one of etcd's users. */
     char name[AUTH_NAME_SIZE_MAX + 1];
-    uint64_t users_version; /* at the login */
+    uint64_t users_version;       /* at the login */
+    struct command_set revealing; /* SCAN and viewer_read_commands */
 
     /* With an etcd login, and only during a step: */
     const struct items *auth;
@@ -37,7 +43,11 @@ bool viewer_may_use_etcd(const struct viewer *viewer);
 
 bool viewer_may_select(const struct viewer *viewer, unsigned database);
 
-/* Whether the user may know the name of this key, or of all keys with this prefix. */
+/* Whether any key rule of the user covers the key. Only for choosing the text of a refusal. */
+bool viewer_has_key_rule(const struct viewer *viewer, struct slice key);
+
+/* Whether the user may know the name of this key, or of all keys with this prefix. An ACL selector
+ * counts only if it also allows a revealing command. */
 bool viewer_may_read(const struct viewer *viewer, struct slice key);
 bool viewer_may_read_all(const struct viewer *viewer, struct slice prefix);
 
