@@ -171,6 +171,9 @@ const char *command_help_suggest(struct slice name)
     if (command != NULL && command->name != scratch.name) {
         return command->name;
     }
+    if (other_tools_needs_connection(name)) {
+        return NULL;
+    }
     const struct other_word *word = other_tools_command(name);
     return word != NULL ? word->instead : nearest_command(name);
 }
@@ -201,6 +204,10 @@ enum exit_status command_help_reject(struct cli *cli, struct slice name)
         buf_print(&sentence, " Did you mean '%s%s'?", program, likely);
     } else if (word != NULL) {
         buf_print(&sentence, " %s", word->sentence);
+    } else if (other_tools_needs_connection(name)) {
+        char text[REDIS_CLI_TEXT_SIZE];
+        buf_print(&sentence, " It needs a dedicated connection, so use a Redis client: %s.",
+                  other_tools_redis_cli(cli->client, text));
     } else if (is_address(name)) {
         buf_print(&sentence, " --cluster goes before the address of a server.");
     }

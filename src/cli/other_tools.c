@@ -1,5 +1,7 @@
 #include "cli/other_tools.h"
 
+#include "client/links/links.h"
+
 #include <stdio.h>
 #include <strings.h>
 
@@ -28,9 +30,6 @@ static const struct other_word commands[] = {
     {"auth|login|hello", NULL, "--user NAME logs in, and asks for the password."},
     {"user|users", "acl list", NULL},
     {"changes|follow|tail", "watch [prefix]", NULL},
-    {"subscribe|psubscribe|ssubscribe|unsubscribe|punsubscribe|sunsubscribe|monitor|multi|exec|"
-     "discard|unwatch|reset|readonly|readwrite|sync|psync|replconf",
-     NULL, "It needs a dedicated connection, so use a Redis client: redis-cli -p 9080."},
     {"replicaof|slaveof|migrate", NULL, "'kvapp migrate' copies the data of a running Redis."},
 };
 
@@ -88,6 +87,26 @@ static const struct other_word *find_word(const struct other_word *rows, size_t 
 const struct other_word *other_tools_command(struct slice name)
 {
     return find_word(commands, sizeof commands / sizeof commands[0], name);
+}
+
+bool other_tools_needs_connection(struct slice name)
+{
+    return is_one_of(name, "subscribe|psubscribe|ssubscribe|unsubscribe|punsubscribe|sunsubscribe|"
+                           "monitor|multi|exec|discard|unwatch|reset|readonly|readwrite|sync|"
+                           "psync|replconf");
+}
+
+const char *other_tools_redis_cli(struct kvapp_client *client, char text[REDIS_CLI_TEXT_SIZE])
+{
+    const char *address = client_server_address(client);
+    const char *colon = strrchr(address, ':');
+    if (colon == NULL) {
+        return "redis-cli"; /* A server has redirected the client to a malformed address. */
+    }
+    const int bracket = address[0] == '['; /* redis-cli takes IPv6 addresses without brackets. */
+    (void)snprintf(text, REDIS_CLI_TEXT_SIZE, "redis-cli -h %.*s -p %s",
+                   (int)(colon - address) - 2 * bracket, address + bracket, colon + 1);
+    return text;
 }
 
 bool other_tools_option(struct slice word, const char *program, char *clause, size_t clause_size)

@@ -396,6 +396,11 @@ void client_wait(struct kvapp_client *client)
     }
 }
 
+const char *client_server_address(struct kvapp_client *client)
+{
+    return client_leader_endpoint(client)->connection.address;
+}
+
 void client_select(struct kvapp_client *client, uint8_t database)
 {
     client->database = database;

@@ -167,6 +167,24 @@ def status_shows_the_cache_etcd_and_a_migration(env: Environment) -> None:
 
 
 @case()
+def remedies_name_the_actual_client_port(env: Environment) -> None:
+    cluster = env.cluster(size=1)
+    host, port = cluster.wait_leader().client_address.rsplit(":", 1)
+    for command in "multi", "client reply off", "config resetstat":
+        done = env.client(cluster, *command.split())
+        expect_in(done.stderr.decode(), "redis-cli -h %s -p %s" % (host, port))
+
+
+@case()
+def only_a_listing_of_an_empty_keyspace_suggests_others(env: Environment) -> None:
+    cluster = env.cluster(size=1)
+    _, notes = shell(env, cluster, "select 3", "put k v", "select 0", "list")
+    expect_in(notes, "database 3 has keys")
+    _, notes = shell(env, cluster, "put k v", "SCAN 0")
+    expect("has keys" not in notes, "no other keyspace", notes)
+
+
+@case()
 def a_client_at_the_peer_port_is_told_the_client_port(env: Environment) -> None:
     server = env.cluster(size=1).wait_leader()
     host, port = server.address.rsplit(":", 1)

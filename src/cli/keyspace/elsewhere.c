@@ -32,7 +32,7 @@ static bool has_key(struct cli *cli, unsigned keyspace, struct slice key)
            kvapp_reply_value(&reply, &cursor, &value) && value.integer > 0;
 }
 
-/* Returns a bit for each other keyspace that has keys. */
+/* Returns a bit for each keyspace that has keys. */
 static uint32_t find_used(struct cli *cli)
 {
     struct kvapp_reply info;
@@ -45,7 +45,7 @@ static uint32_t find_used(struct cli *cli)
         (void)snprintf(name, sizeof name, "db%u", i);
         used |= info_text(&info, name).size > 0 ? 1U << i : 0;
     }
-    return used & ~(1U << cli->keyspace);
+    return used;
 }
 
 static void note_keyspaces(struct cli *cli, uint32_t used, const struct slice *key)
@@ -64,7 +64,11 @@ static void note_keyspaces(struct cli *cli, uint32_t used, const struct slice *k
 
 void elsewhere_note(struct cli *cli, const struct slice *key)
 {
-    note_keyspaces(cli, find_used(cli), key);
+    const uint32_t own = 1U << cli->keyspace;
+    const uint32_t used = find_used(cli);
+    if (key != NULL || (used & own) == 0) {
+        note_keyspaces(cli, used & ~own, key);
+    }
 }
 
 void elsewhere_note_if_missing(struct cli *cli, struct slice key)
@@ -73,7 +77,7 @@ void elsewhere_note_if_missing(struct cli *cli, struct slice key)
     if (cli->output.program != NULL && !notes_are_watched(cli)) {
         return;
     }
-    const uint32_t used = find_used(cli);
+    const uint32_t used = find_used(cli) & ~(1U << cli->keyspace);
     if (used != 0 && !has_key(cli, cli->keyspace, key)) {
         note_keyspaces(cli, used, &key);
     }

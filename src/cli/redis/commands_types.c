@@ -3,6 +3,7 @@
 #include "cli/escape.h"
 #include "cli/keyspace/elsewhere.h"
 #include "cli/keyspace/keyspace.h"
+#include "cli/other_tools.h"
 #include "cli/output_result.h"
 #include "cli/redis/commands_redis.h"
 
@@ -90,8 +91,11 @@ enum exit_status commands_types_run(struct cli *cli, const struct cli_call *call
     const struct slice first = call->count > 0 ? call->arguments[0] : slice_of(NULL, 0);
     if (strcmp(command->name, "client") == 0 &&
         (slice_is_word(first, "reply") || slice_is_word(first, "tracking"))) {
-        return output_usage(&cli->output, "Error: this subcommand needs a dedicated connection, so "
-                                          "use a Redis client: redis-cli -p 9080");
+        char text[REDIS_CLI_TEXT_SIZE];
+        return output_usage(&cli->output,
+                            "Error: this subcommand needs a dedicated connection, so "
+                            "use a Redis client: %s",
+                            other_tools_redis_cli(cli->client, text));
     }
     struct kvapp_reply reply = {0};
     reply.status = call_any(cli, call, &reply);

@@ -1,6 +1,7 @@
 #include "cli/redis/notes.h"
 
 #include "cli/keyspace/keyspace.h"
+#include "cli/other_tools.h"
 
 #include "base/number.h"
 
@@ -124,6 +125,8 @@ void notes_after_usage(struct cli *cli, const struct cli_call *call)
     } else if (strcmp(name, "config") == 0 && slice_is_word(first, "rewrite")) {
         notes_print(cli, "'config save' does what CONFIG REWRITE does in Redis");
     } else if (strcmp(name, "config") == 0 && slice_is_word(first, "resetstat")) {
-        notes_print(cli, "CONFIG RESETSTAT needs a Redis client: redis-cli -p 9080");
+        char text[REDIS_CLI_TEXT_SIZE];
+        notes_print(cli, "CONFIG RESETSTAT needs a Redis client: %s",
+                    other_tools_redis_cli(cli->client, text));
     }
 }

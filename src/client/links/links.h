@@ -17,6 +17,9 @@
 /* Selects the database for kvapp_call and for the waiting calls for keys and ranges. */
 void client_select(struct kvapp_client *client, uint8_t database);
 
+/* Returns "host:port" of the client port of the server that the client would use for a write. */
+const char *client_server_address(struct kvapp_client *client);
+
 /* ---- Redis ---- */
 
 struct redis_link;

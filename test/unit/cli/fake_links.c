@@ -11,6 +11,11 @@ static int fail(struct kvapp_reply *ret_reply)
     return KV_ERR_CONNECTION;
 }
 
+const char *client_server_address(struct kvapp_client *client)
+{
+    return "[::1]:7001";
+}
+
 void client_select(struct kvapp_client *client, uint8_t database)
 {
     CHECK(database == 0);

@@ -710,7 +710,7 @@ static void words_of_other_tools_and_typing_mistakes_get_a_suggestion(void **sta
         {"membre", "Did you mean 'member'?\n"},
         {"RM", "Did you mean 'delete <key>'?\n"},
         {"ls", "Did you mean 'list [prefix]'?\n"},
-        {"multi", "use a Redis client: redis-cli -p 9080.\n"},
+        {"multi", "use a Redis client: redis-cli -h ::1 -p 7001.\n"},
         {"txn", "Did you mean 'put-if <key> <revision> <value>'?\n"},
         {"members", "Did you mean 'member list'?\n"},
         {"decrement", "Did you mean 'incr <key> -1'?\n"},
