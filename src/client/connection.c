@@ -39,6 +39,7 @@ static void become_closing(struct connection *connection, const char *reason)
     CHECK(connection->state == CONNECTION_CONNECTING || connection->state == CONNECTION_OPEN);
     (void)snprintf(connection->close_reason, sizeof connection->close_reason, "%s", reason);
     connection->state = CONNECTION_CLOSING;
+    list_remove(&connection->link);
     connection->events->on_closed(connection);
 }
 
@@ -226,6 +227,7 @@ void connection_init(struct connection *connection, struct io *io, const char *a
 {
     CHECK(strlen(address) < ADDRESS_SIZE_MAX);
     *connection = (struct connection){.io = io, .events = events};
+    list_init(&connection->link);
     (void)io_address_parse(address, &connection->peer);
     (void)snprintf(connection->address, sizeof connection->address, "%s", address);
 }

@@ -5,6 +5,7 @@
 #ifndef CLIENT_CONNECTION_H
 #define CLIENT_CONNECTION_H
 
+#include "base/list.h"
 #include "io/io.h"
 #include "wire/frame_reader.h"
 
@@ -37,6 +38,7 @@ struct connection {
     struct io *io;
     const struct connection_events *events;
     enum connection_state state;
+    struct list link; /* `on_opened` may add it to a list, which it leaves when it closes. */
     bool is_sending;
     bool has_received;    /* a whole frame has arrived since the connection was opened */
     uint64_t received_us; /* when the last bytes arrived, or when the connection was opened */

@@ -28,6 +28,7 @@ void loop_new_on(struct io *io, struct loop **ret_loop)
     loop->io = io;
     loop->users = 1;
     list_init(&loop->marked);
+    list_init(&loop->connections);
     *ret_loop = loop;
 }
 

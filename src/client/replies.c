@@ -392,6 +392,7 @@ static void on_ready(struct connection *connection)
 
 static void on_opened(struct connection *connection)
 {
+    list_push(&endpoint_of(connection)->client->loop->connections, &connection->link);
     login_begin(endpoint_of(connection));
     trace_begin(endpoint_of(connection));
     on_ready(connection);

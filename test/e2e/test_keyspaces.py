@@ -9,7 +9,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 
 import resp
 from cluster import Cluster, Environment
-from tap import case, expect, expect_equal, run
+from tap import case, expect, expect_equal, run, wait_until
 from terminal import Terminal
 
 
@@ -182,6 +182,33 @@ def only_a_listing_of_an_empty_keyspace_suggests_others(env: Environment) -> Non
     expect_in(notes, "database 3 has keys")
     _, notes = shell(env, cluster, "put k v", "SCAN 0")
     expect("has keys" not in notes, "no other keyspace", notes)
+
+
+@case()
+def status_and_top_do_not_count_their_own_connections(env: Environment) -> None:
+    cluster = env.cluster()
+    leader = cluster.wait_settled()
+
+    def counts() -> list[int]:
+        return [env.json(cluster, name)["connections"]["count"] for name in ("status", "top")]
+
+    wait_until(lambda: counts() == [0, 0], 20, "no connections")
+    with resp.Connection(leader.client_address) as client:
+        client.ask("PING")
+        wait_until(lambda: counts() == [1, 1], 20, "one connection")
+
+
+@case()
+def status_suggests_more_memory_only_if_there_is_a_limit(env: Environment) -> None:
+    cluster = env.cluster(size=1)
+    with resp.Connection(cluster.wait_leader().client_address) as client:
+        client.pipeline([("SET", number, bytes(1000)) for number in range(3000)] +
+                        [("GET", "missing")] * 1000)
+        client.ask("CONFIG", "SET", "maxmemory-policy", "allkeys-lru", "maxmemory", "1mb")
+        wait_until(lambda: b"raising maxmemory" in env.client(cluster, "status").stderr, 20,
+                   "the advice")
+        client.ask("CONFIG", "SET", "maxmemory", "0")
+    expect(b"maxmemory" not in env.client(cluster, "status").stderr, "no advice without a limit")
 
 
 @case()

@@ -1,5 +1,6 @@
 #include "cli/status/overview.h"
 
+#include "base/amounts.h"
 #include "base/number.h"
 #include "cli/escape.h"
 #include "cli/status/info.h"
@@ -61,8 +62,10 @@ uint64_t overview_add(struct overview *overview, struct cli *cli, const char *me
     struct kvapp_reply info;
     uint64_t etcd_keys = 0;
     if (info_ask(link, "clients memory stats etcd migration", &info)) {
+        overview->has_info = true;
         for (size_t i = 0; i < OVERVIEW_NUMBERS; i++) {
-            const uint64_t number = info_number(&info, rows[i].field);
+            const uint64_t own = i == OVERVIEW_CLIENTS ? redis_link_own_connections(link) : 0;
+            const uint64_t number = minus(info_number(&info, rows[i].field), own);
             if (i < OVERVIEW_SUMS) {
                 overview->numbers[i] += number;
             } else if (number > overview->numbers[i]) {
@@ -91,7 +94,7 @@ static bool is_used(const struct overview *overview, enum part part)
     case MEMORY:
         return numbers[OVERVIEW_KEY_MEMORY] + numbers[OVERVIEW_CLIENT_MEMORY] > 0;
     case CLIENTS:
-        return numbers[OVERVIEW_CLIENTS] > 0;
+        return overview->has_info;
     case REPLICAS:
         return numbers[OVERVIEW_REPLICAS] > 0;
     default:
@@ -130,7 +133,8 @@ static void print_cache(FILE *out, const struct overview *overview)
                       100 * (double)numbers[OVERVIEW_HITS] / (double)reads);
     }
     print_count(out, ", ", numbers[OVERVIEW_EVICTED], "eviction");
-    if (numbers[OVERVIEW_EVICTED] >= THRASHING_MIN && numbers[OVERVIEW_MISSES] >= THRASHING_MIN &&
+    if (numbers[OVERVIEW_LIMIT] > 0 && numbers[OVERVIEW_EVICTED] >= THRASHING_MIN &&
+        numbers[OVERVIEW_MISSES] >= THRASHING_MIN &&
         numbers[OVERVIEW_MISSES] > numbers[OVERVIEW_HITS]) {
         (void)fputs("; most reads miss, so consider raising maxmemory", out);
     }

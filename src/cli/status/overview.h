@@ -9,7 +9,7 @@ enum overview_number {
     OVERVIEW_HITS,
     OVERVIEW_MISSES,
     OVERVIEW_WATCHERS,
-    OVERVIEW_CLIENTS,
+    OVERVIEW_CLIENTS, /* without the connections of this process */
     OVERVIEW_BLOCKED,
     OVERVIEW_SLOW,
     OVERVIEW_REPLICAS,
@@ -38,6 +38,7 @@ enum { OVERVIEW_TEXT_SIZE = 256 };
 
 /* A zeroed struct is empty. */
 struct overview {
+    bool has_info; /* At least one member has replied. */
     uint64_t numbers[OVERVIEW_NUMBERS];
     char policy[OVERVIEW_TEXT_SIZE];
     char followed[OVERVIEW_TEXT_SIZE]; /* the keyspace of a migration */

@@ -5,6 +5,12 @@ enum {
     GREETING_US = 1000 * 1000, /* for a server to reply, if there is another one to try */
 };
 
+static void on_opened(struct connection *connection)
+{
+    const struct link *link = CONTAINER_OF(connection, struct link, connection);
+    list_push(&link->client->loop->connections, &connection->link);
+}
+
 static void on_bytes(struct connection *connection, struct slice bytes)
 {
     buf_append_slice(&CONTAINER_OF(connection, struct link, connection)->in, bytes);
@@ -17,7 +23,7 @@ static void on_other_event(struct connection *connection)
 }
 
 static const struct connection_events events = {
-    .on_opened = on_other_event,
+    .on_opened = on_opened,
     .on_bytes = on_bytes,
     .on_sent = on_other_event,
     .on_closed = on_other_event,

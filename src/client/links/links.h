@@ -35,6 +35,10 @@ void redis_link_free(struct redis_link *link); /* Takes NULL. */
 int redis_link_call(struct redis_link *link, uint8_t database, const struct slice *words,
                     size_t count, struct kvapp_reply *ret_reply);
 
+/* Counts the open connections to the link's server from all clients and links that share its event
+ * loop, including the link itself. */
+size_t redis_link_own_connections(const struct redis_link *link);
+
 enum redis_target {
     REDIS_TO_ANY,
     REDIS_TO_LEADER, /* for writes; waits for an election */

@@ -39,6 +39,19 @@ void redis_link_free(struct redis_link *redis)
     }
 }
 
+size_t redis_link_own_connections(const struct redis_link *redis)
+{
+    const struct io_address *server = &redis->link.connection.peer;
+    const struct list *all = &redis->link.client->loop->connections;
+    size_t count = 0;
+    for (struct list *at = all->next; at != all; at = at->next) {
+        const struct io_address *peer = &CONTAINER_OF(at, struct connection, link)->peer;
+        count +=
+            slice_equal(slice_of(peer->bytes, peer->size), slice_of(server->bytes, server->size));
+    }
+    return count;
+}
+
 static int take_reply(struct link *link)
 {
     struct redis_link *redis = CONTAINER_OF(link, struct redis_link, link);

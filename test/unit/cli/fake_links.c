@@ -26,6 +26,11 @@ struct redis_link *redis_link_new(struct kvapp_client *client, const char *membe
     return NULL;
 }
 
+size_t redis_link_own_connections(const struct redis_link *link)
+{
+    return 0;
+}
+
 void redis_link_free(struct redis_link *link)
 {
 }
