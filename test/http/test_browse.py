@@ -187,6 +187,16 @@ def a_key_is_listed_only_if_one_selector_allows_the_key_and_a_read(env: Environm
 
 
 @case()
+def a_refusal_of_the_front_page_names_the_key_browser(env: Environment) -> None:
+    server = env.cluster(size=1).servers[0]
+    send(server, "ACL SETUSER alice on >pw ~pub:* +@read", "ACL SETUSER default >chief")
+    for login, expected in (b"alice:pw", 403), (b"etcd-user:pw", 401):
+        status, _, body = get(server.port + HTTP_OFFSET, "/",
+                              {"Authorization": "Basic " + base64.b64encode(login).decode()})
+        expect_equal((status, b"/keys.html" in body), (expected, True), body)
+
+
+@case()
 def etcd_keys_have_history_and_leases_and_obey_roles(env: Environment):
     need_namespaces()
     server = etcd.cluster(env, size=1).servers[0]

@@ -530,7 +530,8 @@ const struct option option_table[OPTION_COUNT] = {
             OF_SERVER(OPTION_U64),
             NAMES(HTTP_PORT, "http-port", "N"),
             .max = 65535,
-            .help = "The HTTP port for monitoring: /metrics, /health/live, /health/ready, "
+            .help = "The HTTP port for the web page with its key browser, and for monitoring: "
+                    "/metrics, /health/live, /health/ready, "
                     "/health/leader and /status. 0: disabled. Defaults to the --bind port plus "
                     "2000, if that is free. Browsers block some ports, such as 10080; then the "
                     "port 1000 higher serves the same pages.",

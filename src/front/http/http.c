@@ -121,6 +121,18 @@ static int check_login(struct client_connection *connection, const struct http_r
     return err;
 }
 
+/* A user who may not see the front page may still be allowed to browse keys. */
+static void suggest_key_browser(const struct front *front, struct http_page *page)
+{
+    if ((page->status == 401 || page->status == 403) &&
+        front->options->http_browse != KVAPP_BROWSE_OFF) {
+        buf_print(
+            &page->body,
+            "to browse keys, open %s/keys.html: it does not need INFO, and accepts etcd users\n",
+            front->config->proxy_path);
+    }
+}
+
 /* Returns false if the reply has to wait until connection->login_due_ms, or for other servers. */
 static bool write_allowed_page(struct client_connection *connection,
                                const struct http_request *request, struct http_page *ret_page)
@@ -151,6 +163,9 @@ static bool write_allowed_page(struct client_connection *connection,
             return false;
         }
         http_page_write(connection->front, request->path, ret_page);
+    }
+    if (slice_equal(request->path, slice_of_string("/"))) {
+        suggest_key_browser(connection->front, ret_page);
     }
     return true;
 }
