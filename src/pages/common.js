@@ -62,7 +62,8 @@ function formatScaled(number, step, units) {
 }
 
 export function formatBytes(bytes) {
-    return formatScaled(bytes, 1024, ['bytes', 'KiB', 'MiB', 'GiB', 'TiB']);
+    return bytes === 1 ? '1 byte'
+        : formatScaled(bytes, 1024, ['bytes', 'KiB', 'MiB', 'GiB', 'TiB']);
 }
 
 export function formatMicroseconds(time) {

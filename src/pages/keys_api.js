@@ -29,8 +29,8 @@ function encode(parameters) {
 
 // ---- state ----
 
-// Returns {db, prefix, search, start} for the list, and {key, group, item, field, from,
-// groupsFrom, format} for the value.
+// Returns {db, prefix, search, start} for the list, and {key, group, item, fingerprint, field,
+// from, groupsFrom, format} for the value.
 export function currentState() {
     return Object.fromEntries(location.hash.slice(1).split('&').map((pair) => pair.split('='))
         .filter((pair) => pair.length === 2).map(([name, value]) => [name, decode(value)]));

@@ -8,15 +8,24 @@ const UNIT = new RegExp('[ -~]+|[\\xc2-\\xdf][\\x80-\\xbf]|' +
 'g');
 // Controls, and characters that are invisible or reorder the text around them.
 const HIDDEN = new RegExp('[\\p{Cc}\\p{Cf}\\p{Zl}\\p{Zp}]', 'u');
+// The first bytes of a UTF-8 sequence, at the end of the input.
+const PARTIAL = /(?:[\xc2-\xdf]|[\xe0-\xef][\x80-\xbf]?|[\xf0-\xf4][\x80-\xbf]{0,2})$/;
 const JSON_TOKEN = /"(?:[^"\\]|\\.)*"|\{\s*\}|\[\s*\]|[{}[\],:]|[^\s"{}[\],:]+/g;
 const INDENT_MAX = 40;
 const HEX_ROW = 16;
 
 const decoder = new TextDecoder('utf-8', { ignoreBOM: true });
 const hexOf = (byte) => byte.charCodeAt(0).toString(16).padStart(2, '0');
+const escapeAll = (bytes) => Array.from(bytes, (byte) => `\\x${hexOf(byte)}`).join('');
 
 export function decodeUtf8(bytes) {
     return decoder.decode(Uint8Array.from(bytes, (byte) => byte.charCodeAt(0)));
+}
+
+// Aligns part of a value to UTF-8 characters. A split character belongs to the part where it ends.
+export function wholeCharacters(bytes, hasMore, before = '') {
+    const text = (before.match(PARTIAL)?.[0] ?? '') + bytes;
+    return hasMore ? text.replace(PARTIAL, '') : text;
 }
 
 // Returns runs of {text, isEscaped}. Bytes that are not visible text become \xNN.
@@ -30,8 +39,7 @@ function runsOf(bytes, keepsLines) {
         if (runs.length === 0 || runs[runs.length - 1].isEscaped !== isEscaped) {
             runs.push({ text: '', isEscaped });
         }
-        runs[runs.length - 1].text +=
-            isEscaped ? Array.from(unit, (byte) => `\\x${hexOf(byte)}`).join('') : text;
+        runs[runs.length - 1].text += isEscaped ? escapeAll(unit) : text;
     }
     return runs;
 }
@@ -42,9 +50,12 @@ function drawRuns(runs) {
         (isEscaped ? element('span', { class: 'escape' }, text) : text));
 }
 
+// A name that consists of white space is escaped, or it would be invisible.
 export function drawName(bytes) {
+    const isBlank = decodeUtf8(bytes).trim() === '';
     return element('bdi', { class: 'bytes' },
-        bytes === '' ? element('span', { class: 'escape' }, '(empty)') : drawRuns(runsOf(bytes)));
+        isBlank ? element('span', { class: 'escape' }, escapeAll(bytes) || '(empty)')
+            : drawRuns(runsOf(bytes)));
 }
 
 function isJson(bytes) {

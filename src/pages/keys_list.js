@@ -1,6 +1,6 @@
 // The list of the key browser: one level of the prefix tree, or the results of a search.
 import { element, formatAge, formatAmount, formatBytes, formatCount } from './common.js';
-import { ask, decode, link, listState } from './keys_api.js';
+import { Refusal, ask, decode, link, listState } from './keys_api.js';
 import { drawName } from './keys_bytes.js';
 
 const ENTRIES_MIN = 100; // A page continues until it has that many, or the keys end.
@@ -45,17 +45,19 @@ function drawEntry(entry, state) {
     }
     return link({ ...listState(state), key: name },
         { class: 'key', 'aria-current': name === state.key && 'true' }, shown,
-        drawType(entry.type), element('small', { class: 'quiet number' }, factsOf(entry)));
+        entry.until === undefined ? drawType(entry.type)
+            : element('span', { class: 'pill bad' }, 'deleted'),
+        element('small', { class: 'quiet number' }, factsOf(entry)));
 }
 
-function drawPath({ db, prefix = '', search }) {
+function drawPath({ db, prefix = '', search }, isExact) {
     let path = '';
     const parts = (prefix.match(/[^:/]*[:/]|[^:/]+/g) ?? []).map((part) => {
         path += part;
         return [' › ', link({ db, prefix: path }, {}, drawName(part))];
     });
     return element('h2', {}, link({ db }, {}, 'All keys'),
-        search ? [' › ', drawName(patternOf(search))] : parts);
+        search ? [' › ', drawName(isExact ? search : patternOf(search))] : parts);
 }
 
 function drawNoMatch({ db, search }, keyspaces) {
@@ -73,12 +75,22 @@ function drawStatus({ entries, total, visited, next, isDone }, state, keyspaces)
     }
     if (state.search) {
         return entries.length === 0 ? drawNoMatch(state, keyspaces)
-            : `${found}${next === undefined ? '' : ' on this page'}`;
+            : `${found}${next === undefined && state.start === undefined ? '' : ' on this page'}`;
     }
     if (entries.length === 0) {
         return 'No keys here. This list updates live.';
     }
     return total === undefined ? 'Updates live' : `${formatAmount(total, 'key')} · updates live`;
+}
+
+function drawSearchNote({ refusal }, { search = '' }) {
+    const note = (text) => element('p', { class: 'quiet status' }, text);
+    if (refusal !== undefined) {
+        return note(`Searched only for this exact name, because ${refusal}.`);
+    }
+    return isPattern(search)
+        ? note('Read as a pattern, and as an exact name. Escape *, ? and [ with a backslash.')
+        : null;
 }
 
 export function drawList(page, state, keyspaces) {
@@ -88,19 +100,20 @@ export function drawList(page, state, keyspaces) {
         page.isDone && page.next !== undefined
             ? link({ ...listState(state), start: page.next }, {}, 'Next page »') : null,
     ];
-    return [drawPath(state),
+    return [drawPath(state, page.refusal !== undefined), drawSearchNote(page, state),
         element('p', { class: 'quiet status number' }, drawStatus(page, state, keyspaces)),
         element('ul', {}, page.entries.map((entry) => element('li', {}, drawEntry(entry, state)))),
         element('p', { class: 'pager' }, pages)];
 }
 
-// Loads a page, in as many requests as that takes. Calls `onProgress` with the page so far.
-export async function loadList({ db, prefix, search, start }, signal, onProgress) {
+// `exact` has the key whose name is the search text, if it exists. It comes first.
+async function scan({ db, prefix, search, start }, exact, signal, onProgress) {
     const keys = search ? { match: patternOf(search) } : { prefix };
     let page = { entries: [], next: start, isDone: false };
-    // Keys that begin with the text come first, since they are found without a scan.
-    const first = search && !isPattern(search)
+    // Keys that begin with the text come next, since they are found without a scan.
+    const prefixed = search && !isPattern(search)
         ? (await ask('keys', { db, match: `${quote(search)}*` }, signal)).entries : [];
+    const first = [...exact, ...prefixed.filter(({ key }) => key !== exact[0]?.key)];
     const leading = new Set(first.map(({ key }) => key));
     if (first.length > 0 && start === undefined) {
         page.entries = first;
@@ -114,4 +127,23 @@ export async function loadList({ db, prefix, search, start }, signal, onProgress
         page = { ...part, entries, next, isDone };
         onProgress(page);
     } while (!page.isDone);
+}
+
+// Loads a page, in as many requests as that takes. Calls `onProgress` with the page so far.
+export async function loadList(state, signal, onProgress) {
+    const { db, search } = state;
+    const exact = search ? (await ask('keys', { db, key: search }, signal)).entries : [];
+    try {
+        await scan(state, exact, signal, onProgress);
+    } catch (error) {
+        // The text may be too long for a pattern, or the user may lack +scan.
+        if (search && error instanceof Refusal && [400, 403].includes(error.status)) {
+            onProgress({ entries: exact, isDone: true, refusal: error.message });
+            return;
+        }
+        if (error.message.endsWith('+scan')) {
+            error.message += '. You can still search for the exact name of a key';
+        }
+        throw error;
+    }
 }

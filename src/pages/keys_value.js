@@ -1,14 +1,19 @@
 // The value of the selected key: a range of bytes, a page of elements, a stream with its consumer
 // groups, or the versions of an etcd key.
 import { element, formatAge, formatAmount, formatBytes, formatCount } from './common.js';
-import { Refusal, ask, decode, link, listState } from './keys_api.js';
-import { drawBytes, drawName, formatsOf } from './keys_bytes.js';
+import { Refusal, addressOf, ask, decode, link, listState } from './keys_api.js';
+import { drawBytes, drawName, formatsOf, wholeCharacters } from './keys_bytes.js';
 import { drawType, factsOf } from './keys_list.js';
 
 const RANGE_SIZE = 65536; // of the server's responses
+const DELIVERIES_FATAL = 2 ** 63; // what XNACK FATAL sets, rounded as JSON.parse does
+
+let opened = null; // {address, answer}: the last response about the element that is open
 
 const keyState = (state) => ({ ...listState(state), key: state.key });
 const quiet = (...children) => element('p', { class: 'quiet' }, children);
+const isCut = ({ size, bytes }) => decode(bytes).length < size;
+const startOf = (preview) => wholeCharacters(decode(preview.bytes), isCut(preview));
 
 function drawTable(heads, rows) {
     return element('table', {},
@@ -23,13 +28,13 @@ function drawPager(state, next, parameter = 'from') {
         next === undefined ? null : link({ ...state, [parameter]: next }, {}, 'Next page »'));
 }
 
-function drawLabel({ size, bytes }) {
-    return [drawName(decode(bytes)), decode(bytes).length < size ? '…' : null];
+function drawLabel(name) {
+    return [drawName(startOf(name)), isCut(name) ? '…' : null];
 }
 
 // The first bytes of a value. `whole` is the state that shows all of it.
 function drawPreview({ size, bytes }, whole) {
-    const start = decode(bytes);
+    const start = startOf({ size, bytes });
     return element('div', { class: 'preview' },
         drawBytes(start, formatsOf(start)[0] === 'JSON' ? 'JSON' : 'text'),
         link(whole, {}, start.length < size ? `… all ${formatBytes(size)}` : 'open'));
@@ -37,10 +42,13 @@ function drawPreview({ size, bytes }, whole) {
 
 // ---- one value ----
 
-function drawRange({ value, offset, next, name, score, field_count: fields }, state) {
+function drawRange({ value, before, offset, next, name, score, field_count: fields }, state) {
     const bytes = decode(value.bytes);
     const formats = formatsOf(bytes).filter((one) => one !== 'JSON' || bytes.length === value.size);
     const format = formats.includes(state.format) ? state.format : formats[0];
+    const shown = format === 'hex' ? bytes
+        : wholeCharacters(bytes, next !== undefined, decode(before.bytes));
+    const isLargeJson = offset === 0 && next !== undefined && /^\s*[{[]/.test(bytes);
     const jump = (from, text) => link({ ...state, from }, {}, text);
     const field = Number(state.field ?? 0) + 1;
     return [
@@ -59,7 +67,8 @@ function drawRange({ value, offset, next, name, score, field_count: fields }, st
                 : [jump(0, '« First'), jump(Math.max(0, offset - RANGE_SIZE), '‹ Previous')],
             next === undefined ? null
                 : [jump(next, 'Next ›'), jump(value.size - RANGE_SIZE, 'Last »')]),
-        value.size === 0 ? quiet('The value is empty.') : drawBytes(bytes, format, offset)];
+        isLargeJson ? quiet(`JSON is formatted only up to ${formatBytes(RANGE_SIZE)}.`) : null,
+        value.size === 0 ? quiet('The value is empty.') : drawBytes(shown, format, offset)];
 }
 
 // ---- hashes, sets, sorted sets and lists ----
@@ -69,8 +78,8 @@ function drawElements({ type, items, next }, state) {
     const labelOf = ({ item, name, score, ttl_ms: ttl }) => [
         name === undefined ? score ?? item : drawLabel(name),
         ttl === undefined ? null : quiet(`expires in ${formatAge(ttl)}`)];
-    const rows = items.map((one) =>
-        [labelOf(one), drawPreview(one.value, { ...keyState(state), item: one.item })]);
+    const rows = items.map((one) => [labelOf(one), drawPreview(one.value,
+        { ...keyState(state), item: one.item, fingerprint: one.fingerprint })]);
     return [type === 'set' ? drawTable(['member'], rows.map((row) => row.slice(1)))
         : drawTable(heads[type], rows), drawPager(state, next)];
 }
@@ -108,19 +117,25 @@ function drawGroups({ groups, next, refusal }, state) {
         return quiet(refusal ?? 'none');
     }
     return [drawTable(['group', 'consumers', 'lag', 'pending'], groups.map((group) => [
-        drawName(decode(group.name)), formatCount(group.consumers),
+        drawLabel(group.name), formatCount(group.consumers),
         group.lag === undefined ? 'unknown' : formatCount(group.lag),
-        group.pending === 0 ? '0' : link({ ...keyState(state), group: decode(group.name) },
-            { class: 'pending' }, `${formatCount(group.pending)} pending`)])),
+        group.pending === 0 || isCut(group.name) ? formatCount(group.pending)
+            : link({ ...keyState(state), group: decode(group.name.bytes) },
+                { class: 'pending' }, `${formatCount(group.pending)} pending`)])),
     drawPager(state, next, 'groupsFrom')];
+}
+
+function drawDelivery({ consumer, idle_ms: idle, deliveries }) {
+    const count = deliveries >= DELIVERIES_FATAL ? 'failed permanently'
+        : formatAmount(deliveries, 'delivery', 'deliveries');
+    const pill = (text) => element('span', { class: 'pill warning' }, text);
+    return consumer === undefined ? quiet(pill('released by XNACK'), ` ${count} · no consumer`)
+        : quiet(pill(`idle for ${formatAge(idle)}`), ` ${count} · consumer `, drawLabel(consumer));
 }
 
 function drawPending(answer, state) {
     return [element('h3', {}, 'Pending in group ', drawName(state.group), ', oldest first'),
-        drawEntries(answer, state, (one) => quiet(
-            element('span', { class: 'pill warning' }, `idle for ${formatAge(one.idle_ms)}`),
-            ` ${formatAmount(one.deliveries, 'delivery', 'deliveries')} · consumer `,
-            drawName(decode(one.consumer))))];
+        drawEntries(answer, state, drawDelivery)];
 }
 
 // ---- etcd ----
@@ -174,13 +189,46 @@ export function drawHeading(state) {
     element('h2', {}, drawName(state.key))];
 }
 
+function drawOutdated({ last }, state) {
+    return [element('p', { role: 'alert', class: 'refusal warning' },
+        'The key has changed: this element was moved, replaced or removed. ',
+        last === undefined ? 'Go back to the key for its current elements.'
+            : 'This is its last known value.'),
+    last === undefined ? null : drawRange(last, state)];
+}
+
 export function drawValue(answer, state) {
+    if (answer.isOutdated) {
+        return [drawHeading(state), drawOutdated(answer, state)];
+    }
     return [drawHeading(state),
         element('p', { class: 'quiet number' }, drawType(answer.type), ' ', factsOf(answer)),
         drawContent(answer, state)];
 }
 
-export async function loadValue({ db, key, group, item, field, from, groupsFrom }, signal) {
+// Elements are addressed by rank, which a write can give to another element. In that case, returns
+// {isOutdated, last} with the last response about the element that the user opened, if any.
+async function loadElement({ db, key, item, fingerprint, from }, signal) {
+    const address = addressOf({ db, key, item, fingerprint, from });
+    const answer = await ask('value', { db, key, item, from }, signal).catch((error) => {
+        if (error instanceof Refusal && error.status === 404) {
+            return {};
+        }
+        throw error;
+    });
+    if (answer.fingerprint !== fingerprint) {
+        return { isOutdated: true, last: opened?.address === address ? opened.answer : undefined };
+    }
+    opened = { address, answer };
+    return answer;
+}
+
+export async function loadValue(state, signal) {
+    const { db, key, group, item, field, from, groupsFrom } = state;
+    if (state.fingerprint !== undefined) {
+        return loadElement(state, signal);
+    }
+    opened = null;
     if (group !== undefined) {
         return ask('pending', { db, key, group, from }, signal);
     }

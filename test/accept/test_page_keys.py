@@ -174,6 +174,77 @@ def a_login_shows_the_keys_of_its_user(env: Environment):
         browser.wait(HAS_TEXT, "#list", "mine")
 
 
+def visit(browser: Browser, address: str, place: str, text: str) -> None:
+    browser.run("location.hash = arguments[0]", address)
+    browser.wait(HAS_TEXT, place, text)
+
+
+@case(timeout=120)
+def an_opened_element_does_not_become_another(env: Environment) -> None:
+    server = env.cluster(size=1).servers[0]
+    with resp.Connection(server.client_address) as client, \
+            opened(env, "http://%s/keys.html" % server.http_address, may_fail=True) as browser:
+        for key, create, change in (("q", "RPUSH q job1 job2", "LPOP q"),
+                                    ("s", "SADD s job1", "DEL s"),
+                                    ("h", "HSET h a job1 b job2", "HDEL h a")):
+            client.ask(*create.split())
+            visit(browser, "key=" + key, "#value table", "job1")
+            click_link(browser, "#value", "open")
+            browser.wait(HAS_TEXT, "#value > pre", "job1")
+            client.ask(*change.split())
+            browser.wait(HAS_TEXT, "#value", "The key has changed")
+            expect_equal(browser.text("#value > pre"), "job1", change)
+        take_pictures(env, browser, "keys-changed")
+        client.ask("HSET", "h", "a", "updated")
+        browser.wait(HAS_TEXT, "#value > pre", "updated")
+
+
+@case(timeout=120)
+def a_search_finds_an_exact_name(env: Environment) -> None:
+    server = etcd.cluster(env, size=1).servers[0]
+    etcd.post(server, "kv/put", {"key": b"/gone", "value": b"v"})
+    etcd.post(server, "kv/deleterange", {"key": b"/gone"})
+    with resp.Connection(server.client_address) as client, \
+            opened(env, "http://%s/keys.html#db=0" % server.http_address, may_fail=True) as browser:
+        client.pipeline([("SET", key, "v") for key in
+                         ("cart[1]", "cart1", "k" * 300, *("n:%d" % n for n in range(111)))])
+        visit(browser, "search=cart[1]", "#list", "2 matches")
+        browser.wait(HAS_TEXT, "#list", "Read as a pattern")
+        take_pictures(env, browser, "keys-pattern")
+        visit(browser, "search=cart1", "#list", "1 match")
+        visit(browser, "search=" + "k" * 300, "#list ul", "k" * 300)
+        take_pictures(env, browser, "keys-long")
+        visit(browser, "db=etcd&search=/gone", "#list ul", "deleted")
+        visit(browser, "search=n:*", "#list", "on this page")
+        click_link(browser, "#list", "Next page")
+        browser.wait(HAS_TEXT, "#list", "11 matches on this page")
+        client.ask("ACL", "SETUSER", "default", "-@all", "+get")
+        visit(browser, "db=0", "#list", "search for the exact name")
+        visit(browser, "search=cart1", "#list ul", "cart1")
+
+
+@case(timeout=120)
+def unusual_names_and_values_are_readable(env: Environment) -> None:
+    server = etcd.cluster(env, size=1).servers[0]
+    text = '["%s"]' % ("\U0001d11e" * 20_000)
+    with resp.Connection(server.client_address) as client, \
+            opened(env, "http://%s/keys.html" % server.http_address) as browser:
+        client.ask("MSET", " ", "v", "json", text.encode())
+        browser.wait(HAS_TEXT, "#list", r"\x20")
+        browser.wait(HAS_TEXT, "#list", "1 byte ")
+        visit(browser, "key=json", "#value", "JSON is formatted only up to 64 KiB")
+        first = browser.text("#value > pre")
+        click_link(browser, "#value", "Next")
+        browser.wait(HAS_TEXT, "#value", "Previous")
+        expect(first + browser.text("#value > pre") == text, "whole characters", first[-20:])
+        add_jobs(client)
+        for mode, entry in ("FAIL", "1700000000001-0"), ("FATAL", "1700000000002-0"):
+            expect_equal(client.ask("XNACK", "jobs:mail", "senders", mode, "IDS", 1, entry), 1)
+        visit(browser, "key=jobs:mail&group=senders", "#value", "released by XNACK")
+        browser.wait(HAS_TEXT, "#value", "failed permanently")
+        take_pictures(env, browser, "keys-released")
+
+
 # ---- a large store ----
 
 # The full size is 10,000,000 keys and 512 MiB.

@@ -107,11 +107,12 @@ def values_of_every_type_come_in_pages(env: Environment):
     expect_equal([one["item"] for one in viewer.all("value", "items", key="jobs")],
                  ["300-0"] + ["%d-1" % n for n in range(250, 0, -1)])
     expect_equal(viewer.get("groups", key="jobs")["groups"], [
-        {"name": "workers", "consumers": 1, "pending": 149, "last_delivered": "150-1", "lag": 101}])
+        {"name": {"size": 7, "bytes": "workers"}, "consumers": 1, "pending": 149,
+         "last_delivered": "150-1", "lag": 101}])
     send(server, "XDEL jobs 3-1", *("XGROUP CREATE jobs g%d $" % n for n in range(120)))
     expect_equal(len(viewer.all("groups", "groups", key="jobs")), 121)
     pending = viewer.all("pending", "items", key="jobs", group="workers")
-    expect_equal([(one["item"], one["consumer"], "fields" in one) for one in pending],
+    expect_equal([(one["item"], one["consumer"]["bytes"], "fields" in one) for one in pending],
                  [("%d-1" % n, "w1", n != 3) for n in range(2, 151)])
     expect_equal(viewer.get("value", key="list", from_=2**62)["items"], [])
     expect_equal(viewer.get("value", key=ODD, from_=2**62)["value"]["bytes"], "")
@@ -197,6 +198,26 @@ def a_refusal_of_the_front_page_names_the_key_browser(env: Environment) -> None:
 
 
 @case()
+def an_exact_name_needs_no_scan_and_reveals_no_hidden_key(env: Environment) -> None:
+    server = env.cluster(size=1).servers[0]
+    send(server, "MSET cart[1] v cart1 v secret v", "ACL SETUSER alice on >pw ~c* +get (~* +set)")
+    alice = Viewer(server, "alice:pw")
+    expect_equal([alice.names(key=key) for key in ("cart[1]", "cart", "secret")],
+                 [[(b"cart[1]", None)], [], []])
+
+
+@case()
+def long_names_of_groups_and_consumers_are_truncated(env: Environment) -> None:
+    server = env.cluster(size=1).servers[0]
+    name = "n" * 500_000
+    send(server, "XADD s 1-1 f v", "XGROUP CREATE s g 0", "XGROUP CREATE s %s 0" % name,
+         "XREADGROUP GROUP g %s STREAMS s >" % name)
+    for route in "groups", "pending":
+        text = json.dumps(Viewer(server).get(route, key="s", group="g"))
+        expect(len(text) < 10_000 and str(len(name)) in text, route, len(text))
+
+
+@case()
 def etcd_keys_have_history_and_leases_and_obey_roles(env: Environment):
     need_namespaces()
     server = etcd.cluster(env, size=1).servers[0]
@@ -205,6 +226,7 @@ def etcd_keys_have_history_and_leases_and_obey_roles(env: Environment):
         etcd.post(server, "kv/put", {"key": key, "value": b"%d" % number})
     etcd.post(server, "kv/deleterange", {"key": key})
     expect_equal(viewer.get("value", db="etcd", key=key)["versions"][0]["until"], 27)
+    expect_equal(viewer.get("keys", db="etcd", key=key)["entries"][0]["until"], 27)
     etcd.post(server, "lease/grant", {"ID": 255, "TTL": 600})
     etcd.post(server, "kv/put", {"key": key, "value": ODD, "lease": 255})
     for other in b"/a-secret", b"/app/other", b"/secret/a", b"/z":
@@ -232,6 +254,7 @@ def etcd_keys_have_history_and_leases_and_obey_roles(env: Environment):
     expect_equal((viewer.get("keyspaces")["keyspaces"], viewer.get("keyspaces")["etcd_has_users"]),
                  ([{"db": "0", "keys": 0}], True), "what the open Redis side tells about etcd")
     expect_equal(app.names(db="etcd", prefix="/"), [(b"/app/", 2), (b"/z", None)])
+    expect_equal(app.names(db="etcd", key="/secret/a"), [])
     expect_equal(app.get("keyspaces", db="etcd")["keyspaces"], [{"db": "etcd"}])
     expect_equal([app.status("value", db="etcd", key=name) for name in (key, "/secret/a", "/no")],
                  [200, 403, 403])

@@ -34,6 +34,17 @@ void etcd_keys_put_facts(struct query *query, const struct item *item)
     put_version(query, &version);
 }
 
+void etcd_keys_put_entry(struct query *query, struct slice key)
+{
+    struct etcd_version version;
+    if (etcd_version_find(query->map, key, INT64_MAX, &version)) {
+        reply_begin_object(&query->out);
+        reply_put_bytes(&query->out, "key", key);
+        put_version(query, &version);
+        buf_put_u8(&query->out, '}');
+    }
+}
+
 static void put_history(struct query *query, struct slice key, struct etcd_version version)
 {
     struct buf *out = &query->out;

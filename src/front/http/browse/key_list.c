@@ -248,8 +248,33 @@ static enum route_step walk_on(struct walk *walk)
     }
 }
 
+static void put_redis_entry(struct query *query, struct slice key)
+{
+    struct item room;
+    const struct item *item = map_find_stored(query->map, query->viewer.database, key, &room);
+    if (item != NULL && !map_is_expired(query->map, item)) {
+        reply_begin_object(&query->out);
+        put_key(query, item);
+        buf_put_u8(&query->out, '}');
+    }
+}
+
+/* Lists the key with exactly this name, which needs no SCAN. A hidden key appears to be missing. */
+static enum route_step list_one(struct query *query, struct slice key)
+{
+    reply_begin_array(&query->out, "entries");
+    if (viewer_may_read(&query->viewer, key)) {
+        (query->viewer.is_etcd ? etcd_keys_put_entry : put_redis_entry)(query, key);
+    }
+    buf_put_u8(&query->out, ']');
+    return ROUTE_DONE;
+}
+
 enum route_step route_keys(struct query *query)
 {
+    if (query_text(query, PARAMETER_KEY).size > 0) {
+        return list_one(query, query_text(query, PARAMETER_KEY));
+    }
     const struct slice match = query_text(query, PARAMETER_MATCH);
     struct walk walk = {
         .query = query,

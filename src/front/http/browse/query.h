@@ -73,6 +73,8 @@ void streams_put_value(struct query *query, const struct item *item);
 
 /* etcd_keys.c */
 enum route_step route_etcd_value(struct query *query);
+/* Appends a list entry with the newest version of the key, if it has any, even a deleted one. */
+void etcd_keys_put_entry(struct query *query, struct slice key);
 void etcd_keys_put_facts(struct query *query, const struct item *item);
 
 #endif

@@ -6,6 +6,8 @@
 
 #include <inttypes.h>
 
+enum { UTF8_PARTIAL_MAX = 3 }; /* bytes of an incomplete character */
+
 enum route_step reply_fail(struct query *query, int status, const char *sentence)
 {
     query->status = status;
@@ -122,6 +124,12 @@ void reply_put_preview(struct buf *out, const char *name, struct string_value va
     (void)put_part(out, name, &value, 0, PREVIEW_SIZE_MAX);
 }
 
+void reply_put_name(struct buf *out, const char *name, struct slice bytes)
+{
+    const struct string_value value = string_value_of_bytes(bytes);
+    (void)put_part(out, name, &value, 0, KEY_SIZE_MAX);
+}
+
 void reply_put_range(struct query *query, struct string_value value)
 {
     uint64_t from;
@@ -130,6 +138,8 @@ void reply_put_range(struct query *query, struct string_value value)
     }
     from = from < value.size ? from : value.size;
     json_put_number(&query->out, "offset", from);
+    const size_t before = from < UTF8_PARTIAL_MAX ? (size_t)from : UTF8_PARTIAL_MAX;
+    (void)put_part(&query->out, "before", &value, (size_t)from - before, before);
     const size_t end = put_part(&query->out, "value", &value, (size_t)from, RANGE_SIZE_MAX);
     if (end < value.size) {
         reply_put_next(&query->out, end);

@@ -33,7 +33,11 @@ void reply_put_bytes(struct buf *out, const char *name, struct slice bytes);
 /* Appends the member {"size": ..., "bytes": ...} with the first bytes of a value. */
 void reply_put_preview(struct buf *out, const char *name, struct string_value value);
 
-/* Appends "value" with the bytes from the offset in `from` on, and "next" if more follow. */
+/* The same for a name, which is complete if it is short enough to be a parameter. */
+void reply_put_name(struct buf *out, const char *name, struct slice bytes);
+
+/* Appends "value" with the bytes from the offset in `from` on, and "next" if more follow. "before"
+ * has the preceding bytes that may belong to the same UTF-8 character. */
 void reply_put_range(struct query *query, struct string_value value);
 
 /* Appends "next": the parameter `from` of the following page. */

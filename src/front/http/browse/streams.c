@@ -1,4 +1,5 @@
 /* Streams: their entries (newest first), consumer groups, and pending entries (oldest first). */
+#include "base/amounts.h"
 #include "base/json.h"
 #include "base/number.h"
 #include "front/http/browse/reply.h"
@@ -152,7 +153,7 @@ enum route_step route_groups(struct query *query)
          count++, rank++) {
         int64_t lag;
         reply_begin_object(out);
-        reply_put_bytes(out, "name", name);
+        reply_put_name(out, "name", name);
         json_put_number(out, "consumers", consumers_of(&stream, &group).count);
         json_put_number(out, "pending", pending_of(&stream, &group, 0, STREAM_ID_ZERO).count);
         put_id(out, "last_delivered", group.last);
@@ -176,10 +177,12 @@ static void put_pending(struct query *query, const struct stream *stream,
     struct stream_entry entry;
     reply_begin_object(out);
     put_id(out, "item", pending->id);
-    reply_put_bytes(out, "consumer", consumer_name(stream, group, pending->consumer));
-    json_put_number(out, "idle_ms",
-                    query->now_ms > pending->delivered_ms ? query->now_ms - pending->delivered_ms
-                                                          : 0);
+    const struct slice consumer = consumer_name(stream, group, pending->consumer);
+    const bool is_released = consumer.size == 0 && pending->delivered_ms == 0; /* by XNACK */
+    if (!is_released) {
+        reply_put_preview(out, "consumer", string_value_of_bytes(consumer));
+        json_put_number(out, "idle_ms", minus(query->now_ms, pending->delivered_ms));
+    }
     json_put_number(out, "deliveries", pending->deliveries);
     if (stream_find(stream, pending->id, &entry)) {
         put_fields(out, stream, &entry);

@@ -1,4 +1,5 @@
 /* The values of Redis keys. Collections are paged by rank, which takes O(log n) for all types. */
+#include "base/hash.h"
 #include "base/json.h"
 #include "base/number.h"
 #include "front/http/browse/reply.h"
@@ -74,10 +75,28 @@ static struct string_value content_of(const struct collection *collection,
                                                               : list_element_value(element));
 }
 
+/* Lets the page notice that another element has taken a rank. A hash field is identified by its
+ * name. To bound the work, the hash covers only the size and the first bytes. */
+static uint64_t fingerprint_of(const struct collection *collection, const struct element *element)
+{
+    const struct string_value value = collection->type == TYPE_HASH
+                                          ? string_value_of_bytes(element->key)
+                                          : content_of(collection, element);
+    const size_t end = value.size < RANGE_SIZE_MAX ? value.size : RANGE_SIZE_MAX;
+    uint64_t hash = value.size;
+    for (size_t at = 0; at < end;) {
+        const struct slice chunk = string_value_piece(&value, at, end);
+        hash = hash_bytes_seeded(chunk.data, chunk.size, hash);
+        at += chunk.size;
+    }
+    return hash;
+}
+
 /* Appends what an element has besides its content. */
 static void put_label(struct query *query, const struct collection *collection,
                       const struct element *element)
 {
+    json_put_hash(&query->out, "fingerprint", fingerprint_of(collection, element));
     if (collection->type == TYPE_HASH) {
         reply_put_preview(&query->out, "name", string_value_of_bytes(element->key));
     } else if (collection->type == TYPE_SORTED_SET) {
