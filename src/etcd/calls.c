@@ -57,7 +57,7 @@ static const struct call calls[ETCD_CALL_END - ETCD_CALL_FIRST] = {
          etcd_execute_keep_alive),
     CALL(ETCD_CALL_END_LEASES, "end-leases", ROW_WRITES, ETCD_INTERNAL, etcd_execute_end_leases),
     CALL(ETCD_CALL_SWEEP, "sweep", MAINTAINS, ETCD_INTERNAL, etcd_execute_sweep),
-    /* A full cluster can still take rights away. */
+    /* A full cluster can still revoke permissions. See also etcd_import_would_undo. */
     CALL(ETCD_CALL_AUTH, "auth", MAINTAINS, ETCD_INTERNAL, etcd_execute_auth),
 };
 

@@ -7,6 +7,8 @@
 #include "base/protobuf.h"
 #include "commands/admin/etcd_import.h"
 #include "commands/reply_value.h"
+#include "etcd/auth.h"
+#include "etcd/calls.h"
 #include "etcd/execute.h"
 #include "etcd/view.h"
 
@@ -332,6 +334,22 @@ static void execute_import(struct store *store, struct reader *arguments, struct
     buf_shrink(&store->value, ETCD_REQUEST_SIZE_MAX);
 }
 
+bool etcd_import_would_undo(const struct command *call)
+{
+    if (call->number != ETCD_CALL_AUTH) {
+        return false;
+    }
+    switch (protobuf_number(internal_call_of(call).request, AUTH_CHANGE_OPERATION)) {
+    case AUTH_SET_SECRET:
+    case AUTH_USER_CHANGE_PASSWORD:
+    case AUTH_ENABLE:
+    case AUTH_DISABLE: /* An import never disables auth, so operators must be able to. */
+        return false;
+    default:
+        return true;
+    }
+}
+
 static void restart_lease(struct map *map, int64_t id)
 {
     struct etcd_lease lease;
@@ -373,9 +391,7 @@ static void put_scanned(struct store *store, const struct keyspace *keyspace, in
             buf_append_slice(&cursor, pair.key);
         }
     }
-    (void)reply_put_many(&store->page, VALUE_ARRAY, 3 + 2 * count);
-    reply_put_integer(&store->page, revision);
-    reply_put_integer(&store->page, (int64_t)etcd_sizes(keyspace->map).keys);
+    (void)reply_put_many(&store->page, VALUE_ARRAY, 1 + 2 * count);
     reply_put_bytes(&store->page, buf_slice(&cursor));
     buf_append_slice(&store->page, buf_slice(&pairs));
     buf_done(&pairs);
@@ -400,6 +416,22 @@ static void execute_scan(struct store *store, struct reader *arguments, struct r
     }
 }
 
+/* ---- KV.ETCDINFO ---- */
+
+static void execute_info(struct store *store, struct reader *arguments, struct reply *reply)
+{
+    const struct map *map = &store->map;
+    const struct items *auth = auth_items(map);
+    struct slice facts;
+    const bool has_facts = auth_find(auth, AUTH_FACTS, slice_of(NULL, 0), &facts);
+    (void)arguments, (void)reply;
+    (void)reply_put_many(&store->page, VALUE_ARRAY, 4);
+    reply_put_integer(&store->page, etcd_revision(map));
+    reply_put_integer(&store->page, (int64_t)etcd_sizes(map).keys);
+    reply_put_integer(&store->page, (int64_t)items_count(auth) - has_facts);
+    reply_put_integer(&store->page, auth_facts(auth).enabled != 0);
+}
+
 static const struct command_row rows[] = {
     {.name = "kv.etcdimport",
      .number = ETCD_IMPORT_NUMBER,
@@ -412,6 +444,16 @@ static const struct command_row rows[] = {
      .summary = "Writes keys of etcd with their revisions, for kvapp migrate",
      .syntax = "{BEGIN | LOAD | APPLY | OPEN | LEASES | USERS} revision:integer [chunk...]",
      .execute = execute_import},
+    {.name = "kv.etcdinfo",
+     .number = 3103,
+     .level = LEVEL_MIGRATION,
+     .arity = 1,
+     .flags = ROW_READS | ROW_ADMIN | ROW_NOSCRIPT,
+     .group = "server",
+     .since = "0.5",
+     .complexity = "O(1)",
+     .summary = "Describes the etcd keyspace, for kvapp migrate",
+     .execute = execute_info},
     {.name = "kv.etcdscan",
      .number = 3102,
      .level = LEVEL_MIGRATION,

@@ -20,8 +20,13 @@
  *
  *     KV.ETCDSCAN revision cursor
  *
- * returns the revision (for 0: the newest), the number of keys in the newest one, the next cursor
- * (empty at both ends), and then pairs of a key and its digest.
+ * returns the next cursor (empty at both ends), and then pairs of a key and its digest. Revision 0
+ * is the newest.
+ *
+ *     KV.ETCDINFO
+ *
+ * returns the newest revision, the number of keys, the number of users and roles, and whether auth
+ * is enabled.
  */
 #ifndef ETCD_IMPORT_H
 #define ETCD_IMPORT_H

@@ -340,6 +340,55 @@ def users_come_along_over_tls(env: Environment) -> None:
 
 
 @case(timeout=60)
+def only_replace_deletes_the_users_and_roles_of_the_cluster(env: Environment) -> None:
+    with Etcd(env) as source:
+        for kind, name in (("user", "mine:secret"), ("role", "mine")):
+            cluster = env.cluster(size=1)
+            target = cluster.servers[0].client_address
+            etcd.ctl(target, kind, "add", name)
+            for mode in (["--check"], []):
+                Migrate(env, cluster, source.url, *mode).expect_exit(1, "roles: 1", "--replace")
+            expect_equal(etcd.ctl(target, kind, "list"), "mine\n")
+            with following(env, cluster, source.url, "--replace"):
+                expect_equal(etcd.ctl(target, kind, "list"), "")
+
+
+@case(timeout=60)
+def users_and_roles_change_only_in_etcd_until_the_cut_over(env: Environment) -> None:
+    cluster = env.cluster(size=1)
+    target = cluster.servers[0].client_address
+    with Etcd(env) as source:
+        etcd.ctl(source.client_address, "user", "add", "app:secret")
+        etcd.ctl(source.client_address, "role", "add", "app")
+        with following(env, cluster, source.url):
+            for line in ("user add new:secret", "user delete app", "user grant-role app app",
+                         "role add new", "role grant-permission app read a"):
+                expect(FOLLOWING in etcd.ctl_error(target, *line.split()), "the error", line)
+            for kind in ("user", "role"):
+                etcd.ctl(source.client_address, kind, "delete", "app")
+            migrate(env, cluster, source.url, "--cut-over")
+    etcd.ctl(target, "user", "add", "new:secret")
+    expect_equal([etcd.ctl(target, kind, "list") for kind in ("user", "role")], ["new\n", ""])
+
+
+@case(timeout=60)
+def a_cluster_with_auth_enabled_never_loses_root(env: Environment) -> None:
+    cluster = env.cluster(size=1)
+    target = cluster.servers[0].client_address
+    with Etcd(env) as source:
+        for line in ("user add root:secret", "user grant-role root root"):
+            etcd.ctl(source.client_address, *line.split())
+            etcd.ctl(target, *line.split())
+        etcd.ctl(target, "auth", "enable")
+        with following(env, cluster, source.url, "--replace"):
+            etcd.ctl(source.client_address, "user", "delete", "root")
+        for mode in ("--check", "--cut-over"):
+            Migrate(env, cluster, source.url, mode).expect_exit(1, "auth disable")
+        etcd.ctl(target, "--user", "root:secret", "auth", "disable")
+        migrate(env, cluster, source.url, "--cut-over")
+
+
+@case(timeout=60)
 def what_does_not_fit_is_named(env: Environment) -> None:
     cluster = env.cluster(size=1)
     with Etcd(env) as source:
@@ -384,7 +433,7 @@ def an_import_needs_its_link_and_possible_revisions(env: Environment) -> None:
                     action("USERS", 9), ("KV.ETCDIMPORT", "APPLY", 10, b"\xff")):
             expect(isinstance(imported(redis, "ETCD", bad)[0], resp.Error), "accepted", bad)
             expect(b"kv.etcdimport: " in redis.ask("KV.FOLLOWING")[0][-1], "the link works", bad)
-            expect_equal(redis.ask("KV.ETCDSCAN", 0, ""), [9, 0, b""], "the keyspace")
+            expect_equal(redis.ask("KV.ETCDINFO")[:3], [9, 0, 0], "the keyspace")
 
 
 @case()

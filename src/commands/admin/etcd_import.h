@@ -10,6 +10,9 @@ enum { ETCD_IMPORT_NUMBER = 3101 };
 
 extern const struct command_rows etcd_import_rows;
 
+/* Whether the call changes etcd's users or roles in a way that the next import would undo. */
+bool etcd_import_would_undo(const struct command *call);
+
 /* Hands the keyspace over to clients. Restarts all leases, which their holders have been renewing
  * in etcd, and makes an incomplete copy readable. */
 void etcd_import_end(struct map *map);

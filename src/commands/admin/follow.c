@@ -10,12 +10,13 @@
 
 /* ---- the writes of an entry ---- */
 
-/* Returns the keyspace that a write changes, or 0 for users, settings, uploads and the like. */
+/* Returns the keyspace that a write changes, or 0 for ACL users, settings, uploads and so on. */
 static unsigned keyspace_written(const struct command *command)
 {
     if (command->operation == OPERATION_CALL) {
         const bool is_admin = (call_row(command->number)->flags & ROW_ADMIN) != 0;
-        if (command->number == ETCD_IMPORT_NUMBER || (command_is_internal(command) && !is_admin)) {
+        if (command->number == ETCD_IMPORT_NUMBER || (command_is_internal(command) && !is_admin) ||
+            etcd_import_would_undo(command)) {
             return FOLLOWED_ETCD;
         }
         return is_admin && command->number != EVICT_NUMBER ? 0 : FOLLOWED_REDIS;

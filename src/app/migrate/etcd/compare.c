@@ -86,8 +86,10 @@ bool etcd_check(struct etcd_follower *follower)
                     survey.keys, follower->source.revision, (survey.memory >> 20) + 1);
         etcd_say_users_without_password(buf_slice(&users));
     }
+    const bool may_copy = is_read && etcd_follower_check_target(follower) &&
+                          etcd_follower_check_users(follower, buf_slice(&users));
     buf_done(&users);
-    if (!is_read || !etcd_follower_check_target(follower) || !check_memory(follower, &survey)) {
+    if (!may_copy || !check_memory(follower, &survey)) {
         return false;
     }
     if (survey.largest > ETCD_REQUEST_SIZE_MAX) {
@@ -137,8 +139,6 @@ static bool read_copy_page(struct etcd_follower *follower, struct copy_scan *sca
     buf_append_slice(&scan->page, reply.text);
     scan->rest = reply;
     scan->rest.text = buf_slice(&scan->page);
-    (void)response_next(&scan->rest); /* the revision */
-    (void)response_next(&scan->rest); /* the number of keys */
     scan->cursor = response_next(&scan->rest).text;
     return true;
 }
@@ -180,12 +180,12 @@ static bool compare_keys(struct etcd_follower *follower, struct etcd_scan *origi
 
 bool etcd_verify(struct etcd_follower *follower)
 {
-    int64_t revision = 0;
-    uint64_t keys;
-    if (!etcd_follower_read_keyspace(follower, &revision, &keys) ||
+    struct target_keyspace keyspace = {0};
+    if (!etcd_follower_read_keyspace(follower, &keyspace) ||
         !etcd_source_probe(&follower->source, 0)) {
         return false;
     }
+    const int64_t revision = keyspace.revision;
     const int64_t newest = follower->source.revision;
     struct etcd_scan original = {.revision = revision < newest ? revision : newest};
     struct copy_scan copy = {0};

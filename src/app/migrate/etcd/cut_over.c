@@ -91,14 +91,13 @@ static bool hand_over(struct etcd_follower *follower, struct buf *leases)
 /* Without a link, the only success is that an earlier cut-over has completed. */
 static bool confirm_earlier(struct etcd_follower *follower)
 {
-    int64_t revision = 0;
-    uint64_t keys;
+    struct target_keyspace keyspace = {0};
     bool is_fenced;
-    if (!etcd_follower_read_keyspace(follower, &revision, &keys) ||
+    if (!etcd_follower_read_keyspace(follower, &keyspace) ||
         !etcd_source_is_fenced(&follower->source, &is_fenced)) {
         return false;
     }
-    if (!is_fenced || revision < follower->source.revision) {
+    if (!is_fenced || keyspace.revision < follower->source.revision) {
         return etcd_follower_fail(follower, SETBACK_FINAL,
                                   "the cluster does not follow etcd; kvapp migrate must first run "
                                   "without --cut-over");

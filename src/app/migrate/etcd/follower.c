@@ -243,11 +243,36 @@ void etcd_say_users_without_password(struct slice message)
     buf_done(&names);
 }
 
+static bool has_root(struct slice message)
+{
+    struct reader reader = reader_of(message);
+    for (struct slice user; next_repeated(&reader, IMPORT_USER, &user);) {
+        if (slice_equal(protobuf_bytes(user, IMPORT_NAME), AUTH_ROOT)) {
+            return auth_has_role(user, AUTH_ROOT);
+        }
+    }
+    return false;
+}
+
+bool etcd_follower_check_users(struct etcd_follower *follower, struct slice message)
+{
+    struct target_keyspace keyspace = {0};
+    if (!etcd_follower_read_keyspace(follower, &keyspace)) {
+        return false;
+    }
+    return !keyspace.is_auth_enabled || has_root(message) ||
+           etcd_follower_fail(
+               follower, SETBACK_FINAL,
+               "the cluster has auth enabled, but etcd has no user root with the role root; add "
+               "that user in etcd, or run `etcdctl auth disable` at kvapp");
+}
+
 bool etcd_follower_queue_users(struct etcd_follower *follower)
 {
     struct buf message = {0};
-    const bool is_read = etcd_source_put_users(&follower->source, &message);
-    if (is_read && message.size > 0) {
+    const bool is_read = etcd_source_put_users(&follower->source, &message) &&
+                         etcd_follower_check_users(follower, buf_slice(&message));
+    if (is_read) {
         protobuf_put_head(&message, IMPORT_SECRET, AUTH_SECRET_SIZE);
         for (size_t i = 0; i < AUTH_SECRET_SIZE / sizeof(uint64_t); i++) {
             buf_put_u64(&message, io_random(follower->migration->io));
@@ -261,37 +286,39 @@ bool etcd_follower_queue_users(struct etcd_follower *follower)
 
 /* ---- starting ---- */
 
-bool etcd_follower_read_keyspace(struct etcd_follower *follower, int64_t *ret_revision,
-                                 uint64_t *ret_keys)
+bool etcd_follower_read_keyspace(struct etcd_follower *follower,
+                                 struct target_keyspace *ret_keyspace)
 {
     struct response reply;
-    if (!target_demand(&follower->migration->target, WORDS("KV.ETCDSCAN", "0", ""), &reply)) {
+    if (!target_demand(&follower->migration->target, WORDS("KV.ETCDINFO"), &reply)) {
         return etcd_follower_lose_target(follower);
     }
-    *ret_revision = response_next(&reply).number;
-    *ret_keys = (uint64_t)response_next(&reply).number;
+    ret_keyspace->revision = response_next(&reply).number;
+    ret_keyspace->keys = (uint64_t)response_next(&reply).number;
+    ret_keyspace->users_and_roles = (uint64_t)response_next(&reply).number;
+    ret_keyspace->is_auth_enabled = response_next(&reply).number != 0;
     return true;
 }
 
-static bool check_keyspace(struct etcd_follower *follower, bool may_have_keys)
+static bool check_keyspace(struct etcd_follower *follower, bool may_have_data)
 {
-    int64_t revision = 0;
-    uint64_t keys = 0;
+    struct target_keyspace keyspace = {0};
     /* In this order, because another program may still be following. */
-    if (!etcd_follower_read_keyspace(follower, &revision, &keys) ||
+    if (!etcd_follower_read_keyspace(follower, &keyspace) ||
         !etcd_source_probe(&follower->source, 0)) {
         return false;
     }
-    if (keys > 0 && !may_have_keys) {
-        return etcd_follower_fail(
-            follower, SETBACK_FINAL,
-            "the cluster already has %" PRIu64 " etcd keys; --replace deletes them", keys);
+    if (keyspace.keys + keyspace.users_and_roles > 0 && !may_have_data) {
+        return etcd_follower_fail(follower, SETBACK_FINAL,
+                                  "the cluster already has etcd data (keys: %" PRIu64
+                                  ", users and roles: %" PRIu64 "); --replace deletes it",
+                                  keyspace.keys, keyspace.users_and_roles);
     }
-    return revision <= follower->source.revision ||
+    return keyspace.revision <= follower->source.revision ||
            etcd_follower_fail(follower, SETBACK_FINAL,
                               "the cluster is at revision %" PRId64 " and etcd at %" PRId64
                               ", but revisions never go back; migrate into a new cluster",
-                              revision, follower->source.revision);
+                              keyspace.revision, follower->source.revision);
 }
 
 bool etcd_follower_check_target(struct etcd_follower *follower)
@@ -395,11 +422,11 @@ static bool load_keys(struct etcd_follower *follower, struct etcd_scan *scan)
 static bool copy(struct etcd_follower *follower)
 {
     struct etcd_source *source = &follower->source;
-    int64_t least = 0;
-    uint64_t keys;
-    if (!etcd_follower_read_keyspace(follower, &least, &keys) || !etcd_source_probe(source, 0)) {
+    struct target_keyspace keyspace = {0};
+    if (!etcd_follower_read_keyspace(follower, &keyspace) || !etcd_source_probe(source, 0)) {
         return false;
     }
+    const int64_t least = keyspace.revision;
     const int64_t newest = source->revision;
     const bool has_previous = newest > least && etcd_source_probe(source, newest - 1);
     if (newest > least && !has_previous && !etcd_source_has_compacted(source)) {

@@ -51,9 +51,16 @@ bool etcd_follower_lose_target(struct etcd_follower *follower);
 /* Returns the text of the last setback. */
 const char *etcd_follower_problem(struct etcd_follower *follower);
 
-/* Reads the newest revision and the number of keys of the cluster's keyspace. */
-bool etcd_follower_read_keyspace(struct etcd_follower *follower, int64_t *ret_revision,
-                                 uint64_t *ret_keys);
+/* The cluster's etcd keyspace, as KV.ETCDINFO describes it. */
+struct target_keyspace {
+    int64_t revision;
+    uint64_t keys;
+    uint64_t users_and_roles;
+    bool is_auth_enabled;
+};
+
+bool etcd_follower_read_keyspace(struct etcd_follower *follower,
+                                 struct target_keyspace *ret_keyspace);
 
 /* Loads the link, if there is one, and checks that this etcd may be copied into the cluster. */
 bool etcd_follower_check_target(struct etcd_follower *follower);
@@ -71,6 +78,9 @@ bool etcd_follower_catch_up(struct etcd_follower *follower, const char *phase);
 
 /* Adds KV.ETCDIMPORT at the current revision to the next transaction. */
 void etcd_follower_queue(struct etcd_follower *follower, const char *action, struct slice message);
+
+/* Checks that a USERS message would not lock everyone out of the cluster. */
+bool etcd_follower_check_users(struct etcd_follower *follower, struct slice message);
 
 /* Adds etcd's roles and users to the next transaction, and lists who needs a password. */
 bool etcd_follower_queue_users(struct etcd_follower *follower);
