@@ -42,4 +42,13 @@ void new_revisions_apply(struct kv *kv, uint64_t revision, uint32_t level)
     if (level >= LEVEL_ETCD || etcd_is_used(map)) {
         etcd_continue_restored(map, (int64_t)revision);
     }
+    /* A migration is no exception: the old cluster may have cut over and issued more revisions.
+     * The link stays, because etcd may instead still accept writes. */
+    if ((map->followed & FOLLOWED_ETCD) != 0) {
+        (void)fputs(
+            "kvapp: warning: this data is from an unfinished etcd migration, which cannot resume "
+            "because revisions now continue above etcd's. Migrate into a new cluster. If etcd is "
+            "no longer in use, send KV.FOLLOW STOP to accept writes with the data copied so far\n",
+            stderr);
+    }
 }

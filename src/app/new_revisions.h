@@ -18,7 +18,7 @@ struct kv;
 uint64_t new_revisions_choose(uint64_t index, const char *subcommand);
 
 /* Moves the state and its etcd keyspace up to the revision, which is above the state's last index.
- * `level` is the feature level of the new cluster. */
+ * `level` is the feature level of the new cluster. Warns if this ends a migration from etcd. */
 void new_revisions_apply(struct kv *kv, uint64_t revision, uint32_t level);
 
 #endif

@@ -94,8 +94,9 @@ enum etcd_error etcd_execute_sweep(struct writer *writer, struct slice request)
 void etcd_continue_restored(struct map *map, int64_t revision)
 {
     struct keyspace keyspace = keyspace_of(map);
+    const bool is_loading = keyspace_is_loading(&keyspace); /* If so, it stays unreadable. */
     keyspace.revision = revision > keyspace.revision ? revision : keyspace.revision + RESTORED_GAP;
-    compact(map, &keyspace, keyspace.revision);
+    compact(map, &keyspace, keyspace.revision + is_loading);
 }
 
 bool etcd_is_swept(const struct map *map, int64_t revision)

@@ -115,6 +115,17 @@ def following(env: Environment, cluster: Cluster, *words: str) -> Iterator[Migra
     expect(not REPORTS.search(follower.output()), "a report", follower.output())
 
 
+def restore_backup(env: Environment, cluster: Cluster) -> tuple[Cluster, bytes]:
+    """Starts a new cluster from a backup of this one. Also returns the restore's warnings."""
+    path = os.path.join(tempfile.mkdtemp(dir=env.folder), "backup")
+    env.client(cluster, "backup", path).check_returncode()
+    restored = env.cluster(size=1, start=False)
+    done = env.run("restore", path, "--node-id", "1", "--cluster", restored.text,
+                   "--data-dir", restored.servers[0].data)
+    done.check_returncode()
+    return restored.start(), done.stderr
+
+
 def contents(client: rpc.Client) -> tuple[int, list[bytes]]:
     """The revision, and the encoded KeyValues."""
     response = client.call("KV/Range", ALL)
@@ -388,6 +399,25 @@ def a_cluster_with_auth_enabled_never_loses_root(env: Environment) -> None:
         migrate(env, cluster, source.url, "--cut-over")
 
 
+@case(timeout=90)
+def a_restore_or_recovery_ends_the_migration_and_reuses_no_revision(env: Environment) -> None:
+    cluster = env.cluster(size=1)
+    with Etcd(env) as source:
+        rpc.Client(source).put(b"a", b"1")
+        with following(env, cluster, source.url):
+            restored = restore_backup(env, cluster)
+        unseen = rpc.Client(source).put(b"a", b"2")
+        cluster.stop()
+        recovery = env.run("recover", "--yes", cluster.servers[0].data)
+        for one, warning in (restored, (cluster.start(), recovery.stderr)):
+            expect(b"cannot resume" in warning, "no warning", warning)
+            for mode in ([], ["--replace"], ["--cut-over"]):
+                Migrate(env, one, source.url, *mode).expect_exit(
+                    1, "restore or recovery", "new cluster", "its copy of revision 2")
+            resp.ask(one.servers[0].client_address, "KV.FOLLOW", "STOP")
+            expect(rpc.Client(one.servers[0]).put(b"a", b"3") > unseen, "a reused revision")
+
+
 @case(timeout=60)
 def what_does_not_fit_is_named(env: Environment) -> None:
     cluster = env.cluster(size=1)
@@ -449,6 +479,18 @@ def an_incomplete_copy_is_unreadable_until_its_link_is_removed(env: Environment)
         redis.ask("KV.FOLLOW", "STOP")
     expect_equal(len(contents(client)[1]), 1, "keys")
     expect_equal([one.number(1) for one in client.call("Lease/LeaseLeases", {}).parts(2)], [2])
+
+
+@case()
+def an_incomplete_copy_stays_unreadable_after_a_restore(env: Environment) -> None:
+    cluster = env.cluster(size=1)
+    with resp.Connection(cluster.servers[0].client_address) as redis:
+        imported(redis, "ETCD", action("BEGIN", 9), action("LOAD", 9, {1: b"a", 2: 5, 3: 5, 4: 1}))
+    server = restore_backup(env, cluster)[0].servers[0]
+    client = rpc.Client(server)
+    expect_equal(rpc.error_of(client.call, "KV/Range", ALL), ("OUT_OF_RANGE", COMPACTED))
+    resp.ask(server.client_address, "KV.FOLLOW", "STOP")
+    expect_equal(len(contents(client)[1]), 1, "keys")
 
 
 @case()

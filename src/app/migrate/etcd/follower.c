@@ -300,6 +300,24 @@ bool etcd_follower_read_keyspace(struct etcd_follower *follower,
     return true;
 }
 
+static bool fail_ahead(struct etcd_follower *follower, int64_t revision)
+{
+    /* Only a restore or recovery moves the revision without the link's position. */
+    const struct position position = position_of(follower);
+    if (position.is_of_source && position.revision <= follower->source.revision) {
+        return etcd_follower_fail(
+            follower, SETBACK_FINAL,
+            "the cluster cannot follow etcd any more, because a restore or recovery has raised its "
+            "revision above etcd's; migrate into a new cluster. If etcd is no longer in use, "
+            "KV.FOLLOW STOP makes this cluster accept writes, with its %s of revision %" PRId64,
+            position.is_complete ? "copy" : "incomplete copy", position.revision);
+    }
+    return etcd_follower_fail(follower, SETBACK_FINAL,
+                              "the cluster is at revision %" PRId64 " and etcd at %" PRId64
+                              ", but revisions never go back; migrate into a new cluster",
+                              revision, follower->source.revision);
+}
+
 static bool check_keyspace(struct etcd_follower *follower, bool may_have_data)
 {
     struct target_keyspace keyspace = {0};
@@ -315,10 +333,7 @@ static bool check_keyspace(struct etcd_follower *follower, bool may_have_data)
                                   keyspace.keys, keyspace.users_and_roles);
     }
     return keyspace.revision <= follower->source.revision ||
-           etcd_follower_fail(follower, SETBACK_FINAL,
-                              "the cluster is at revision %" PRId64 " and etcd at %" PRId64
-                              ", but revisions never go back; migrate into a new cluster",
-                              keyspace.revision, follower->source.revision);
+           fail_ahead(follower, keyspace.revision);
 }
 
 bool etcd_follower_check_target(struct etcd_follower *follower)
