@@ -9,6 +9,7 @@
  */
 #include "base/protobuf.h"
 #include "etcd/execute.h"
+#include "etcd/import.h"
 
 enum {
     /* A Compact sweeps so many changes itself. Old entries depend on this number. */
@@ -97,6 +98,7 @@ void etcd_continue_restored(struct map *map, int64_t revision)
     const bool is_loading = keyspace_is_loading(&keyspace); /* If so, it stays unreadable. */
     keyspace.revision = revision > keyspace.revision ? revision : keyspace.revision + RESTORED_GAP;
     compact(map, &keyspace, keyspace.revision + is_loading);
+    etcd_import_remove_receipt(map);
 }
 
 bool etcd_is_swept(const struct map *map, int64_t revision)

@@ -165,6 +165,24 @@ static void store_event(struct writer *writer, struct slice event, bool is_loade
     lease_remove_if_unused(map, old.lease);
 }
 
+/* ---- the receipt ---- */
+
+static const char receipt_key[] = "etcd-receipt";
+
+static const struct item *find_receipt(const struct map *map, struct item *room)
+{
+    return map_find_stored(map, MIGRATION_DATABASE, slice_of_string(receipt_key), room);
+}
+
+/* Must not create the database, which older feature levels lack. */
+void etcd_import_remove_receipt(struct map *map)
+{
+    struct item room;
+    if (find_receipt(map, &room) != NULL) {
+        layout_remove(map, MIGRATION_DATABASE, slice_of_string(receipt_key));
+    }
+}
+
 /* ---- actions: each returns NULL, or an error before it changes anything ---- */
 
 static const char *begin(struct writer *writer, int64_t revision, struct slice message)
@@ -178,6 +196,7 @@ static const char *begin(struct writer *writer, int64_t revision, struct slice m
         map_select(map, i);
         (void)map_clear(map);
     }
+    etcd_import_remove_receipt(map);
     keyspace_save(&(struct keyspace){.revision = revision, .compacted = revision + 1}, map);
     return NULL;
 }
@@ -263,6 +282,17 @@ static const char *store_users(struct writer *writer, int64_t revision, struct s
     return error == ETCD_OK ? NULL : etcd_error_text(error);
 }
 
+static const char *seal(struct writer *writer, int64_t revision, struct slice message)
+{
+    const struct slice receipt = protobuf_bytes(message, IMPORT_RECEIPT);
+    (void)revision;
+    if (receipt.size == 0 || receipt.size > IMPORT_RECEIPT_SIZE_MAX) {
+        return "the receipt is malformed";
+    }
+    map_put_in(&writer->store->map, MIGRATION_DATABASE, slice_of_string(receipt_key), receipt);
+    return NULL;
+}
+
 static const struct action {
     const char *name;
     const char *(*execute)(struct writer *writer, int64_t revision, struct slice message);
@@ -270,6 +300,7 @@ static const struct action {
 } actions[] = {
     {"begin", begin, true},       {"load", load, false},           {"apply", apply, true},
     {"open", open_loaded, false}, {"leases", store_leases, false}, {"users", store_users, false},
+    {"seal", seal, false},
 };
 
 static const char *execute_action(struct store *store, struct slice name, int64_t revision,
@@ -424,12 +455,15 @@ static void execute_info(struct store *store, struct reader *arguments, struct r
     const struct items *auth = auth_items(map);
     struct slice facts;
     const bool has_facts = auth_find(auth, AUTH_FACTS, slice_of(NULL, 0), &facts);
+    struct item room;
+    const struct item *receipt = find_receipt(map, &room);
     (void)arguments, (void)reply;
-    (void)reply_put_many(&store->page, VALUE_ARRAY, 4);
+    (void)reply_put_many(&store->page, VALUE_ARRAY, 5);
     reply_put_integer(&store->page, etcd_revision(map));
     reply_put_integer(&store->page, (int64_t)etcd_sizes(map).keys);
     reply_put_integer(&store->page, (int64_t)items_count(auth) - has_facts);
     reply_put_integer(&store->page, auth_facts(auth).enabled != 0);
+    reply_put_bytes(&store->page, receipt != NULL ? receipt->value : slice_of_string(""));
 }
 
 static const struct command_row rows[] = {
@@ -442,7 +476,7 @@ static const struct command_row rows[] = {
      .since = "0.5",
      .complexity = "O(N log N) for N keys, leases or users",
      .summary = "Writes keys of etcd with their revisions, for kvapp migrate",
-     .syntax = "{BEGIN | LOAD | APPLY | OPEN | LEASES | USERS} revision:integer [chunk...]",
+     .syntax = "{BEGIN | LOAD | APPLY | OPEN | LEASES | USERS | SEAL} revision:integer [chunk...]",
      .execute = execute_import},
     {.name = "kv.etcdinfo",
      .number = 3103,

@@ -13,10 +13,14 @@
  *     OPEN                             makes the loaded revision readable
  *     LEASES   leases                  updates all TTLs; replaces the leases without keys
  *     USERS    roles, users, secret    replaces all roles and users, but keeps their passwords
+ *     SEAL     receipt                 stores the receipt of a cut-over
  *
  * All actions but BEGIN and APPLY name the keyspace's present revision. After BEGIN, the compacted
  * revision is one higher than that, so no client can read an incomplete copy. The first APPLY ends
  * this state. If etcd has no next revision, OPEN does. Removing the link also ends it.
+ *
+ * Only `kvapp migrate` interprets the receipt. It is the item "etcd-receipt" of MIGRATION_DATABASE,
+ * and outlasts the link. BEGIN, a restore and a recovery remove it.
  *
  *     KV.ETCDSCAN revision cursor
  *
@@ -25,13 +29,15 @@
  *
  *     KV.ETCDINFO
  *
- * returns the newest revision, the number of keys, the number of users and roles, and whether auth
- * is enabled.
+ * returns the newest revision, the number of keys, the number of users and roles, whether auth is
+ * enabled, and the receipt (empty if there is none).
  */
 #ifndef ETCD_IMPORT_H
 #define ETCD_IMPORT_H
 
 #include "base/bytes.h"
+
+struct map;
 
 /* The fields of the message. Events, leases, roles and users are repeated. */
 enum {
@@ -41,7 +47,10 @@ enum {
     IMPORT_USER,
     IMPORT_SECRET,
     IMPORT_ENABLES_AUTH,
+    IMPORT_RECEIPT,
 };
+
+enum { IMPORT_RECEIPT_SIZE_MAX = 32 };
 
 /* etcd's Event, and the TTL of the key's lease. */
 enum { IMPORT_EVENT_DELETES = 1, IMPORT_EVENT_KV, IMPORT_EVENT_TTL = 15 };
@@ -57,5 +66,7 @@ int64_t etcd_import_digest(struct slice key_value);
 
 /* Returns why the keyspace cannot store this KeyValue at this revision, or NULL. */
 const char *etcd_import_flaw(struct slice key_value, int64_t revision);
+
+void etcd_import_remove_receipt(struct map *map);
 
 #endif

@@ -418,6 +418,27 @@ def a_restore_or_recovery_ends_the_migration_and_reuses_no_revision(env: Environ
             expect(rpc.Client(one.servers[0]).put(b"a", b"3") > unseen, "a reused revision")
 
 
+@case(timeout=90)
+def only_the_cluster_that_cut_over_confirms_it(env: Environment) -> None:
+    cluster, other = env.cluster(size=1), env.cluster(size=1)
+    with Etcd(env) as source:
+        with following(env, other, source.url):
+            migrate(env, other, source.url, "--cut-over")
+        rpc.Client(other.servers[0]).put(b"diverged", b"1")
+        etcd.ctl(source.client_address, "alarm", "disarm")
+        with following(env, cluster, source.url):
+            early = restore_backup(env, cluster)[0]
+        resp.ask(early.servers[0].client_address, "KV.FOLLOW", "STOP")
+        rpc.Client(source).put(b"late", b"1")
+        migrate(env, cluster, source.url, "--cut-over")
+        for wrong in (early, other, restore_backup(env, cluster)[0]):
+            Migrate(env, wrong, source.url, "--cut-over").expect_exit(1, "no record")
+        rpc.Client(cluster.servers[0]).put(b"new", b"1")
+        expect_equal(resp.ask(cluster.servers[0].client_address, "SAVE"), b"OK", "a snapshot")
+        cluster.stop()
+        Migrate(env, cluster.start(), source.url, "--cut-over").expect_exit(0, "already complete")
+
+
 @case(timeout=60)
 def what_does_not_fit_is_named(env: Environment) -> None:
     cluster = env.cluster(size=1)
@@ -460,7 +481,7 @@ def an_import_needs_its_link_and_possible_revisions(env: Environment) -> None:
         for bad in (action("BEGIN", 8), action("BEGIN", 2**62), action("LOAD", 9, good),
                     action("APPLY", 11), action("APPLY", 10, good, {**good, 4: 7}),
                     action("APPLY", 10, {**good, 1: b""}), action("APPLY", 10, {**good, 2: 0}),
-                    action("USERS", 9), ("KV.ETCDIMPORT", "APPLY", 10, b"\xff")):
+                    action("USERS", 9), action("SEAL", 9), ("KV.ETCDIMPORT", "APPLY", 10, b"\xff")):
             expect(isinstance(imported(redis, "ETCD", bad)[0], resp.Error), "accepted", bad)
             expect(b"kv.etcdimport: " in redis.ask("KV.FOLLOWING")[0][-1], "the link works", bad)
             expect_equal(redis.ask("KV.ETCDINFO")[:3], [9, 0, 0], "the keyspace")

@@ -296,6 +296,7 @@ static void put_import(struct run *run, size_t revision, struct buf *out)
         protobuf_end(out, begin);
     }
     protobuf_put_bytes(out, IMPORT_SECRET, slice_of(secret, sizeof secret));
+    protobuf_put_bytes(out, IMPORT_RECEIPT, slice_of("receipt", generate_below(generator, 8)));
     put_rarely(run, IMPORT_ENABLES_AUTH, 1, out);
 }
 
@@ -319,7 +320,8 @@ static void add_call(struct batch *batch, const char *name, const char *words, s
 /* One entry starts a link, imports, and removes the link. Its index is the link's epoch. */
 static void submit_import(struct run *run)
 {
-    static const char *const actions[] = {"apply", "begin", "load", "open", "leases", "users"};
+    static const char *const actions[] = {"apply",  "begin", "load", "open",
+                                          "leases", "users", "seal"};
     const size_t before = next_revision(run) - 1;
     struct batch batch = {0};
     struct buf message = {0};

@@ -11,11 +11,29 @@
 enum { RETRY_MS = 200 };
 
 /* The link's epoch numbers the fence, so each cut-over has its own. */
-static bool set_fence(struct etcd_follower *follower, bool is_raised)
+static uint64_t fence_number(const struct etcd_follower *follower)
 {
     uint64_t epoch = 0;
     (void)number_parse_digits(slice_of_string(follower->link.epoch), &epoch);
-    return etcd_source_fence(&follower->source, epoch, is_raised);
+    return epoch;
+}
+
+static bool set_fence(struct etcd_follower *follower, bool is_raised)
+{
+    return etcd_source_fence(&follower->source, fence_number(follower), is_raised);
+}
+
+/* Adds a struct cut_over_receipt to the next transaction. */
+static void queue_receipt(struct etcd_follower *follower)
+{
+    struct buf message = {0};
+    const size_t begin = protobuf_begin(&message, IMPORT_RECEIPT);
+    buf_put_u64(&message, follower->source.cluster_id);
+    buf_put_u64(&message, (uint64_t)follower->revision);
+    buf_put_u64(&message, fence_number(follower));
+    protobuf_end(&message, begin);
+    etcd_follower_queue(follower, "SEAL", buf_slice(&message));
+    buf_done(&message);
 }
 
 /* Copies the last revisions, the leases and the users, while etcd is fenced. */
@@ -28,6 +46,7 @@ static bool drain(struct etcd_follower *follower, struct buf *leases)
         return false;
     }
     etcd_follower_queue(follower, "LEASES", buf_slice(leases));
+    queue_receipt(follower);
     return etcd_follower_commit(follower) && etcd_source_probe(&follower->source, 0) &&
            (follower->source.revision == follower->revision ||
             etcd_follower_fail(follower, SETBACK_FINAL,
@@ -42,7 +61,7 @@ static bool reopen_etcd(struct etcd_follower *follower)
     do {
         bool is_fenced;
         if (etcd_follower_connect(follower) && set_fence(follower, false) &&
-            etcd_source_is_fenced(&follower->source, &is_fenced)) {
+            etcd_source_is_fenced(&follower->source, ANY_FENCE, &is_fenced)) {
             return !is_fenced;
         }
     } while (follower->source.failure.is_temporary && io_clock_us(channel->io) < until_us &&
@@ -88,19 +107,32 @@ static bool hand_over(struct etcd_follower *follower, struct buf *leases)
                               target->channel.error);
 }
 
-/* Without a link, the only success is that an earlier cut-over has completed. */
+/* Without a link, the only success is that this cluster completed the cut-over that fences etcd. */
 static bool confirm_earlier(struct etcd_follower *follower)
 {
+    struct etcd_source *source = &follower->source;
     struct target_keyspace keyspace = {0};
+    const struct cut_over_receipt *receipt = &keyspace.receipt;
     bool is_fenced;
+    bool has_own_fence;
     if (!etcd_follower_read_keyspace(follower, &keyspace) ||
-        !etcd_source_is_fenced(&follower->source, &is_fenced)) {
+        !etcd_source_is_fenced(source, ANY_FENCE, &is_fenced) ||
+        !etcd_source_is_fenced(source, receipt->fence, &has_own_fence) ||
+        !etcd_source_probe(source, 0)) {
         return false;
     }
-    if (!is_fenced || keyspace.revision < follower->source.revision) {
+    if (!is_fenced) {
         return etcd_follower_fail(follower, SETBACK_FINAL,
                                   "the cluster does not follow etcd; kvapp migrate must first run "
                                   "without --cut-over");
+    }
+    if (receipt->cluster_id != source->cluster_id || receipt->revision != source->revision ||
+        !has_own_fence) {
+        return etcd_follower_fail(
+            follower, SETBACK_FINAL,
+            "etcd refuses writes because of a cut-over, but this cluster has no record of "
+            "completing it, and may lack data. Check that --cluster names the right cluster. If no "
+            "cluster has taken over, run kvapp migrate without --cut-over first");
     }
     migrate_say("The cut-over is already complete: the cluster accepts writes, and etcd refuses "
                 "them.");

@@ -18,7 +18,7 @@ static bool may_retry(const struct etcd_follower *follower)
 static bool warn_if_fenced(struct etcd_follower *follower)
 {
     bool is_fenced;
-    if (!etcd_source_is_fenced(&follower->source, &is_fenced)) {
+    if (!etcd_source_is_fenced(&follower->source, ANY_FENCE, &is_fenced)) {
         return false;
     }
     if (is_fenced) {

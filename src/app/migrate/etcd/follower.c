@@ -297,6 +297,10 @@ bool etcd_follower_read_keyspace(struct etcd_follower *follower,
     ret_keyspace->keys = (uint64_t)response_next(&reply).number;
     ret_keyspace->users_and_roles = (uint64_t)response_next(&reply).number;
     ret_keyspace->is_auth_enabled = response_next(&reply).number != 0;
+    struct reader receipt = reader_of(response_next(&reply).text);
+    ret_keyspace->receipt.cluster_id = reader_u64(&receipt);
+    ret_keyspace->receipt.revision = (int64_t)reader_u64(&receipt);
+    ret_keyspace->receipt.fence = reader_u64(&receipt);
     return true;
 }
 

@@ -327,17 +327,21 @@ bool etcd_source_put_users(struct etcd_source *source, struct buf *out)
 
 /* ---- fences ---- */
 
+static uint64_t fence_member(uint64_t number)
+{
+    return FENCE_PREFIX << FENCE_BITS | number % (1U << FENCE_BITS);
+}
+
 bool etcd_source_fence(struct etcd_source *source, uint64_t number, bool is_raised)
 {
     struct buf request = {0};
     protobuf_put_number(&request, ALARM_ACTION, is_raised ? ALARM_ACTIVATE : ALARM_DEACTIVATE);
-    protobuf_put_number(&request, ALARM_MEMBER_ID,
-                        FENCE_PREFIX << FENCE_BITS | number % (1U << FENCE_BITS));
+    protobuf_put_number(&request, ALARM_MEMBER_ID, fence_member(number));
     protobuf_put_number(&request, ALARM_TYPE, ALARM_CORRUPT);
     return call(source, "Maintenance/Alarm", &request);
 }
 
-bool etcd_source_is_fenced(struct etcd_source *source, bool *ret_is_fenced)
+bool etcd_source_is_fenced(struct etcd_source *source, uint64_t number, bool *ret_is_fenced)
 {
     if (!call(source, "Maintenance/Alarm", &(struct buf){0})) {
         return false;
@@ -345,7 +349,9 @@ bool etcd_source_is_fenced(struct etcd_source *source, bool *ret_is_fenced)
     *ret_is_fenced = false;
     struct reader reader = reader_of(buf_slice(&source->response));
     for (struct slice alarm; next_repeated(&reader, ALARMS_LISTED, &alarm);) {
-        *ret_is_fenced |= protobuf_number(alarm, LISTED_MEMBER_ID) >> FENCE_BITS == FENCE_PREFIX;
+        const uint64_t member = protobuf_number(alarm, LISTED_MEMBER_ID);
+        *ret_is_fenced |= number == ANY_FENCE ? member >> FENCE_BITS == FENCE_PREFIX
+                                              : member == fence_member(number);
     }
     return true;
 }

@@ -75,6 +75,10 @@ bool etcd_source_put_users(struct etcd_source *source, struct buf *out);
 
 /* Raises or clears the fence with this number. */
 bool etcd_source_fence(struct etcd_source *source, uint64_t number, bool is_raised);
-bool etcd_source_is_fenced(struct etcd_source *source, bool *ret_is_fenced);
+
+enum { ANY_FENCE = 0 };
+
+/* Reads whether the fence with this number, or ANY_FENCE, is raised. */
+bool etcd_source_is_fenced(struct etcd_source *source, uint64_t number, bool *ret_is_fenced);
 
 #endif
