@@ -403,13 +403,14 @@ def a_cluster_with_auth_enabled_never_loses_root(env: Environment) -> None:
 def a_restore_or_recovery_ends_the_migration_and_reuses_no_revision(env: Environment) -> None:
     cluster = env.cluster(size=1)
     with Etcd(env) as source:
-        rpc.Client(source).put(b"a", b"1")
+        old = rpc.Client(source)
+        old.put(b"a", b"1")
         with following(env, cluster, source.url):
-            restored = restore_backup(env, cluster)
-        unseen = rpc.Client(source).put(b"a", b"2")
+            restored, printed = restore_backup(env, cluster)
+        unseen = old.put(b"a", b"2")
         cluster.stop()
         recovery = env.run("recover", "--yes", cluster.servers[0].data)
-        for one, warning in (restored, (cluster.start(), recovery.stderr)):
+        for one, warning in ((restored, printed), (cluster.start(), recovery.stderr)):
             expect(b"cannot resume" in warning, "no warning", warning)
             for mode in ([], ["--replace"], ["--cut-over"]):
                 Migrate(env, one, source.url, *mode).expect_exit(
@@ -422,6 +423,7 @@ def a_restore_or_recovery_ends_the_migration_and_reuses_no_revision(env: Environ
 def only_the_cluster_that_cut_over_confirms_it(env: Environment) -> None:
     cluster, other = env.cluster(size=1), env.cluster(size=1)
     with Etcd(env) as source:
+        old = rpc.Client(source)
         with following(env, other, source.url):
             migrate(env, other, source.url, "--cut-over")
         rpc.Client(other.servers[0]).put(b"diverged", b"1")
@@ -429,7 +431,7 @@ def only_the_cluster_that_cut_over_confirms_it(env: Environment) -> None:
         with following(env, cluster, source.url):
             early = restore_backup(env, cluster)[0]
         resp.ask(early.servers[0].client_address, "KV.FOLLOW", "STOP")
-        rpc.Client(source).put(b"late", b"1")
+        old.put(b"late", b"1")
         migrate(env, cluster, source.url, "--cut-over")
         for wrong in (early, other, restore_backup(env, cluster)[0]):
             Migrate(env, wrong, source.url, "--cut-over").expect_exit(1, "no record")
