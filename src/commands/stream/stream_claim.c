@@ -41,7 +41,9 @@ bool row_delivers_entries(const struct command_row *row)
 
 uint64_t one_more_delivery(const struct store *store, uint64_t deliveries)
 {
-    return deliveries + (deliveries != INT64_MAX || !executor_has_budget(store));
+    const bool saturates =
+        store->notes != NULL ? store->notes->logs_budget : executor_has_budget(store);
+    return deliveries + (deliveries != INT64_MAX || !saturates);
 }
 
 uint64_t delivery_weight(const struct stream *stream, const struct stream_group *group,
