@@ -441,6 +441,15 @@ def only_the_cluster_that_cut_over_confirms_it(env: Environment) -> None:
         Migrate(env, cluster.start(), source.url, "--cut-over").expect_exit(0, "already complete")
 
 
+@case()
+def a_cluster_does_not_follow_itself(env: Environment) -> None:
+    cluster = env.cluster(size=1)
+    address = cluster.servers[0].client_address
+    etcd.ctl(address, "put", "precious", "1")
+    Migrate(env, cluster, "etcd://" + address, "--replace").expect_exit(1, "this cluster's id")
+    expect_equal(etcd.ctl(address, "get", "precious"), "precious\n1\n")
+
+
 @case(timeout=60)
 def what_does_not_fit_is_named(env: Environment) -> None:
     cluster = env.cluster(size=1)

@@ -111,6 +111,14 @@ bool target_demand(struct target *target, const char *const *words, struct respo
            channel_fail(&target->channel, "%s failed: %.*s", words[0], SHOWN(ret_reply->text));
 }
 
+uint64_t cluster_id_in_info(struct slice info)
+{
+    const struct slice run_id = info_field(info, "run_id");
+    char first_digits[2 * sizeof(uint64_t) + 1];
+    (void)snprintf(first_digits, sizeof first_digits, "%.*s", SHOWN(run_id));
+    return strtoull(first_digits, NULL, 16);
+}
+
 /* ---- links ---- */
 
 static void copy_field(struct response map, const char *name, char text[TARGET_TEXT_SIZE])

@@ -33,6 +33,9 @@ bool target_call(struct target *target, const char *const *words, struct respons
 /* The same, but an error reply is a failure. */
 bool target_demand(struct target *target, const char *const *words, struct response *ret_reply);
 
+/* Returns the cluster id from the text of a kvapp server's INFO. */
+uint64_t cluster_id_in_info(struct slice info);
+
 enum { TARGET_TEXT_SIZE = 256 };
 
 struct target_link {

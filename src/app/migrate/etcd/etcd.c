@@ -56,6 +56,19 @@ static bool follow(struct etcd_follower *follower)
     return false;
 }
 
+/* With --replace, the cluster would delete the keys that it is about to copy. */
+static bool check_other_cluster(struct etcd_follower *follower)
+{
+    struct response info = {0};
+    if (!target_demand(&follower->migration->target, WORDS("INFO", "server"), &info)) {
+        return etcd_follower_lose_target(follower);
+    }
+    return cluster_id_in_info(info.text) != follower->source.cluster_id ||
+           etcd_follower_fail(follower, SETBACK_FINAL,
+                              "the source is a kvapp server with this cluster's id; the URL must "
+                              "name the old etcd");
+}
+
 static bool run_mode(struct etcd_follower *follower)
 {
     switch (follower->migration->mode) {
@@ -92,7 +105,8 @@ bool migrate_etcd(struct migration *migration)
     if (migration->source_tls != NULL) {
         io_tls_offer_http2(migration->source_tls);
     }
-    const bool is_done = (etcd_follower_connect(&follower) && run_mode(&follower)) ||
+    const bool is_done = (etcd_follower_connect(&follower) && check_other_cluster(&follower) &&
+                          run_mode(&follower)) ||
                          migrate_fail("%s", etcd_follower_problem(&follower));
     etcd_follower_done(&follower);
     return is_done;

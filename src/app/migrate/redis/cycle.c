@@ -2,14 +2,6 @@
 
 #include "app/migrate/redis/position.h"
 
-enum { CLUSTER_ID_SIZE = 16 }; /* A kvapp server's run_id starts with the id of its cluster. */
-
-static void read_cluster_id(struct slice info, char ret_id[CLUSTER_ID_SIZE + 1])
-{
-    const struct slice run_id = info_field(info, "run_id");
-    (void)snprintf(ret_id, CLUSTER_ID_SIZE + 1, "%.*s", SHOWN(run_id));
-}
-
 /* Two sites whose servers have the same names also have the same cluster id. Only servers of the
  * same site see each other's subscriptions. */
 static bool check_other_site(struct source *source)
@@ -54,18 +46,15 @@ static bool check_kvapp(struct source *source)
 {
     struct response info = {0};
     struct position stream = {0};
-    char source_id[CLUSTER_ID_SIZE + 1];
-    char target_id[CLUSTER_ID_SIZE + 1];
     if (!shard_demand(&source->shards[0], WORDS("INFO", "server"), &info)) {
         return false;
     }
-    read_cluster_id(info.text, source_id);
+    const uint64_t source_id = cluster_id_in_info(info.text);
     if (!target_demand(&source->migration->target, WORDS("INFO"), &info)) {
         return migrate_fail_at_target(source->migration);
     }
-    read_cluster_id(info.text, target_id);
     (void)position_set_id(&stream, info_field(info.text, "master_replid"));
-    return (strcmp(source_id, target_id) != 0 || check_other_site(source)) &&
+    return (source_id != cluster_id_in_info(info.text) || check_other_site(source)) &&
            check_no_standby(&source->shards[0], stream.id);
 }
 
