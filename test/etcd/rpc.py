@@ -3,6 +3,7 @@ A client of etcd's API by Debian's grpcio. A message is a dict from field number
 messages or lists of these. What comes back is a Message.
 """
 
+import functools
 import os
 import queue
 
@@ -101,8 +102,18 @@ class Stream:
         return self.receive()
 
 
+@functools.cache
+def keep_grpc_running() -> grpc.Channel:
+    """
+    gRPC stops its threads after its last channel is closed, and a fork at that moment can abort the
+    process. This channel stays open, and never connects.
+    """
+    return grpc.insecure_channel("127.0.0.1:1")
+
+
 class Client:
     def __init__(self, server, compression=None):
+        keep_grpc_running()
         self.channel = grpc.insecure_channel(server.client_address, [
             ("grpc.enable_http_proxy", 0), ("grpc.max_receive_message_length", -1),
             ("grpc.use_local_subchannel_pool", 1), ("grpc.http2.bdp_probe", 0)], compression)
