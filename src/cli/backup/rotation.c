@@ -72,8 +72,8 @@ static bool choose_own(const struct backup_rotation *rotation, const char *excep
             list->at[count++] = backup;
         } else if (has_incarnations(&facts.origin)) {
             rotation->place->unrelated_count++;
-        } else { /* It was taken right after the first election, and would otherwise stay forever.
-                  */
+        } else {
+            /* It was taken right after the first election, and would otherwise stay forever. */
             list->at[count++] = backup;
         }
     }

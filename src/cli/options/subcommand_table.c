@@ -202,6 +202,7 @@ const struct subcommand subcommand_table[] = {
             "The server may be running, since verify changes nothing. FILE is a backup; - stands\n"
             "for standard input, and s3://BUCKET/PREFIX[/FILE] for one in a bucket, as in "
             "restore.\n"
+            "In a directory of backups, it checks the newest one.\n"
             "With --apply, it also loads the data into memory and applies the log, as a server "
             "would.\n"
             "\n"
