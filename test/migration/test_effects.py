@@ -88,10 +88,16 @@ class Pair:
     def offset(self) -> int:
         return int(info(self.primary)["master_repl_offset"])
 
-    def expect_equal(self, what: str, errors: int = 0) -> None:
+    def wait_for_replica(self) -> None:
         offset = self.offset()
         wait_until(lambda: int(info(self.replica)["slave_repl_offset"]) >= offset, 20, "the offset")
+
+    def expect_equal(self, what: str, errors: int = 0) -> None:
+        self.wait_for_replica()
         wanted, found = contents(self.primary), contents(self.replica)
+        change_stream = self.primary.ask("KV.CHANGES")
+        if change_stream and self.primary.ask("TYPE", change_stream) == b"stream":
+            del wanted[0, change_stream]
         for key in wanted.keys() | found.keys():
             expect(found.get(key) == wanted.get(key), "%s: %r is\n%.900r\nand not\n%.900r" % (
                 what, key, found.get(key), wanted.get(key)))
@@ -164,9 +170,22 @@ def commands_that_redis_7_lacks_become_older_ones(env: Environment) -> None:
                    ("SET", "b", "bits"), ("BITOP", "DIFF", "c", "b", "a"), ("INCREX", "n"),
                    ("ZADD", "z", 5, "m"), ("ZUNIONSTORE", "u", 2, "z", "z", "AGGREGATE", "COUNT"))
         pair.expect_equal("commands of Redis 8.8")
-        pair.write(("CONFIG", "SET", "changes-stream", "changes"), ("SET", "a", 4),
-                   ("SWAPDB", 0, 1), ("SET", "a", 5), ("FLUSHDB",), ("SET", "a", 6))
-        pair.expect_equal("the change stream")
+
+
+@case(timeout=60)
+def a_replica_has_every_key_except_the_change_stream(env: Environment) -> None:
+    steps = """XADD log 1-0 a 1; CONFIG SET changes-stream log; SET a 1; XGROUP CREATE log g 0
+        XREADGROUP GROUP g c STREAMS log >; XACK log g 1-0; XDEL log 1-0; COPY log copy
+        SWAPDB 0 1; COPY log log DB 1; SWAPDB 0 1; FLUSHDB; FLUSHALL; MOVE log 2; RENAME log old
+        COPY old log REPLACE; RENAME old log; SET log text; APPEND log more; SWAPDB 0 2; DEL log
+        RPUSH list 1; RENAME list log; RPUSH log 2; LPOP log 2; EXPIRE log 1000
+        CONFIG SET changes-stream other; XADD log * a 1"""
+    with replicated(env) as pair:
+        for step in steps.replace("\n", ";").split(";"):
+            pair.write(tuple(step.split()))
+            pair.expect_equal(step)
+        pair.write(("CONFIG", "SET", "changes-stream", ""))
+        pair.expect_equal("a disabled change stream")
 
 
 @case(timeout=60)

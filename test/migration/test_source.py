@@ -16,8 +16,9 @@ sys.path[:0] = [os.path.join(HERE, "..", "lib"), os.path.join(HERE, "..", "redis
 
 import resp
 from certificates import Authority
-from cluster import Environment, Server
+from cluster import Cluster, Environment, Server
 from differential import RedisServer
+from migrating import Migrate, Redis
 from tap import case, expect, expect_equal, run, wait_until
 
 import etcd
@@ -365,6 +366,48 @@ def a_replica_needs_its_commands_and_all_keys(env: Environment) -> None:
         records = [json.loads(line) for line in file]
     expect_equal([record["user"] for record in records if record["event"] == "replica"],
                  ["replica"], "the audit log")
+
+
+def cluster_with_change_stream(env: Environment) -> tuple[Cluster, str]:
+    cluster = env.cluster(size=1)
+    (address,) = cluster.client_addresses
+    expect_equal(resp.ask(address, "CONFIG", "SET", "changes-stream", "changes"), b"OK")
+    return cluster, address
+
+
+@case(timeout=60)
+def a_cluster_with_a_change_stream_migrates_and_rolls_back(env: Environment) -> None:
+    cluster, address = cluster_with_change_stream(env)
+    redis = Redis(env)
+    write(redis.address, "before")
+    resp.ask(address, "SET", "changes", "no stream")
+    Migrate(env, cluster, redis.url).expect_exit(1, "not empty")
+    resp.ask(address, "DEL", "changes")
+    migrate = Migrate(env, cluster, redis.url).wait_for("caught up")
+    Migrate(env, cluster, redis.url, "--verify").expect_exit(0, " 0 differ")
+    Migrate(env, cluster, redis.url, "--cut-over").expect_exit(0)
+    migrate.expect_exit(0)
+    expect_equal(resp.ask(address, "XGROUP", "CREATE", "changes", "group", 0), b"OK")
+    write(address, "after")
+    Migrate(env, cluster, redis.url, "--roll-back").wait_for("caught up")
+    Migrate(env, cluster, redis.url, "--verify").expect_exit(0, " 0 differ")
+
+
+@case(timeout=60)
+def a_standby_site_keeps_its_own_change_stream(env: Environment) -> None:
+    _, first = cluster_with_change_stream(env)
+    standby, second = cluster_with_change_stream(env)
+    url = "redis://" + first
+    resp.ask(second, "XGROUP", "CREATE", "changes", "group", 0)
+    write(first, "copied")
+    Migrate(env, standby, url).wait_for("caught up")
+    write(first, "streamed")
+    resp.ask(first, "DEL", "changes")
+    Migrate(env, standby, url, "--verify").expect_exit(0, " 0 differ")
+    expect_equal(len(resp.ask(second, "XINFO", "GROUPS", "changes")), 1, "the standby's groups")
+    resp.ask(first, "CONFIG", "SET", "changes-stream", "")
+    resp.ask(first, "DEL", "changes")
+    Migrate(env, standby, url, "--verify").expect_exit(0, " 0 differ")
 
 
 if __name__ == "__main__":

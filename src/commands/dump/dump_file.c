@@ -74,6 +74,15 @@ static bool is_gone(const struct map *map, const struct item *item)
     return hash_count(&hash) == 0;
 }
 
+static bool is_omitted(const struct dump_file *file, unsigned database, const struct item *item)
+{
+    if (file->omits_change_stream && (item->type & ITEM_TYPE) == TYPE_STREAM &&
+        changes_is_stream(file->map, database, item->key)) {
+        return true;
+    }
+    return !file->keeps_expired && is_gone(file->map, item);
+}
+
 /* Writes a string without compression, and so without a copy of it in memory. */
 static bool put_in_chunks(struct dump_file *file, const struct item *item)
 {
@@ -129,7 +138,7 @@ static bool put_database(struct dump_file *file, unsigned number)
     items_seek(items, slice_of(NULL, 0), &place);
     while ((item = items_next(items, &place, &room)) != NULL) {
         pause_point(KEY_WORK);
-        if ((file->keeps_expired || !is_gone(file->map, item)) && !put_key(file, item)) {
+        if (!is_omitted(file, number, item) && !put_key(file, item)) {
             return false;
         }
     }

@@ -11,6 +11,7 @@ struct dump_file {
     uint64_t created_s; /* Unix time */
     bool omits_keys;
     bool omits_functions;
+    bool omits_change_stream;
     bool keeps_expired; /* The file also gets keys and fields that are stored, but have expired. */
     /* Takes the next bytes of the file. Returns false to stop. */
     bool (*write)(struct dump_file *file, struct slice chunk);

@@ -46,7 +46,7 @@ static void emit_restore(struct emitter *out, struct emitter_key key, const stru
     buf_done(&payload);
 }
 
-/* Emits nothing and returns false if no commands express the change. */
+/* Emits nothing and returns false if the whole value must be sent instead. */
 static bool try_to_compare(struct emitter *out, struct emitter_key key,
                            const struct collection *before, const struct item *item)
 {
@@ -161,20 +161,56 @@ static const struct item *item_of(const struct elements_diff_side *side, struct 
     return room;
 }
 
-static void compare_keys(struct emitter *out, uint8_t database, const struct items *before,
-                         const struct items *after)
+static bool is_omitted(const struct replicated_database *database, struct slice key)
+{
+    return database->omitted.size > 0 && slice_equal(key, database->omitted);
+}
+
+/* Deletes a key that has become the change stream, and sends a key that no longer is. */
+static void compare_omitted(struct emitter *out, uint8_t database,
+                            const struct replicated_database *before,
+                            const struct replicated_database *after)
+{
+    struct item room;
+    if (after->omitted.size > 0 && items_get(before->items, after->omitted, &room) != NULL) {
+        emitter_key_command(out, "DEL", (struct emitter_key){database, after->omitted});
+    }
+    const struct emitter_key key = {database, before->omitted};
+    const struct item *item = key.name.size > 0 ? items_get(after->items, key.name, &room) : NULL;
+    if (item == NULL) {
+        return;
+    }
+    /* A standby site may have its own change stream under this name, which rejects XADD. */
+    emitter_key_command(out, "DEL", key);
+    if ((item->type & ITEM_TYPE) != TYPE_STREAM) {
+        emit_value(out, key, item);
+        return;
+    }
+    emit_restore(out, key, item);
+    if (item->facts.expires_ms != 0) {
+        emit_expiry(out, key, item);
+    }
+}
+
+static void compare_keys(struct emitter *out, uint8_t database,
+                         const struct replicated_database *before,
+                         const struct replicated_database *after)
 {
     struct elements_diff diff;
     struct item rooms[2];
-    elements_diff_begin(&diff, &before->elements, &after->elements);
+    elements_diff_begin(&diff, &before->items->elements, &after->items->elements);
     while (!out->state.is_lost && elements_diff_next(&diff)) {
+        const struct slice key =
+            diff.after.has_element ? diff.after.element.key : diff.before.element.key;
+        if (is_omitted(before, key) || is_omitted(after, key)) {
+            continue;
+        }
         const struct item *old = item_of(&diff.before, &rooms[0]);
         const struct item *new = item_of(&diff.after, &rooms[1]);
         if (new != NULL) {
             compare_key(out, database, old, new);
         } else {
-            emitter_key_command(out, "DEL",
-                                (struct emitter_key){database, diff.before.element.key});
+            emitter_key_command(out, "DEL", (struct emitter_key){database, key});
         }
     }
 }
@@ -216,15 +252,19 @@ static void compare_libraries(struct emitter *out, const struct items *before,
     }
 }
 
-void compare_database(struct emitter *out, unsigned number, const struct items *before,
-                      const struct items *after)
+void compare_database(struct emitter *out, unsigned number,
+                      const struct replicated_database *before,
+                      const struct replicated_database *after)
 {
-    if (before->elements.root == after->elements.root) {
+    if (!slice_equal(before->omitted, after->omitted)) {
+        compare_omitted(out, (uint8_t)number, before, after);
+    }
+    if (before->items->elements.root == after->items->elements.root) {
         return;
     }
     if (number < DATABASES) {
         compare_keys(out, (uint8_t)number, before, after);
     } else if (number == LIBRARIES_DATABASE) {
-        compare_libraries(out, before, after);
+        compare_libraries(out, before->items, after->items);
     }
 }

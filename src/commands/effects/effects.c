@@ -86,16 +86,37 @@ void effects_roll_back(struct effects *effects)
 
 /* ---- comparing states ---- */
 
-/* The keys that a replica has in each database, borrowed from the savepoint. NULL: none. */
+/* The keys that a replica has in each database, borrowed from the savepoint. */
 struct replica {
-    const struct items *databases[STORED_DATABASES];
+    struct replicated_database databases[STORED_DATABASES];
 };
+
+static const struct items no_items = {
+    .elements = {.is_sorted = true, .has_values = true, .has_items = true}};
+
+static struct replicated_database replicated(const struct database databases[], unsigned number,
+                                             const struct setting settings[])
+{
+    struct replicated_database database = {.items = &databases[number].items};
+    const struct setting *setting = &settings[SETTING_CHANGES_STREAM];
+    if (number == 0 && setting->number > 0) {
+        const struct slice name = slice_of(setting->text, (size_t)setting->number);
+        struct item room;
+        const struct item *item = items_get(database.items, name, &room);
+        if (item != NULL && (item->type & ITEM_TYPE) == TYPE_STREAM) {
+            database.omitted = name;
+        }
+    }
+    return database;
+}
 
 static struct replica replica_of(const struct savepoint *before)
 {
-    struct replica replica = {0};
-    for (unsigned i = 0; i < before->database_count; i++) {
-        replica.databases[i] = &before->databases[i].items;
+    struct replica replica;
+    for (unsigned i = 0; i < STORED_DATABASES; i++) {
+        replica.databases[i] = i < before->database_count
+                                   ? replicated(before->databases, i, before->settings)
+                                   : (struct replicated_database){.items = &no_items};
     }
     return replica;
 }
@@ -103,13 +124,10 @@ static struct replica replica_of(const struct savepoint *before)
 /* Emits whatever the replica still lacks, and releases the savepoint. */
 static void end_comparison(struct store *store, const struct replica *replica)
 {
-    static const struct items none = {
-        .elements = {.is_sorted = true, .has_values = true, .has_items = true}};
     struct map *map = &store->map;
     for (unsigned i = 0; i < map->database_count; i++) {
-        const struct items *before = replica->databases[i];
-        compare_database(&store->effects->out, i, before != NULL ? before : &none,
-                         &map->databases[i].items);
+        const struct replicated_database after = replicated(map->databases, i, map->settings);
+        compare_database(&store->effects->out, i, &replica->databases[i], &after);
     }
     savepoint_release(&store->effects->before, map);
 }
@@ -127,9 +145,6 @@ void effects_after_change(struct store *store)
 
 /* ---- whole databases ---- */
 
-/* The change stream survives these commands here, but not at a replica. The comparison that follows
- * them sends it again. */
-
 static void emit_flush(struct emitter *out, uint8_t database, struct replica *replica)
 {
     if (database == ALL_DATABASES) {
@@ -139,7 +154,7 @@ static void emit_flush(struct emitter *out, uint8_t database, struct replica *re
     }
     for (unsigned i = 0; i < DATABASES; i++) {
         if (database == ALL_DATABASES || database == i) {
-            replica->databases[i] = NULL;
+            replica->databases[i] = (struct replicated_database){.items = &no_items};
         }
     }
 }
@@ -150,6 +165,8 @@ static bool has_swapped(const struct command *command, const struct reply *reply
            reply->status == 0 && reply->data.data[0] == VALUE_OK;
 }
 
+/* SWAPDB leaves keys with the change stream's name in place here, but not at a replica. The
+ * comparison that follows it corrects that. */
 static void emit_swap(struct emitter *out, struct reader arguments, struct replica *replica)
 {
     int64_t numbers[2];
@@ -159,7 +176,7 @@ static void emit_swap(struct emitter *out, struct reader arguments, struct repli
         emitter_number(out, numbers[i]);
     }
     emitter_note_swap(out, (uint8_t)numbers[0], (uint8_t)numbers[1]);
-    const struct items *first = replica->databases[numbers[0]];
+    const struct replicated_database first = replica->databases[numbers[0]];
     replica->databases[numbers[0]] = replica->databases[numbers[1]];
     replica->databases[numbers[1]] = first;
 }

@@ -7,6 +7,9 @@
  * entry that changes no key and no function library has none. A replica mirrors what is stored: it
  * keeps an expired key or field until an entry removes or overwrites it.
  *
+ * The change stream is omitted, because its ids are this cluster's revisions. A value of another
+ * type under its name is replicated, and so is the stream once it is disabled or renamed.
+ *
  * A write is translated in one of two ways:
  *
  * - The commands listed in verbatim.c are passed on, since Redis executes them identically.

@@ -308,13 +308,16 @@ static verbatim_function *find_call(const struct command *command)
 
 /* ---- choosing ---- */
 
-/* Whether a replica sees the command's keys as the command does. It would see expired keys, and
- * may not know the expiries of fields. */
+/* Whether a replica sees the command's keys as the command does. It would see expired keys, may
+ * not know the expiries of fields, and lacks the change stream. */
 static bool replica_sees_same_keys(const struct map *map, const struct command *command)
 {
     struct command_keys keys;
     struct slice key;
     for (command_keys_begin(&keys, command); command_keys_next(&keys, &key);) {
+        if (changes_is_stream(map, keys.database, key)) {
+            return false;
+        }
         if (keys.database >= map->database_count) {
             continue;
         }
@@ -332,6 +335,9 @@ static bool replica_sees_same_keys(const struct map *map, const struct command *
 
 verbatim_function *verbatim_find(const struct map *map, const struct command *command)
 {
+    if (changes_is_stream(map, command->database, command->key)) {
+        return NULL;
+    }
     verbatim_function *emit = NULL;
     switch (command->operation) {
     case OPERATION_PUT:

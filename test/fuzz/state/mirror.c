@@ -51,7 +51,9 @@ static void execute_all(struct store *store, struct slice commands)
         if (operation_is_write(command.operation)) {
             executor_run(store, &command, &reply);
         }
-        CHECK(reply.status == 0);
+        /* A former change stream is deleted before it is sent, although the mirror lacks it. */
+        CHECK(reply.status == 0 ||
+              (reply.status == KV_ERR_NOT_FOUND && command.operation == OPERATION_DELETE));
         CHECK(command.operation != OPERATION_CALL || reply.data.data[0] != VALUE_ERROR);
     }
 }
@@ -217,6 +219,9 @@ static void describe_database(const struct map *map, unsigned number, struct buf
     struct elements_place place;
     struct item item;
     for (items_seek(items, slice_of(NULL, 0), &place); items_next(items, &place, &item) != NULL;) {
+        if ((item.type & ITEM_TYPE) == TYPE_STREAM && changes_is_stream(map, number, item.key)) {
+            continue; /* The change stream is not replicated. */
+        }
         buf_put_u8(out, (uint8_t)number);
         buf_put_sized(out, item.key);
         buf_put_u8(out, item.type & ITEM_TYPE);

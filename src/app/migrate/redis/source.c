@@ -2,6 +2,7 @@
 
 #include "app/migrate/redis/mirror.h"
 #include "app/migrate/redis/position.h"
+#include "app/migrate/redis/scan.h"
 #include "base/memory.h"
 
 #include <stdlib.h>
@@ -125,18 +126,54 @@ bool shard_replicates_cluster(struct source *source, struct shard *shard, bool *
     return true;
 }
 
+bool source_find_change_stream(struct channel *channel, struct buf *name)
+{
+    struct response reply;
+    bool is_read = channel_call(channel, WORDS("KV.CHANGES"), &reply);
+    if (is_read && reply.type == '$' && reply.text.size > 0) {
+        buf_append_slice(name, reply.text);
+        is_read = channel_demand(channel, WORDS("SELECT", "0"), &reply);
+        scan_request(channel, WORDS("TYPE"), buf_slice(name));
+        is_read = is_read && channel_read(channel, &reply);
+        if (!is_read || !slice_is_word(reply.text, "stream")) {
+            buf_clear(name);
+        }
+    }
+    return is_read || migrate_fail("%s", channel->error);
+}
+
+/* Takes the text of INFO keyspace, which has a line for each database that is not empty. */
+static bool lists_keys(struct slice lines, bool has_change_stream)
+{
+    while (lines.size > 0) {
+        const struct slice line = text_split(&lines, '\n');
+        if (slice_has_prefix(line, slice_of_string("db")) &&
+            !(has_change_stream && slice_has_prefix(line, slice_of_string("db0:keys=1,")))) {
+            return true;
+        }
+    }
+    return false;
+}
+
 bool source_cluster_is_empty(struct source *source, bool *ret_is_empty)
 {
     struct migration *migration = source->migration;
     struct response reply;
-    if (!target_demand(&migration->target, WORDS("INFO", "keyspace"), &reply)) {
-        return migrate_fail_at_target(migration);
-    }
-    const bool has_keys = memmem(reply.text.data, reply.text.size, "keys=", 5) != NULL;
     if (!target_demand(&migration->target, WORDS("FUNCTION", "LIST"), &reply)) {
         return migrate_fail_at_target(migration);
     }
-    *ret_is_empty = !has_keys && reply.number == 0;
+    const bool has_functions = reply.number != 0;
+    struct buf name = {0};
+    const bool is_read = source_find_change_stream(&migration->target.channel, &name);
+    const bool has_change_stream = name.size > 0;
+    buf_done(&name);
+    if (!is_read) {
+        return false;
+    }
+    if (!target_demand(&migration->target, WORDS("INFO", "keyspace"), &reply)) {
+        return migrate_fail_at_target(migration);
+    }
+    *ret_is_empty = !has_functions && !lists_keys(reply.text, has_change_stream);
     return true;
 }
 

@@ -38,7 +38,11 @@ const char *source_key_problem(struct slice name, uint64_t database);
 /* Reloads the shards' links from the cluster. */
 bool source_load_links(struct source *source);
 
-/* Whether the cluster has neither Redis keys nor functions. */
+/* Puts the key of a kvapp cluster's change stream into the empty `name`, if that stream exists and
+ * the user may see it. The channel must be open. May select database 0. */
+bool source_find_change_stream(struct channel *channel, struct buf *name);
+
+/* Whether the cluster has neither functions nor Redis keys, except for its change stream. */
 bool source_cluster_is_empty(struct source *source, bool *ret_is_empty);
 
 /* Sends a command to a primary. shard_demand also fails after an error reply. */

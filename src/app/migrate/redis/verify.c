@@ -33,6 +33,7 @@ struct verification {
     struct scan scan;
     struct source *source;
     struct shard *shard;
+    struct buf change_stream; /* its key at the scanned side, or empty; it is not replicated */
     struct suspect *suspects;
     size_t suspect_count;
     uint64_t key_count;
@@ -156,13 +157,22 @@ static bool compare_suspects(struct verification *verification)
     return true;
 }
 
+static bool is_change_stream(const struct verification *verification, struct slice key)
+{
+    return key.size > 0 && slice_equal(key, buf_slice(&verification->change_stream)) &&
+           strcmp(verification->scan.database, "0") == 0;
+}
+
 static void suspect_all(struct verification *verification, struct response keys)
 {
     free(verification->suspects);
     verification->suspects = memory_new((size_t)keys.number + 1, sizeof *verification->suspects);
     verification->suspect_count = 0;
     while (keys.text.size > 0) {
-        verification->suspects[verification->suspect_count++].key = response_next(&keys).text;
+        const struct slice key = response_next(&keys).text;
+        if (!is_change_stream(verification, key)) {
+            verification->suspects[verification->suspect_count++].key = key;
+        }
     }
 }
 
@@ -200,6 +210,16 @@ static bool on_cluster_page(struct scan *scan, struct response keys)
     return compare_suspects(verification);
 }
 
+static bool scan_side(struct verification *verification, bool is_kvapp)
+{
+    const bool is_complete =
+        (!is_kvapp ||
+         source_find_change_stream(verification->scan.channel, &verification->change_stream)) &&
+        scan_all(&verification->scan);
+    buf_clear(&verification->change_stream);
+    return is_complete;
+}
+
 static bool verify_shard(struct verification *verification)
 {
     struct shard *shard = verification->shard;
@@ -209,12 +229,12 @@ static bool verify_shard(struct verification *verification)
         return false;
     }
     verification->scan = (struct scan){.channel = &shard->channel, .on_page = on_source_page};
-    if (!scan_all(&verification->scan)) {
+    if (!scan_side(verification, verification->source->is_kvapp)) {
         return false;
     }
     verification->scan = (struct scan){.channel = &verification->source->migration->target.channel,
                                        .on_page = on_cluster_page};
-    return scan_all(&verification->scan);
+    return scan_side(verification, true);
 }
 
 bool source_verify(struct source *source)
@@ -226,6 +246,7 @@ bool source_verify(struct source *source)
         is_complete = verify_shard(&verification);
     }
     free(verification.suspects);
+    buf_done(&verification.change_stream);
     if (is_complete) {
         migrate_say("Compared %" PRIu64 " keys: %" PRIu64 " differ, %" PRIu64
                     " changed too often to compare.",

@@ -109,6 +109,7 @@ struct full_copy *full_copy_new(struct front *front, const struct copy_options *
         .created_s = io_wall_ms(front->io) / 1000,
         .omits_keys = options->omits_keys,
         .omits_functions = options->omits_functions,
+        .omits_change_stream = !options->is_rdb_only,
         .keeps_expired =
             !options->is_rdb_only || (kv_map(copy->frozen)->followed & FOLLOWED_REDIS) != 0,
         .write = yield_bytes,
