@@ -13,6 +13,7 @@ import random_requests
 import resp
 from cluster import Environment
 from differential import RedisServer
+from migrating import Redis
 from steps import Writer
 from tap import case, expect, expect_equal, run, wait_until
 
@@ -186,6 +187,20 @@ def a_replica_has_every_key_except_the_change_stream(env: Environment) -> None:
             pair.expect_equal(step)
         pair.write(("CONFIG", "SET", "changes-stream", ""))
         pair.expect_equal("a disabled change stream")
+
+
+@case(timeout=90)
+def a_long_stream_does_not_take_a_command_for_each_entry(env: Environment) -> None:
+    """A standby site limits the number of commands in a transaction."""
+    length = 120000
+    redis = Redis(env)
+    redis.ask("EVAL", "for i = 1, ARGV[1] do redis.call('XADD', 's', i, 'a', 1) end", 0, length)
+    with replicated(env) as pair:
+        pair.write(("RESTORE", "s", 0, redis.ask("DUMP", "s")))
+        pair.wait_for_replica()
+        expect_equal(pair.replica.ask("XLEN", "s"), length, "entries")
+        commands = int(info(pair.replica)["total_commands_processed"])
+        expect(commands < length, "commands at the replica", commands)
 
 
 @case(timeout=60)

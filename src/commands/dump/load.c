@@ -62,6 +62,12 @@ static bool parse_expires(struct slice word, uint64_t now_ms, uint64_t *ret_ms)
     return true;
 }
 
+bool load_is_continuation(struct reader arguments)
+{
+    (void)reader_sized(&arguments);
+    return slice_is_word(reader_sized(&arguments), "more");
+}
+
 bool load_is_string(struct reader arguments)
 {
     (void)reader_sized(&arguments); /* the key */

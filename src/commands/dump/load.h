@@ -27,6 +27,9 @@ void execute_load(struct store *store, struct reader *arguments, struct reply *r
 /* Whether a call with these arguments creates a string. */
 bool load_is_string(struct reader arguments);
 
+/* Whether a call with these arguments has the mode MORE. */
+bool load_is_continuation(struct reader arguments);
+
 /* As large_elements_fit, for a call with these arguments. */
 bool load_elements_fit(struct reader arguments);
 

@@ -18,8 +18,13 @@
  * whole stream is faster than more than this many steps. */
 enum { GROUP_STEPS_MAX = 1 << 20 };
 
+/* Each new or delivered entry takes a command, and a standby site limits the commands of a
+ * transaction. A stream that needs more than this many is sent whole. */
+enum { STREAM_COMMANDS_MAX = LIMIT(100 * 1000, 32) };
+
 struct comparison {
     struct emitter *out;
+    uint64_t commands_before; /* that `out` had at the start */
     struct emitter_key key;
     struct stream before;
     struct stream after;
@@ -45,6 +50,11 @@ static void emitter_id(struct emitter *out, struct stream_id id)
 static bool ids_equal(struct stream_id a, struct stream_id b)
 {
     return stream_id_compare(a, b) == 0;
+}
+
+static bool has_too_many_commands(const struct comparison *streams)
+{
+    return streams->out->state.count - streams->commands_before > STREAM_COMMANDS_MAX;
 }
 
 /* ---- entries ---- */
@@ -155,6 +165,9 @@ static bool add_entries(struct comparison *streams)
     if (stream_id_next(&from)) {
         stream_walk_begin(&streams->after, from, false, &walk);
         while (!streams->out->state.is_lost && stream_walk_next(&walk, &entry)) {
+            if (has_too_many_commands(streams)) {
+                return false;
+            }
             add_entry(streams, &entry);
         }
     }
@@ -316,7 +329,8 @@ static bool compare_records(struct comparison *streams)
     elements_diff_begin(&diff, &streams->before.collection.members,
                         &streams->after.collection.members);
     while (!streams->out->state.is_lost && elements_diff_next(&diff)) {
-        if (streams->group_steps > GROUP_STEPS_MAX || !compare_record(streams, &diff)) {
+        if (streams->group_steps > GROUP_STEPS_MAX || has_too_many_commands(streams) ||
+            !compare_record(streams, &diff)) {
             return false;
         }
     }
@@ -329,6 +343,7 @@ bool compare_stream(struct emitter *out, struct emitter_key key, const struct co
     const struct stream old = stream_of(before);
     struct comparison streams = {
         .out = out,
+        .commands_before = out->state.count,
         .key = key,
         .before = old,
         .after = stream_of(after),

@@ -3,6 +3,7 @@
 #include "base/memory.h"
 #include "base/number.h"
 #include "commands/call.h"
+#include "commands/dump/load.h"
 #include "commands/effects/compare.h"
 #include "commands/effects/verbatim.h"
 #include "commands/executor/executor.h"
@@ -19,6 +20,9 @@ struct effects {
     verbatim_function *emit; /* NULL: the states are compared */
     uint64_t digest_before;  /* with `emit` */
     struct savepoint before; /* without it */
+    /* A large RESTORE is several KV.LOAD calls. They share `before` and are compared as one write,
+     * so that a long stream can be sent whole. */
+    bool is_loading;
 };
 
 struct effects *effects_new(void)
@@ -64,6 +68,14 @@ struct buf effects_take(struct effects *effects)
 
 /* ---- entries and transactions ---- */
 
+static void end_loading(struct store *store)
+{
+    if (store->effects->is_loading) {
+        store->effects->is_loading = false;
+        effects_after_change(store);
+    }
+}
+
 void effects_begin_entry(struct effects *effects)
 {
     emitter_begin_entry(&effects->out);
@@ -71,16 +83,23 @@ void effects_begin_entry(struct effects *effects)
 
 void effects_end_entry(struct store *store)
 {
+    end_loading(store);
     emitter_end_entry(&store->effects->out, &store->map);
 }
 
-void effects_begin_transaction(struct effects *effects)
+void effects_begin_transaction(struct store *store)
 {
-    effects->transaction = emitter_mark(&effects->out);
+    end_loading(store);
+    store->effects->transaction = emitter_mark(&store->effects->out);
 }
 
-void effects_roll_back(struct effects *effects)
+void effects_roll_back(struct store *store)
 {
+    struct effects *effects = store->effects;
+    if (effects->is_loading) {
+        effects->is_loading = false;
+        savepoint_release(&effects->before, &store->map);
+    }
     emitter_rewind(&effects->out, &effects->transaction);
 }
 
@@ -134,6 +153,7 @@ static void end_comparison(struct store *store, const struct replica *replica)
 
 void effects_before_change(struct store *store)
 {
+    end_loading(store);
     savepoint_begin(&store->effects->before, &store->map);
 }
 
@@ -190,6 +210,11 @@ static bool is_invisible(const struct command *command)
            command_is_internal(command);
 }
 
+static bool is_load(const struct command *command)
+{
+    return command->operation == OPERATION_CALL && command->number == LOAD_NUMBER;
+}
+
 /* Returns a number that changes if the command changes a key. */
 static uint64_t digest_of_keys(const struct map *map, const struct command *command)
 {
@@ -201,11 +226,17 @@ static uint64_t digest_of_keys(const struct map *map, const struct command *comm
 void effects_before_write(struct store *store, const struct command *command)
 {
     struct effects *effects = store->effects;
+    const bool continues = is_load(command) && load_is_continuation(reader_of(command->arguments));
+    if (effects->is_loading && continues) {
+        return;
+    }
+    end_loading(store);
     effects->emit = verbatim_find(&store->map, command);
     if (effects->emit != NULL) {
         effects->digest_before = digest_of_keys(&store->map, command);
     } else if (!is_invisible(command)) {
         effects_before_change(store);
+        effects->is_loading = is_load(command) && !continues;
     }
 }
 
@@ -219,7 +250,7 @@ void effects_after_write(struct store *store, const struct command *command,
             !reply_lacks_memory(reply)) {
             effects->emit(&effects->out, &(struct executed_write){&store->map, command, reply});
         }
-    } else if (!is_invisible(command)) {
+    } else if (!is_invisible(command) && !effects->is_loading) {
         struct replica replica = replica_of(&effects->before);
         if (command->operation == OPERATION_CLEAR && reply->status == 0) {
             emit_flush(&effects->out, command->database, &replica);

@@ -61,7 +61,7 @@ void effects_before_change(struct store *store);
 void effects_after_change(struct store *store);
 
 /* The second function drops the effects since the first one. */
-void effects_begin_transaction(struct effects *effects);
-void effects_roll_back(struct effects *effects);
+void effects_begin_transaction(struct store *store);
+void effects_roll_back(struct store *store);
 
 #endif

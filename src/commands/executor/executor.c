@@ -262,13 +262,13 @@ run_transaction(struct store *store, const struct command *batch, struct reply *
     store->map.keeps_old_root = true;
     savepoint_begin(&savepoint, &store->map);
     if (store->effects != NULL) {
-        effects_begin_transaction(store->effects);
+        effects_begin_transaction(store);
     }
     batch_execute(store, batch, reply);
     if (reply_lacks_memory(reply) || reply->status == KV_ERR_TOO_MUCH_WORK) {
         savepoint_rollback(&savepoint, &store->map);
         if (store->effects != NULL) {
-            effects_roll_back(store->effects);
+            effects_roll_back(store);
         }
     } else {
         savepoint_release(&savepoint, &store->map);
