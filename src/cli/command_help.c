@@ -3,6 +3,7 @@
 #include "cli/commands_member.h"
 #include "cli/escape.h"
 #include "cli/other_tools.h"
+#include "cli/redis/notes.h"
 #include "cli/wrap.h"
 
 #include "base/assert.h"
@@ -207,7 +208,7 @@ enum exit_status command_help_reject(struct cli *cli, struct slice name)
     } else if (other_tools_needs_connection(name)) {
         char text[REDIS_CLI_TEXT_SIZE];
         buf_print(&sentence, " It needs a dedicated connection, so use a Redis client: %s.",
-                  other_tools_redis_cli(cli->client, text));
+                  notes_redis_cli(cli->client, text));
     } else if (is_address(name)) {
         buf_print(&sentence, " --cluster goes before the address of a server.");
     }

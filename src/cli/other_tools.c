@@ -1,7 +1,5 @@
 #include "cli/other_tools.h"
 
-#include "client/links/links.h"
-
 #include <stdio.h>
 #include <strings.h>
 
@@ -94,19 +92,6 @@ bool other_tools_needs_connection(struct slice name)
     return is_one_of(name, "subscribe|psubscribe|ssubscribe|unsubscribe|punsubscribe|sunsubscribe|"
                            "monitor|multi|exec|discard|unwatch|reset|readonly|readwrite|sync|"
                            "psync|replconf");
-}
-
-const char *other_tools_redis_cli(struct kvapp_client *client, char text[REDIS_CLI_TEXT_SIZE])
-{
-    const char *address = client_server_address(client);
-    const char *colon = strrchr(address, ':');
-    if (colon == NULL) {
-        return "redis-cli"; /* A server has redirected the client to a malformed address. */
-    }
-    const int bracket = address[0] == '['; /* redis-cli takes IPv6 addresses without brackets. */
-    (void)snprintf(text, REDIS_CLI_TEXT_SIZE, "redis-cli -h %.*s -p %s",
-                   (int)(colon - address) - 2 * bracket, address + bracket, colon + 1);
-    return text;
 }
 
 bool other_tools_option(struct slice word, const char *program, char *clause, size_t clause_size)

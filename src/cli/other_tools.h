@@ -6,9 +6,6 @@
 #define CLI_OTHER_TOOLS_H
 
 #include "base/bytes.h"
-#include "base/limits.h"
-
-struct kvapp_client;
 
 /* Words that mean the same are in one row, with "|" between them. */
 struct other_word {
@@ -23,10 +20,6 @@ const struct other_word *other_tools_command(struct slice name);
 
 /* Whether a Redis command needs a dedicated connection, which the shell does not offer. */
 bool other_tools_needs_connection(struct slice name);
-
-/* Writes and returns the command line with which redis-cli reaches a server of this client. */
-enum { REDIS_CLI_TEXT_SIZE = ADDRESS_SIZE_MAX + 32 };
-const char *other_tools_redis_cli(struct kvapp_client *client, char text[REDIS_CLI_TEXT_SIZE]);
 
 /*
  * Explains what to use in place of an unknown option of `kvapp client`, such as --prefix. `program`

@@ -3,9 +3,9 @@
 #include "cli/escape.h"
 #include "cli/keyspace/elsewhere.h"
 #include "cli/keyspace/keyspace.h"
-#include "cli/other_tools.h"
 #include "cli/output_result.h"
 #include "cli/redis/commands_redis.h"
+#include "cli/redis/notes.h"
 
 #include "base/assert.h"
 #include "base/limits.h"
@@ -95,7 +95,7 @@ enum exit_status commands_types_run(struct cli *cli, const struct cli_call *call
         return output_usage(&cli->output,
                             "Error: this subcommand needs a dedicated connection, so "
                             "use a Redis client: %s",
-                            other_tools_redis_cli(cli->client, text));
+                            notes_redis_cli(cli->client, text));
     }
     struct kvapp_reply reply = {0};
     reply.status = call_any(cli, call, &reply);

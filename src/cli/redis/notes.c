@@ -1,7 +1,7 @@
 #include "cli/redis/notes.h"
 
 #include "cli/keyspace/keyspace.h"
-#include "cli/other_tools.h"
+#include "client/links/links.h"
 
 #include "base/number.h"
 
@@ -127,6 +127,19 @@ void notes_after_usage(struct cli *cli, const struct cli_call *call)
     } else if (strcmp(name, "config") == 0 && slice_is_word(first, "resetstat")) {
         char text[REDIS_CLI_TEXT_SIZE];
         notes_print(cli, "CONFIG RESETSTAT needs a Redis client: %s",
-                    other_tools_redis_cli(cli->client, text));
+                    notes_redis_cli(cli->client, text));
     }
+}
+
+const char *notes_redis_cli(struct kvapp_client *client, char text[REDIS_CLI_TEXT_SIZE])
+{
+    const char *address = client_server_address(client);
+    const char *colon = strrchr(address, ':');
+    if (colon == NULL) {
+        return "redis-cli"; /* A server has redirected the client to a malformed address. */
+    }
+    const int bracket = address[0] == '['; /* redis-cli takes IPv6 addresses without brackets. */
+    (void)snprintf(text, REDIS_CLI_TEXT_SIZE, "redis-cli -h %.*s -p %s",
+                   (int)(colon - address) - 2 * bracket, address + bracket, colon + 1);
+    return text;
 }

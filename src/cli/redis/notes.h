@@ -18,4 +18,8 @@ bool notes_are_watched(const struct cli *cli);
 void notes_after_success(struct cli *cli, const struct cli_call *call);
 void notes_after_usage(struct cli *cli, const struct cli_call *call);
 
+/* Writes and returns the command line with which redis-cli reaches a server of this client. */
+enum { REDIS_CLI_TEXT_SIZE = ADDRESS_SIZE_MAX + 32 };
+const char *notes_redis_cli(struct kvapp_client *client, char text[REDIS_CLI_TEXT_SIZE]);
+
 #endif
