@@ -155,18 +155,6 @@ static bool load(struct copy *copy)
 
 /* ---- replacing a complete copy ---- */
 
-static uint64_t count_keys(struct slice keyspace_info)
-{
-    uint64_t total = 0;
-    while (keyspace_info.size > 0) {
-        struct slice line = text_split(&keyspace_info, '\n'); /* db0:keys=1,expires=0 */
-        uint64_t count = 0;
-        (void)text_split(&line, '=');
-        total += number_parse_digits(text_split(&line, ','), &count) ? count : 0;
-    }
-    return total;
-}
-
 /* If a side does not respond, fails the feed's channel, so that the follower reconnects. */
 static bool check_source_has_keys(struct follower *follower)
 {
@@ -176,11 +164,11 @@ static bool check_source_has_keys(struct follower *follower)
     if (!target_demand(target, WORDS("INFO", "keyspace"), &info)) {
         return channel_fail(feed, "%s", target->channel.error);
     }
-    const uint64_t at_cluster = count_keys(info.text);
+    const uint64_t at_cluster = source_count_keys(info.text);
     struct channel source = source_channel(follower->migration, feed->timeout_ms);
     const bool is_counted = channel_open(&source, follower->address) &&
                             channel_demand(&source, WORDS("INFO", "keyspace"), &info);
-    const uint64_t at_source = is_counted ? count_keys(info.text) : 0;
+    const uint64_t at_source = is_counted ? source_count_keys(info.text) : 0;
     channel_close(&source);
     if (!is_counted) {
         return channel_fail(feed, "%s", source.error);

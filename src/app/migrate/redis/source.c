@@ -26,6 +26,18 @@ const char *source_key_problem(struct slice name, uint64_t database)
     return database >= DATABASES ? "kvapp only has the databases 0 to 15" : NULL;
 }
 
+uint64_t source_count_keys(struct slice keyspace_info)
+{
+    uint64_t total = 0;
+    while (keyspace_info.size > 0) {
+        struct slice line = text_split(&keyspace_info, '\n'); /* db0:keys=1,expires=0 */
+        uint64_t count = 0;
+        (void)text_split(&line, '=');
+        total += number_parse_digits(text_split(&line, ','), &count) ? count : 0;
+    }
+    return total;
+}
+
 /* ---- talking to a primary ---- */
 
 bool shard_fail(const struct shard *shard)
@@ -142,19 +154,6 @@ bool source_find_change_stream(struct channel *channel, struct buf *name)
     return is_read || migrate_fail("%s", channel->error);
 }
 
-/* Takes the text of INFO keyspace, which has a line for each database that is not empty. */
-static bool lists_keys(struct slice lines, bool has_change_stream)
-{
-    while (lines.size > 0) {
-        const struct slice line = text_split(&lines, '\n');
-        if (slice_has_prefix(line, slice_of_string("db")) &&
-            !(has_change_stream && slice_has_prefix(line, slice_of_string("db0:keys=1,")))) {
-            return true;
-        }
-    }
-    return false;
-}
-
 bool source_cluster_is_empty(struct source *source, bool *ret_is_empty)
 {
     struct migration *migration = source->migration;
@@ -173,7 +172,7 @@ bool source_cluster_is_empty(struct source *source, bool *ret_is_empty)
     if (!target_demand(&migration->target, WORDS("INFO", "keyspace"), &reply)) {
         return migrate_fail_at_target(migration);
     }
-    *ret_is_empty = !has_functions && !lists_keys(reply.text, has_change_stream);
+    *ret_is_empty = !has_functions && source_count_keys(reply.text) <= (has_change_stream ? 1 : 0);
     return true;
 }
 

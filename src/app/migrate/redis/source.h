@@ -33,6 +33,9 @@ bool source_rediscover(struct source *source);
 /* Returns why kvapp cannot store a key with this name and database, or NULL. */
 const char *source_key_problem(struct slice name, uint64_t database);
 
+/* Returns the number of keys in all databases, from the text of INFO keyspace. */
+uint64_t source_count_keys(struct slice keyspace_info);
+
 /* The functions below print why they fail. */
 
 /* Reloads the shards' links from the cluster. */
