@@ -204,7 +204,7 @@ static void the_largest_delivery_count_agrees_during_an_upgrade(void **state)
 {
     struct world *world = *state;
     (void)execute_line(&world->driver, "xadd s 1-0 field value");
-    (void)execute_line(&world->driver, "xgroup|create s g 0");
+    (void)execute_line(&world->driver, "xgroup|create create s g 0");
     (void)execute_line(&world->driver, "xclaim s g a 0 1-0 force retrycount 9223372036854775807");
     fork_store(world);
     kv_fork_limit(world->fork, &(struct memory_budget){.weight_max = UINT32_MAX},
