@@ -51,10 +51,9 @@ void kv_fork_begin(struct kv *fork, uint64_t time_ms)
     fork->store.notes->refusal = (struct reply){0};
 }
 
-void kv_fork_limit(struct kv *fork, const struct memory_budget *budget, uint32_t level)
+void kv_fork_limit(struct kv *fork, const struct memory_budget *budget)
 {
     fork->store.budget = *budget;
-    fork->store.notes->logs_budget = level >= LEVEL_BUDGETS;
     fork->store.weight_before = map_weight(&fork->store.map);
     fork->store.map.keeps_old_root = true;
 }

@@ -251,9 +251,8 @@ uint64_t kv_weight(const struct kv *kv);
 /* Takes constant time. The caller frees the fork with kv_free. */
 struct kv *kv_fork(const struct kv *kv);
 
-/* Gives a new fork a memory budget for all of its entries, which are logged at this feature level.
- */
-void kv_fork_limit(struct kv *fork, const struct memory_budget *budget, uint32_t level);
+/* Gives a new fork a memory budget for all of its entries. */
+void kv_fork_limit(struct kv *fork, const struct memory_budget *budget);
 
 /* Returns the reply to the write that has exceeded this budget since kv_fork_begin, or NULL. That
  * write may have had its effect, so the fork must be discarded. */

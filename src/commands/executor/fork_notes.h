@@ -10,7 +10,6 @@
 
 struct fork_notes {
     bool is_for_script; /* A script calls the present command, so it cannot wait. */
-    bool logs_budget;   /* The entries get a budget, too. The fork has one at every level. */
     size_t read_room;   /* bytes of the reply to a script's read; 0: LOCAL_REPLY_SIZE_MAX */
     struct buf batches; /* what kv_fork_effects returns */
     uint64_t all_count;

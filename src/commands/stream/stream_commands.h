@@ -113,7 +113,8 @@ struct stream_message message_of(struct store *store, const struct idempotence *
 /* ---- stream_claim.c: the memory of deliveries ---- */
 
 /* Returns a count of deliveries after one more. From level 8 on, it stays at INT64_MAX, with which
- * XNACK FATAL marks an entry. */
+ * XNACK FATAL marks an entry. Scripts are an exception: their log entries have no budget, so they
+ * are applied like those of older levels. */
 uint64_t one_more_delivery(const struct store *store, uint64_t deliveries);
 
 /* Whether the row is XREADGROUP, XCLAIM, XAUTOCLAIM or XNACK. These are allowed when memory is

@@ -185,7 +185,7 @@ void step_script(struct run *run)
     const uint64_t digest = kv_digest(run->leader);
     const struct memory_budget budget = choose_budget(run);
     struct kv *fork = kv_fork(run->leader);
-    kv_fork_limit(fork, &budget, run->level);
+    kv_fork_limit(fork, &budget);
     kv_fork_begin(fork, run->time_ms);
     const size_t replies_size = run_script(run, fork);
     CHECK(kv_digest(run->leader) == digest);

@@ -200,15 +200,14 @@ static void a_short_reply_that_omits_a_large_entry_needs_its_room(void **state)
     free(value);
 }
 
-static void the_largest_delivery_count_agrees_during_an_upgrade(void **state)
+static void fork_and_store_agree_on_the_largest_delivery_count(void **state)
 {
     struct world *world = *state;
     (void)execute_line(&world->driver, "xadd s 1-0 field value");
     (void)execute_line(&world->driver, "xgroup|create create s g 0");
     (void)execute_line(&world->driver, "xclaim s g a 0 1-0 force retrycount 9223372036854775807");
     fork_store(world);
-    kv_fork_limit(world->fork, &(struct memory_budget){.weight_max = UINT32_MAX},
-                  LEVEL_BUDGETS - 1);
+    kv_fork_limit(world->fork, &(struct memory_budget){.weight_max = UINT32_MAX});
     static const char *const arguments[] = {"s", "g", "b", "0", "1-0"};
     struct words claim = words_begin("xclaim");
     for (size_t i = 0; i < sizeof arguments / sizeof arguments[0]; i++) {
@@ -228,7 +227,7 @@ int main(void)
         TEST(only_writes_that_change_something_are_effects),
         TEST(effects_that_do_not_fit_one_batch_become_several),
         TEST(a_short_reply_that_omits_a_large_entry_needs_its_room),
-        TEST(the_largest_delivery_count_agrees_during_an_upgrade),
+        TEST(fork_and_store_agree_on_the_largest_delivery_count),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
