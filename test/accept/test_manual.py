@@ -186,7 +186,8 @@ def redis_rs_goes_on_with_sentinel(env):
 @case(timeout=BUILD_S)
 def jedis_uses_its_copy_until_the_key_is_written(env):
     cluster = env.cluster()
-    words = libraries.java(env, source(cluster, "Client-side caching with Jedis", "Cache.java.in"), JEDIS)
+    code = source(cluster, "Client-side caching with Jedis", "Cache.java.in")
+    words = libraries.java(env, code, JEDIS)
     program = Program(env, words)
     for server in cluster.servers:
         value = "from-%d" % server.id
