@@ -24,7 +24,7 @@ enum { STREAM_COMMANDS_MAX = LIMIT(100 * 1000, 32) };
 
 struct comparison {
     struct emitter *out;
-    uint64_t commands_before; /* that `out` had at the start */
+    uint64_t commands_before; /* the number of commands in `out` when the comparison began */
     struct emitter_key key;
     struct stream before;
     struct stream after;

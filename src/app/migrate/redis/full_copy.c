@@ -155,7 +155,7 @@ static bool load(struct copy *copy)
 
 /* ---- replacing a complete copy ---- */
 
-/* If a side does not respond, fails the feed's channel, so that the follower reconnects. */
+/* If either INFO request fails, the feed is marked as broken so that the follower reconnects. */
 static bool check_source_has_keys(struct follower *follower)
 {
     struct channel *feed = &follower->feed.channel;
@@ -182,8 +182,8 @@ static bool check_source_has_keys(struct follower *follower)
                         at_source, at_cluster);
 }
 
-/* If the source fails, the cluster's copy may be the only one left. So a complete copy is not
- * deleted before the whole new file has arrived, or for a source that has restarted empty. */
+/* If the source fails, the cluster's copy may be the only one left. Keep a complete copy until the
+ * new RDB file has arrived, and do not replace it if the source has lost most of its keys. */
 static bool may_replace(struct follower *follower)
 {
     if (!applier_drain(&follower->applier)) {

@@ -2,7 +2,7 @@
 
 enum { SETTING_SIZE = 1024 };
 
-/* A setting that the server does not have is empty. */
+/* An unknown setting yields an empty string. Returns false if the value cannot be read in full. */
 static bool read_setting(struct shard *shard, const char *name, char ret_value[SETTING_SIZE])
 {
     struct response reply = {0};

@@ -33,7 +33,7 @@ struct verification {
     struct scan scan;
     struct source *source;
     struct shard *shard;
-    struct buf change_stream; /* its key at the scanned side, or empty; it is not replicated */
+    struct buf change_stream; /* the key to skip because it is not replicated; may be empty */
     struct suspect *suspects;
     size_t suspect_count;
     uint64_t key_count;
