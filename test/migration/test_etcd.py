@@ -31,6 +31,7 @@ ETCD = os.environ.get("KVAPP_TEST_ETCD", "etcd")
 ALL = {1: b"\0", 2: b"\0"}
 FOLLOWING = "the cluster follows a source, and takes no other writes"
 COMPACTED = "etcdserver: mvcc: required revision has been compacted"
+RAISES_ALARM = re.compile(rb"\x08\x01\x10.{9}\x18\x02", re.DOTALL)
 
 
 class Etcd:
@@ -71,34 +72,27 @@ class Etcd:
 
 
 class Relay:
-    """Passes connections to etcd, but holds the response to a cut-over's alarm until `release`."""
+    """Passes connections to etcd, and calls a function before it forwards each chunk of data."""
 
-    RAISES_ALARM = re.compile(rb"\x08\x01\x10.{9}\x18\x02", re.DOTALL)
-
-    def __init__(self, env: Environment, source: Etcd) -> None:
+    def __init__(self, env: Environment, source: Etcd, on_response: Callable[[bytes], Any],
+                 on_request: Callable[[bytes], Any] = lambda _: None) -> None:
         self.target = (HOST, int(source.client_address.split(":")[1]))
         self.listener = socket.create_server((HOST, env.ports.take()))
         self.url = "etcd://%s:%d" % self.listener.getsockname()
-        self.is_open = threading.Event()
-        self.release()
+        self.on_request, self.on_response = on_request, on_response
         threading.Thread(target=self.accept, daemon=True).start()
-
-    def release(self) -> None:
-        self.is_open.set()
 
     def accept(self) -> None:
         while True:
             client, server = self.listener.accept()[0], socket.create_connection(self.target)
-            for ends in ((client, server, True), (server, client, False)):
+            for ends in ((client, server, self.on_request), (server, client, self.on_response)):
                 threading.Thread(target=self.forward, args=ends, daemon=True).start()
 
-    def forward(self, source: socket.socket, target: socket.socket, has_requests: bool) -> None:
+    @staticmethod
+    def forward(source: socket.socket, target: socket.socket, hook: Callable[[bytes], Any]) -> None:
         with contextlib.suppress(OSError), source:
             while data := source.recv(65536):
-                if not has_requests:
-                    self.is_open.wait()
-                elif self.RAISES_ALARM.search(data):
-                    self.is_open.clear()
+                hook(data)
                 target.sendall(data)
             target.shutdown(socket.SHUT_RDWR)
 
@@ -210,6 +204,26 @@ def revisions_leases_and_acknowledged_writes_survive_the_cut_over(env: Environme
 
 
 @case(timeout=120)
+def a_follower_may_overtake_the_revision_that_another_command_has_read(env: Environment) -> None:
+    cluster = env.cluster(size=1)
+    with Etcd(env) as source:
+        old, new = rpc.Client(source), rpc.Client(cluster.servers[0])
+        first = old.put(b"a", b"1")
+        with following(env, cluster, source.url) as follower:
+            def overtake(_: bytes) -> None:
+                if follower.process.poll() is None:
+                    revision = old.put(b"a", b"1")
+                    wait_until(lambda: follower.process.poll() is not None or
+                               contents(new)[0] >= revision, 40, "the follower copies a write")
+
+            relay = Relay(env, source, on_response=overtake)
+            for mode in ("--check", "--verify", "--cut-over"):
+                migrate(env, cluster, relay.url, mode)
+        expect(contents(old)[0] > first, "no write has overtaken a response")
+        expect_equal(contents(new), contents(old))
+
+
+@case(timeout=120)
 def following_resumes_after_failures_and_copies_again_after_a_compaction(env: Environment) -> None:
     cluster = env.cluster()
     with Etcd(env) as source:
@@ -250,7 +264,10 @@ def a_failed_cut_over_explains_its_state_and_can_be_repeated(env: Environment) -
     cluster = env.cluster(size=1)
     server = cluster.servers[0]
     with Etcd(env) as source:
-        old, relay = rpc.Client(source), Relay(env, source)
+        old, may_respond = rpc.Client(source), threading.Event()
+        may_respond.set()
+        relay = Relay(env, source, on_response=lambda _: may_respond.wait(),
+                      on_request=lambda data: RAISES_ALARM.search(data) and may_respond.clear())
 
         def accepts_writes(client: rpc.Client) -> bool:
             return rpc.error_of(client.put, b"a", b"1") is None
@@ -258,9 +275,9 @@ def a_failed_cut_over_explains_its_state_and_can_be_repeated(env: Environment) -
         def fail(fault: Callable[[Migrate], Any], *words: str) -> Migrate:
             """Injects a fault while etcd is fenced and the cluster still follows it."""
             cut_over = Migrate(env, cluster, relay.url, "--cut-over", *words)
-            wait_until(lambda: not relay.is_open.is_set() and not accepts_writes(old), 30, "alarm")
+            wait_until(lambda: not may_respond.is_set() and not accepts_writes(old), 30, "alarm")
             fault(cut_over)
-            relay.release()
+            may_respond.set()
             return cut_over
 
         def take_over(_: Migrate) -> None:

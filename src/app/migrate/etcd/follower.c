@@ -475,6 +475,10 @@ bool etcd_follower_resume(struct etcd_follower *follower)
         return fail_taken_over(follower);
     }
     follower->link = stored;
+    /* Until the takeover, another follower could advance past the revision that was last read. */
+    if (!etcd_source_probe(&follower->source, 0)) {
+        return false;
+    }
     const struct position position = position_of(follower);
     if (stored.position[0] != '\0' &&
         (!position.is_of_source || position.revision > follower->source.revision)) {
