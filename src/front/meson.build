@@ -36,7 +36,7 @@ front_redis_lib = static_library(
     'redis/pubsub/pubsub.c', 'redis/pubsub/pubsub_events.c', 'redis/pubsub/pubsub_peers.c',
     'redis/pubsub/script_messages.c', 'redis/replies.c', 'redis/script_host.c', 'redis/sentinel.c',
     'redis/replication/backlog.c', 'redis/replication/cmd_replication.c',
-    'redis/replication/full_copy.c', 'redis/replication/handshake.c', 'redis/replication/replica.c',
+    'redis/replication/full_sync.c', 'redis/replication/handshake.c', 'redis/replication/replica.c',
     'redis/replication/report.c', 'redis/replication/stream.c',
     'redis/sentinel_role.c', 'redis/server/client_limits.c', 'redis/server/cmd_admin.c',
     'redis/server/cmd_config.c', 'redis/server/cmd_debug.c', 'redis/server/config_of_cluster.c',

@@ -202,8 +202,8 @@ class Migration:
         self.migrate.wait_for("caught up")
         self.primary = self.redis.address
         self.run_stage("after the rollback", seconds / 10, [])
-        full_copies = [info(server.client_address, "sync_full") for server in self.cluster.servers]
-        expect_equal((self.redis.info("sync_full"), set(full_copies)), ("1", {"0"}), "full copies")
+        full_syncs = [info(server.client_address, "sync_full") for server in self.cluster.servers]
+        expect_equal((self.redis.info("sync_full"), set(full_syncs)), ("1", {"0"}), "full syncs")
         self.cluster.wait_equal()
 
 

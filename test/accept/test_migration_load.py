@@ -109,7 +109,7 @@ def sidekiq_works_through_a_cut_over(env: Environment) -> None:
     visitors = Visitors(env, name.address)
 
     begun = time.monotonic()
-    migrate = Migrate(env, cluster, redis.url).wait_for("starting a full copy")
+    migrate = Migrate(env, cluster, redis.url).wait_for("starting a full sync")
     migrate.process.send_signal(signal.SIGSTOP)
     time.sleep(SESSION_MS / 1000)  # The sessions in the RDB file expire before they are loaded.
     migrate.process.send_signal(signal.SIGCONT)
@@ -160,7 +160,7 @@ def it_keeps_up_with_half_of_the_clusters_own_rate(env: Environment) -> None:
         run_sets(redis.address)
         wait_committed(redis, cluster)
         followed.append(SETS / (time.monotonic() - begun))
-        expect_equal(migrate.output().count("starting a full copy"), 1, "full copies")
+        expect_equal(migrate.output().count("starting a full sync"), 1, "full syncs")
         resp.ask(cluster.wait_leader().client_address, "KV.FOLLOW", "STOP")
         migrate.expect_exit(0)
     print(f"# SETs per second: {max(own):.0f} from clients, {max(followed):.0f} from a source")

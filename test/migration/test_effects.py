@@ -104,7 +104,7 @@ class Pair:
                 what, key, found.get(key), wanted.get(key)))
         expect_equal(int(info(self.replica)["unexpected_error_replies"]), errors,
                      what + ": commands that failed at the replica")
-        expect_equal(info(self.primary)["sync_full"], "1", "full copies")
+        expect_equal(info(self.primary)["sync_full"], "1", "full syncs")
 
 
 @contextlib.contextmanager

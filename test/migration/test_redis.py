@@ -109,7 +109,7 @@ def it_resumes_after_failures_and_no_write_is_lost_in_either_direction(env: Envi
     for _ in range(50):
         first, last = resp.ask(cluster.running[0].client_address, "MGET", "{t}a", "{t}b")
         expect_equal(first, last, "the two halves of a transaction")
-    expect_equal(redis.info("sync_full"), "1", "full copies")
+    expect_equal(redis.info("sync_full"), "1", "full syncs")
 
     Migrate(env, cluster, redis.url, "--cut-over").expect_exit(0, "--roll-back is possible")
     migrate.expect_exit(0, "no longer follows")
@@ -151,14 +151,14 @@ def a_lost_backlog_causes_a_new_copy_and_a_promoted_replica_does_not(env: Enviro
 
 
 @case(timeout=60)
-def a_full_copy_survives_a_broken_link_and_a_failover(env: Environment) -> None:
+def a_full_sync_survives_a_broken_link_and_a_failover(env: Environment) -> None:
     cluster, redis = env.cluster(), Redis(env, "--rdb-key-save-delay", "20")
     address = cluster.followers()[0].client_address
     redis.send(("DEBUG", "POPULATE", 20000, "key", 300), ("SET", "session", 1, "PX", 100000))
-    migrate = Migrate(env, cluster, redis.url).wait_for("starting a full copy")
+    migrate = Migrate(env, cluster, redis.url).wait_for("starting a full sync")
     wait_until(lambda: resp.ask(address, "DBSIZE") > 0, 30, "the first keys")
     redis.ask("CLIENT", "KILL", "TYPE", "replica")
-    migrate.wait_for("starting a full copy", 2)
+    migrate.wait_for("starting a full sync", 2)
     redis.send(("PERSIST", "session"), ("DEL", "key:1"))
     cluster.wait_leader().kill()
     migrate.wait_for("caught up")
@@ -292,7 +292,7 @@ def a_standby_site_resumes_at_any_server_and_takes_over(env: Environment) -> Non
     expect_equal(resp.ask(standby.servers[0].client_address, "INCR", "{t}b"), load.acknowledged + 1,
                  "writes at the cut-over")
     expect_equal([info(server.client_address, "sync_full") for server in survivors], ["0", "0"],
-                 "full copies")
+                 "full syncs")
 
 
 @case()

@@ -254,14 +254,14 @@ def a_slow_replica_is_dropped_and_repeated_copies_are_delayed(env: Environment) 
             connection, replid = raw_replica(server, "PSYNC", replid, 1)
             with connection:
                 wait_until(is_dropped, 20, "the replica is dropped")
-            expect_equal("the next full copy waits 1 s" in server.log(), is_delayed, "the delay")
+            expect_equal("the next full sync waits 1 s" in server.log(), is_delayed, "the delay")
     expect("too far behind" in server.log(), "the log says why")
     raw_replica(server, "PSYNC", replid, 1)[0].close()
     expect_equal(syncs(server), (3, 0), "full and partial syncs")
 
 
 @case(timeout=60)
-def a_write_above_the_buffer_limit_needs_no_full_copy(env: Environment) -> None:
+def a_write_above_the_buffer_limit_needs_no_full_sync(env: Environment) -> None:
     cluster = env.cluster(arguments=["--repl-backlog-size", "64K"])
     first, second = cluster.wait_leader(), cluster.followers()[0]
     for server in cluster.servers:

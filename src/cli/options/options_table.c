@@ -733,7 +733,7 @@ const struct option option_table[OPTION_COUNT] = {
             RANGE(1, INT64_MAX),
             .initial = "16M",
             .help = "How much of the replication stream this server keeps, so that Redis replicas "
-                    "can resume without a full copy. Unused while the cluster has no replicas.",
+                    "can resume without a full sync. Unused while the cluster has no replicas.",
         },
     [OPTION_LATENCY_MONITOR_THRESHOLD] =
         {
@@ -970,7 +970,7 @@ const struct option option_table[OPTION_COUNT] = {
             .help = "Overwrite existing keys and function libraries. By default, they are left "
                     "unchanged.",
             .other_owners = OWNER_MIGRATE,
-            .other_help = "Delete the cluster's data and start with a full copy. Required if the "
+            .other_help = "Delete the cluster's data and start with a full sync. Required if the "
                           "cluster is not empty, or if an earlier migration has failed.",
         },
     [OPTION_SKIP_MODULES] =

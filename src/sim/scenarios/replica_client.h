@@ -3,7 +3,7 @@
  *
  * Whatever a server sends under a replication id and offset must equal the effects of the committed
  * entries, as the reference state machine has them. So all servers send the same bytes, and none of
- * an uncommitted write. The replica skips the RDB file of a full copy.
+ * an uncommitted write. The replica skips the RDB file of a full sync.
  */
 #ifndef SIM_SCENARIOS_REPLICA_CLIENT_H
 #define SIM_SCENARIOS_REPLICA_CLIENT_H

@@ -241,7 +241,7 @@ static bool check_settings(struct check *check)
         replica_buffer_limit(response_field(reply, "client-output-buffer-limit").text);
     if (limit != 0 && limit / MIB < OUTPUT_BUFFER_MIB_MIN) {
         migrate_say("Warning: %s drops a replica with %" PRIu64 " MiB of unread writes, which a "
-                    "full copy may exceed. Increase its client-output-buffer-limit.",
+                    "full sync may exceed. Increase its client-output-buffer-limit.",
                     shard->address, limit / MIB);
     }
     if (!shard_demand(shard, WORDS("INFO"), &reply)) {
@@ -250,7 +250,7 @@ static bool check_settings(struct check *check)
     const uint64_t backlog = response_info_number(reply.text, "repl_backlog_size");
     if (backlog / MIB < BACKLOG_MIB_MIN && !check->source->uses_scan) {
         migrate_say("Warning: the backlog of %s has only %" PRIu64 " MiB, so a short interruption "
-                    "may need a new full copy. Fix: CONFIG SET repl-backlog-size 256mb",
+                    "may need a new full sync. Fix: CONFIG SET repl-backlog-size 256mb",
                     shard->address, backlog / MIB);
     }
     check->memory += response_info_number(reply.text, "used_memory_dataset");

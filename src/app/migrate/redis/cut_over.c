@@ -34,7 +34,7 @@ static bool check_links(struct source *source)
                                 "migration again with --replace");
         }
         if (position_parse(link->position).id[0] == '\0' && mirror_token(link->position) == NULL) {
-            return migrate_fail("the full copy is not finished; wait until it has caught up");
+            return migrate_fail("the full sync is not finished; wait until it has caught up");
         }
         if (!shard_await_cluster(source, &source->shards[i])) {
             return false;

@@ -5,7 +5,7 @@
  *     PSYNC ─► +FULLRESYNC id offset ─► the RDB file ─► the stream
  *          └─► +CONTINUE [id] ──────────────────────► the stream
  *
- * The file's unread bytes survive a reconnection, unless the source demands a full copy.
+ * The file's unread bytes survive a reconnection, unless the source demands a full sync.
  */
 #ifndef APP_MIGRATE_REDIS_FEED_H
 #define APP_MIGRATE_REDIS_FEED_H

@@ -2,7 +2,7 @@
  * Starts or resumes a migration, and runs one follower per primary, each in its own thread.
  *
  * The shards of a Redis Cluster share the keyspace, and nothing can delete only one shard's keys.
- * So if one shard needs a full copy, all followers stop, and all shards are copied again.
+ * So if one shard needs a full sync, all followers stop, and all shards are copied again.
  */
 #include "app/migrate/redis/follower.h"
 

@@ -79,7 +79,7 @@ static bool copy(struct follower *follower)
         migrate_say("%s cannot resume, so all shards are copied again", follower->address);
         return applier_end(applier, LINK_NEEDS_COPY);
     }
-    migrate_say("%s: starting a full copy%s", follower->address,
+    migrate_say("%s: starting a full sync%s", follower->address,
                 follower->position.id[0] == '\0'
                     ? ""
                     : ", because the source cannot resume. If it has not restarted, increase its "

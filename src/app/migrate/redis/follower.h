@@ -1,7 +1,7 @@
 /*
  * Follows one primary:
  *
- *     feed ─► temporary file ─► full_copy.c, then stream.c ─► applier ─► the cluster
+ *     feed ─► temporary file ─► full_sync.c, then stream.c ─► applier ─► the cluster
  *       ▲                                                        │
  *       └────────────── ACK of the committed offset ◄────────────┘
  */
@@ -25,13 +25,13 @@ struct follower {
     bool is_kvapp;        /* Any of the URL's servers can continue the stream. */
     const struct migration *migration;
     const char *address;   /* of the server in use */
-    size_t declined_count; /* full copies that were declined since the last connection */
+    size_t declined_count; /* full syncs that were declined since the last connection */
     struct feed feed;
     struct applier applier;
     struct position position; /* of the commands given to the applier */
     struct stream_input input;
-    uint64_t key_count;  /* of the current full copy */
-    uint64_t copy_count; /* transactions of all full copies, for their positions */
+    uint64_t key_count;  /* of the current full sync */
+    uint64_t copy_count; /* transactions of all full syncs, for their positions */
     char announced[ADDRESS_SIZE_MAX];
     bool has_caught_up;
     bool is_quiet;
@@ -46,7 +46,7 @@ enum link_end follower_run(struct follower *follower, struct migration *migratio
 /* Handles replies, acknowledges and reports progress. Returns false if the link has ended. */
 bool follower_poll(struct follower *follower);
 
-/* full_copy.c: replaces the cluster's data with the RDB file that the feed receives. Returns false
+/* full_sync.c: replaces the cluster's data with the RDB file that the feed receives. Returns false
  * if the link has ended or the source's connection was lost. */
 bool follower_copy(struct follower *follower);
 

@@ -316,7 +316,7 @@ enum link_end mirror_run(struct source *source)
     applier_init(&mirror.applier, &migration->target, &shard->link);
     mirror_once(&mirror, shard);
     while (applier_poll(&mirror.applier)) {
-        migrate_say("%s: the connection was lost; starting a full copy", shard->address);
+        migrate_say("%s: the connection was lost; starting a full sync", shard->address);
         (void)channel_sleep(migration->io, RETRY_MS);
         mirror_once(&mirror, shard);
     }

@@ -1,6 +1,6 @@
 /*
  * The position of a Redis link is "REPLID OFFSET DB". Servers parse it at a cut-over. Any other
- * text means that the full copy is incomplete.
+ * text means that the full sync is incomplete.
  */
 #ifndef APP_MIGRATE_REDIS_POSITION_H
 #define APP_MIGRATE_REDIS_POSITION_H

@@ -77,7 +77,7 @@ static bool store_position(struct source *source)
     }
     const uint64_t first = response_info_number(info.text, "second_repl_offset");
     if (first == 0 || !position_set_id(&start, info_field(info.text, "master_replid"))) {
-        return true; /* Without a position, following starts with a full copy. */
+        return true; /* Without a position, following starts with a full sync. */
     }
     char text[TARGET_TEXT_SIZE];
     struct applier applier;

@@ -193,7 +193,7 @@ static const struct command_row rows[] = {
      .flags = ROW_ADMIN | ROW_NOSCRIPT | ROW_NO_MULTI | ROW_BEGINS_BATCH,
      .group = "server",
      .since = "2.8.0",
-     .complexity = "O(N) for N keys if a full copy is needed",
+     .complexity = "O(N) for N keys if a full sync is needed",
      .summary = "Makes the connection a replica, which resumes if it can",
      .syntax = "replicationid offset:integer",
      .redis = HANDLER(.execute = cmd_psync)},

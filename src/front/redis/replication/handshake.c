@@ -148,11 +148,11 @@ static void begin_copy(struct replica *replica)
         replica_send(replica, slice_of_string(line));
     }
     join(replica, REPLICA_COPYING, stream->backlog.end);
-    replica->copy = full_copy_new(front, &replica->options);
+    replica->copy = full_sync_new(front, &replica->options);
     replication->copy_count++;
     replication->full_syncs++;
     replication->refused_partial_syncs += replica->handshake.id[0] != '\0';
-    TRACE(front->trace, TRACE_INFO, "sending a full copy to the replica %s:%u%s", replica->host,
+    TRACE(front->trace, TRACE_INFO, "sending a full sync to the replica %s:%u%s", replica->host,
           replica->port,
           replica->handshake.id[0] != '\0' ? ", whose position is not in the backlog" : "");
 }

@@ -68,7 +68,7 @@ static void release_copy(struct replica *replica)
 /* Frees a part of the newest copy that is no longer sent. */
 static void free_old_copy(struct replication *replication)
 {
-    if (full_copy_free_step(replication->old_copies[replication->old_copy_count - 1])) {
+    if (full_sync_free_step(replication->old_copies[replication->old_copy_count - 1])) {
         replication->old_copy_count--;
         replication->copy_count--;
     }
@@ -87,7 +87,7 @@ void replica_end(struct replica *replica)
     connection_end(replica->connection);
 }
 
-/* Doubles the delay if a full copy has begun since the previous drop, and that was recent. */
+/* Doubles the delay if a full sync has begun since the previous drop, and that was recent. */
 static void back_off(const struct front *front)
 {
     struct replication *replication = front->redis->replication;
@@ -103,7 +103,7 @@ static void back_off(const struct front *front)
                                      .delay_ms = repeats ? least(doubled_ms, BACKOFF_MS_MAX) : 0};
     if (repeats) {
         TRACE(front->trace, TRACE_WARN,
-              "replicas keep starting over, so the next full copy waits %" PRIu64 " s",
+              "replicas keep starting over, so the next full sync waits %" PRIu64 " s",
               backoff->delay_ms / 1000);
     }
 }
@@ -159,7 +159,7 @@ static const char *find_problem(struct replica *replica)
     }
     if (client_memory_is_needed(front->node) &&
         (replica->copy != NULL || unsent_size(replica) > backlog_size_max(front))) {
-        return "memory is short, and its full copy or a large write for it takes memory";
+        return "memory is short, and its full sync or a large write for it takes memory";
     }
     const uint64_t alive_ms = larger(replica->progress_ms, replica->connection->active_us / 1000);
     if (front_now_ms(front) > alive_ms + replication->timeout_ms) {
@@ -191,11 +191,11 @@ static void send_copy(struct replica *replica)
     if (room_of(replica) == 0) {
         return;
     }
-    if (full_copy_is_silent(replica->copy)) {
+    if (full_sync_is_silent(replica->copy)) {
         keep_alive(replica);
     }
     struct slice bytes;
-    const enum copy_result result = full_copy_next(replica->copy, &bytes);
+    const enum copy_result result = full_sync_next(replica->copy, &bytes);
     if (bytes.size > 0) {
         replica_send(replica, bytes);
     }

@@ -9,7 +9,7 @@
 #ifndef FRONT_REDIS_REPLICATION_REPLICA_H
 #define FRONT_REDIS_REPLICATION_REPLICA_H
 
-#include "front/redis/replication/full_copy.h"
+#include "front/redis/replication/full_sync.h"
 #include "front/redis/replication/replication.h"
 #include "front/redis/replication/stream.h"
 
@@ -42,7 +42,7 @@ struct replica {
     unsigned port;
     struct copy_options options;
     struct handshake handshake;
-    struct full_copy *copy; /* while COPYING */
+    struct full_sync *copy; /* while COPYING */
     uint64_t generation;    /* of the stream */
     uint64_t offset;        /* of the next byte to send */
     uint64_t acked_offset;
@@ -54,7 +54,7 @@ struct replica {
 
 enum { COPIES_MAX = 4 }; /* Each takes a part of every turn. Other replicas wait. */
 
-/* Delays full copies while replicas keep being dropped, since each one would start over. */
+/* Delays full syncs while replicas keep being dropped, since each one would start over. */
 struct copy_backoff {
     uint64_t dropped_ms; /* when the last replica was dropped, */
     uint64_t full_syncs; /* and how many copies had begun by then */
@@ -66,7 +66,7 @@ struct replication {
     struct replication_stream stream;
     struct list replicas;
     struct caller caller; /* for handshakes; the id of a request is that of its client */
-    struct full_copy *old_copies[COPIES_MAX]; /* being freed, a part in each turn */
+    struct full_sync *old_copies[COPIES_MAX]; /* being freed, a part in each turn */
     size_t old_copy_count;
     size_t copy_count; /* including the old ones */
     struct copy_backoff backoff;

@@ -143,7 +143,7 @@ void replication_write_metrics(const struct front *front, struct buf *out)
     metric_gauge(out, "kvapp_redis_backlog_bytes",
                  "Bytes of the replication stream that this server keeps in memory.",
                  backlog->end - backlog->begin);
-    metric_counter(out, "kvapp_redis_full_syncs_total", "Full copies begun for Redis replicas.",
+    metric_counter(out, "kvapp_redis_full_syncs_total", "Full syncs started for Redis replicas.",
                    replication->full_syncs);
     metric_counter(out, "kvapp_redis_partial_syncs_total",
                    "Redis replicas that resumed from the backlog.", replication->partial_syncs);

@@ -5,13 +5,13 @@
  *     $EOF:mark CR LF │ file │ mark      if the replica has announced "capa eof"
  *     $size CR LF │ file                 otherwise; the file is written twice to learn its size
  */
-#ifndef FRONT_REDIS_REPLICATION_FULL_COPY_H
-#define FRONT_REDIS_REPLICATION_FULL_COPY_H
+#ifndef FRONT_REDIS_REPLICATION_FULL_SYNC_H
+#define FRONT_REDIS_REPLICATION_FULL_SYNC_H
 
 #include "base/bytes.h"
 
 struct front;
-struct full_copy;
+struct full_sync;
 
 /* What a client has asked for with REPLCONF. */
 struct copy_options {
@@ -30,16 +30,16 @@ enum copy_result {
 };
 
 /* Freezes the state. view_map must not be NULL. */
-struct full_copy *full_copy_new(struct front *front, const struct copy_options *options);
+struct full_sync *full_sync_new(struct front *front, const struct copy_options *options);
 
 /* Works for about a millisecond, and returns the next bytes, if there are any yet. They are valid
  * until the next call. */
-enum copy_result full_copy_next(struct full_copy *copy, struct slice *ret_bytes);
+enum copy_result full_sync_next(struct full_sync *copy, struct slice *ret_bytes);
 
 /* Whether nothing has been returned yet, so that newlines may keep the connection alive. */
-bool full_copy_is_silent(const struct full_copy *copy);
+bool full_sync_is_silent(const struct full_sync *copy);
 
 /* Stops the copy, and frees a part of it. Returns true when it is gone. */
-bool full_copy_free_step(struct full_copy *copy);
+bool full_sync_free_step(struct full_sync *copy);
 
 #endif

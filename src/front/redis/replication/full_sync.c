@@ -1,4 +1,4 @@
-#include "front/redis/replication/full_copy.h"
+#include "front/redis/replication/full_sync.h"
 
 #include "base/memory.h"
 #include "base/pause.h"
@@ -18,7 +18,7 @@ enum {
     VALUE_COPIES = 3, /* of a list or stream while it is serialized, at worst */
 };
 
-struct full_copy {
+struct full_sync {
     struct front *front;
     struct kv *frozen;
     struct dump_file file;
@@ -36,12 +36,12 @@ struct full_copy {
 
 static void on_budget_spent(struct pauser *pauser)
 {
-    fiber_pause(CONTAINER_OF(pauser, struct full_copy, pauser)->fiber);
+    fiber_pause(CONTAINER_OF(pauser, struct full_sync, pauser)->fiber);
 }
 
 static bool yield_bytes(struct dump_file *file, struct slice bytes)
 {
-    struct full_copy *copy = CONTAINER_OF(file, struct full_copy, file);
+    struct full_sync *copy = CONTAINER_OF(file, struct full_sync, file);
     copy->pending = bytes;
     copy->has_yielded = true;
     fiber_pause(copy->fiber);
@@ -51,17 +51,17 @@ static bool yield_bytes(struct dump_file *file, struct slice bytes)
 static bool discard_bytes(struct dump_file *file, struct slice bytes)
 {
     (void)bytes;
-    return !CONTAINER_OF(file, struct full_copy, file)->is_stopped;
+    return !CONTAINER_OF(file, struct full_sync, file)->is_stopped;
 }
 
 static bool admits(struct dump_file *file, uint64_t weight)
 {
-    const struct full_copy *copy = CONTAINER_OF(file, struct full_copy, file);
+    const struct full_sync *copy = CONTAINER_OF(file, struct full_sync, file);
     return !copy->is_stopped &&
            weight <= client_memory_request_room(copy->front->memory) / VALUE_COPIES;
 }
 
-static bool write_with_size(struct full_copy *copy)
+static bool write_with_size(struct full_sync *copy)
 {
     const struct dump_file fresh = copy->file;
     copy->file.write = discard_bytes;
@@ -74,7 +74,7 @@ static bool write_with_size(struct full_copy *copy)
     return yield_bytes(&copy->file, slice_of_string(head)) && dump_file_write(&copy->file);
 }
 
-static bool write_with_mark(struct full_copy *copy)
+static bool write_with_mark(struct full_sync *copy)
 {
     char head[SOURCE_ID_SIZE + 16];
     (void)snprintf(head, sizeof head, "$EOF:%s\r\n", copy->mark);
@@ -88,16 +88,16 @@ static bool write_with_mark(struct full_copy *copy)
 
 static void write_file(void *context)
 {
-    struct full_copy *copy = context;
+    struct full_sync *copy = context;
     const bool is_written = copy->mark[0] == '\0' ? write_with_size(copy) : write_with_mark(copy);
     copy->result = is_written ? COPY_COMPLETE : COPY_LACKS_MEMORY;
 }
 
 /* ---- on the main stack ---- */
 
-struct full_copy *full_copy_new(struct front *front, const struct copy_options *options)
+struct full_sync *full_sync_new(struct front *front, const struct copy_options *options)
 {
-    struct full_copy *copy = memory_new(1, sizeof *copy);
+    struct full_sync *copy = memory_new(1, sizeof *copy);
     copy->front = front;
     copy->frozen = kv_fork(view_keys(front->node));
     /* A replica gets a DEL for each expired key later, and a followed source may still renew it. */
@@ -123,7 +123,7 @@ struct full_copy *full_copy_new(struct front *front, const struct copy_options *
     return copy;
 }
 
-enum copy_result full_copy_next(struct full_copy *copy, struct slice *ret_bytes)
+enum copy_result full_sync_next(struct full_sync *copy, struct slice *ret_bytes)
 {
     copy->pending = slice_of(NULL, 0);
     copy->pauser.budget = STEP_BUDGET;
@@ -139,17 +139,17 @@ enum copy_result full_copy_next(struct full_copy *copy, struct slice *ret_bytes)
     return copy->result;
 }
 
-bool full_copy_is_silent(const struct full_copy *copy)
+bool full_sync_is_silent(const struct full_sync *copy)
 {
     return !copy->has_yielded;
 }
 
-bool full_copy_free_step(struct full_copy *copy)
+bool full_sync_free_step(struct full_sync *copy)
 {
     copy->is_stopped = true;
     if (copy->has_started && copy->result == COPY_CONTINUES) {
         struct slice unused;
-        (void)full_copy_next(copy, &unused); /* The fiber must return, to free its buffers. */
+        (void)full_sync_next(copy, &unused); /* The fiber must return, to free its buffers. */
         return false;
     }
     if (!kv_free_step(copy->frozen, FREE_NODES)) {
