@@ -19,11 +19,11 @@ export function thrashingOf(members) {
     const misses = total(members, (member) => recentCount(member, 'misses'));
     const evictions = most(members, (member) => recentCount(member, 'evictions'));
     const hasLimit = members.some((member) => member.memory?.limit_bytes > 0);
-    return !hasLimit || Math.min(evictions, misses) < THRASHING_MIN || misses <= hits ? null : {
+    const advice = hasLimit ? 'raising maxmemory' : 'adding memory';
+    return Math.min(evictions, misses) < THRASHING_MIN || misses <= hits ? null : {
         problem: 'cache',
         message: `the hit rate is ${formatPercent(100 * hits / (hits + misses))}, with ` +
-            `${formatAmount(evictions, 'eviction')} in the last 15 minutes: consider raising ` +
-            'maxmemory',
+            `${formatAmount(evictions, 'eviction')} in the last 15 minutes: consider ${advice}`,
     };
 }
 

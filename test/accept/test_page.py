@@ -367,6 +367,9 @@ def each_panel_appears_when_its_feature_is_in_use(env: Environment) -> None:
                                + [("GET", "key%d-99" % batch)] * 4)
             browser.wait(HAS_TEXT, ".verdict.warning", "consider raising maxmemory")
             expect(b"most reads miss" in env.client(cluster, "status").stderr, "status agrees")
+            for limit, advice in (("0", "adding memory"), ("64mb", "raising maxmemory")):
+                redis.ask("CONFIG", "SET", "maxmemory", limit)
+                browser.wait(HAS_TEXT, ".verdict.warning", "consider " + advice)
 
             replica.send(resp.encode("SYNC"))  # The first replica has fallen too far behind.
             epoch = start_migration(redis)

@@ -199,7 +199,7 @@ def status_and_top_do_not_count_their_own_connections(env: Environment) -> None:
 
 
 @case()
-def status_suggests_more_memory_only_if_there_is_a_limit(env: Environment) -> None:
+def status_suggests_raising_maxmemory_only_if_it_is_set(env: Environment) -> None:
     cluster = env.cluster(size=1)
     with resp.Connection(cluster.wait_leader().client_address) as client:
         client.pipeline([("SET", number, bytes(1000)) for number in range(3000)] +
@@ -208,7 +208,7 @@ def status_suggests_more_memory_only_if_there_is_a_limit(env: Environment) -> No
         wait_until(lambda: b"raising maxmemory" in env.client(cluster, "status").stderr, 20,
                    "the advice")
         client.ask("CONFIG", "SET", "maxmemory", "0")
-    expect(b"maxmemory" not in env.client(cluster, "status").stderr, "no advice without a limit")
+    expect(b"adding memory" in env.client(cluster, "status").stderr, "the advice without a limit")
 
 
 @case()

@@ -133,10 +133,10 @@ static void print_cache(FILE *out, const struct overview *overview)
                       100 * (double)numbers[OVERVIEW_HITS] / (double)reads);
     }
     print_count(out, ", ", numbers[OVERVIEW_EVICTED], "eviction");
-    if (numbers[OVERVIEW_LIMIT] > 0 && numbers[OVERVIEW_EVICTED] >= THRASHING_MIN &&
-        numbers[OVERVIEW_MISSES] >= THRASHING_MIN &&
+    if (numbers[OVERVIEW_EVICTED] >= THRASHING_MIN && numbers[OVERVIEW_MISSES] >= THRASHING_MIN &&
         numbers[OVERVIEW_MISSES] > numbers[OVERVIEW_HITS]) {
-        (void)fputs("; most reads miss, so consider raising maxmemory", out);
+        (void)fprintf(out, "; most reads miss, so consider %s",
+                      numbers[OVERVIEW_LIMIT] > 0 ? "raising maxmemory" : "adding memory");
     }
 }
 
