@@ -1,5 +1,5 @@
 # Made from deploy/chart by ./dev manifests. docs/KUBERNETES.md explains both.
-# Checksum of the chart: 0aec1cfe6f14d30e28e80a9bb91db94d4349fe263b722baf89d2a48cc5dc557e
+# Checksum of the chart: baa8f1e606c86b3776a72dcd0e04aca70d8c4a962ad1e9580e6783f76c5fc744
 ---
 # Source: kvapp/templates/servers.yaml
 apiVersion: policy/v1
@@ -19,7 +19,7 @@ spec:
       app.kubernetes.io/component: server
 ---
 # Source: kvapp/templates/services.yaml
-# Gives each server its name, also before it is ready: servers need each other to become ready.
+# Gives each server a DNS name even before it is ready: servers need each other to become ready.
 apiVersion: v1
 kind: Service
 metadata:
@@ -43,7 +43,7 @@ spec:
     - {name: http, port: 10080, targetPort: http, appProtocol: http}
 ---
 # Source: kvapp/templates/services.yaml
-# One address for clients: any server takes the requests of Redis clients.
+# One address for clients: any server accepts requests from Redis clients.
 apiVersion: v1
 kind: Service
 metadata:
@@ -81,7 +81,7 @@ metadata:
 spec:
   serviceName: kvapp-members
   replicas: 3
-  # A server needs others to become ready, so they start together. Updates still wait for each one.
+  # Servers need each other to be ready, so they start together. Updates still wait for each one.
   podManagementPolicy: Parallel
   selector:
     matchLabels:

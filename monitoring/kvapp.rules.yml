@@ -10,7 +10,7 @@ groups:
   - name: kvapp
     rules:
       - alert: KvappNoLeader
-        # A server that does not answer counts as one that knows no leader, so that this alert also
+        # A server that does not respond counts as having no leader, so that this alert also
         # fires when all servers are down.
         expr: |-
           max by (job, namespace, cluster) (
@@ -31,7 +31,7 @@ groups:
 
       - alert: KvappClusterGone
         # Pods that cannot start have no address, so Prometheus has no targets and no `up` for them.
-        # This alert ends after a day, since the cluster may have been removed on purpose.
+        # This alert resolves after a day, since the cluster may have been removed on purpose.
         expr: |-
           group by (job, namespace, cluster) (
             last_over_time(up{job="kvapp"}[1d]) or last_over_time(kvapp_build_info[1d])
@@ -73,7 +73,7 @@ groups:
           runbook: docs/MEMORY.md
 
       - alert: KvappServerHeld
-        # A cluster that can void the entry by itself does so within seconds.
+        # A cluster that can void the entry automatically does so within seconds.
         expr: max by (job, namespace, cluster) (kvapp_problem{problem="held"}) == 1
         for: 1m
         labels:
@@ -102,7 +102,7 @@ groups:
         expr: |-
           max by (job, namespace, cluster) (kvapp_problem{problem="memory_low"}) == 1
             unless max by (job, namespace, cluster) (kvapp_problem{problem="memory_full"}) == 1
-        # Keys that expire may end it.
+        # Key expiry may resolve this.
         for: 10m
         labels:
           severity: warning
@@ -117,7 +117,7 @@ groups:
         expr: |-
           up{job="kvapp"} == 0
             or up == 0 and on (job, namespace, cluster) last_over_time(kvapp_build_info[1d])
-        # A restart takes seconds, that of a whole machine a few minutes.
+        # A restart takes seconds, a reboot a few minutes.
         for: 5m
         labels:
           severity: warning
@@ -130,11 +130,11 @@ groups:
           runbook: docs/TROUBLESHOOTING.md#a-server-is-down
 
       - alert: KvappMemberAway
-        # The leader misses more members than KvappServerDown reports.
+        # More members are disconnected from the leader than KvappServerDown reports.
         expr: |-
           sum by (job, namespace, cluster) (kvapp_member_connected == bool 0)
             > sum by (job, namespace, cluster) (up == bool 0)
-        # A server that was restarted takes part when it has loaded its keys.
+        # A restarted server rejoins once it has loaded its keys.
         for: 10m
         labels:
           severity: warning
@@ -161,7 +161,7 @@ groups:
           runbook: docs/TROUBLESHOOTING.md#a-follower-lags
 
       - alert: KvappServerRestarts
-        # A server that a service manager starts again and again is never down for five minutes.
+        # A server in a crash loop is never down for five minutes.
         expr: |-
           changes(process_start_time_seconds{job="kvapp"}[15m]) > 3
             or changes(process_start_time_seconds[15m]) > 3
@@ -188,7 +188,7 @@ groups:
           runbook: docs/TROUBLESHOOTING.md#frequent-elections
 
       - alert: KvappSlowDisk
-        # Only the leader measures its disk. An SSD needs some milliseconds for a sync, and a hard
+        # Only the leader measures its disk. An SSD needs a few milliseconds for a sync, and a hard
         # disk up to 30.
         expr: |-
           histogram_quantile(0.99, sum by (job, namespace, cluster, instance, le) (
@@ -205,9 +205,9 @@ groups:
           runbook: docs/MEMBERSHIP.md#changing-the-leader
 
       - alert: KvappRequestsFail
-        # Some errors are the clients' own, such as a command for another type of value. When one
-        # request in twenty fails for ten minutes, something is broken, here or there. With few
-        # clients one mistake is a large part, so there must also be an error every ten seconds.
+        # Some errors are caused by clients, such as a command on the wrong type. When one
+        # request in twenty fails for ten minutes, something is broken on either side. With few
+        # clients one mistake is a large share, so there must also be an error every ten seconds.
         expr: |-
           (sum by (job, namespace, cluster) (
             rate(kvapp_request_duration_seconds_count{result="error"}[5m])) > 0.1)
@@ -223,7 +223,7 @@ groups:
           runbook: docs/TROUBLESHOOTING.md
 
       - alert: KvappClientsRejected
-        # A short rush passes by itself.
+        # Ignore short connection spikes.
         expr: increase(kvapp_connections_rejected_total[5m]) > 0
         for: 5m
         labels:
@@ -237,7 +237,7 @@ groups:
 
       - alert: KvappTwoClusters
         expr: kvapp_problem{problem="other_cluster"} == 1
-        # A server that began alone has this problem until the others are added.
+        # A server bootstrapped alone has this problem until the others are added.
         for: 5m
         labels:
           severity: warning
@@ -261,7 +261,7 @@ groups:
           runbook: docs/SECURITY.md#who-did-what
 
       - alert: KvappBackupOverdue
-        # The leader reports the problem after two intervals of `backup --every`, also if there has
+        # The leader reports the problem after two intervals of `backup --every`, even if there has
         # never been a good backup. Backups from cron have no interval, and get two days.
         expr: |-
           max by (job, namespace, cluster) (kvapp_problem{problem="backup_overdue"}) == 1
@@ -278,7 +278,7 @@ groups:
           runbook: docs/BACKUP.md
 
       - alert: KvappCertificateEnds
-        # A certificate for a day always ends soon. The server knows whether it is overdue for
+        # A one-day certificate always expires soon. The server knows whether it is overdue for
         # renewal: in the last quarter of its lifetime.
         expr: >-
           kvapp_certificate_remaining_seconds < 14 * 86400
@@ -324,7 +324,7 @@ groups:
           runbook: docs/TROUBLESHOOTING.md#a-migration-has-stopped
 
       - alert: KvappMigrationSilent
-        # A lagging member has outdated reports, so the least silence counts.
+        # A lagging member has outdated reports, so use the minimum.
         expr: |-
           min by (job, namespace, cluster) (kvapp_migration_silence_seconds) > 30
             unless max by (job, namespace, cluster) (kvapp_migration_broken_links) > 0

@@ -43,9 +43,9 @@ static void print_pair(struct cert_run *run, const struct certificate_pair *pair
                        const char *purpose)
 {
     char sentence[ADDRESS_SIZE_MAX + 64];
-    (void)snprintf(sentence, sizeof sentence, "%s, until %s", purpose, pair->end);
+    (void)snprintf(sentence, sizeof sentence, "%s, valid until %s", purpose, pair->end);
     print_file(pair->certificate, pair->change, sentence);
-    print_file(pair->key, pair->key_change, "its key: keep it secret");
+    print_file(pair->key, pair->key_change, "private key: keep it secret");
     run->change_count += pair->change != CERTIFICATE_KEPT;
 }
 
@@ -53,10 +53,11 @@ static void print_authority(struct cert_run *run)
 {
     char sentence[128];
     (void)snprintf(sentence, sizeof sentence,
-                   "the authority, until %s: for all servers and clients", run->authority.end);
+                   "CA certificate, valid until %s: for all servers and clients",
+                   run->authority.end);
     print_file(run->authority.certificate, run->authority.change, sentence);
     print_file(run->authority.key, run->authority.key_change,
-               "signs new certificates: keep it secret, and on no server");
+               "signs new certificates: keep it secret and off the servers");
     run->change_count += run->authority.change != CERTIFICATE_KEPT;
 }
 
@@ -82,17 +83,15 @@ static void print_client(const struct cert_run *run)
 static void print_next_steps(const struct cert_run *run)
 {
     if (run->first_server.key[0] != '\0') {
-        (void)printf(
-            "\nCopy ca.pem and its own two files to each server, and add them to the options "
-            "of\n`kvapp server`%s:\n\n    ",
-            run->members.count > 1 ? ". Those of the first one are" : "");
+        (void)printf("\nCopy ca.pem and each server's certificate and key to that server, and pass "
+                     "them to\n`kvapp server`%s:\n\n    ",
+                     run->members.count > 1 ? ". For the first server" : "");
         print_options(run, &run->first_server);
-        (void)printf(
-            "\nIn a cluster that runs without TLS, also add --tls allow, until all servers "
-            "and\nclients have their files. Then connect a client:\n");
+        (void)printf("\nIn a cluster that runs without TLS, also add --tls allow until all servers "
+                     "and\nclients have their files. Then connect a client:\n");
     } else {
         (void)printf("\nCopy ca.pem and these two files to the client, and connect. The user must "
-                     "exist:\n`kvapp client acl setuser %s on ...` makes it.\n",
+                     "exist:\n`kvapp client acl setuser %s on ...` creates it.\n",
                      run->first_user);
     }
     print_client(run);
@@ -146,8 +145,8 @@ static int add_server(struct cert_run *run, const char *host)
     }
     if (err == 0 && is_wildcard(host)) {
         (void)fprintf(stderr,
-                      "kvapp cert: nobody connects to %s: name the address by which others reach "
-                      "the server, or its certificate is only valid on its own machine\n",
+                      "kvapp cert: %s is a wildcard address: specify the address used to reach the "
+                      "server, or its certificate will only be valid on its own machine\n",
                       host);
     }
     return err;
@@ -206,8 +205,8 @@ static bool take_names(struct cert_run *run, const char *list)
         (void)snprintf(host, sizeof host, "%.*s", (int)size - 2 * bracket, at + bracket);
         if (size >= sizeof host || !certificate_names_add(run->more_names, host)) {
             (void)fprintf(stderr,
-                          "kvapp cert: --names: \"%s\" is no host name or IP address: write it "
-                          "without a port, such as db.example\n",
+                          "kvapp cert: --names: \"%s\" is not a host name or IP address: specify "
+                          "it without a port, such as db.example\n",
                           host);
             GENERAL_NAMES_free(run->more_names);
             return false;
@@ -241,7 +240,7 @@ int cert_main(const struct options *options)
     }
     for (size_t i = 0; i < options->argument_count; i++) {
         if (!user_is_valid(options->arguments[i])) {
-            return refuse("--user: a name has 1 to 64 bytes, without blanks and slashes",
+            return refuse("--user: a name must be 1 to 64 bytes long, without spaces or slashes",
                           CERT_USAGE);
         }
     }
@@ -267,7 +266,7 @@ int cert_main(const struct options *options)
     if (run.change_count > 0) {
         print_next_steps(&run);
     } else {
-        (void)printf("\nNothing to do: no certificate ends within %d days.\n",
+        (void)printf("\nNothing to do: no certificate expires within %d days.\n",
                      CERTIFICATE_RENEW_DAYS);
     }
     return fflush(stdout) == 0 ? CERT_DONE : refuse("the output could not be written", CERT_FAILED);

@@ -173,8 +173,7 @@ static int run_with_audit(const struct options *options, struct kvapp_node_optio
     const uint64_t lost = audit == NULL ? 0 : line_writer_free(audit);
     if (lost > 0) {
         (void)snprintf(error, sizeof error,
-                       "%" PRIu64 " lines of the record of who did what (%.400s) were not written",
-                       lost, where);
+                       "%" PRIu64 " lines of the audit log (%.400s) were not written", lost, where);
         log_line(style, KVAPP_LOG_ERROR, error);
     }
     return status;

@@ -6,7 +6,7 @@
 #include <string.h>
 
 static const char login_advice[] =
-    "--user names the user, and $KVAPP_PASSWORD or --password-file has the password";
+    "specify the user with --user, and the password with $KVAPP_PASSWORD or --password-file";
 
 /* Returns the cure if TLS or the login is the cause. The phrases are those of src/io/tls_error.c
  * and of the server; test/e2e/test_client_tls.py makes each of these errors. */
@@ -16,25 +16,24 @@ static const char *find_access_advice(const char *detail)
         const char *phrase;
         const char *cure;
     } rows[] = {
-        {"requires TLS", "add --tls-ca FILE with the authority of the servers"},
-        {"does not speak TLS",
-         "start the servers with --tls-cert, or leave out --tls and --tls-ca"},
+        {"requires TLS", "add --tls-ca FILE with the servers' CA certificate"},
+        {"does not speak TLS", "start the servers with --tls-cert, or omit --tls and --tls-ca"},
         {"requires a certificate",
-         "name one with --tls-cert and --tls-key; `kvapp cert --user NAME` makes it"},
-        {"this side does not trust", "--tls-ca names the file with the authority of the servers"},
-        {"is not valid for the name",
-         "use a name of the certificate in --cluster, or make one for this name with `kvapp cert`"},
+         "specify one with --tls-cert and --tls-key; `kvapp cert --user NAME` creates one"},
+        {"this side does not trust", "specify the servers' CA certificate with --tls-ca"},
+        {"is not valid for the name", "in --cluster, use a name that the certificate covers, or "
+                                      "create a certificate for this name with `kvapp cert`"},
         {"refused the certificate",
-         "`kvapp cert --user NAME` makes a new one, in the directory of the servers' authority"},
+         "create a new one with `kvapp cert --user NAME` in the directory of the servers' CA"},
         {"password is wrong, or missing", login_advice},
         {"refuses the login", login_advice},
         {"the certificate is that of a user",
-         "`acl setuser` makes the user, or lets it log in again with `on`"},
-        {"no file with a key is named", "--tls-key names the file"},
+         "create the user with `acl setuser`, or re-enable it with `on`"},
+        {"no file with a key is named", "specify the key file with --tls-key"},
         {") that expired on",
-         "make a new authority with `kvapp cert --dir DIR`, and new certificates with it"},
-        {"is not valid before", "set the clocks of both machines right, or wait until then"},
-        {") expired on", "`kvapp cert` renews it, in the directory of the servers' authority"},
+         "create a new CA with `kvapp cert --dir DIR`, then reissue the certificates"},
+        {"is not valid before", "check the clocks of both machines, or wait until then"},
+        {") expired on", "renew it with `kvapp cert` in the directory of the servers' CA"},
     };
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
         if (strstr(detail, rows[i].phrase) != NULL) {
@@ -63,20 +62,20 @@ const char *advice_for(int status, const char *detail, bool in_shell)
     }
     switch (status) {
     case KV_ERR_KEY_EMPTY:
-        return "give a key of 1 to 4096 bytes";
+        return "use a key of 1 to 4096 bytes";
     case KV_ERR_KEY_TOO_LARGE:
         return "use a shorter key";
     case KV_ERR_VALUE_TOO_LARGE:
         return "split the value over several keys";
     case KV_ERR_REPLY_TOO_LARGE:
-        return "ask for less at once, such as a part of a string by `getrange`, or use a Redis "
-               "client";
+        return "request less data at a time, such as part of a string with `getrange`, or use a "
+               "Redis client";
     case KV_ERR_NO_LEADER:
     case KV_ERR_TIMEOUT:
         if (advice_is_leader_out_of_reach(detail)) {
-            return "this client talks to the leader itself. Run it in the network of the servers, "
-                   "or forward the leader's port; or use a Redis client, whose requests each "
-                   "server passes on";
+            return "this client connects directly to the leader. Run it in the servers' network, "
+                   "or forward the leader's port; or use a Redis client, whose requests any server "
+                   "forwards";
         }
         return in_shell
                    ? "check with 'status' that a majority of the servers is running"
@@ -88,7 +87,7 @@ const char *advice_for(int status, const char *detail, bool in_shell)
     case KV_ERR_OUTCOME_UNKNOWN:
         return "read the key to find out";
     case KV_ERR_REFUSED:
-        return strstr(detail, "a cluster of its own") != NULL ? NULL : "--force does it anyway";
+        return strstr(detail, "a cluster of its own") != NULL ? NULL : "use --force to override";
     case KV_ERR_SESSION_UNKNOWN:
         return "read the key to find out whether the write was applied, then try again";
     case KV_ERR_FOREIGN:
@@ -102,7 +101,7 @@ const char *advice_for(int status, const char *detail, bool in_shell)
         return strstr(detail, "etcdserver: ") != NULL
                    ? "etcd's keys need `acl setuser NAME +kv.etcd`, or a role if etcd's own "
                      "authentication is enabled"
-                   : "a user who may change users can give it by `acl setuser`";
+                   : "an administrator can grant the permission with `acl setuser`";
     case KV_ERR_FULL: /* The reply of a server that lacks memory already contains advice. */
         return strstr(detail, "of memory left") != NULL
                    ? NULL

@@ -57,16 +57,16 @@ static void warn_leaderless(struct alarms *alarms, uint64_t seconds)
     if (health_list_absent(alarms->core, alarms->tls, absent, sizeof absent) > 0) {
         TRACE(alarms->shared->trace, TRACE_WARN,
               "no leader for %" PRIu64
-              " s: nothing is written, and only stale reads are answered. This server cannot reach "
-              "%s. Start them, or repair the network; if most servers are lost for ever, `kvapp "
-              "recover` makes a cluster of what is left",
+              " s: writes fail, and only stale reads are served. This server cannot reach %s. "
+              "Start them, or fix the network; if a majority is permanently lost, `kvapp recover` "
+              "rebuilds the cluster from the remaining data",
               seconds, absent);
     } else {
         TRACE(alarms->shared->trace, TRACE_WARN,
               "no leader for %" PRIu64
-              " s, although all voters answer: nothing is written, and only stale reads are "
-              "answered. Look for warnings in the other servers' logs, and whether their disks "
-              "and the network are far slower than the election timeouts",
+              " s, although all voters are reachable: writes fail, and only stale reads are "
+              "served. Check the other servers' logs for warnings, and whether disk or network "
+              "latency far exceeds the election timeouts",
               seconds);
     }
 }
@@ -102,8 +102,8 @@ static void warn_silent(const struct alarms *alarms, const struct raft_member *m
 {
     TRACE(alarms->shared->trace, TRACE_WARN,
           "node %" PRIu64 " at %s has taken no part for %" PRIu64
-          " s, so fewer others may fail: start it, or, if its disk is lost, replace it: `kvapp "
-          "client member replace %" PRIu64 " NEW=HOST:PORT`",
+          " s, so the cluster tolerates fewer failures: start it, or, if its disk is lost, replace "
+          "it: `kvapp client member replace %" PRIu64 " NEW=HOST:PORT`",
           member->id, member->address, seconds, member->id);
 }
 
@@ -124,7 +124,7 @@ static void watch_members(struct alarms *alarms, uint64_t now_ms)
         if (well && alarm->is_logged && alarm->id == member->id &&
             alarms->core->role == RAFT_LEADER) {
             TRACE(alarms->shared->trace, TRACE_INFO,
-                  "node %" PRIu64 " takes part again, after %" PRIu64 " s", member->id,
+                  "node %" PRIu64 " is available again after %" PRIu64 " s", member->id,
                   (now_ms - alarm->since_ms) / 1000);
         }
         if (well) {
@@ -144,20 +144,19 @@ static void watch_audit(struct alarms *alarms, uint64_t now_ms)
     }
     if (waits && is_due(&alarms->audit, now_ms)) {
         TRACE(alarms->shared->trace, TRACE_WARN,
-              "the record of who did what (--audit) is not written: %s; this server goes on, and "
-              "keeps up to a MiB of it in memory",
+              "the audit log (--audit) cannot be written: %s; this server keeps running and "
+              "buffers up to 1 MiB in memory",
               unwritten.cause);
     }
     if (!waits && alarms->audit.is_logged) {
-        TRACE(alarms->shared->trace, TRACE_INFO, "the record of who did what is written again");
+        TRACE(alarms->shared->trace, TRACE_INFO, "the audit log is being written again");
     }
     if (!waits) {
         alarms->audit = (struct alarm){0};
     }
     if (unwritten.waiting_ms == 0 && unwritten.missing > alarms->audit_missing) {
         TRACE(alarms->shared->trace, TRACE_WARN,
-              "since the start, %" PRIu64
-              " lines are missing in the record of who did what (--audit)",
+              "since startup, %" PRIu64 " lines have been dropped from the audit log (--audit)",
               unwritten.missing);
         alarms->audit_missing = unwritten.missing;
     }

@@ -185,8 +185,8 @@ void disk_full_step(struct kvapp_node *node)
         node->disk_full.pause_us = PAUSE_MIN_US;
         TRACE(&node->trace, TRACE_WARN,
               "the disk is full, there is no space for the log's next segment: as leader this "
-              "server transfers leadership or rejects puts; free some space, and it continues by "
-              "itself");
+              "server transfers leadership or rejects puts; free some space, and the server "
+              "resumes automatically");
         node->snapshot.retry_us = 0;
     } else if (!is_full && node->disk_full.is_full) {
         TRACE(&node->trace, TRACE_INFO, "the disk has space again");

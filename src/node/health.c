@@ -117,7 +117,7 @@ static void check_member(const struct kvapp_node *node, const struct raft_member
     const char *error = tls_error(&node->tls, member->id);
     if (!health_takes_part(&node->shared, member->id) && error != NULL) {
         add(health, HEALTH_MEMBER_AWAY, member->id,
-            "node %" PRIu64 " at %s runs, but is not connected, because TLS with it fails: %s",
+            "node %" PRIu64 " at %s is running but is not connected, because TLS with it fails: %s",
             member->id, member->address, error);
     } else if (!health_takes_part(&node->shared, member->id)) {
         add(health, HEALTH_MEMBER_AWAY, member->id,
@@ -126,7 +126,7 @@ static void check_member(const struct kvapp_node *node, const struct raft_member
     } else if (is_behind(node, match)) {
         add(health, HEALTH_MEMBER_BEHIND, member->id,
             "node %" PRIu64 " at %s is %" PRIu64
-            " entries behind: it catches up, or its disk, network or processor is too slow",
+            " entries behind: it is still catching up, or its disk, network or CPU is too slow",
             member->id, member->address, node->core.commit_index - match);
     } else if (error != NULL && strstr(error, "certificate") != NULL) {
         /* While a cluster changes over to TLS, a member may not speak it yet. That is no problem.
@@ -173,25 +173,24 @@ static void check_leader(const struct kvapp_node *node, struct health *health)
         return;
     }
     if (refusal(&node->membership) != NULL) {
-        add(health, HEALTH_NO_LEADER, node->config.id, "another server refuses this one: \"%s\"",
+        add(health, HEALTH_NO_LEADER, node->config.id, "another server rejects this server: \"%s\"",
             refusal(&node->membership));
     } else if (node->core.leader != 0 && tls_error(&node->tls, node->core.leader) != NULL) {
         add(health, HEALTH_NO_LEADER, node->config.id,
-            "node %" PRIu64 " leads, but is not connected to this server, because TLS with it "
-            "fails: %s",
+            "node %" PRIu64
+            " is the leader, but is not connected to this server, because TLS with it fails: %s",
             node->core.leader, tls_error(&node->tls, node->core.leader));
     } else if (node->core.leader != 0) {
         add(health, HEALTH_NO_LEADER, node->config.id,
-            "node %" PRIu64 " leads, but is not connected to this server: repair the network "
-            "between them if this lasts",
+            "node %" PRIu64 " is the leader, but is not connected to this server: check the "
+            "network between them if this persists",
             node->core.leader);
     } else if (health_list_absent(&node->core, &node->tls, absent, sizeof absent) == 0) {
         add(health, HEALTH_NO_LEADER, node->config.id,
             "no leader is known, although all voters are connected: an election is under way");
     } else {
         add(health, HEALTH_NO_LEADER, node->config.id,
-            "no leader is known, and this server does not reach %s: start them or repair the "
-            "network",
+            "no leader is known, and this server cannot reach %s: start them or fix the network",
             absent);
     }
 }
@@ -203,7 +202,7 @@ static void check_memory(const struct kvapp_node *node, struct health *health)
     if (state_machine_lacks_memory(&node->machine)) {
         add(health, HEALTH_MEMORY_FULL, node->config.id,
             "node %" PRIu64 " has no memory to apply entry %" PRIu64
-            " of the log: give it more, and it goes on by itself, or after a restart",
+            " of the log: add memory, and the server resumes automatically or after a restart",
             node->config.id, kv_applied_index(node->machine.kv) + 1);
         return;
     }
@@ -217,7 +216,8 @@ static void check_memory(const struct kvapp_node *node, struct health *health)
         const struct memory_usage usage = {.bytes[MEMORY_CLIENTS] = clients->totals.buffers};
         memory_usage_advise(&usage, text, sizeof text);
         add(health, HEALTH_MEMORY_LOW, node->config.id,
-            "node %" PRIu64 " has no memory for large requests and replies, which wait; %s",
+            "node %" PRIu64
+            " has no memory for large requests and replies, so they are delayed; %s",
             node->config.id, text);
     }
 }
@@ -226,11 +226,11 @@ static void add_no_member(const struct membership_state *state, struct health *h
 {
     if (refusal(state) != NULL) {
         add(health, HEALTH_NO_MEMBER, state->shared->config->id,
-            "another server refuses this one: \"%s\"", refusal(state));
+            "another server rejects this server: \"%s\"", refusal(state));
     } else {
         add(health, HEALTH_NO_MEMBER, state->shared->config->id,
-            "node %" PRIu64 " is not a member of the cluster: `kvapp client member add` makes it "
-            "one",
+            "node %" PRIu64
+            " is not a member of the cluster: add it with `kvapp client member add`",
             state->shared->config->id);
     }
 }
@@ -244,13 +244,13 @@ bool health_is_open(const struct node_tls *tls, const struct state_machine *mach
         return false;
     }
     (void)snprintf(ret_text, HEALTH_SENTENCE_SIZE,
-                   "other machines reach the clients' port %s%s%s%s%s%s",
+                   "other machines can reach the client port %s%s%s%s%s%s",
                    tls->shared->config->client_listen, is_unknown ? " without a password" : "",
                    is_unknown && is_plain ? " and" : "", is_plain ? " without TLS" : "",
                    is_unknown ? "; `kvapp client acl setuser default resetpass '>PASSWORD'` sets a "
-                                "password for everybody"
+                                "password for the default user"
                               : "",
-                   is_plain ? "; `kvapp cert` makes certificates" : "");
+                   is_plain ? "; `kvapp cert` creates certificates" : "");
     return true;
 }
 
@@ -281,14 +281,14 @@ static void check_lines(const struct shared *shared, struct health *health)
     struct kvapp_unwritten unwritten;
     if (health_audit_waits(shared->options, &unwritten)) {
         add(health, HEALTH_AUDIT, shared->config->id,
-            "the record of who did what of node %" PRIu64 " is not written (--audit): %s; %" PRIu64
-            " lines are missing so far",
+            "the audit log of node %" PRIu64 " cannot be written (--audit): %s; %" PRIu64
+            " lines have been dropped so far",
             shared->config->id, unwritten.cause, unwritten.missing);
     }
     if (health_log_waits(shared->options, &unwritten)) {
         add(health, HEALTH_LOG, shared->config->id,
-            "the log of node %" PRIu64 " is not written (standard error): %s; %" PRIu64
-            " lines are missing so far",
+            "the log of node %" PRIu64 " cannot be written (standard error): %s; %" PRIu64
+            " lines have been dropped so far",
             shared->config->id, unwritten.cause, unwritten.missing);
     }
 }
@@ -329,8 +329,8 @@ static void check_backup(struct kvapp_node *node, struct health *health)
     health_last_backup(node, &backup);
     if (backup.is_overdue) {
         add(health, HEALTH_BACKUP, node->config.id,
-            "there has been no good backup for %s, though the interval is %s: start `kvapp client "
-            "backup --every`, or read in its output why it fails",
+            "there has been no successful backup for %s, though the interval is %s: start `kvapp "
+            "client backup --every`, or check its output for errors",
             number_describe_duration(backup.age_ms, age),
             number_describe_duration(backup.every_ms, every));
     }
@@ -352,7 +352,7 @@ static void check_migration(struct kvapp_node *node, struct health *health)
     } else if (migration.silent_ms > MIGRATION_SILENT_MS_MAX) {
         add(health, HEALTH_LINK_SILENT, node->config.id,
             "the migration from %s has not reported for %s, so the copy may be outdated, and "
-            "clients still cannot write: run `kvapp migrate` again, which resumes it",
+            "clients still cannot write: run `kvapp migrate` again to resume",
             migration.worst.source, number_describe_duration(migration.silent_ms, silence));
     }
 }
@@ -379,13 +379,14 @@ static void check_serving(struct kvapp_node *node, struct health *health)
     }
     if (raft_is_repairing(node->core.raft)) {
         add(health, HEALTH_REPAIRING, node->config.id,
-            "node %" PRIu64 " lost its log and gets it from the others: until then it counts as "
-            "down, so do not stop another server",
+            "node %" PRIu64 " lost its log and is recovering it from the other servers: meanwhile "
+            "it counts as down, so do not stop another server",
             node->config.id);
     }
     if (node->disk_full.is_full) {
         add(health, HEALTH_DISK_FULL, node->config.id,
-            "the disk of node %" PRIu64 " is full: free some space, and it continues by itself",
+            "the disk of node %" PRIu64
+            " is full: free some space, and the server resumes automatically",
             node->config.id);
     }
     if (quarantine_explain_held(&node->quarantine, sentence)) {
@@ -425,9 +426,10 @@ bool health_counts(const struct kvapp_node *node, char ret_text[HEALTH_SENTENCE_
     if (node->shared.state != NODE_SERVING) {
         reason = "is starting or stopping";
     } else if (self == NULL || !self->voter) {
-        reason = "has no vote yet: it receives the data of the others, or was not added to them";
+        reason =
+            "is not a voter yet: it is still catching up, or has not been added to the cluster";
     } else if (raft_is_repairing(node->core.raft)) {
-        reason = "has lost entries of its log, and does not vote until it has them again";
+        reason = "has lost log entries and cannot vote until it has recovered them";
     } else if (!reaches_leader(&node->core)) {
         reason = "is not connected to a leader";
     } else if (!health_is_caught_up(node)) {
@@ -458,8 +460,8 @@ void health_check(struct kvapp_node *node, struct health *ret_health)
         check_serving(node, health);
     } else if (node->shared.state == NODE_STARTING) {
         add(health, HEALTH_STARTING, node->config.id,
-            node->lacks_data ? "node %" PRIu64 " has an empty data directory, and waits for the "
-                               "other servers: its log says for what"
+            node->lacks_data ? "node %" PRIu64 " has an empty data directory and is waiting for "
+                               "the other servers: see its log for details"
                              : "node %" PRIu64 " is loading its data",
             node->config.id);
     } else {

@@ -87,12 +87,11 @@ static bool explain_end(const struct node_tls *own, char *text, size_t size)
     }
     const bool is_authority = authority[0] != '\0';
     (void)snprintf(text, size, "%s%s%sthe certificate in %s expires in %" PRIu64 " %s: %s",
-                   is_authority ? "the authority (" : "", authority, is_authority ? ") of " : "",
+                   is_authority ? "the CA (" : "", authority, is_authority ? ") of " : "",
                    own->certificate, left_s / unit->seconds, unit->name,
-                   is_authority
-                       ? "make a new one, let all servers and clients trust both, and then "
-                         "replace the certificates"
-                       : "replace the file before");
+                   is_authority ? "create a new CA, configure all servers and clients to trust "
+                                  "both, and then replace the certificates"
+                                : "replace the file before then");
     return true;
 }
 
@@ -103,7 +102,7 @@ bool node_tls_explain(const struct node_tls *own, char *text, size_t size)
         return true;
     }
     if (own->refused[0] != '\0') {
-        (void)snprintf(text, size, "%s; the server goes on with the certificate that it has",
+        (void)snprintf(text, size, "%s; the server keeps using its current certificate",
                        own->refused);
         return true;
     }

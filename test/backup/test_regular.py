@@ -72,7 +72,7 @@ def backups_that_never_work_are_overdue_and_all_servers_stay_ready(env):
     os.mkdir(os.path.join(folder, "kvapp.unfinished"))
     with RegularBackups(env, cluster, "--every", "1s", folder) as regular:
         wait_until(lambda: "backup_overdue" in problems(env, cluster), 20, "the problem")
-        expect("no good backup for" in succeed(env, cluster, "health"), "health tells it")
+        expect("no successful backup for" in succeed(env, cluster, "health"), "health tells it")
         for server in cluster.servers:
             expect_equal([page(server, "/health/" + name) for name in ("ready", "voter")],
                          ["ok\n", "ok\n"], "the probes")

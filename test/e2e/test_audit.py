@@ -178,11 +178,11 @@ def its_file_may_be_renamed_and_no_line_is_lost_on_a_full_disk(env):
         os.symlink("/dev/full", path)
         for key in "cde":
             expect_equal(redis.ask("SET", key, "1"), b"OK", "the server goes on")
-        wait_until(lambda: "is not written: No space left on device" in server.log(), 10, "why")
+        wait_until(lambda: "cannot be written: No space left on device" in server.log(), 10, "why")
         os.unlink(path)
         wait_for_lines(path, 3)
         expect_equal(keys_of(path), ["c", "d", "e"], "in their order")
-        wait_until(lambda: "is written again" in server.log(), 10, "the end in the log")
+        wait_until(lambda: "is being written again" in server.log(), 10, "the end in the log")
 
 
 @case()
@@ -204,7 +204,7 @@ def a_pipe_that_nobody_reads_stops_no_server(env):
             expect_equal([event["event"] for event in events],
                          ["write"] * (1000 - missing) + ["gap"], "the gap is at its place")
             expect_equal(events[-1]["lines"], missing, "its size")
-            wait_until(lambda: "%d lines are missing" % missing in server.log(), 10, "the log")
+            wait_until(lambda: "%d lines have been dropped" % missing in server.log(), 10, "log")
         redis.pipeline([("SET", key, "1")] * 100)
     expect_equal(server.terminate(), 0, "exit status with an unread pipe")
 

@@ -180,7 +180,7 @@ def the_output_names_the_next_commands(env):
 def an_address_to_which_nobody_connects_is_named(env):
     for host, is_wrong in (("0.0.0.0", True), ("[::]", True), ("db1", False)):
         done = env.run("cert", "--dir", folder(env), "--cluster", host + ":8080")
-        expect_equal((done.returncode, b"nobody connects to" in done.stderr), (0, is_wrong), host)
+        expect_equal((done.returncode, b"wildcard address" in done.stderr), (0, is_wrong), host)
 
 
 @case()

@@ -137,17 +137,17 @@ def a_certificate_that_is_not_valid_is_refused_with_the_reason_and_the_cure(env)
     wait_until(lambda: env.client(cluster, *trust, "put", "k", "v").returncode == 0, 20, "serves")
     by_name = ("client", "--cluster", cluster.text.replace("127.0.0.1", "localhost"))
     expect_error(env.run(*by_name, *trust, "put", "k", "v"), "not valid for the name localhost",
-                 "use a name of the certificate in --cluster")
+                 "use a name that the certificate covers")
     foreign = Authority(env.folder, "foreign")
     expect_error(env.client(cluster, "--tls-ca", foreign.path, "put", "k", "v"),
-                 "does not trust", "--tls-ca names the file")
+                 "does not trust", "CA certificate with --tls-ca")
     server = cluster.servers[0]
     server.terminate()
     authority.sign("server", names="IP:127.0.0.1", days=-1)
     server.start()
     wait_until(lambda: "serving clients" in server.log().rsplit("stopped;", 1)[-1], 20, "it runs")
     expect_error(env.client(cluster, *trust, "put", "k", "v"), "expired on",
-                 "`kvapp cert` renews it")
+                 "renew it with `kvapp cert`")
 
 
 @case()
@@ -191,7 +191,7 @@ def a_client_has_the_rights_of_its_password_or_certificate(env):
     alice = secured.user("alice")
     for words in (("alice", "on", ">apple", "~a*", "+@read"), ("default", "resetpass", ">secret")):
         expect_equal(secured.run("acl", "setuser", *words).stdout, b"OK\n", words)
-    expect_error(secured.run("put", "a", "1"), "wrong, or missing", "--user names the user")
+    expect_error(secured.run("put", "a", "1"), "wrong, or missing", "the user with --user")
     done = secured.run("status")
     expect(b"wrong, or missing" in done.stderr, "why there is no status:", done.stderr)
 

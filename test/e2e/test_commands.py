@@ -132,7 +132,8 @@ def each_command_has_its_own_help_without_a_running_server(env):
         expect(text.startswith("Usage: kvapp client put <key> <value>"), "%s" % (words,), text)
         expect("--if-absent" in text and "--limit" not in text, "options of %s" % (words,), text)
     done = env.client(cluster, "-h", "127.0.0.1", "get", "k")
-    expect(b"--cluster HOST:PORT names the servers" in done.stderr, "for redis-cli", done.stderr)
+    expect(b"--cluster HOST:PORT specifies the servers" in done.stderr,
+           "for redis-cli", done.stderr)
 
 
 @case()
@@ -142,7 +143,7 @@ def mistakes_outside_the_shell_name_the_command_line_to_type(env):
             (("add", "a", "b"), "Did you mean 'kvapp client put <key> <value>'?"),
             (("gte", "a"), "Did you mean 'kvapp client get'?"),
             (("get", "--prefix", "a"), "'kvapp client scan PREFIX' prints the keys"),
-            (("-p", "9080", "get", "a"), "--cluster HOST:PORT names the servers"),
+            (("-p", "9080", "get", "a"), "--cluster HOST:PORT specifies the servers"),
             (("put", "a"), "kvapp client put KEY -x < FILE"),
             (("get", "a", "--limit", "3"), "it belongs to list, scan, watch\n")):
         done = env.client(cluster, *words)

@@ -443,7 +443,7 @@ def a_server_is_a_voter_when_it_has_the_data(env):
     wait_until(lambda: learner.status() and status_of(learner, "/health/ready") == 200, 10,
                "it is ready")
     status, _, text = ask(learner, "/health/voter")
-    expect(status == 503 and b"node 4 has no vote yet" in text, "the reason", text)
+    expect(status == 503 and b"node 4 is not a voter yet" in text, "the reason", text)
     followers = cluster.followers()
     followers[0].pause()
     wait_until(lambda: status_of(followers[1], "/health/voter") == 200, 10, "the others go on")

@@ -312,7 +312,7 @@ def certificates_are_read_again_without_a_lost_connection(env):
         with open(path, "w", encoding="ascii") as file:
             file.write("nonsense\n")
         wait_for_line(server, "cannot use the certificate in %s: it has none in PEM format; the "
-                              "server goes on with the certificate that it has" % path)
+                              "server keeps using its current certificate" % path)
         expect_equal(serial_of(server, authority), second, "the old one stays")
         stranger = Authority(env.folder, "stranger")
         for wrong, cause in ((authority.sign("expired", days=-1), "expired on"),
@@ -362,14 +362,14 @@ def the_end_of_the_authority_is_that_of_its_certificates(env):
                           arguments=options(authority, authority.sign("server", days=900)))
     server = cluster.servers[0]
     wait_until(lambda: serves(server, context(authority)), 15, "it serves")
-    wait_for_line(server, "the authority (authority) of the certificate in")
+    wait_for_line(server, "the CA (authority) of the certificate in")
     with urllib.request.urlopen("https://%s/metrics" % server.http_address, timeout=10,
                                 context=context(authority)) as page:
         left = re.search(r"^kvapp_certificate_remaining_seconds (\d+)$", page.read().decode(),
                          re.MULTILINE)
     expect(left and int(left.group(1)) <= 86400, "metric", left)
     done = env.client(cluster, "--tls-ca", authority.path, "health")
-    expect(b"certificate: node 1: the authority (authority) of" in done.stdout, "health", done)
+    expect(b"certificate: node 1: the CA (authority) of" in done.stdout, "health", done)
 
 
 @case(timeout=60)
@@ -381,7 +381,7 @@ def a_certificate_is_a_problem_when_it_is_old_for_its_lifetime(env):
                                        (authority, 3000, 31, None),
                                        (authority, 0.85, 0.15, "expires in 3 hours"),
                                        (authority, 0.04, 0.004, "expires in 5 minutes"),
-                                       (ending, 0.1, 0.9, "expires in 20 days: make a new one")):
+                                       (ending, 0.1, 0.9, "expires in 20 days: create a new CA")):
         cluster = env.cluster(size=1, wait=False, arguments=options(
             signer, signer.sign("server", age=age, days=days), "--tls", "allow"))
         server = cluster.servers[0]

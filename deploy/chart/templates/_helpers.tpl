@@ -33,7 +33,7 @@ begins with a letter. */ -}}
 {{- if kindIs "string" . }}{{ . }}{{ else }}{{ toJson . }}{{ end }}
 {{- end }}
 
-{{- /* (list MAP...): one map whose values are all text. The last map that has a key decides. */ -}}
+{{- /* (list MAP...): one map whose values are all text. Later maps take precedence. */ -}}
 {{- define "kvapp.texts" -}}
 {{- $all := dict }}
 {{- range compact . }}
@@ -59,9 +59,9 @@ app.kubernetes.io/component: {{ . }}
 The metadata of an object or a pod.
   root                 the context of the chart
   suffix               what follows the chart's name; without it and `name`, there is no name
-  name                 a whole name
+  name                 the full name
   component            for the label, optional
-  labels, annotations  more of them, optional
+  labels, annotations  extra entries, optional
 */ -}}
 {{- define "kvapp.metadata" -}}
 {{- $values := .root.Values }}
@@ -70,7 +70,7 @@ The metadata of an object or a pod.
 metadata:
   {{- if or .name (hasKey . "suffix") }}
   name: {{ .name | default (print (include "kvapp.name" .root) .suffix) | quote }}
-  {{- /* deploy/kubernetes.yaml names no namespace, and so fits any. */}}
+  {{- /* deploy/kubernetes.yaml sets no namespace, so it works in any. */}}
   {{- if ne .root.Release.Namespace "default" }}
   namespace: {{ .root.Release.Namespace | quote }}
   {{- end }}
@@ -94,7 +94,7 @@ resources:
     storage: {{ include "kvapp.text" (.size | default "10Gi") | quote }}
 {{- end }}
 
-{{- /* The bytes of a size such as 10Gi. Kubernetes stores 1024Mi as 1Gi. */ -}}
+{{- /* The number of bytes in a size such as 10Gi. Kubernetes stores 1024Mi as 1Gi. */ -}}
 {{- define "kvapp.bytes" -}}
 {{- $size := include "kvapp.text" . }}
 {{- $bytes := regexFind "^[0-9.]+" $size }}

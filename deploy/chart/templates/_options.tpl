@@ -12,7 +12,7 @@
 {{- fail (print "options." $key ": `kvapp server --help` has no such option") }}
 {{- end }}
 {{- if kindIs "bool" $value }}
-{{- /* YAML makes truth values of yes, no and off. */}}
+{{- /* YAML parses yes, no and off as booleans. */}}
 {{- $words := eq $name "tls" | ternary (list "require" "off") (list "yes" "no") }}
 {{- $value = ternary (first $words) (last $words) $value }}
 {{- else if kindIs "slice" $value }}
@@ -38,7 +38,7 @@
 authority: {{ $tls.authority | default "ca.crt" | quote }}
 certificate: {{ quote $certificate }}
 key: {{ quote $key }}
-{{- /* If clients need a certificate, those of the chart show that of the first server. */}}
+{{- /* If clients need a certificate, the chart's clients present the first server's. */}}
 {{- if eq (get (include "kvapp.options" . | fromYaml) "tls-clients") "required" }}
 {{- range $field, $file := dict "clientCertificate" $certificate "clientKey" $key }}
 {{- $file = $file | replace "$(POD_NAME)" $first | replace "$(NAMESPACE)" $.Release.Namespace }}
@@ -86,7 +86,7 @@ tls-key: /tls/{{ $files.clientKey }}
 {{- set $options "http-names" (compact $names | join ",") | toYaml }}
 {{- end }}
 
-{{- /* Every name by which the cluster's DNS leads to a server: its pod's, and both services' */ -}}
+{{- /* All DNS names that resolve to a server: its pod's, and both services' */ -}}
 {{- define "kvapp.httpNames" -}}
 {{- $name := include "kvapp.name" . }}
 {{- $domain := .Values.clusterDomain | default "cluster.local" | trimAll "." }}
@@ -100,7 +100,7 @@ tls-key: /tls/{{ $files.clientKey }}
 {{- join ",\n" $names }}
 {{- end }}
 
-{{- /* How the HTTP port of the servers is asked */ -}}
+{{- /* The URL scheme of the servers' HTTP port */ -}}
 {{- define "kvapp.scheme" -}}
 {{- $options := include "kvapp.serverOptions" . | fromYaml }}
 {{- and (hasKey $options "tls-cert") (ne (get $options "tls") "off") | ternary "https" "http" }}

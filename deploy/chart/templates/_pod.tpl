@@ -2,7 +2,7 @@
 The metadata and the spec of any pod of the chart. Its first container runs kvapp.
   root, name, component, annotations   as for kvapp.metadata
   options                              of kvapp, by their names
-  env, volumes, volumeMounts           lists of more of them, optional
+  env, volumes, volumeMounts           lists of extra entries, optional
   secret                               one more secret that the pod reads, optional
   container, spec                      more fields of the container and of the spec
   containers                           more containers, optional
@@ -76,7 +76,7 @@ spec:
       "requests" (dict "cpu" "50m" "memory" "64Mi") "limits" (dict "cpu" "1" "memory" "256Mi")) }}
 {{- $pod := merge (dict "container" (dict "args" (prepend .args "client") "resources" $resources)
       "options" (include "kvapp.clientOptions" .root | fromYaml)) (omit . "root") }}
-{{- /* The proxy of a service mesh ends with its pod only if it is a native sidecar. */}}
+{{- /* The proxy of a service mesh exits with its pod only if it is a native sidecar. */}}
 {{- if and (ne .spec.restartPolicy "Always") (include "kvapp.since" (list .root 29)) }}
 {{- $native := dict "sidecar.istio.io/nativeSidecar" true
       "config.alpha.linkerd.io/proxy-enable-native-sidecar" true }}
@@ -108,7 +108,7 @@ container:
   capabilities: {drop: [ALL]}
 {{- end }}
 
-{{- /* Server-side apply refuses a variable that stands twice, so `env` replaces an option. */ -}}
+{{- /* Server-side apply rejects duplicate variables, so `env` replaces an option. */ -}}
 {{- define "kvapp.environment" -}}
 {{- $all := list }}
 {{- range $name, $field := dict "POD_NAME" "metadata.name" "NAMESPACE" "metadata.namespace" }}
@@ -136,7 +136,7 @@ container:
 {{- toYaml $all }}
 {{- end }}
 
-{{- /* Kubernetes renews the files of a running pod. A client gets only those that it needs. */ -}}
+{{- /* Kubernetes updates the files of a running pod. A client gets only those that it needs. */ -}}
 {{- define "kvapp.secretVolumes" -}}
 {{- $values := .root.Values }}
 {{- with ($values.tls).secret }}
@@ -167,8 +167,8 @@ container:
 
 {{- /*
 A checksum that lets an upgrade replace the pods whose passwords have changed. The ids of the
-secrets are part of it, so that nobody can guess a password from it. It is empty if Helm asks no
-cluster.
+secrets are part of it, so that nobody can guess a password from it. It is empty if Helm cannot
+query the cluster.
 */ -}}
 {{- define "kvapp.checksum" -}}
 {{- $namespace := .root.Release.Namespace }}

@@ -1,4 +1,4 @@
-{{- /* (list BACKUP CLAIM): the fields for kvapp.clientPod that lead to the destination */ -}}
+{{- /* (list BACKUP CLAIM): the fields for kvapp.clientPod that configure the destination */ -}}
 {{- define "kvapp.backupDestination" -}}
 {{- $backup := first . }}
 {{- $hasFiles := and $backup.bucket (or $backup.credentialsKey $backup.authorityKey) }}
@@ -76,7 +76,7 @@ kind: Deployment
 {{ $metadata }}
 spec:
   replicas: 1
-  strategy: {type: Recreate} # Only one node can have the volume.
+  strategy: {type: Recreate} # Only one node can mount the volume.
   selector:
     matchLabels:
       {{- toYaml $selector | nindent 6 }}
@@ -85,7 +85,7 @@ spec:
     {{- include "kvapp.clientPod" (set $pod "spec" (dict "restartPolicy" "Always")) | nindent 4 }}
 {{- end }}
 ---
-# Without backup.schedule, this starts nothing by itself. It is for a backup right now:
+# Without backup.schedule, this never runs automatically. Use it for on-demand backups:
 # kubectl create job --from cronjob/{{ $name }} NAME
 apiVersion: batch/v1
 kind: CronJob

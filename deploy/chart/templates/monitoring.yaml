@@ -1,4 +1,4 @@
-{{- /* How Prometheus asks a server, unless monitoring.endpoint says otherwise */ -}}
+{{- /* How Prometheus scrapes a server, unless monitoring.endpoint says otherwise */ -}}
 {{- define "kvapp.endpoint" -}}
 {{- $name := include "kvapp.name" . -}}
 port: http
@@ -38,7 +38,7 @@ tlsConfig:
       "password" (dict "name" .Values.users.secret
         "key" (.Values.users.passwordKey | default "password"))) }}
 ---
-# The operator takes even the name of a user only from a secret.
+# The operator requires even the username to come from a secret.
 apiVersion: v1
 kind: Secret
 {{ include "kvapp.metadata" (dict "root" . "suffix" "-monitor") }}

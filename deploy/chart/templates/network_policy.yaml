@@ -14,7 +14,7 @@ spec:
         - podSelector:
             matchLabels:
               {{- include "kvapp.selector" (list . "server") | nindent 14 }}
-    # Servers ask each other for the page of the cluster, and the other pods are clients.
+    # Servers query each other for the cluster page, and the other pods are clients.
     - ports: [{port: 9080}, {port: 10080}]
       from:
         - podSelector:

@@ -1,6 +1,6 @@
 {{- define "kvapp.probe" -}}
 {{- if .isSecure -}}
-{{- /* Kubernetes' own probes cannot show a certificate, and servers may ask for one. */ -}}
+{{- /* Kubernetes' own probes cannot present a certificate, and servers may ask for one. */ -}}
 exec: {command: [kvapp, server, --probe, {{ .page }}]}
 {{- else -}}
 httpGet: {path: /health/{{ .page }}, port: http}
@@ -23,7 +23,7 @@ container:
     - {name: members, containerPort: 8080}
     - {name: client, containerPort: 9080}
     - {name: http, containerPort: 10080}
-  # A server that lacks others is alive: a restart would not bring them back.
+  # A server whose peers are down is still alive: a restart would not bring them back.
   livenessProbe:
     {{- include "kvapp.probe" (dict "page" "live" "isSecure" $isSecure) | nindent 4 }}
     periodSeconds: 10
@@ -87,7 +87,7 @@ volumeMounts:
 {{- $pod := include "kvapp.server" . | fromYaml }}
 {{- $pod = merge $pod (dict "component" "server" "options" $options) }}
 
-{{- /* Kubernetes would refuse another size, after Helm has changed other objects. */}}
+{{- /* Kubernetes would reject a size change only after Helm has changed other objects. */}}
 {{- with lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
 {{- $present := (first .spec.volumeClaimTemplates).spec.resources.requests.storage }}
 {{- $wanted := $storage.size | default "10Gi" }}
@@ -104,14 +104,14 @@ kind: StatefulSet
 spec:
   serviceName: {{ $name }}-members
   replicas: {{ required "replicas is missing" .Values.replicas }}
-  # A server needs others to become ready, so they start together. Updates still wait for each one.
+  # Servers need each other to be ready, so they start together. Updates still wait for each one.
   podManagementPolicy: Parallel
   selector:
     matchLabels:
       {{- include "kvapp.selector" (list . "server") | nindent 6 }}
   template:
     {{- include "kvapp.pod" (set $pod "root" .) | nindent 4 }}
-  {{- /* This cannot change, so it has no common labels and no version. */}}
+  {{- /* This is immutable, so it has no common labels and no version. */}}
   volumeClaimTemplates:
     - apiVersion: v1
       kind: PersistentVolumeClaim

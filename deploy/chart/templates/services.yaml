@@ -9,7 +9,7 @@ selector:
 
 {{- $service := .Values.service | default dict -}}
 
-# Gives each server its name, also before it is ready: servers need each other to become ready.
+# Gives each server a DNS name even before it is ready: servers need each other to become ready.
 apiVersion: v1
 kind: Service
 {{ include "kvapp.metadata" (dict "root" . "suffix" "-members" "component" "members") }}
@@ -23,7 +23,7 @@ spec:
     - {name: client, port: 9080, targetPort: client, appProtocol: tcp}
     - {name: http, port: 10080, targetPort: http, appProtocol: {{ include "kvapp.scheme" . }}}
 ---
-# One address for clients: any server takes the requests of Redis clients.
+# One address for clients: any server accepts requests from Redis clients.
 apiVersion: v1
 kind: Service
 {{ include "kvapp.metadata" (dict "root" . "suffix" "" "component" "clients"

@@ -143,7 +143,8 @@ void memory_limit_refuse(struct memory_limit *limit, const struct request *reque
     put_advice(limit, advice);
     if (limit->refused_us == 0) {
         TRACE(limit->shared->trace, TRACE_WARN,
-              "%s: puts are refused, reads and deletes go on; %s; puts then resume automatically",
+              "%s: puts are refused, reads and deletes still work; %s; puts then resume "
+              "automatically",
               cause, advice);
     }
     limit->refused_us = io_now_us(limit->shared->io);

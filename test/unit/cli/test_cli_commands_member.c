@@ -180,7 +180,7 @@ static void a_rejected_change_shows_the_reason_and_the_cure(void **state)
         text, "Afterwards: 2 voters (1, 3 not connected), of which 2 must answer; 1 is ready, 1 "
               "too few\n"));
     assert_non_null(strstr(text, "Error: the change was refused (h:1 answered: not node 3); "
-                                 "--force does it anyway\n"));
+                                 "use --force to override\n"));
     fixture->cli.output.json = true;
     assert_string_equal(run(fixture, "member remove 2"),
                         "{\"ok\":false,\"error\":\"refused\",\"message\":\"the change was "

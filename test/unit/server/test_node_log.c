@@ -247,7 +247,7 @@ static void the_log_says_when_a_member_is_away_and_when_it_is_back(void **state)
     assert_calm(&scene, "a member is off");
     boot(&scene, off, members);
     run_for(&scene, 5);
-    assert_non_null(strstr(leader->said, "takes part again"));
+    assert_non_null(strstr(leader->said, "is available again"));
     scene_done(&scene);
 }
 
