@@ -23,44 +23,35 @@ static void print_entry(FILE *out, const struct cli_command *command)
         command->other_name == NULL ? "" : command->other_name, (int)size, command->arguments);
 }
 
-/* Prints the names of the commands of one group. */
-static void print_group(FILE *out, const char *group)
-{
-    struct buf names = {0};
-    struct cli_row_command scratch;
-    const struct cli_command *command = NULL;
-    for (size_t i = 0; (command = cli_command_at(i, &scratch)) != NULL; i++) {
-        if (command->group != NULL && strcmp(command->group, group) == 0) {
-            buf_print(&names, "%s%s", names.size == 0 ? "" : " ", command->name);
-        }
-    }
-    buf_put_u8(&names, 0);
-    wrap_entry(out, (const char *)names.data, "%s", group);
-    buf_done(&names);
-}
+struct group {
+    const char *name;
+    struct buf commands; /* their names, each after a space */
+};
 
-/* Whether a command before this one has the same group. */
-static bool is_group_known(const struct cli_command *command, size_t index)
-{
-    struct cli_row_command scratch;
-    for (size_t i = 0; i < index; i++) {
-        const struct cli_command *other = cli_command_at(i, &scratch);
-        if (other->group != NULL && strcmp(other->group, command->group) == 0) {
-            return true;
-        }
-    }
-    return false;
-}
-
+/* Collects all groups in one pass, because cli_command_at takes linear time. */
 static void print_groups(FILE *out)
 {
+    enum { GROUPS_MAX = 32 };
+    struct group groups[GROUPS_MAX + 1] = {0};
     struct cli_row_command scratch;
     const struct cli_command *command = NULL;
-    (void)fputs("These Redis commands are also available, in any letter case:\n", out);
     for (size_t i = 0; (command = cli_command_at(i, &scratch)) != NULL; i++) {
-        if (command->group != NULL && !is_group_known(command, i)) {
-            print_group(out, command->group);
+        if (command->group == NULL) {
+            continue;
         }
+        struct group *group = groups;
+        while (group->name != NULL && strcmp(group->name, command->group) != 0) {
+            group++;
+        }
+        CHECK(group < groups + GROUPS_MAX);
+        group->name = command->group;
+        buf_print(&group->commands, " %s", command->name);
+    }
+    (void)fputs("These Redis commands are also available, in any letter case:\n", out);
+    for (struct group *group = groups; group->name != NULL; group++) {
+        buf_put_u8(&group->commands, 0);
+        wrap_entry(out, (const char *)group->commands.data + 1, "%s", group->name);
+        buf_done(&group->commands);
     }
 }
 

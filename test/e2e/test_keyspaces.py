@@ -74,6 +74,15 @@ def differences_from_redis_are_noted_on_standard_error(env: Environment) -> None
 
 
 @case()
+def help_is_quick_and_hides_internal_commands(env: Environment) -> None:
+    before = os.times().children_user
+    text = env.run("client", "help").stdout.decode()
+    seconds = os.times().children_user - before
+    expect("hgetall" in text and "kv.evict" not in text, "the listed commands", text)
+    expect(seconds < 1, "CPU seconds", seconds)
+
+
+@case()
 def every_redis_command_works_or_needs_a_dedicated_connection(env: Environment) -> None:
     cluster = env.cluster(size=1)
     address = cluster.wait_leader().client_address
@@ -83,7 +92,6 @@ def every_redis_command_works_or_needs_a_dedicated_connection(env: Environment) 
     expect_equal([line for line in lines if line.startswith("Unknown command") and
                   not any(remedy in line for remedy in ("redis-cli", "--user", "kvapp migrate"))],
                  [], "commands without a remedy")
-    expect("kv.evict" not in env.client(cluster, "help").stdout.decode(), "internal commands")
     expect_in(env.client(cluster, "xinfo", "HELP").stdout.decode(), "CONSUMERS")
 
     # These commands exceed the limits of the native protocol.
