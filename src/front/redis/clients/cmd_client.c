@@ -438,7 +438,7 @@ static const struct command_row rows[] = {
      .group = "connection",
      .since = "7.2.0",
      .complexity = "O(1)",
-     .summary = "Keeps reads from counting as key accesses; in kvapp they never do",
+     .summary = "Keeps this connection's reads from counting as key accesses for eviction",
      .syntax = "{ON | OFF}",
      .redis = HANDLER(.execute = cmd_client_no_touch)},
     {.name = "client|reply",
