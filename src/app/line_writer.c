@@ -97,6 +97,7 @@ static void *run(void *context)
 {
     struct line_writer *writer = context;
     struct buf lines = {0};
+    (void)pthread_setname_np(pthread_self(), "kvapp-log");
     (void)pthread_mutex_lock(&writer->mutex);
     while (writer->queue.size > 0 || writer->missing > 0 || !writer->ends) {
         const struct buf empty = lines;

@@ -13,6 +13,7 @@ port P + 2000. A file lock for each raft port keeps tests that run at the same t
 import contextlib
 import ctypes
 import fcntl
+import glob
 import json
 import os
 import random
@@ -199,7 +200,20 @@ class Server:
         """Returns None if the server does not serve. A server that is only busy gets its time."""
         return native.status_of(self.client_address, timeout)
 
+    def is_logging(self) -> bool:
+        """Whether a log thread is runnable or waits for the disk."""
+        if self.process is not None and self.process.returncode is None:
+            for path in glob.glob("/proc/%d/task/*/stat" % self.process.pid):
+                with contextlib.suppress(OSError), open(path, "rb") as file:
+                    if re.search(rb"\(kvapp-log\) [RD]", file.read()):
+                        return True
+        return False
+
     def log(self):
+        """Waits for queued lines, because a reply can overtake them on a busy machine."""
+        deadline = time.monotonic() + 2
+        while self.is_logging() and time.monotonic() < deadline:
+            time.sleep(0.002)
         if not os.path.exists(self.log_path):
             return ""
         with open(self.log_path, encoding="utf-8", errors="replace") as file:
