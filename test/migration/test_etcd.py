@@ -289,7 +289,7 @@ def a_failed_cut_over_explains_its_state_and_can_be_repeated(env: Environment) -
         reopened = "etcd accepts writes as before"
         fail(lambda cut_over: cut_over.process.send_signal(signal.SIGTERM)).expect_exit(1, reopened)
         expect(accepts_writes(old), "etcd refuses writes after an interruption")
-        fail(lambda _: server.kill(), "--timeout", "3s").expect_exit(1, reopened)
+        fail(lambda _: server.kill(), "--timeout", "8s").expect_exit(1, reopened)
         expect(accepts_writes(old), "etcd refuses writes after the loss of the cluster")
         new = rpc.Client(cluster.start().servers[0])
 

@@ -1,5 +1,6 @@
 """KV.FOLLOW: a cluster that follows a source commits its position with the data."""
 
+import json
 import os
 import sys
 import time
@@ -41,11 +42,11 @@ def writes_of_the_source_are_applied_once_and_others_are_refused(env: Environmen
                   ("EVAL", "return redis.call('INCR', 'a')", 0), ("SWAPDB", 0, 1)]
         for request in others:
             expect_equal(codes([redis.ask(*request)]), [b"READONLY"], request[0])
-        expect_equal(env.run("client", "--cluster", cluster.wait_leader().address, "health").stdout,
-                     b"OK, the cluster follows redis://old:6379, so its Redis keys are read-only "
-                     b"until the cut-over\n")
-        expect_equal(env.json(cluster, "health")["migration"],
-                     {"keyspace": "redis", "source": "redis://old:6379"})
+        wait_until(lambda: env.client(cluster, "health").stdout ==
+                   b"OK, the cluster follows redis://old:6379, so its Redis keys are read-only "
+                   b"until the cut-over\n", 15, "the source in health")
+        wait_until(lambda: json.loads(env.client(cluster, "--json", "health").stdout).get(
+            "migration") == {"keyspace": "redis", "source": "redis://old:6379"}, 15, "in JSON")
         expect_equal(redis.ask("ACL", "SETUSER", "reader"), b"OK", "a new user")
         expect_equal(follow(redis, first, "", "1", ("INCR", "a")), [b"OK", 1], "a write")
         expect_equal(codes(follow(redis, first, "", "1", ("INCR", "a"))),

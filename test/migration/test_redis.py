@@ -54,6 +54,8 @@ class Transfers(threading.Thread):
             while not self.stops:
                 reply = connection.pipeline(
                     [("MULTI",), ("INCR", "{t}a"), *filler, ("INCR", "{t}b"), ("EXEC",)])[-1]
+                if isinstance(reply, resp.Error) and reply.code in ("CLUSTERDOWN", "TRYAGAIN"):
+                    continue
                 if isinstance(reply, resp.Error) or isinstance(reply[0], resp.Error):
                     return
                 self.acknowledged += 1
@@ -101,8 +103,10 @@ def it_resumes_after_failures_and_no_write_is_lost_in_either_direction(env: Envi
     load.advance()
     migrate.stop_quietly()
     migrate = Migrate(env, cluster, redis.url).wait_for("resuming")
-    leader = cluster.wait_leader()
-    leader.kill()
+    # This is the leader, unless there has been an election since migrate connected.
+    link = redis.info("slave0")
+    next(server for server in cluster.servers
+         if "port=%s," % server.client_address.split(":")[1] in link).kill()
     migrate.wait_for("resuming", 2)
     redis.ask("CLIENT", "KILL", "TYPE", "replica")
     migrate.wait_for("resuming", 3)
@@ -152,12 +156,12 @@ def a_lost_backlog_causes_a_new_copy_and_a_promoted_replica_does_not(env: Enviro
 
 @case(timeout=60)
 def a_full_sync_survives_a_broken_link_and_a_failover(env: Environment) -> None:
-    cluster, redis = env.cluster(), Redis(env, "--rdb-key-save-delay", "20")
+    cluster, redis = env.cluster(), Redis(env, "--rdb-key-save-delay", "1000")
     address = cluster.followers()[0].client_address
     redis.send(("DEBUG", "POPULATE", 20000, "key", 300), ("SET", "session", 1, "PX", 100000))
     migrate = Migrate(env, cluster, redis.url).wait_for("starting a full sync")
     wait_until(lambda: resp.ask(address, "DBSIZE") > 0, 30, "the first keys")
-    redis.ask("CLIENT", "KILL", "TYPE", "replica")
+    redis.send(("CONFIG", "SET", "rdb-key-save-delay", 20), ("CLIENT", "KILL", "TYPE", "replica"))
     migrate.wait_for("starting a full sync", 2)
     redis.send(("PERSIST", "session"), ("DEL", "key:1"))
     cluster.wait_leader().kill()
@@ -189,9 +193,14 @@ def a_cluster_follows_neither_itself_nor_its_standby(env: Environment) -> None:
     site, standby = env.cluster(), env.cluster(size=1)
     address = site.followers()[0].client_address
     resp.ask(address, "SET", "precious", 1)
-    Migrate(env, standby, f"redis://{address}").wait_for("caught up")
+    user = "ACL SETUSER replica on >secret +ping +replconf +psync +sync %R~* +info".split()
+    resp.ask(address, *user, "+kv.following")
+    Migrate(env, standby, f"redis://replica:secret@{address}").wait_for("caught up")
+    other = standby.servers[0].client_address
+    resp.ask(other, *user)
     for source, message in ((address, "this cluster itself"),
-                            (standby.servers[0].client_address, "a standby of this cluster")):
+                            (other, "is a standby of this cluster"),
+                            ("replica:secret@" + other, "+kv.following")):
         for mode in (["--check"], []):
             Migrate(env, site, f"redis://{source}", "--replace", *mode).expect_exit(1, message)
     expect_equal(resp.ask(address, "INCR", "precious"), 2, "a write at the first site")
@@ -368,9 +377,41 @@ def a_failed_cut_over_leaves_the_source_writable(env: Environment) -> None:
     resp.ask(cluster.servers[0].client_address, "ACL", "SETUSER", "default", ">secret")
     login = {"KVAPP_PASSWORD": "secret"}
     Migrate(env, cluster, redis.url, **login).wait_for("caught up")
-    Migrate(env, cluster, redis.url, "--cut-over", "--timeout", "1s", **login).expect_exit(1)
+    Migrate(env, cluster, redis.url, "--cut-over", **login).expect_exit(1, "did not succeed")
     redis.send(("SET", "a", 1), ("HIDDEN", "SET", "masterauth", "secret"))
     Migrate(env, cluster, redis.url, "--cut-over", **login).expect_exit(0)
+
+
+@case(timeout=60)
+def a_takeover_that_arrives_after_the_abort_leaves_one_side_writable(env: Environment) -> None:
+    cluster, redis = env.cluster(size=1), Redis(env, "--rename-command", "CONFIG", "")
+    address = cluster.servers[0].client_address
+    resp.ask(address, "ACL", "SETUSER", "default", "-psync")  # Redis will abort its FAILOVER.
+    follower = Migrate(env, cluster, redis.url).wait_for("caught up")
+    redis.send(("ACL", "SETUSER", "default", "-psync"))  # The link's position will stay as it is.
+    cut_over = Migrate(env, cluster, redis.url, "--cut-over")
+    follower.expect_exit(1, "NOPERM")
+    replid, offset = links(cluster)[0][b"position"].split()[:2]
+    expect_equal(resp.ask(address, "KV.SOURCE", "TAKEOVER", "a" * 40, replid, offset), b"OK")
+    cut_over.expect_exit(1, "The cluster accepts writes", "missed the cluster's reply")
+    with resp.Connection(redis.address) as connection:
+        connection.send(resp.encode("SET", "late", 1))
+        wait_until(lambda: redis.info("blocked_clients") == "1", 30, "a paused write")
+
+
+@case(timeout=60)
+def it_waits_for_a_source_cluster_without_a_leader(env: Environment) -> None:
+    site, standby = env.cluster(), env.cluster(size=1)
+    address = site.servers[0].client_address
+    for server in site.servers[1:]:
+        server.kill()
+    wait_until(lambda: isinstance(resp.ask(address, "DBSIZE"), resp.Error), 30, "a failed read")
+    errors = info(address, "total_error_replies")
+    check = Migrate(env, standby, f"redis://{address}", "--check")
+    wait_until(lambda: info(address, "total_error_replies") != errors, 30, "an error for the check")
+    for server in site.servers[1:]:
+        server.start()
+    check.expect_exit(0, "has only 16 MiB")  # The backlog has a size before its first use.
 
 
 @case(timeout=60)

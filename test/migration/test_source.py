@@ -100,15 +100,20 @@ def a_replica_resumes_after_a_failover_and_at_a_restarted_server(env: Environmen
     write(first.client_address, "before")
     resp.ask(first.client_address, "FUNCTION", "LOAD", LIBRARY)
     expect_equal(info(first.client_address)["repl_backlog_active"], "0", "without replicas")
+
+    def is_listed_by_leader(address: str) -> bool:
+        env.client(cluster, "leader", "transfer", str(first.id))  # in case of an election
+        role = resp.ask(first.client_address, "ROLE")
+        return (role[0] == b"master" and role[2][-1][:2] == address.encode().split(b":") and
+                info(first.client_address)["connected_slaves"] == "3")
+
     with redis_server(env) as replica:
         replicate(replica, first)
         expect_copy(replica, first)
         write(first.client_address, "streamed")
         expect_copy(replica, first)
         expect(b"greetings" in resp.ask(replica, "FUNCTION", "LIST")[0], "the library")
-        host, port = replica.encode().split(b":")
-        expect_equal(resp.ask(first.client_address, "ROLE")[2][-1][:2], [host, port], "ROLE")
-        expect_equal(info(first.client_address)["connected_slaves"], "3", "members and replicas")
+        wait_until(lambda: is_listed_by_leader(replica), 20, "the replica in ROLE and INFO")
 
         resp.ask(first.client_address, "SAVE")
         first.kill()
@@ -178,6 +183,14 @@ def follow_by_hand(old: str, server: Server) -> resp.Connection:
     return link
 
 
+def hand_over(server: Server, replid: str, offset: int) -> bytes:
+    """Returns the reply to PSYNC with FAILOVER, without the newlines that a slow server sends."""
+    with resp.Connection(server.client_address) as redis:
+        redis.send(resp.encode("PSYNC", replid, offset + 1, "FAILOVER"))
+        with redis.socket.makefile("rb") as lines:
+            return next(filter(None, map(bytes.strip, lines)))
+
+
 def move_link(server: Server, position: str) -> None:
     with resp.Connection(server.client_address) as redis:
         epoch = redis.ask("KV.FOLLOW", "START", "old", "REDIS", "redis://old", "RESET")
@@ -195,7 +208,7 @@ def redis_hands_over_with_failover_only_at_the_position_of_the_link(env: Environ
         link.send(resp.encode("REPLCONF", "ACK", offset))
 
         move_link(server, f"{replid} {offset - 1} 0")
-        reply = resp.ask(server.client_address, "PSYNC", replid, offset + 1, "FAILOVER")
+        reply = hand_over(server, replid, offset)
         expect(b"would lose writes" in reply, "a link that lags", reply)
         expect(b"READONLY" in resp.ask(server.client_address, "SET", "a", 1), "a write")
 
@@ -206,9 +219,8 @@ def redis_hands_over_with_failover_only_at_the_position_of_the_link(env: Environ
         write(server.client_address, "after")
         expect_copy(old, server)
         expect_equal(syncs(server), (0, 1), "full and partial syncs")
-        reply = resp.ask(cluster.wait_leader().client_address, "PSYNC", replid, offset + 1,
-                         "FAILOVER")
-        expect_equal(reply, b"CONTINUE " + info(old)["master_replid"].encode(), "a second attempt")
+        reply = hand_over(cluster.wait_leader(), replid, offset)
+        expect_equal(reply, b"+CONTINUE " + info(old)["master_replid"].encode(), "a second attempt")
 
 
 @case()

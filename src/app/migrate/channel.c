@@ -6,6 +6,7 @@
 
 enum { NAP_US = 100 * 1000 };         /* how often to check for Ctrl-C */
 enum { SEND_SIZE_MAX = 1024 * 1024 }; /* so that a long upload counts as activity */
+enum { RETRY_MS = 50 };
 
 bool channel_fail(struct channel *channel, const char *format, ...)
 {
@@ -151,10 +152,30 @@ bool channel_call(struct channel *channel, const char *const *words, struct resp
     return channel_read(channel, ret_reply);
 }
 
+bool error_is_transient(const struct response *reply)
+{
+    static const char *const codes[] = {"TRYAGAIN", "CLUSTERDOWN", "LOADING", "UNKNOWN", "MOVED"};
+    for (size_t i = 0; i < sizeof codes / sizeof codes[0]; i++) {
+        if (response_is_error(reply, codes[i])) {
+            return true;
+        }
+    }
+    return false;
+}
+
 bool channel_demand(struct channel *channel, const char *const *words, struct response *ret_reply)
 {
-    if (!channel_call(channel, words, ret_reply)) {
-        return false;
+    const uint64_t until_us = io_clock_us(channel->io) + channel->timeout_ms * 1000ULL;
+    for (;;) {
+        if (!channel_call(channel, words, ret_reply)) {
+            return false;
+        }
+        if (!error_is_transient(ret_reply) || io_clock_us(channel->io) >= until_us) {
+            break;
+        }
+        if (!channel_sleep(channel->io, RETRY_MS)) {
+            return channel_fail(channel, "interrupted");
+        }
     }
     channel->is_refused =
         response_is_error(ret_reply, "NOPERM") || response_is_error(ret_reply, "ERR");

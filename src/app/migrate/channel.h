@@ -66,8 +66,12 @@ bool channel_poll(struct channel *channel, struct response *ret_reply);
 bool channel_read(struct channel *channel, struct response *ret_reply);
 /* Sends a command, as in channel_call(channel, WORDS("GET", "a"), &reply), and reads a reply. */
 bool channel_call(struct channel *channel, const char *const *words, struct response *ret_reply);
-/* The same, but an error reply is a failure. */
+/* The same, but an error reply is a failure. Retries transient errors until the timeout, so the
+ * request must be idempotent. */
 bool channel_demand(struct channel *channel, const char *const *words, struct response *ret_reply);
+
+/* Whether the error is caused by a failover or a restart, so that a retry can succeed. */
+bool error_is_transient(const struct response *reply);
 
 /* Runs the io for this long. Returns false after Ctrl-C. */
 bool channel_sleep(struct io *io, uint32_t ms);

@@ -73,17 +73,6 @@ bool target_connect(struct target *target)
     return false;
 }
 
-bool target_is_transient(const struct response *reply)
-{
-    static const char *const codes[] = {"TRYAGAIN", "CLUSTERDOWN", "LOADING", "UNKNOWN", "MOVED"};
-    for (size_t i = 0; i < sizeof codes / sizeof codes[0]; i++) {
-        if (response_is_error(reply, codes[i])) {
-            return true;
-        }
-    }
-    return false;
-}
-
 bool target_call(struct target *target, const char *const *words, struct response *ret_reply)
 {
     struct channel *channel = &target->channel;
@@ -91,7 +80,7 @@ bool target_call(struct target *target, const char *const *words, struct respons
     do {
         if ((channel_is_up(channel) || target_connect(target)) &&
             channel_call(channel, words, ret_reply)) {
-            if (!target_is_transient(ret_reply)) {
+            if (!error_is_transient(ret_reply)) {
                 return true;
             }
             (void)channel_fail(channel, "%.*s", SHOWN(ret_reply->text));

@@ -24,9 +24,6 @@ void target_done(struct target *target);
 /* Connects to the next server that responds. Tries each server once. */
 bool target_connect(struct target *target);
 
-/* Whether the error is caused by a failover or a restart, so that a retry can succeed. */
-bool target_is_transient(const struct response *reply);
-
 /* Sends a command that is safe to repeat. Reconnects and retries until the timeout. Other error
  * replies are returned as replies. */
 bool target_call(struct target *target, const char *const *words, struct response *ret_reply);

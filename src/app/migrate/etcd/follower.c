@@ -72,7 +72,7 @@ static bool fail_refused(struct etcd_follower *follower, const struct response *
     if (response_is_error(reply, "FENCED") || response_is_error(reply, "NOLINK")) {
         return fail_taken_over(follower);
     }
-    const bool is_temporary = target_is_transient(reply) || response_is_error(reply, "POSITION");
+    const bool is_temporary = error_is_transient(reply) || response_is_error(reply, "POSITION");
     return etcd_follower_fail(
         follower, is_temporary ? SETBACK_TEMPORARY : SETBACK_FINAL,
         "the cluster refused a write: %.*s%s", SHOWN(reply->text),

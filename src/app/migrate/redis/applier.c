@@ -250,7 +250,7 @@ static bool handle_exec(struct applier *applier, struct response results)
         return applier_end(applier, LINK_REMOVED);
     }
     if (response_is_error(&at, "POSITION") || response_is_error(&at, "FENCED") ||
-        response_is_error(&at, "BROKEN") || target_is_transient(&at)) {
+        response_is_error(&at, "BROKEN") || error_is_transient(&at)) {
         return retry(applier, &at);
     }
     if (at.type != '+') {
@@ -293,7 +293,7 @@ static bool handle_reply(struct applier *applier, const struct response *reply)
         return applier->reply_count < flight_at(applier, 0)->count || handle_exec(applier, *reply);
     }
     const struct response error = cause_of(*reply);
-    if (target_is_transient(&error) || response_is_error(&error, "READONLY") ||
+    if (error_is_transient(&error) || response_is_error(&error, "READONLY") ||
         has_lost_upload(&error)) {
         return retry(applier, &error);
     }

@@ -205,10 +205,20 @@ static bool await_failover(struct source *source, bool *ret_is_replica)
            (source->link_count == 0 || shard_call(shard, WORDS("FAILOVER", "ABORT"), &info));
 }
 
+/* Returns whether source->link_count is final. Redis may abort while its takeover request is still
+ * on its way to the leader. An abort changes the replication id, so the cluster rejects that
+ * request once it has caught up again. */
+static bool settle_links(struct source *source)
+{
+    return source_load_links(source) &&
+           (source->link_count == 0 || shard_await_cluster(source, &source->shards[0]) ||
+            (source_load_links(source) && source->link_count == 0));
+}
+
 static bool conclude_failover(struct source *source, const char *server)
 {
     bool is_replica = false;
-    if (!await_failover(source, &is_replica) || !source_load_links(source)) {
+    if (!await_failover(source, &is_replica) || !settle_links(source)) {
         return migrate_fail("the outcome is unknown; INFO replication at the source and "
                             "KV.FOLLOWING at the cluster show who accepts writes");
     }

@@ -13,8 +13,10 @@ static bool check_other_site(struct source *source)
     const bool is_subscribed =
         target_demand(&migration->target, WORDS("SUBSCRIBE", name), &reply) ||
         migrate_fail_at_target(migration);
+    /* A stalled server may not know of the subscription yet. A read makes it catch up. */
     const bool is_counted =
-        is_subscribed && shard_demand(&source->shards[0], WORDS("PUBSUB", "NUMSUB", name), &reply);
+        is_subscribed && shard_demand(&source->shards[0], WORDS("KV.FOLLOWING"), &reply) &&
+        shard_demand(&source->shards[0], WORDS("PUBSUB", "NUMSUB", name), &reply);
     const bool is_seen = is_counted && response_field(reply, name).number > 0;
     channel_close(&migration->target.channel);
     if (!is_counted) {
@@ -25,12 +27,13 @@ static bool check_other_site(struct source *source)
                                     "KVAPP_CLUSTER to the cluster that should receive the data");
 }
 
-/* The check is skipped if the source's user may not list the links. */
 static bool check_no_standby(struct shard *shard, const char *stream_id)
 {
     struct response links = {0};
-    if (!shard_call(shard, WORDS("KV.FOLLOWING"), &links)) {
-        return false;
+    if (!shard_demand(shard, WORDS("KV.FOLLOWING"), &links)) {
+        return shard->channel.is_refused &&
+               migrate_fail("the source may be a standby of this cluster. Ruling that out requires "
+                            "the permission +kv.following at the source.");
     }
     while (links.type == '*' && links.text.size > 0) {
         struct slice position = response_field(response_next(&links), "position").text;
@@ -54,8 +57,9 @@ static bool check_kvapp(struct source *source)
         return migrate_fail_at_target(source->migration);
     }
     (void)position_set_id(&stream, info_field(info.text, "master_replid"));
-    return (source_id != cluster_id_in_info(info.text) || check_other_site(source)) &&
-           check_no_standby(&source->shards[0], stream.id);
+    const bool has_same_id = source_id == cluster_id_in_info(info.text);
+    return check_no_standby(&source->shards[0], stream.id) &&
+           (!has_same_id || check_other_site(source));
 }
 
 bool source_check_no_cycle(struct source *source)

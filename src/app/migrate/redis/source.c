@@ -89,8 +89,7 @@ static bool has_reached(const struct target_link *link, const struct goal *goal)
 {
     const struct position at = position_parse(link->position);
     const char *token = mirror_token(link->position);
-    if (link->epoch[0] == '\0' || link->error[0] != '\0' ||
-        strcmp(link->phase, PHASE_FAILED) == 0) {
+    if (link->error[0] != '\0' || strcmp(link->phase, PHASE_FAILED) == 0) {
         return false;
     }
     if (goal->token[0] != '\0') {
@@ -111,6 +110,9 @@ bool shard_await_cluster(struct source *source, struct shard *shard)
     do {
         if (!target_find(&migration->target, &shard->link)) {
             return migrate_fail_at_target(migration);
+        }
+        if (shard->link.epoch[0] == '\0') {
+            return migrate_fail("the cluster no longer follows %s", shard->address);
         }
         if (has_reached(&shard->link, &goal)) {
             return true;

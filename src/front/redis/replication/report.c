@@ -72,8 +72,9 @@ void replication_put_stream(const struct front *front, struct buf *out)
     if (stream->state != STREAM_IN_STEP) {
         buf_print(out,
                   "master_replid:%016" PRIx64 "%024x\r\nmaster_repl_offset:%" PRIu64
-                  "\r\nrepl_backlog_active:0\r\n",
-                  view_of(front->node).cluster_id, 0u, view_of(front->node).commit_index);
+                  "\r\nrepl_backlog_active:0\r\nrepl_backlog_size:%" PRIu64 "\r\n",
+                  view_of(front->node).cluster_id, 0u, view_of(front->node).commit_index,
+                  backlog_size(front));
         return;
     }
     const bool has_previous = source->previous_id[0] != '\0';
