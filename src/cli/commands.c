@@ -293,7 +293,7 @@ static const struct cli_command own_commands[] = {
     {
         .name = "backup",
         .arguments = "<file> [--force] | <directory> [--every 1h] [--keep 24]",
-        .help = "Save all acknowledged writes to a file; -: to standard output",
+        .help = "Save all acknowledged writes to a file (- for standard output)",
         .details =
             "To back up to S3, use s3://BUCKET/PREFIX as the directory. The settings come from the "
             "variables AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_SESSION_TOKEN, AWS_REGION, "

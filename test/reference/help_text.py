@@ -56,7 +56,7 @@ def parse_entry(heading: str, line: str) -> Entry:
 def read(env: Environment, *words: str) -> Help:
     """Runs the program with these words, and parses what it prints."""
     text = env.run(*words).stdout.decode()
-    usage = re.match(r".*(?:\n +\[.*)*", text)[0]
+    usage = re.match(r".*(?:\n {7}.*)*", text)[0]
     rest = text[len(usage) + 1:]
     first_heading = re.search(r"(?<=\n\n)\S.*\n(?:  \S| {6}--)", rest)
     start = first_heading.start() if first_heading else len(rest)
