@@ -11,13 +11,15 @@ import sys
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT / "test" / "lib"))
 
+import alerts_page
 import commands_page
 import metrics_page
 import options_page
 from cluster import Environment
 from tap import case, expect, run
 
-PAGES = {"options.md": options_page, "commands.md": commands_page, "metrics.md": metrics_page}
+PAGES = {"options.md": options_page, "commands.md": commands_page, "metrics.md": metrics_page,
+         "alerts.md": alerts_page}
 
 
 @case(timeout=30)

@@ -493,7 +493,7 @@ def promised_documents_exist(tree):
 
 
 def anchors(text):
-    found = set()
+    found = set(re.findall(r'<a id="([^"]+)">', text))
     for heading in re.findall(r"^#+\s+(.*)$", text, re.MULTILINE):
         plain = re.sub(r"[^\w\- ]", "", heading.lower())
         found.add(plain.replace(" ", "-"))
