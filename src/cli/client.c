@@ -62,8 +62,9 @@ void cli_print_help_for(const struct options *options)
     cli_print_help(stdout, options->subcommand);
     if (has_command) { /* `kvapp client -h 127.0.0.1 get k`, as for redis-cli */
         (void)fflush(stdout);
-        (void)fputs("kvapp client: -h prints this help; --cluster HOST:PORT specifies the servers\n",
-                    stderr);
+        (void)fputs(
+            "kvapp client: -h prints this help; --cluster HOST:PORT specifies the servers\n",
+            stderr);
     }
 }
 
