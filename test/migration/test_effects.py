@@ -13,7 +13,7 @@ import random_requests
 import resp
 from cluster import Environment
 from differential import RedisServer
-from migrating import Redis
+from migrating import PATIENCE_S, Redis
 from steps import Writer
 from tap import case, expect, expect_equal, run, wait_until
 
@@ -112,7 +112,8 @@ def replicated(env: Environment) -> Iterator[Pair]:
     (address,) = env.cluster(size=1).client_addresses
     server = RedisServer(env.ports.take(), env.folder)
     try:
-        with resp.Connection(address) as primary, resp.Connection(server.address) as replica:
+        with (resp.Connection(address, PATIENCE_S) as primary,
+              resp.Connection(server.address, PATIENCE_S) as replica):
             replica.ask("REPLICAOF", *address.split(":"))
             wait_until(lambda: info(replica)["master_link_status"] == "up", 15, "the link")
             yield Pair(primary, replica)
