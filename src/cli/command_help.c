@@ -25,7 +25,7 @@ static void print_entry(FILE *out, const struct cli_command *command)
 
 struct group {
     const char *name;
-    struct buf commands; /* their names, each after a space */
+    struct buf commands; /* command names, each preceded by a space */
 };
 
 /* Collects all groups in one pass, because cli_command_at takes linear time. */

@@ -216,7 +216,8 @@ def status_suggests_raising_maxmemory_only_if_it_is_set(env: Environment) -> Non
         wait_until(lambda: b"raising maxmemory" in env.client(cluster, "status").stderr, 20,
                    "the advice")
         client.ask("CONFIG", "SET", "maxmemory", "0")
-    expect(b"adding memory" in env.client(cluster, "status").stderr, "the advice without a limit")
+    advice = env.client(cluster, "status").stderr
+    expect(b"adding memory" in advice and b"maxmemory" not in advice, "without a limit", advice)
 
 
 @case()

@@ -98,7 +98,7 @@ def the_manual_explains_every_alert(_env):
     rules = text_of("monitoring", "kvapp.rules.yml")
     alerts = re.findall(r"alert: (\w+)", rules)
     links = re.findall(r"runbook: (\S+)", rules)
-    table = re.findall(r"`(Kvapp\w+)`", text_of("docs", "reference", "alerts.md"))
+    table = re.findall(r"(?m)^\| \[`(Kvapp\w+)`", text_of("docs", "reference", "alerts.md"))
     expect_equal(table, alerts, "the table of alerts")
     expect_equal(len(links), len(alerts), "alerts that have a runbook")
     expect_equal([link for link in links if not is_in_manual(link)], [], "broken links")

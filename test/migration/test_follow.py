@@ -1,6 +1,5 @@
 """KV.FOLLOW: a cluster that follows a source commits its position with the data."""
 
-import json
 import os
 import sys
 import time
@@ -45,8 +44,8 @@ def writes_of_the_source_are_applied_once_and_others_are_refused(env: Environmen
         wait_until(lambda: env.client(cluster, "health").stdout ==
                    b"OK, the cluster follows redis://old:6379, so its Redis keys are read-only "
                    b"until the cut-over\n", 15, "the source in health")
-        wait_until(lambda: json.loads(env.client(cluster, "--json", "health").stdout).get(
-            "migration") == {"keyspace": "redis", "source": "redis://old:6379"}, 15, "in JSON")
+        wait_until(lambda: env.json(cluster, "health").get("migration") ==
+                   {"keyspace": "redis", "source": "redis://old:6379"}, 15, "the source in JSON")
         expect_equal(redis.ask("ACL", "SETUSER", "reader"), b"OK", "a new user")
         expect_equal(follow(redis, first, "", "1", ("INCR", "a")), [b"OK", 1], "a write")
         expect_equal(codes(follow(redis, first, "", "1", ("INCR", "a"))),

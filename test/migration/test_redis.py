@@ -103,7 +103,7 @@ def it_resumes_after_failures_and_no_write_is_lost_in_either_direction(env: Envi
     load.advance()
     migrate.stop_quietly()
     migrate = Migrate(env, cluster, redis.url).wait_for("resuming")
-    # This is the leader, unless there has been an election since migrate connected.
+    # Kill the server that migrate uses: the leader, unless there has been an election since.
     link = redis.info("slave0")
     next(server for server in cluster.servers
          if "port=%s," % server.client_address.split(":")[1] in link).kill()
@@ -411,7 +411,7 @@ def it_waits_for_a_source_cluster_without_a_leader(env: Environment) -> None:
     wait_until(lambda: info(address, "total_error_replies") != errors, 30, "an error for the check")
     for server in site.servers[1:]:
         server.start()
-    check.expect_exit(0, "has only 16 MiB")  # The backlog has a size before its first use.
+    check.expect_exit(0, "has only 16 MiB")  # INFO reports the size of an unused backlog, too.
 
 
 @case(timeout=60)

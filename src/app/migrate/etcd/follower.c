@@ -475,7 +475,7 @@ bool etcd_follower_resume(struct etcd_follower *follower)
         return fail_taken_over(follower);
     }
     follower->link = stored;
-    /* Until the takeover, another follower could advance past the revision that was last read. */
+    /* Reread etcd's revision: the previous follower may have copied newer writes meanwhile. */
     if (!etcd_source_probe(&follower->source, 0)) {
         return false;
     }

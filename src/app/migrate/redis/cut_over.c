@@ -205,9 +205,9 @@ static bool await_failover(struct source *source, bool *ret_is_replica)
            (source->link_count == 0 || shard_call(shard, WORDS("FAILOVER", "ABORT"), &info));
 }
 
-/* Returns whether source->link_count is final. Redis may abort while its takeover request is still
- * on its way to the leader. An abort changes the replication id, so the cluster rejects that
- * request once it has caught up again. */
+/* Returns whether source->link_count is final. Redis may abort FAILOVER while its takeover request
+ * is still in flight. The abort gives Redis a new replication id. Once the cluster has committed
+ * that id, the request can no longer succeed. */
 static bool settle_links(struct source *source)
 {
     return source_load_links(source) &&
