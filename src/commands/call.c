@@ -447,6 +447,9 @@ static uint32_t with_commands(uint32_t level, const struct command *command)
 
 uint32_t command_level(const struct command *command)
 {
+    if (command->budget.work_max != 0) {
+        return LEVEL_WORK;
+    }
     if (command->budget.weight_max != 0 || (command->options & OPTION_EFFECTS) != 0) {
         return LEVEL_BUDGETS;
     }

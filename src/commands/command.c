@@ -51,17 +51,26 @@ static void read_expiry(struct reader *reader, struct expiry *expiry)
     expiry->ms = (int64_t)reader_u64(reader);
 }
 
-static void put_budget(const struct memory_budget *budget, struct buf *out)
+static void put_budget(const struct entry_budget *budget, struct buf *out)
 {
     buf_put_u64(out, budget->weight_max);
     buf_put_u64(out, budget->evictable);
+    if (budget->work_max != 0) {
+        buf_put_u64(out, budget->work_max);
+        buf_put_u8(out, (uint8_t)budget->replies);
+    }
 }
 
-static void read_budget(struct reader *reader, struct memory_budget *budget)
+static void read_budget(struct reader *reader, struct entry_budget *budget)
 {
     budget->weight_max = reader_u64(reader);
     budget->evictable = reader_u64(reader);
     reader->failed = reader->failed || budget->weight_max == 0;
+    if (reader->left > 0) { /* The budget is the last part. */
+        budget->work_max = reader_u64(reader);
+        budget->replies = (enum reply_mode)reader_u8(reader);
+        reader->failed = reader->failed || budget->work_max == 0 || budget->replies >= REPLY_MODES;
+    }
 }
 
 /*
@@ -175,7 +184,7 @@ bool command_takes_budget(struct slice bytes)
     return (operation_row(bytes.data[0])->optional & ~parts & COMMAND_BUDGET) != 0;
 }
 
-void command_encode_with_budget(struct slice bytes, const struct memory_budget *budget,
+void command_encode_with_budget(struct slice bytes, const struct entry_budget *budget,
                                 struct buf *out)
 {
     CHECK(command_takes_budget(bytes) && budget->weight_max != 0);

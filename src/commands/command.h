@@ -12,7 +12,8 @@
  *     │ [KEY: size u32, bytes] │ [VALUE: size u32, bytes] │ [END: size u32, bytes] │ [PREFIX: ...]
  *     │ [OPTIONS: options u32] │ [EXPIRY: kind u8, ms i64] │ [NUMBER: i64] │ [LAST: i64]
  *     │ [TARGET: size u32, bytes] │ [PATTERN: size u32, bytes] │ [COMMANDS: size u32, bytes]
- *     │ [ARGUMENTS: size u32, bytes] │ [BUDGET: weight_max u64, evictable u64]
+ *     │ [ARGUMENTS: size u32, bytes]
+ *     │ [BUDGET: weight_max u64, evictable u64; from LEVEL_WORK on: work_max u64, replies u8]
  *
  * A table in command.c says which parts an operation needs and which ones it may have.
  */
@@ -137,13 +138,25 @@ struct expiry {
     int64_t ms; /* for EXPIRY_AFTER and EXPIRY_AT; otherwise 0 */
 };
 
-/* The feature level at which entries have budgets. */
-enum { LEVEL_BUDGETS = 8 };
+enum {
+    LEVEL_BUDGETS = 8, /* Entries have a memory budget. */
+    LEVEL_WORK = 9,    /* The budget also has a work limit and a reply mode. */
+};
 
-/* How far an entry may grow the state: executor.h. */
-struct memory_budget {
+/* What happens when the reply to an entry exceeds its size limit. */
+enum reply_mode {
+    REPLIES_BOUNDED = 0,   /* The entry fails. */
+    REPLIES_STREAMED = 1,  /* The entry continues, and the client's server streams the reply. */
+    REPLIES_DISCARDED = 2, /* The entry continues, because no client reads its reply. */
+    REPLY_MODES,
+};
+
+/* The limits that the leader has chosen for an entry: executor.h. */
+struct entry_budget {
     uint64_t weight_max; /* the largest map_weight; 0: the entry has no budget */
     uint64_t evictable;  /* by how much the leader of a cache could raise it */
+    uint64_t work_max;   /* in work units; 0: the entry follows the rules of a released level */
+    enum reply_mode replies;
 };
 
 /*
@@ -227,7 +240,7 @@ struct command {
     struct slice pattern;
     struct slice commands;
     struct slice arguments;
-    struct memory_budget budget;
+    struct entry_budget budget;
 };
 
 /* Whether the operation has the number of a row: commands/call.h. */
@@ -253,7 +266,7 @@ bool command_takes_budget(struct slice bytes);
 /* Appends an encoded write that takes a budget, with this budget. Only its header changes, and the
  * budget is its new end. So `bytes` may be the header alone, if the caller inserts the rest. */
 enum { COMMAND_HEADER_SIZE = 4 };
-void command_encode_with_budget(struct slice bytes, const struct memory_budget *budget,
+void command_encode_with_budget(struct slice bytes, const struct entry_budget *budget,
                                 struct buf *out);
 
 /* Encodes a call without a copy of its arguments: the caller appends them between these two. */

@@ -28,7 +28,7 @@ struct store {
     size_t room;                   /* bytes that the data of the reply may have */
     size_t scratch_max;            /* of a read: see scratch_fits; 0: no limit */
     struct work_budget work;       /* work that the command may still cause */
-    struct memory_budget budget;   /* of the entry: executor.h */
+    struct entry_budget budget;    /* of the entry: executor.h */
     uint64_t weight_before;        /* map_weight when map.allocated was 0 */
     const struct command_row *row; /* of the call that is being executed */
     bool is_newer;                 /* The call has its row's second or third number. */

@@ -51,7 +51,7 @@ void kv_fork_begin(struct kv *fork, uint64_t time_ms)
     fork->store.notes->refusal = (struct reply){0};
 }
 
-void kv_fork_limit(struct kv *fork, const struct memory_budget *budget)
+void kv_fork_limit(struct kv *fork, const struct entry_budget *budget)
 {
     fork->store.budget = *budget;
     fork->store.weight_before = map_weight(&fork->store.map);

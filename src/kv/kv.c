@@ -132,7 +132,7 @@ static void apply_to_map(struct kv *kv, const struct command *command, struct re
     } else {
         executor_run(&kv->store, command, reply);
     }
-    kv->store.budget.weight_max = 0;
+    kv->store.budget = (struct entry_budget){0};
 }
 
 static void apply_write(struct kv *kv, const struct command *command, struct reply *reply)

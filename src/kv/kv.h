@@ -252,7 +252,7 @@ uint64_t kv_weight(const struct kv *kv);
 struct kv *kv_fork(const struct kv *kv);
 
 /* Gives a new fork a memory budget for all of its entries. */
-void kv_fork_limit(struct kv *fork, const struct memory_budget *budget);
+void kv_fork_limit(struct kv *fork, const struct entry_budget *budget);
 
 /* Returns the reply to the write that has exceeded this budget since kv_fork_begin, or NULL. That
  * write may have had its effect, so the fork must be discarded. */

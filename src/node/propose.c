@@ -24,7 +24,7 @@ enum { SCRIPT_ROOM = 128 * 1024 };
 
 enum { SCRATCH_KEPT = 4096 };
 
-static const struct memory_budget no_budget;
+static const struct entry_budget no_budget;
 
 void submit_here(const struct request *request, struct slice command)
 {
@@ -110,7 +110,7 @@ void propose_stop(struct kvapp_node *node)
  * request: the tag and the answer of a script if it was forwarded, and the messages that a script
  * has published. The command is copied only once, into the log cache. */
 static void stage(struct proposer *proposer, struct entry entry, struct slice messages,
-                  const struct request *request, const struct memory_budget *budget)
+                  const struct request *request, const struct entry_budget *budget)
 {
     struct buf *around = &proposer->scratch;
     struct slice command = entry.payload;
@@ -233,7 +233,7 @@ static bool needs_no_entry(struct kvapp_node *node, const struct request *reques
 }
 
 static void stage_request(struct proposer *proposer, struct entry entry, struct slice messages,
-                          const struct request *request, const struct memory_budget *budget)
+                          const struct request *request, const struct entry_budget *budget)
 {
     const uint64_t index = entry.index;
     const size_t size = entry.payload.size + messages.size;
@@ -312,7 +312,7 @@ static uint64_t stage_writes(struct kvapp_node *node, uint64_t room)
                 .time_ms = time_ms,
                 .payload = held_replies_cut(&node->waits.queue, command, &scratch),
             };
-            const struct memory_budget budget = entry_budget_for(node, entry.payload);
+            const struct entry_budget budget = entry_budget_for(node, entry.payload);
             stage_request(&node->proposer, entry, slice_of(NULL, 0), &request, &budget);
             node->proposer.write_index = first + count;
             node->proposer.kept_size += kept_max;

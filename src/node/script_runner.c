@@ -381,7 +381,7 @@ static void begin(struct script_runner *runner, uint64_t time_ms)
     script_state_begin(state, runner->host.index, node->machine.kv, time_ms);
     runner->host.begin(node, state);
     state->level = node->level.used;
-    const struct memory_budget budget = entry_budget_choose(node);
+    const struct entry_budget budget = entry_budget_choose(node);
     kv_fork_limit(state->kv, &budget);
     kv_store(state->kv)->loans = &node->machine.loans;
     state->upload.id = io_random(node->io);

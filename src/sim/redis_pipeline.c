@@ -524,7 +524,7 @@ bool redis_pipeline_applied(struct workload *workload, uint64_t index,
         const struct reply alone = {.status = reply->status, .count = reply->count};
         struct buf bytes = {0};
         struct command sent = *command;
-        sent.budget = (struct memory_budget){0}; /* The leader has added it. */
+        sent.budget = (struct entry_budget){0}; /* The leader has added it. */
         command_encode(&sent, &bytes);
         matching.pipeline = note->pipeline;
         matching.place = place_of(note->pipeline, note, command);

@@ -107,7 +107,7 @@ enum { WORK_REPLY_BYTE = 4 }; /* of a reply that was built in vain */
  * commands as the entry with its effects will. */
 static bool has_released_limits(const struct store *store, const struct command *batch)
 {
-    return batch->operation == OPERATION_BATCH &&
+    return batch->operation == OPERATION_BATCH && !executor_has_work_limit(store) &&
            (!executor_has_budget(store) || store->notes != NULL);
 }
 
@@ -116,7 +116,7 @@ static uint64_t shared_work(const struct store *store, const struct command *bat
     if (has_released_limits(store, batch)) {
         return is_alone && store->notes == NULL ? UINT64_MAX : WORK_SHARED_MAX;
     }
-    if (is_alone) {
+    if (is_alone || (executor_has_work_limit(store) && (batch->options & OPTION_PARTLY) == 0)) {
         return executor_single_work(store);
     }
     const bool is_transaction =
@@ -129,7 +129,10 @@ static uint64_t noted_work_max(const struct store *store, const struct command *
     if (has_released_limits(store, batch)) {
         return UINT64_MAX;
     }
-    return (batch->options & OPTION_PARTLY) != 0 ? WORK_SHARED_MAX : WORK_TRANSACTION_MAX;
+    if ((batch->options & OPTION_PARTLY) != 0) {
+        return WORK_SHARED_MAX;
+    }
+    return executor_has_work_limit(store) ? store->budget.work_max : WORK_TRANSACTION_MAX;
 }
 
 /* In a JOIN without a budget, only the work of BITOP is limited. */
@@ -162,7 +165,8 @@ static bool fails_batch(const struct store *store, const struct reply *one)
 
 void batch_execute(struct store *store, const struct command *batch, struct reply *reply)
 {
-    size_t room = store->room;
+    const bool discards = store->budget.replies == REPLIES_DISCARDED;
+    size_t room = discards ? INT32_MAX : store->room;
     uint64_t left = reader_count_sized(reader_of(batch->commands));
     if (left * BATCH_EMPTY_REPLY_SIZE > room) {
         reply->status = KV_ERR_REPLY_TOO_LARGE;
@@ -178,7 +182,7 @@ void batch_execute(struct store *store, const struct command *batch, struct repl
     struct reader commands = reader_of(batch->commands);
     struct command command;
     struct tally tally = {0};
-    struct buf *replies = batch->session == 0 ? &store->replies : NULL;
+    struct buf *replies = batch->session == 0 && !discards ? &store->replies : NULL;
     const bool is_alone = left == 1;
     const uint64_t noted_max = noted_work_max(store, batch);
     store->work.noted = 0;
@@ -207,7 +211,7 @@ void batch_execute(struct store *store, const struct command *batch, struct repl
         tally_add(&tally, command.operation, &one);
         if (replies != NULL) {
             batch_add_reply(replies, &one);
-        } else if (executor_has_budget(store)) {
+        } else if (executor_has_budget(store) && !discards) {
             room -= BATCH_EMPTY_REPLY_SIZE + one.data.size;
         }
         const bool fails = command.operation == OPERATION_GUARD && one.status != 0;

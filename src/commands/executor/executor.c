@@ -248,6 +248,9 @@ void executor_write(struct store *store, const struct command *command, struct r
 
 uint64_t executor_single_work(const struct store *store)
 {
+    if (executor_has_work_limit(store)) {
+        return store->budget.work_max;
+    }
     const uint64_t work = WORK_TRANSACTION_MAX + map_weight(&store->map) * WORK_PER_STORED_BYTE;
     const uint64_t most = WORK_TRANSACTION_MAX * WORK_SINGLE_FACTOR;
     return work < most ? work : most;
@@ -312,7 +315,7 @@ void executor_run(struct store *store, const struct command *command, struct rep
             executor_write(store, command, reply);
         }
     } else if (has_budget && (command->options & OPTION_PARTLY) == 0 &&
-               may_exceed_budget(store, command)) {
+               store->budget.replies != REPLIES_DISCARDED && may_exceed_budget(store, command)) {
         run_transaction(store, command, reply);
     } else {
         batch_execute(store, command, reply);

@@ -5,7 +5,7 @@
  *     limit     amount                               beyond it
  *     reply     store->room                          KV_ERR_REPLY_TOO_LARGE for that command
  *     work      work_budget.h                        KV_ERR_TOO_MUCH_WORK
- *     memory    the entry's struct memory_budget     KV_ERR_FULL; in a cache that can make room,
+ *     memory    the entry's struct entry_budget     KV_ERR_FULL; in a cache that can make room,
  *                                                    KV_ERR_BUSY, and the client's server retries
  *
  *     form of the entry    what exceeding the work or memory budget does
@@ -42,6 +42,12 @@ uint64_t executor_single_work(const struct store *store);
 static inline bool executor_has_budget(const struct store *store)
 {
     return store->budget.weight_max != 0;
+}
+
+/* Whether the entry or fork follows the rules of LEVEL_WORK. */
+static inline bool executor_has_work_limit(const struct store *store)
+{
+    return store->budget.work_max != 0;
 }
 
 /* Whether the reply says that the memory budget was exceeded. */

@@ -9,7 +9,7 @@
 
 enum { LARGEST_WRITE = ETCD_REQUEST_SIZE_MAX + 4 * KEY_SIZE_MAX, DELETE_SHARES = 3 };
 
-struct memory_budget entry_budget_choose(const struct kvapp_node *node)
+struct entry_budget entry_budget_choose(const struct kvapp_node *node)
 {
     /* Until memory is full, any one value fits. That takes a little of the reserve. */
     const uint64_t unlimited = UINT64_MAX / 4;
@@ -18,16 +18,19 @@ struct memory_budget entry_budget_choose(const struct kvapp_node *node)
     const uint64_t growth =
         (left < unlimited ? left : unlimited) + (share > LARGEST_WRITE ? share : LARGEST_WRITE);
     const uint64_t most = eviction_room_max(node);
-    return (struct memory_budget){.weight_max = kv_weight(node->machine.kv) + growth,
-                                  .evictable = most > growth ? most - growth : 0};
+    return (struct entry_budget){.weight_max = kv_weight(node->machine.kv) + growth,
+                                 .evictable = most > growth ? most - growth : 0};
 }
 
-struct memory_budget entry_budget_for(const struct kvapp_node *node, struct slice command)
+struct entry_budget entry_budget_for(const struct kvapp_node *node, struct slice command)
 {
     if (node->level.used < LEVEL_BUDGETS || !command_takes_budget(command)) {
-        return (struct memory_budget){0};
+        return (struct entry_budget){0};
     }
-    struct memory_budget budget = entry_budget_choose(node);
+    struct entry_budget budget = entry_budget_choose(node);
+    if (node->level.used >= LEVEL_WORK) {
+        budget.work_max = WORK_TRANSACTION_MAX * WORK_SINGLE_FACTOR;
+    }
     /* Deleting etcd's keys takes memory before it frees any, so it may use more of the reserve. */
     const uint64_t for_deletes = DELETE_SHARES * memory_limit_share(&node->memory, UINT32_MAX);
     if (memory_limit_left(&node->memory) < for_deletes && !write_needs_space(command)) {

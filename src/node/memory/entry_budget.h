@@ -16,10 +16,10 @@ struct request;
 struct result;
 
 /* Leader: returns the budget for the next entries. */
-struct memory_budget entry_budget_choose(const struct kvapp_node *node);
+struct entry_budget entry_budget_choose(const struct kvapp_node *node);
 
 /* Leader: returns the budget that is logged with a write; zeros: none. */
-struct memory_budget entry_budget_for(const struct kvapp_node *node, struct slice command);
+struct entry_budget entry_budget_for(const struct kvapp_node *node, struct slice command);
 
 enum { ENTRY_BUDGET_SENTENCE_SIZE = 200 };
 

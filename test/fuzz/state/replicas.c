@@ -66,24 +66,24 @@ void run_succeeded(struct run *run, const char *name)
 
 /* ---- budgets ---- */
 
-struct memory_budget choose_budget(struct run *run)
+struct entry_budget choose_budget(struct run *run)
 {
     static const size_t rooms[] = {1, 256, 2048, 2 * COMMAND_SIZE_MAX, 8 * COMMAND_SIZE_MAX};
     struct generator *generator = &run->generator;
     const size_t choice = generate_below(generator, 3 * sizeof rooms / sizeof rooms[0]);
     const uint64_t weight = kv_weight(run->leader);
     if (choice >= sizeof rooms / sizeof rooms[0]) {
-        return (struct memory_budget){.weight_max = weight + UINT32_MAX};
+        return (struct entry_budget){.weight_max = weight + UINT32_MAX};
     }
     /* Entries that were in flight may have used up more than the whole budget. */
     const uint64_t base = choice == 0 ? weight / 2 : weight;
-    return (struct memory_budget){
+    return (struct entry_budget){
         .weight_max = base + 1 + generate_below(generator, rooms[choice]),
         .evictable = generate_one_in(generator, 3) ? weight : 0,
     };
 }
 
-void check_growth(const struct memory_budget *budget, uint64_t before, uint64_t after, size_t size)
+void check_growth(const struct entry_budget *budget, uint64_t before, uint64_t after, size_t size)
 {
     const uint64_t ceiling = budget->weight_max > before ? budget->weight_max : before;
     CHECK(after <= ceiling + GROWTH_PER_BYTE * size + GROWTH_TOLERANCE);
@@ -189,7 +189,7 @@ static struct reply propose(struct run *run, struct slice command)
     if (run->level < LEVEL_BUDGETS || !command_takes_budget(command)) {
         return apply_bytes(run, command);
     }
-    const struct memory_budget budget = choose_budget(run);
+    const struct entry_budget budget = choose_budget(run);
     struct buf entry = {0};
     command_encode_with_budget(command, &budget, &entry);
     const struct reply reply = apply_bytes(run, buf_slice(&entry));

@@ -183,7 +183,7 @@ static size_t run_script(struct run *run, struct kv *fork)
 void step_script(struct run *run)
 {
     const uint64_t digest = kv_digest(run->leader);
-    const struct memory_budget budget = choose_budget(run);
+    const struct entry_budget budget = choose_budget(run);
     struct kv *fork = kv_fork(run->leader);
     kv_fork_limit(fork, &budget);
     kv_fork_begin(fork, run->time_ms);

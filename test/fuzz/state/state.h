@@ -81,11 +81,11 @@ void run_reached(struct run *run, enum state_event event);
 void run_succeeded(struct run *run, const char *name);
 
 /* Returns a budget for the next entry, which often leaves little memory or none. */
-struct memory_budget choose_budget(struct run *run);
+struct entry_budget choose_budget(struct run *run);
 
 /* Checks the weight of a state after a request with this budget. `size` is that of the request and
  * its reply. */
-void check_growth(const struct memory_budget *budget, uint64_t before, uint64_t after, size_t size);
+void check_growth(const struct entry_budget *budget, uint64_t before, uint64_t after, size_t size);
 
 /* Applies an entry to both replicas, and checks the result. The reply is the leader's. */
 struct reply apply_bytes(struct run *run, struct slice entry);

@@ -28,9 +28,9 @@ static uint64_t keys_digest(const struct driver *driver)
     return map_digest(kv_map(driver->kv));
 }
 
-static struct memory_budget allowing(const struct driver *driver, uint64_t growth)
+static struct entry_budget allowing(const struct driver *driver, uint64_t growth)
 {
-    return (struct memory_budget){.weight_max = kv_weight(driver->kv) + growth};
+    return (struct entry_budget){.weight_max = kv_weight(driver->kv) + growth};
 }
 
 /* Adds a call, written as one line, to the commands of a batch. */
@@ -62,7 +62,7 @@ static void add_bitmaps(struct buf *commands, int count)
 }
 
 static struct command batch_of(const struct buf *commands, uint32_t options,
-                               struct memory_budget budget)
+                               struct entry_budget budget)
 {
     return (struct command){.operation = OPERATION_BATCH,
                             .options = options,
@@ -70,7 +70,7 @@ static struct command batch_of(const struct buf *commands, uint32_t options,
                             .budget = budget};
 }
 
-static struct command copy_of(const char *key, const char *target, struct memory_budget budget)
+static struct command copy_of(const char *key, const char *target, struct entry_budget budget)
 {
     return (struct command){
         .operation = OPERATION_COPY, .key = text(key), .target = text(target), .budget = budget};
@@ -118,7 +118,7 @@ static void entries_in_flight_share_one_budget(void **state)
 {
     struct driver *driver = *state;
     put_sized(driver, text("a"), MB);
-    const struct memory_budget budget = allowing(driver, MB + MB / 2);
+    const struct entry_budget budget = allowing(driver, MB + MB / 2);
     assert_int_equal(apply(driver, copy_of("a", "b", budget)).status, 0);
     assert_int_equal(apply(driver, copy_of("a", "c", budget)).status, KV_ERR_FULL);
     assert_int_equal(kv_key_count(driver->kv), 2);
@@ -181,7 +181,7 @@ static void writes_that_free_memory_work_above_the_ceiling(void **state)
     (void)execute_line(driver, "rpush list a b a c");
     add_call(&commands, "lrem list 0 a");
     add_call(&commands, "ltrim list 0 0");
-    const struct memory_budget none = {.weight_max = 1};
+    const struct entry_budget none = {.weight_max = 1};
     assert_int_equal(apply(driver, batch_of(&commands, 0, none)).status, 0);
     assert_int_equal(get_u64(execute_line(driver, "llen list").data.data + 1), 1);
     buf_done(&commands);
@@ -211,14 +211,14 @@ static void a_cache_keeps_the_upload_of_a_join_for_the_retry(void **state)
     struct buf bytes = {0};
     struct command join;
     add_bitmaps(&commands, 2);
-    const struct command inner = batch_of(&commands, 0, (struct memory_budget){0});
+    const struct command inner = batch_of(&commands, 0, (struct entry_budget){0});
     command_encode(&inner, &batch);
     const struct upload upload = {.id = 1, .size = (uint32_t)batch.size};
     assert_int_equal(apply(driver, upload_part(&upload, 0, buf_slice(&batch))).status, 0);
     upload_encode_join(&upload, 1, LEVEL_BUDGETS, &bytes);
     assert_int_equal(command_decode(buf_slice(&bytes), &join), 0);
 
-    join.budget = (struct memory_budget){.weight_max = MB, .evictable = 10 * MB};
+    join.budget = (struct entry_budget){.weight_max = MB, .evictable = 10 * MB};
     assert_int_equal(apply(driver, join).status, KV_ERR_BUSY);
     join.budget.weight_max = 3 * MB;
     assert_int_equal(apply(driver, join).status, 0);
@@ -236,7 +236,7 @@ static void clients_cannot_choose_a_budget(void **state)
     assert_int_equal(command_check(&copy), KV_ERR_INVALID);
     assert_int_equal(command_check_logged(&copy), 0);
     command_encode_into_batch(&copy, &commands);
-    const struct command batch = batch_of(&commands, 0, (struct memory_budget){0});
+    const struct command batch = batch_of(&commands, 0, (struct entry_budget){0});
     assert_int_equal(command_check_logged(&batch), KV_ERR_INVALID);
     buf_done(&commands);
 }
@@ -343,7 +343,7 @@ static void pending_entries_stay_within_the_memory_budget(void **state)
     add_streams(driver);
     add_call(&commands, "xreadgroup group g consumer streams 0 1 2 > > >");
     const uint64_t digest = keys_digest(driver);
-    const struct memory_budget budget = allowing(driver, ONE_STREAM);
+    const struct entry_budget budget = allowing(driver, ONE_STREAM);
 
     /* A transaction is refused as a whole. */
     assert_int_equal(apply(driver, batch_of(&commands, 0, budget)).status, KV_ERR_FULL);
@@ -356,7 +356,7 @@ static void pending_entries_stay_within_the_memory_budget(void **state)
     assert_int_equal(apply(driver, batch_of(&commands, OPTION_PARTLY, budget)).status, KV_ERR_FULL);
 
     /* Entries of released feature levels have no budget. */
-    assert_int_equal(apply(driver, batch_of(&commands, 0, (struct memory_budget){0})).status, 0);
+    assert_int_equal(apply(driver, batch_of(&commands, 0, (struct entry_budget){0})).status, 0);
     assert_true(kv_weight(driver->kv) > budget.weight_max);
     buf_done(&commands);
 }

@@ -207,7 +207,7 @@ static void fork_and_store_agree_on_the_largest_delivery_count(void **state)
     (void)execute_line(&world->driver, "xgroup|create create s g 0");
     (void)execute_line(&world->driver, "xclaim s g a 0 1-0 force retrycount 9223372036854775807");
     fork_store(world);
-    kv_fork_limit(world->fork, &(struct memory_budget){.weight_max = UINT32_MAX});
+    kv_fork_limit(world->fork, &(struct entry_budget){.weight_max = UINT32_MAX});
     static const char *const arguments[] = {"s", "g", "b", "0", "1-0"};
     struct words claim = words_begin("xclaim");
     for (size_t i = 0; i < sizeof arguments / sizeof arguments[0]; i++) {
