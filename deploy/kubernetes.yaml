@@ -1,5 +1,5 @@
 # Made from deploy/chart by ./dev manifests. docs/KUBERNETES.md explains both.
-# Checksum of the chart: baa8f1e606c86b3776a72dcd0e04aca70d8c4a962ad1e9580e6783f76c5fc744
+# Checksum of the chart: 1e48d2ecb14947fd7b22053bbc9c6dc9ffef77fecef366791555a4c9cf045b44
 ---
 # Source: kvapp/templates/servers.yaml
 apiVersion: policy/v1
@@ -9,7 +9,7 @@ metadata:
   labels:
     app.kubernetes.io/instance: kvapp
     app.kubernetes.io/name: kvapp
-    app.kubernetes.io/version: 0.5.0
+    app.kubernetes.io/version: 0.6.0
 spec:
   maxUnavailable: 1
   selector:
@@ -28,7 +28,7 @@ metadata:
     app.kubernetes.io/component: members
     app.kubernetes.io/instance: kvapp
     app.kubernetes.io/name: kvapp
-    app.kubernetes.io/version: 0.5.0
+    app.kubernetes.io/version: 0.6.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -52,7 +52,7 @@ metadata:
     app.kubernetes.io/component: clients
     app.kubernetes.io/instance: kvapp
     app.kubernetes.io/name: kvapp
-    app.kubernetes.io/version: 0.5.0
+    app.kubernetes.io/version: 0.6.0
 spec:
   ports:
   - appProtocol: tcp
@@ -77,7 +77,7 @@ metadata:
   labels:
     app.kubernetes.io/instance: kvapp
     app.kubernetes.io/name: kvapp
-    app.kubernetes.io/version: 0.5.0
+    app.kubernetes.io/version: 0.6.0
 spec:
   serviceName: kvapp-members
   replicas: 3
@@ -94,7 +94,7 @@ spec:
         app.kubernetes.io/component: server
         app.kubernetes.io/instance: kvapp
         app.kubernetes.io/name: kvapp
-        app.kubernetes.io/version: 0.5.0
+        app.kubernetes.io/version: 0.6.0
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
@@ -128,7 +128,7 @@ spec:
       terminationGracePeriodSeconds: 30
       containers:
         - name: kvapp
-          image: "kvapp:0.5.0"
+          image: "kvapp:0.6.0"
           imagePullPolicy: IfNotPresent
           args:
           - server
