@@ -1,7 +1,7 @@
 """
-Writes a log whose entries exceed the limits of their release: the size of a reply, the work of a
-batch, and the size of an entry. Which commands of such an entry take effect depends on those
-limits, so later versions must replay it with the limits of that time.
+Writes a log whose entries exceed the limits of their release: the size of a reply, the budgets for
+work and memory, and the size of an entry. Which commands of such an entry take effect depends on
+those limits, so later versions must replay it with the limits of that time.
 """
 
 import dataclasses
@@ -15,7 +15,34 @@ from tap import expect
 MIB = 1024 * 1024
 TOO_LARGE = b"the reply would be too large"
 TOO_MUCH_WORK = b"too much work"
+NO_MEMORY = b"OOM"
 Request = tuple[Any, ...]
+COUNT: Request = ("INCR", "after the limit")
+# These make a transaction too large for one entry.
+PADDING: list[Request] = [("RPUSH", "padding", b"p" * 700000)] * 2 + [("DEL", "padding")]
+# Commands whose work depends on the stored data.
+COSTLY = """
+SORT numbers GET # STORE result
+SUNIONSTORE result numbers set
+SINTERSTORE result numbers numbers
+SDIFFSTORE result numbers set
+SSCAN numbers 0 MATCH x* COUNT 5000
+ZUNIONSTORE result 2 places numbers
+ZINTERSTORE result 2 places numbers
+ZRANGESTORE result places 0 199
+GEOSEARCHSTORE result places FROMLONLAT 0 0 BYRADIUS 200 km
+LPOS row none
+LREM row 0 none
+LINSERT row BEFORE 999 new
+COPY page result REPLACE
+APPEND page x
+SETRANGE page 5 y
+BITFIELD page INCRBY u8 0 1
+BITCOUNT page
+BITOP NOT result page
+PFMERGE visitors visitors visitors
+LCS line line LEN
+"""
 
 
 @dataclasses.dataclass
@@ -24,6 +51,7 @@ class Step:
 
     requests: list[Request]
     error: bytes = b""
+    entries_min: int = 0
 
 
 def transaction(*requests: Request) -> list[Request]:
@@ -61,68 +89,99 @@ def reply_limit() -> list[Step]:
         ("XREADGROUP", "GROUP", "read", "bob", "STREAMS", "stream", ">"),
         ("XAUTOCLAIM", "stream", "claimed", "bob", 0, 0),
         ("XCLAIM", "stream", "claimed", "carol", 0, *range(1, 11))]
-    after: list[Request] = [("GET", "megabyte"), ("INCR", "after the limit")]
+    after: list[Request] = [("GET", "megabyte"), COUNT]
     steps = [Step(transaction(*gets, write, *after), TOO_LARGE) for write in writes]
     return steps + [Step(transaction(*gets, *writes, *after), TOO_LARGE),
                     # A pipeline ends its entry early, and continues in another one.
                     Step([("INCR", "pipeline"), *gets, *after, *gets, ("LPOP", "list")])]
 
 
-def work_limit() -> list[Step]:
-    numbers = list(range(5000))
-    overwrite: list[Request] = [("SETRANGE", "megabyte", number, "y") for number in range(200)]
-    grow: list[Request] = [("SETRANGE", "grown %d" % number, 999999, "x") for number in range(50)]
+def large_collections() -> list[Step]:
+    """One reply exceeds the limit. The release deletes the list that it could not return."""
     return [
-        Step([("SADD", "numbers", *numbers)]),
-        Step(transaction(*overwrite, ("INCR", "after the limit")), TOO_MUCH_WORK),
-        Step(transaction(*grow, ("INCR", "after the limit")), TOO_MUCH_WORK),
-        Step([("DEL", *(request[1] for request in grow))]),
-        Step(transaction(*(("SORT", "numbers", "GET", "#", "STORE", "sorted %d" % number)
-                           for number in range(30))), TOO_MUCH_WORK),
-        Step(transaction(*(("SUNIONSTORE", "union %d" % number, "numbers", "set")
-                           for number in range(40))), TOO_MUCH_WORK),
-        Step(transaction(*(("COPY", "megabyte", "copy %d" % (number % 3), "REPLACE")
-                           for number in range(200))), TOO_MUCH_WORK),
-        Step(overwrite),
-        # A command alone has no budget.
-        Step([("SORT", "numbers", "LIMIT", 0, 20, "GET", "megabyte", "STORE", "alone"),
-              ("DEL", "alone")])]
+        Step([("RPUSH", "queue", text("q", 100000))] * 45),
+        Step([("LPOP", "queue", 45)], TOO_LARGE),
+        Step([("EVAL", "redis.call('INCR', 'script') return #redis.call('LPOP', 'queue', 45)", 0)],
+             TOO_LARGE),
+        Step(transaction(("LRANGE", "queue", 0, -1), ("DEL", "queue")), TOO_LARGE),
+        Step([("XADD", "jobs", number + 1, "job", text("j", 100000)) for number in range(45)]),
+        Step([("XGROUP", "CREATE", "jobs", group, 0) for group in ("cut", "series", "join")]),
+        # These claim only the entries that fit in the reply.
+        Step([("XREADGROUP", "GROUP", "cut", "alice", "STREAMS", "jobs", ">")]),
+        Step([("XREADGROUP", "GROUP", "cut", "bob", "STREAMS", "jobs", ">")]),
+        Step([("XAUTOCLAIM", "jobs", "cut", "carol", 0, 0)]),
+        Step([("XCLAIM", "jobs", "cut", "dave", 0, *range(1, 46))])]
+
+
+def flips(count: int) -> list[Request]:
+    """Each one counts as the work of rewriting a megabyte."""
+    return [("SETBIT", "megabyte", 0, (number + 1) % 2) for number in range(count)]
+
+
+def work_limit() -> list[Step]:
+    union: Request = ("ZUNIONSTORE", "result", 60000, *["many"] * 60000)
+    places = [word for number in range(1000) for word in (number / 100, 0, number)]
+    return [
+        Step([("SADD", "numbers", *range(1000)), ("RPUSH", "row", *range(1000)),
+              ("GEOADD", "places", *places), ("SETRANGE", "page", 200000, "x"),
+              ("SET", "line", text("l", 300)), ("PFADD", "visitors", *range(1000)),
+              ("SADD", "many", *range(10000))]),
+        # A pipeline's entry ends where its work is spent, and the rest is logged again. So the
+        # counter shows how much work each command was charged.
+        *(Step(flips(132) + [tuple(line.split()), COUNT] * 50, entries_min=2)
+          for line in COSTLY.strip().splitlines()),
+        # These are charged nothing, so their entry does not end early.
+        Step(flips(132) + [("SMEMBERS", "numbers"), ("ZRANGE", "places", 0, -1),
+                           ("LRANGE", "row", 0, -1), COUNT] * 30),
+        Step(transaction(COUNT, *flips(200))),
+        Step(transaction(COUNT, *flips(4400)), TOO_MUCH_WORK),
+        Step([union], TOO_MUCH_WORK),
+        Step(transaction(COUNT, union), TOO_MUCH_WORK),
+        Step(transaction(*PADDING, COUNT, union), TOO_MUCH_WORK)]
+
+
+def memory_limit() -> list[Step]:
+    """Each COPY counts as 8 MiB."""
+    copies: list[Request] = [("COPY", "inverted", "copy %d" % number) for number in range(40)]
+    return [
+        Step([("SETRANGE", "bits", 8 * MIB, "x"), ("BITOP", "NOT", "inverted", "bits")]),
+        Step([("SETBIT", "sparse", 2 ** 32 - 1, 1), ("CONFIG", "SET", "maxmemory", "100mb")]),
+        Step([("BITOP", "NOT", "result", "sparse")], NO_MEMORY),
+        Step(transaction(COUNT, *copies), NO_MEMORY),
+        Step(transaction(*PADDING, COUNT, *copies), NO_MEMORY),
+        Step(copies, NO_MEMORY),
+        # A cache refuses the entry, evicts keys, and logs the transaction again.
+        Step([("EXPIRE", request[2], 3153600000) for request in copies]),
+        Step([("DEL", "copy 0"), ("CONFIG", "SET", "maxmemory-policy", "volatile-random")]),
+        Step(transaction(COUNT, *copies[-3:]), entries_min=3),
+        Step([("CONFIG", "SET", "maxmemory", 0, "maxmemory-policy", "noeviction")])]
 
 
 def several_entries() -> list[Step]:
-    """Series and JOINs. `padding` makes a transaction too large for one entry."""
-    padding: list[Request] = [("RPUSH", "padding", text("p", 700000))] * 2 + [("DEL", "padding")]
+    """Series and JOINs. A script's effects claim only the jobs that fit in the script's reply."""
     series = """redis.call('SET', KEYS[1], string.rep('s', 700000))
                 redis.call('SET', KEYS[2], string.rep('t', 700000))
                 redis.call('XREADGROUP', 'GROUP', 'series', 'bob', 'STREAMS', KEYS[3], '>')"""
-    # The script got as many jobs as fit in 4 MiB, but its JOIN delivered all of them.
     joined = """redis.call('SET', KEYS[1], string.rep('j', 2000000))
                 return #redis.call(unpack(ARGV))"""
     return [
-        Step([("XADD", "jobs", number + 1, "job", text("j", 100000)) for number in range(45)]),
-        Step([("XGROUP", "CREATE", "jobs", group, 0) for group in ("series", "join")]),
         Step([("EVAL", series, 3, "series 1", "series 2", "jobs")]),
         Step([("EVAL", joined, 1, "joined",
                "XREADGROUP", "GROUP", "join", "bob", "STREAMS", "jobs", ">")]),
         Step([("EVAL", joined, 1, "joined", "XAUTOCLAIM", "jobs", "join", "carol", 0, 0)]),
-        Step([("SETRANGE", "bits", 8 * MIB, "x")]),
-        Step(transaction(*padding, *(("BITOP", "NOT", "inverted %d" % number, "bits")
-                                     for number in range(8))), TOO_MUCH_WORK),
-        # In a JOIN, only BITOP has a budget, and the reply may have 64 MiB.
-        Step(transaction(*padding, *(("SETRANGE", "megabyte", number, "z")
-                                     for number in range(200)))),
-        Step(transaction(*padding, *[("GET", "megabyte")] * 68, ("GETDEL", "megabyte"),
-                         ("LPOP", "list"), ("INCR", "after the limit")), TOO_LARGE),
-        Step([("COPY", "inverted 0", "shared"), ("APPEND", "shared", "x")])]
+        # In a JOIN, the reply may have 64 MiB.
+        Step(transaction(*PADDING, *[("GET", "megabyte")] * 68, ("GETDEL", "megabyte"),
+                         ("LPOP", "list"), COUNT), TOO_LARGE),
+        Step([("COPY", "inverted", "shared"), ("APPEND", "shared", "x")])]
 
 
 def write_native_batch(cluster: Cluster) -> None:
-    """A batch with a session stores how many of its commands stayed within the budget."""
+    """A batch with a session stores how many of its commands had room for their replies."""
     with cluster.client() as client:
         client.put(b"native", text("n", 1000000))
-        appends = [native.command(native.APPEND, key=b"native", value=b"x")] * 200
-        reply = client.call(native.BATCH, commands=appends, session=(client.session, 2, 1))
-        expect(0 < reply.count < len(appends), "the batch exceeds the budget", reply.count)
+        commands = [native.command(native.GET, key=b"native"),
+                    native.command(native.APPEND, key=b"native", value=b"x")] * 6
+        client.call(native.BATCH, commands=commands, session=(client.session, 2, 1))
 
 
 def write(cluster: Cluster) -> dict[int, str]:
@@ -135,13 +194,17 @@ def write(cluster: Cluster) -> dict[int, str]:
         digests[state.applied] = "%016x" % state.digest
 
     with resp.Connection(server.client_address, timeout=60) as connection:
-        for step in fill() + reply_limit() + work_limit() + several_entries():
+        for step in (fill() + memory_limit() + reply_limit() + large_collections() + work_limit() +
+                     several_entries()):
+            before = server.status().applied
             last = connection.pipeline(step.requests)[-1]
             errors = [reply for reply in (last if isinstance(last, list) else [last])
                       if isinstance(reply, resp.Error)]
             expect(any(step.error in error for error in errors) if step.error else not errors,
                    "errors of %.200r:" % (step.requests[-3:],), errors[:3])
             note_digest()
+            expect(max(digests) - before >= step.entries_min,
+                   "too few entries for %.200r" % (step.requests[-3:],))
     write_native_batch(cluster)
     note_digest()
     return digests

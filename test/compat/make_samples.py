@@ -10,14 +10,18 @@ import shlex
 import shutil
 import tarfile
 import time
+from typing import Any
 
 import released
 import samples  # puts test/lib into the path
 
 import etcd_sample
 import limits_sample
+import migration_sample
 import native
 import resp
+import voided_sample
+from cluster import Environment, Server
 from tap import expect, expect_equal
 
 WRITES = os.path.join(released.HERE, "writes.txt")
@@ -107,6 +111,15 @@ def write_large(server):
         expect_equal(connection.ask("DEL", "joined"), 1, "DEL")
 
 
+def write_large_elements(server: Server) -> None:
+    element = b"element " * 140000
+    write(server, [[["RPUSH", "large elements", element, "small", element]],
+                   [["HSET", "large values", "kept", element, "small", 1]],
+                   [["EVAL", "redis.call('HSET', KEYS[1], 'deleted', string.rep('d', 1100000))", 1,
+                     "large values"]],
+                   [["XADD", "large entries", "1-1", "large", element, "medium", element[:5000]]]])
+
+
 def begin_upload(cluster, upload_id):
     """Leaves an unfinished upload in the state, and drops another one."""
     with cluster.client() as client:
@@ -122,6 +135,7 @@ def write_generated(cluster, server):
     serve_a_waiting_client(server)
     evict_one(server)
     write_large(server)
+    write_large_elements(server)
     etcd_sample.write_before_snapshot(server)
     begin_upload(cluster, 1)
 
@@ -217,11 +231,31 @@ def make_three(env):
 
 
 def make_limits(env):
-    made = samples.limits(env).start()
+    made = samples.single(env, "limits").start()
     digests = limits_sample.write(made)
     level = env.json(made, "upgrade")["level"]
     expect_equal(made.servers[0].terminate(), 0, "exit status")
     return {"data": "limits/data1", "level": level, "digests": digests}
+
+
+def make_voided(env: Environment) -> dict[str, Any]:
+    made = samples.single(env, "voided")
+    voided_sample.write(made)
+    contents = samples.contents(made)
+    made.servers[0].kill()
+    return {"contents": contents, "inspect": inspected(env, made.servers[0].data)}
+
+
+def make_migration(env: Environment) -> dict[str, Any]:
+    made = samples.single(env, "migration")
+    server = made.servers[0]
+    server.start("--segment-size", "32M")  # One segment, so the snapshot removes no entries.
+    made.wait_settled()
+    expected = {"data": "migration/data1", "level": env.json(made, "upgrade")["level"],
+                "digests": migration_sample.write(env, made), "contents": samples.contents(made),
+                "links": samples.links(made)}
+    server.kill()
+    return expected
 
 
 def pack(env, path, expected):
@@ -232,7 +266,8 @@ def pack(env, path, expected):
 
     with tarfile.open(path, "w:xz", preset=9) as tar:
         for name in ("alone/backup", "alone/export.rdb", "alone/data1", "three/data1",
-                     "three/data2", "three/data4", "limits/data1"):
+                     "three/data2", "three/data4", "limits/data1", "voided/data1",
+                     "migration/data1"):
             tar.add(os.path.join(env.folder, name), name, filter=nobodys)
         text = json.dumps(expected, sort_keys=True).encode()
         entry = tarfile.TarInfo("expected.json")
@@ -255,4 +290,5 @@ def write_samples(env, build, release):
     three, log = make_three(env)
     check_complete(env, build, log)
     pack(env, samples.archive(release),
-         {"alone": alone, "three": three, "log": log, "limits": make_limits(env)})
+         {"alone": alone, "three": three, "log": log, "limits": make_limits(env),
+          "voided": make_voided(env), "migration": make_migration(env)})

@@ -6,6 +6,7 @@ compat_program = executable(
     'program_bd824df.c',
     'program_4b95f18.c',
     'program_732657f8.c',
+    'program_e33d4c93.c',
     # Fields that came later are left out of its initialisers.
     c_args: '-Wno-missing-field-initializers',
     include_directories: include_directories('../../include'),

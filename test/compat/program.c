@@ -540,6 +540,7 @@ int main(int argc, char **argv)
     check_places_bd824df();
     check_places_4b95f18();
     check_places_732657f8();
+    check_places_e33d4c93();
 
     struct server server = {.ends = false};
     struct kvapp_node_options options;
@@ -552,6 +553,7 @@ int main(int argc, char **argv)
     set_options_bd824df(&options);
     set_options_4b95f18(&options);
     set_options_732657f8(&options);
+    set_options_e33d4c93(&options);
     char error[512];
     pthread_t thread;
     if (kvapp_node_new(&options, error, sizeof error, &server.node) != 0 ||
@@ -563,6 +565,7 @@ int main(int argc, char **argv)
     use_client_bd824df(argv[1]);
     use_client_4b95f18(argv[1]);
     use_client_732657f8(argv[1]);
+    use_client_e33d4c93(argv[1]);
     server.ends = true;
     (void)pthread_join(thread, NULL);
     EXPECT(server.lines > 0);

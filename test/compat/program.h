@@ -25,4 +25,9 @@ void check_places_732657f8(void);
 void set_options_732657f8(struct kvapp_node_options *options);
 void use_client_732657f8(const char *address);
 
+/* program_e33d4c93.c */
+void check_places_e33d4c93(void);
+void set_options_e33d4c93(struct kvapp_node_options *options);
+void use_client_e33d4c93(const char *address);
+
 #endif

@@ -21,7 +21,7 @@ sys.path[:0] = [os.path.join(HERE, "..", "lib"), os.path.join(HERE, "..", "etcd"
 from tap import case
 
 # The commits, oldest first. README.md says how to add one.
-RELEASES = ("d64cdcb", "bd824df", "4b95f18", "732657f8")
+RELEASES = ("d64cdcb", "bd824df", "4b95f18", "732657f8", "e33d4c93")
 ROOT = os.path.dirname(os.path.dirname(HERE))
 OUTPUT_TAIL_LINES = 30
 CACHE = os.path.join(ROOT, "build-released")
@@ -29,6 +29,10 @@ CACHE = os.path.join(ROOT, "build-released")
 
 class NoHistory(Exception):
     """The commit is not here; the text says why, and what to do."""
+
+
+def is_older(release: str, other: str) -> bool:
+    return RELEASES.index(release) < RELEASES.index(other)
 
 
 def case_for_each(timeout=30, since=RELEASES[0]):

@@ -10,6 +10,8 @@ directories, a backup, and what was in them.
                     it lagged behind the others
     limits/data1    a cluster of one server, whose log has entries that exceed the limits of the
                     release (limits_sample.py); since 732657f8
+    voided/data1    a cluster of one server, whose log has a voided entry; since e33d4c93
+    migration/data1  a cluster of one server that follows a Redis and an etcd; since e33d4c93
     expected.json   what the released version said of them, and which of these directories has a
                     log from its first entry on
 
@@ -23,6 +25,7 @@ import json
 import os
 import subprocess
 import tarfile
+from typing import Any
 
 import released  # puts test/lib into the path
 
@@ -36,7 +39,7 @@ import etcd
 ALONE_PORTS = [27301]
 THREE_PORTS = [27311, 27312, 27313]
 JOINED_PORT = 27314
-LIMITS_PORTS = [27321]
+SINGLE_PORTS = {"limits": 27321, "voided": 27322, "migration": 27323}
 DATABASES = 16
 PLAIN_SIZE_MAX = 1024 * 1024  # expected.json has only the hash of a larger string.
 # What CONFIG SET changes for the whole cluster.
@@ -97,9 +100,9 @@ def three(env, binary=None):
     return made, joined
 
 
-def limits(env, binary=None):
-    """The cluster whose entries exceed limits, not started."""
-    return make(env, "limits", LIMITS_PORTS, binary)
+def single(env: library.Environment, name: str) -> library.Cluster:
+    """One of the clusters in SINGLE_PORTS, not started."""
+    return make(env, name, [SINGLE_PORTS[name]], None)
 
 
 SERVER_OPTIONS = ["--segment-size", "4M"]
@@ -169,6 +172,12 @@ def contents(cluster):
     return {"strings": strings(cluster), "databases": databases, "users": users, "events": events,
             "functions": functions, "settings": settings,
             "etcd": etcd_sample.contents(cluster.wait_leader())}
+
+
+def links(cluster: library.Cluster) -> list[dict[str, Any]]:
+    """The sources that the cluster follows."""
+    with resp.Connection(cluster.wait_leader().client_address, protocol=3) as connection:
+        return plain(connection.ask("KV.FOLLOWING"))
 
 
 def replay(build, data, level):

@@ -17,6 +17,8 @@ from tap import expect, expect_equal
 RECORD = os.path.join(released.HERE, "record.json")
 OPTIONS = os.path.join(released.HERE, "options.txt")
 CONFIGURATION = os.path.join(released.HERE, "kvapp.conf")
+# Options that exclude another one in that file.
+ALTERNATIVES = {"join", "requirepass-file"}
 # The pages of the specification. Up to version 0.4, the first one had all of it.
 PROTOCOL = ["docs/PROTOCOL.md", "docs/reference/native-protocol.md",
             "docs/reference/native-admin.md", "docs/reference/native-commands.md",
@@ -149,6 +151,18 @@ kv.changes
 help watch
 delete stream
 delete zset
+""",
+    "e33d4c93": """
+increx number byint 5 ubound 3 saturate
+xadd stream 1-1 f v
+xcfgset stream idmp-maxsize 10
+xgroup create stream group 0
+xnack stream group fail ids 1 1-1
+kv.following
+config get maxmemory-policy
+help quarantine
+delete number
+delete stream
 """,
 }
 # Pages of the HTTP port.
@@ -328,7 +342,7 @@ def check_options(env):
         lines = file.read()
     example = env.run("config", "example").stdout.decode()
     missing = [name for name in re.findall(r"^#([\w-]+) = ", example, re.MULTILINE)
-               if name != "join" and "\n%s = " % name not in lines]
+               if name not in ALTERNATIVES and "\n%s = " % name not in lines]
     expect(not missing, "kvapp.conf has no", missing)
 
 

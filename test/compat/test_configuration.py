@@ -36,11 +36,11 @@ def old_binary(release: str) -> str:
 
 
 def options_of(binary: str) -> set[str]:
-    """The options that a file or the environment can set, except --join, which excludes others."""
+    """The options that a file or the environment can set, except those that exclude others."""
     text = subprocess.run([binary, "server", "--help"], capture_output=True, text=True,
                           check=True).stdout
     names = {name.lower().replace("_", "-") for name in re.findall(r"\$KVAPP_(\w+)", text)}
-    return names - {"config", "join"}
+    return names - {"config"} - surface.ALTERNATIVES
 
 
 def recorded_values(env: Any, server: Server) -> dict[str, str]:
@@ -116,19 +116,22 @@ def no_request_ends_the_rollback_while_the_level_is_held(env: Any, release: str)
     expect_equal(ask(server, "SET", "key", "value"), b"OK", "a write")
     usual = server.arguments
     # From the last level that requests can reach on, no option is needed.
-    is_automatic = release in released.RELEASES[:released.RELEASES.index("732657f8")]
+    is_automatic = released.is_older(release, "732657f8")
+    lacks_level_8 = released.is_older(release, "e33d4c93")
     server.arguments = usual + ["--lfu-log-factor", "7"] + ["--hold-feature-level"] * is_automatic
     restart(server, env.binary)
     level = client(env, server, "upgrade")["level"]
-    writes = [("KV.CONFIGURE", "maxmemory-samples", "9")] + is_automatic * [
+    writes = lacks_level_8 * [("KV.CONFIGURE", "maxmemory-samples", "9")] + is_automatic * [
         ("SET", "page", "x" * 1_100_000), ("CONFIG", "SET", "maxmemory-policy", "allkeys-lru"),
         ("EVAL", "return redis.call('SET', KEYS[1], string.rep('x', 1100000))", 1, "page")]
     for words in writes:
         reply = ask(server, *words)
         expect(isinstance(reply, resp.Error) and b"upgrade finish" in reply, words[0], reply)
-    check = env.run("migrate", "redis://" + server.client_address, "--check",
-                    "--cluster", server.address)
-    expect(b"upgrade finish" in check.stderr, "migrate --check names the remedy", check.stderr)
+    if lacks_level_8:
+        check = env.run("migrate", "redis://" + server.client_address, "--check",
+                        "--cluster", server.address)
+        expect(b"upgrade finish" in check.stderr, "migrate --check names the remedy", check.stderr)
+    expect_equal(ask(server, "SETRANGE", "key", 0, "v"), 5, "a write that may get a budget")
     expect_equal(client(env, server, "upgrade")["level"], level, "the feature level")
     held, server.arguments = server.arguments, usual
     restart(server, old)

@@ -10,6 +10,7 @@ import samples
 
 import native
 import resp
+from cluster import Environment
 from surface import check_holds
 from tap import expect, expect_equal, run, wait_until
 
@@ -91,8 +92,9 @@ def a_directory_is_served_with_all_that_was_in_it(env, release):
     cluster.start()
     check_contents(cluster, expected["contents"])
     check_session(cluster, expected["session"])
-    refusal = resp.ask(cluster.servers[0].client_address, "PSYNC", "?", -1)
-    expect(b"upgrade finish" in refusal, "a replica learns why it must wait", refusal)
+    if released.is_older(release, "e33d4c93"):
+        refusal = resp.ask(cluster.servers[0].client_address, "PSYNC", "?", -1)
+        expect(b"upgrade finish" in refusal, "a replica learns why it must wait", refusal)
     finish_the_upgrade(env, cluster)
     check_session(cluster, expected["session"])
     cluster.servers[0].kill()
@@ -155,6 +157,31 @@ def a_log_leads_to_the_same_state_entry_by_entry(env, release):
 @released.case_for_each(timeout=90, since="732657f8")
 def entries_that_exceeded_limits_have_the_same_effect(env, release):
     check_replay(env, samples.unpack(release, env.folder, "limits")["limits"])
+
+
+@released.case_for_each(since="e33d4c93")
+def a_voided_entry_stays_void(env: Environment, release: str) -> None:
+    expected = samples.unpack(release, env.folder, "voided")["voided"]
+    cluster = samples.single(env, "voided")
+    check_directory(env, cluster.servers[0].data, expected["inspect"])
+    check_contents(cluster.start(), expected["contents"])
+
+
+@released.case_for_each(since="e33d4c93")
+def a_migration_continues_at_its_position(env: Environment, release: str) -> None:
+    expected = samples.unpack(release, env.folder, "migration")["migration"]
+    check_replay(env, expected)
+    cluster = samples.single(env, "migration").start()
+    check_contents(cluster, expected["contents"])
+    finish_the_upgrade(env, cluster)
+    check_holds(samples.links(cluster), expected["links"], "the links")
+    link, = (link for link in expected["links"] if link["keyspace"] == "redis")
+    with resp.Connection(cluster.servers[0].client_address) as connection:
+        expect_equal(connection.ask("INCR", "new").code, "READONLY", "an application's write")
+        replies = connection.pipeline([
+            ("MULTI",), ("KV.FOLLOW", "AT", link["link"], link["epoch"], link["position"], "next"),
+            ("INCR", "new"), ("EXEC",)])
+    expect_equal(replies[-1], [b"OK", 1], "the source's next write")
 
 
 run()
