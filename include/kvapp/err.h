@@ -22,7 +22,7 @@ extern "C" {
     X(NOT_FOUND, -3, "key-value", "the key was not found")                                         \
     X(CONDITION, -4, "key-value", "the key's revision is not the expected one")                    \
     X(KEY_EMPTY, -5, "key-value", "the key is empty")                                              \
-    X(KEY_TOO_LARGE, -6, "key-value", "the key is larger than 4096 bytes")                         \
+    X(KEY_TOO_LARGE, -6, "key-value", "the key is larger than 65536 bytes")                        \
     X(VALUE_TOO_LARGE, -7, "key-value", "the value is larger than 1048576 bytes")                  \
     X(COMMAND_UNKNOWN, -8, "key-value", "the command is not known to this version")                \
     X(SESSION_UNKNOWN, -9, "key-value", "the session is not known, has expired or was evicted")    \

@@ -26,7 +26,11 @@ int slice_compare(struct slice a, struct slice b)
 size_t common_prefix_size(struct slice a, struct slice b)
 {
     size_t limit = a.size < b.size ? a.size : b.size;
+    enum { BLOCK = 1024 };
     size_t size = 0;
+    while (limit - size >= BLOCK && memcmp(a.data + size, b.data + size, BLOCK) == 0) {
+        size += BLOCK;
+    }
     while (size < limit && a.data[size] == b.data[size]) {
         size++;
     }

@@ -14,6 +14,7 @@
 #include "base/glob.h"
 
 #include "base/assert.h"
+#include "base/limits.h"
 #include "base/memory.h"
 
 #include <stdlib.h>
@@ -21,6 +22,7 @@
 enum { BYTE_VALUES = 256, WORD_BITS = 64 };
 
 struct glob {
+    struct slice literal; /* precedes `pattern`, and is compared directly */
     struct slice pattern;
     size_t end;       /* the state after the last element */
     size_t words;     /* number of words in one row of bits, which has a bit for each state */
@@ -150,6 +152,13 @@ static bool advance(struct glob *glob, const uint64_t *matching)
 struct glob *glob_new(struct slice pattern)
 {
     struct glob *glob = memory_new(1, sizeof *glob);
+    /* A long pattern is mostly a long key. Released log entries depend on the steps of shorter
+     * ones. One literal byte stays in the pattern, because an empty text has rules of its own. */
+    const size_t literal_size = pattern.size > PATTERN_SIZE_MAX ? glob_prefix(pattern).size : 0;
+    if (literal_size > 0) {
+        glob->literal = slice_of(pattern.data, literal_size - 1);
+        pattern = slice_of(slice_end(glob->literal), pattern.size - glob->literal.size);
+    }
     glob->pattern = pattern;
     glob->words = pattern.size / WORD_BITS + 1;
     glob->stars = memory_new(BYTE_VALUES + 2, glob->words * sizeof(uint64_t));
@@ -174,9 +183,12 @@ bool glob_fits(struct glob *glob, struct slice text)
     if (fits_all || text.size == 0) {
         return fits_all || glob->pattern.size == 0;
     }
+    if (!slice_has_prefix(text, glob->literal)) {
+        return false;
+    }
     memset(glob->states, 0, glob->words * sizeof(uint64_t));
     set_state(glob->states, 0);
-    for (size_t i = 0; i < text.size; i++) {
+    for (size_t i = glob->literal.size; i < text.size; i++) {
         if (!advance(glob, matching_row(glob, text.data[i]))) {
             return false;
         }

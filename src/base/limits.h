@@ -20,8 +20,12 @@
 #define LIMIT(real, tiny) (KVAPP_TINY ? (tiny) : (real))
 
 enum {
-    /* bytes of a key; at least 1 */
-    KEY_SIZE_MAX = LIMIT(4096, 512),
+    /* bytes of a key; may be 0 */
+    KEY_SIZE_MAX = LIMIT(64 * 1024, 640),
+    /* the same below feature level 9, where a key also has at least one byte */
+    SHORT_KEY_SIZE_MAX = LIMIT(4096, 512),
+    /* bytes of a member, a field name, or a stream entry without its large values */
+    MEMBER_SIZE_MAX = LIMIT(32 * 1024 * 1024, 12 * 1024),
     /* bytes of an element, or of a string in one piece; may be 0 */
     VALUE_SIZE_MAX = LIMIT(1024 * 1024, 5 * 1024),
     /* bytes of a string in blocks: values/string_value.h */
@@ -50,7 +54,9 @@ enum {
     /* bytes and number of the batches that are applied as one step */
     SERIES_SIZE_MAX = LIMIT(16 * 1024 * 1024, 32 * 1024),
     SERIES_COUNT_MAX = LIMIT(64, 8),
-    /* bytes of a pattern for keys */
+    /* bytes of a pattern for keys or members: the longest key, escaped, between two stars */
+    KEY_PATTERN_SIZE_MAX = 2 * KEY_SIZE_MAX + 2,
+    /* bytes of any other pattern, and of every pattern below feature level 9 */
     PATTERN_SIZE_MAX = LIMIT(4096, 512),
     /* writes of one session, from its oldest unanswered one to its newest; servers keep the replies
      * to this number of writes */

@@ -62,7 +62,7 @@ const char *advice_for(int status, const char *detail, bool in_shell)
     }
     switch (status) {
     case KV_ERR_KEY_EMPTY:
-        return "use a key of 1 to 4096 bytes";
+        return "use another key, or upgrade the servers";
     case KV_ERR_KEY_TOO_LARGE:
         return "use a shorter key";
     case KV_ERR_VALUE_TOO_LARGE:

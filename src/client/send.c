@@ -207,6 +207,19 @@ static void send_requests(struct endpoint *endpoint)
     connection_send(connection);
 }
 
+/* A server closes the connection if a command exceeds COMMAND_SIZE_MAX. */
+static bool fits_request(const struct command *command)
+{
+    if (command->arguments.size + command->commands.size <= VALUE_SIZE_MAX) {
+        return true;
+    }
+    struct buf bytes = {0};
+    command_encode(command, &bytes);
+    const bool fits = bytes.size <= COMMAND_SIZE_MAX;
+    buf_done(&bytes);
+    return fits;
+}
+
 int client_check_request(const struct kvapp_client *client, const struct pending_request *pending)
 {
     if (client->stopping) {
@@ -216,7 +229,8 @@ int client_check_request(const struct kvapp_client *client, const struct pending
         return KV_ERR_INVALID; /* A server would close the connection, and all other requests on it
                                   would fail. */
     }
-    return command_check(&pending->command);
+    const int err = command_check(&pending->command);
+    return err == 0 && !fits_request(&pending->command) ? KV_ERR_VALUE_TOO_LARGE : err;
 }
 
 /* Fails invalid requests. They are never queued, so they fail at once even if no server can be

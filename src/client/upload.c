@@ -44,7 +44,8 @@ static int send_elements(struct kvapp_client *client, struct upload *upload,
     int status = 0;
     while (status == 0 && rest.left > 0) {
         struct slice argument = reader_sized(&rest);
-        if (element_places_next(&places, argument) && argument.size > UPLOADED_SIZE_MIN) {
+        if ((element_places_next(&places, argument) || call_has_large_members(call)) &&
+            argument.size > UPLOADED_SIZE_MIN) {
             const size_t at = references->size;
             status = send_value(client, upload, argument, references);
             argument = slice_of(references->data + at, UPLOAD_REFERENCE_SIZE);
@@ -57,8 +58,7 @@ static int send_elements(struct kvapp_client *client, struct upload *upload,
 static bool has_large_elements(const struct command *call)
 {
     struct command large = *call;
-    large.options |= OPTION_LARGE;
-    if (command_check_large(&large) != 0) {
+    if (call_add_size_options(&large) != 0) {
         return false;
     }
     const bool exceeds_entry = call->arguments.size > COMMAND_SIZE_MAX - CALL_HEADER_MAX;
@@ -67,7 +67,7 @@ static bool has_large_elements(const struct command *call)
         element_places_begin(call_row(call->number), 1 + reader_count_sized(rest));
     while (rest.left > 0) {
         const struct slice argument = reader_sized(&rest);
-        if (element_places_next(&places, argument) &&
+        if ((element_places_next(&places, argument) || call_has_large_members(&large)) &&
             argument.size > (exceeds_entry ? UPLOADED_SIZE_MIN : VALUE_SIZE_MAX)) {
             return true;
         }
@@ -90,13 +90,16 @@ int client_upload(struct kvapp_client *client, const struct command *command,
     struct buf references = {0};
     struct buf arguments = {0};
     const bool is_call = command->operation == OPERATION_CALL;
-    const int status = is_call ? send_elements(client, &upload, command, &arguments, &references)
+    struct command last = *command;
+    if (is_call) {
+        CHECK(call_add_size_options(&last) == 0);
+    }
+    const int status = is_call ? send_elements(client, &upload, &last, &arguments, &references)
                                : send_value(client, &upload, command->value, &references);
     if (status == 0) {
-        struct command last = *command;
         last.value = buf_slice(&references);
         last.arguments = buf_slice(&arguments);
-        last.options |= OPTION_UPLOADED | (is_call ? OPTION_LARGE : 0);
+        last.options |= OPTION_UPLOADED;
         (void)client_call(client, &last, NULL, ret_reply);
     } else {
         /* Whatever became of a part, the write has certainly not happened. */

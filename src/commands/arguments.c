@@ -5,6 +5,7 @@
 #include "base/pause.h"
 #include "base/prng.h"
 #include "commands/large/large_elements.h"
+#include "commands/plain_command.h"
 #include "commands/translation.h"
 #include "values/hash_fields.h"
 
@@ -66,14 +67,28 @@ void set_field_expiry(struct store *store, struct collection *hash, const struct
     (void)hash_put(hash, name, element_value_keep(store, field_value(field)), expires_ms);
 }
 
-bool check_stored_key(struct slice key, struct reply *reply)
+bool check_stored_key(const struct store *store, struct slice key, struct reply *reply)
 {
-    if (key.data != NULL && key.size == 0) {
+    if (key.data != NULL && key.size == 0 && !store->is_newer) {
         reply->status = KV_ERR_KEY_EMPTY;
-    } else if (key.size > KEY_SIZE_MAX) {
+    } else if (key.size > (store->is_newer ? KEY_SIZE_MAX : SHORT_KEY_SIZE_MAX)) {
         reply->status = KV_ERR_KEY_TOO_LARGE;
     }
     return reply->status == 0;
+}
+
+bool stores_long_key(struct reader arguments)
+{
+    (void)reader_sized(&arguments); /* the source */
+    for (struct slice option = {0}; arguments.left > 0;) {
+        const struct slice argument = reader_sized(&arguments);
+        if (!key_is_short(argument) &&
+            (slice_is_word(option, "store") || slice_is_word(option, "storedist"))) {
+            return true;
+        }
+        option = argument;
+    }
+    return false;
 }
 
 bool parse_integer(struct store *store, struct slice argument, int64_t *ret_number)

@@ -57,7 +57,10 @@ void set_field_expiry(struct store *store, struct collection *hash, const struct
 
 /* Whether the key that an option names as the destination has a valid size, or there is none. If
  * not, sets the status. */
-bool check_stored_key(struct slice key, struct reply *reply);
+bool check_stored_key(const struct store *store, struct slice key, struct reply *reply);
+
+/* Whether the option STORE or STOREDIST names a key that needs the row's second number. */
+bool stores_long_key(struct reader arguments);
 
 /* Reads an integer. */
 bool parse_integer(struct store *store, struct slice argument, int64_t *ret_number);

@@ -6,12 +6,12 @@
 #include "commands/admin/etcd_import.h"
 #include "commands/admin/settings.h"
 #include "commands/admin/source.h"
-#include "commands/dump/load.h"
 #include "commands/executor/executor.h"
 #include "commands/internal_call.h"
 #include "commands/large/large_elements.h"
 #include "commands/large/uploads.h"
 #include "commands/operations.h"
+#include "commands/plain_command.h"
 #include "commands/reply_value.h"
 
 #include <strings.h>
@@ -204,7 +204,7 @@ static size_t count_arguments(struct slice arguments, bool *ret_fit_keys)
     *ret_fit_keys = true;
     for (; reader.left > 0 && !reader.failed; count++) {
         const size_t size = reader_sized(&reader).size;
-        *ret_fit_keys = *ret_fit_keys && size > 0 && size <= KEY_SIZE_MAX;
+        *ret_fit_keys = *ret_fit_keys && size <= KEY_SIZE_MAX;
     }
     return reader.failed ? 0 : count;
 }
@@ -241,6 +241,8 @@ static void keys_begin(struct command_keys *keys, const struct command *command,
 {
     *keys = (struct command_keys){
         .keys = {command->key, command->target},
+        .is_left = {row == NULL && command_has_key(command),
+                    row == NULL && command_has_target(command)},
         .database = command->database,
         .target_database = command_target_database(command),
     };
@@ -270,10 +272,10 @@ void command_keys_begin(struct command_keys *keys, const struct command *command
 bool command_keys_next(struct command_keys *keys, struct slice *ret_key)
 {
     for (size_t i = 0; i < 2; i++) {
-        if (keys->keys[i].size > 0) {
+        if (keys->is_left[i]) {
             keys->database = i == 0 ? keys->database : keys->target_database;
             *ret_key = keys->keys[i];
-            keys->keys[i].size = 0;
+            keys->is_left[i] = false;
             return true;
         }
     }
@@ -332,34 +334,27 @@ void command_with_key(const struct command *call, size_t place, struct buf *out)
 
 /* ---- checking ---- */
 
-enum { PIECE_SIZE_MAX = COMMAND_SIZE_MAX - 1024 }; /* leaves room for the other parts of a call */
-
-/* Whether the arguments of a call are a key, words, and values of strings. */
-static bool has_only_strings(const struct command_row *row, struct reader arguments)
+static bool keys_fit(const struct command *call)
 {
-    return row->value_at != 0 || (row->number == LOAD_NUMBER && load_is_string(arguments));
-}
-
-/*
- * Whether a call that is larger than a log entry stores nothing in one piece that is so large, too.
- * No snapshot could hold that. Such pieces are a field with its value, an entry of a stream, a user
- * and a library. A call that waits must fit a message to the leader.
- */
-static bool stores_small_pieces(const struct command_row *row, struct reader arguments)
-{
-    if ((row->flags & (ROW_BLOCKING | ROW_HAS_RULES | ROW_HAS_LIBRARY)) != 0 ||
-        row->number == LOAD_NUMBER || strcmp(row->group, "stream") == 0) {
-        return false;
-    }
-    size_t before = 0;
-    for (const bool has_pairs = strcmp(row->group, "hash") == 0; has_pairs && arguments.left > 0;) {
-        const size_t size = reader_sized(&arguments).size;
-        if (before + size > PIECE_SIZE_MAX) {
+    struct command_keys keys;
+    struct slice key;
+    for (command_keys_begin(&keys, call); command_keys_next(&keys, &key);) {
+        if (key.size > KEY_SIZE_MAX) {
             return false;
         }
-        before = size;
     }
     return true;
+}
+
+static bool has_password(struct reader arguments)
+{
+    for (size_t place = 1; arguments.left > 0; place++) {
+        const struct slice argument = reader_sized(&arguments);
+        if (place > 2 && user_rule_has_password(argument)) {
+            return true;
+        }
+    }
+    return false;
 }
 
 static bool internal_call_is_valid(const struct command *call)
@@ -392,42 +387,44 @@ int call_check(const struct command *call, bool is_large)
     const bool has_elements = has_option && row->elements.first != 0;
     if (!command_row_fits_arity(row, count) ||
         (has_option && !has_elements && !row->elements.are_returned) ||
-        (is_uploaded ? row->value_at == 0 && !has_elements : call->value.size > 0)) {
+        (is_uploaded ? row->value_at == 0 && !has_elements && !call_has_large_members(call)
+                     : call->value.size > 0)) {
         return KV_ERR_INVALID;
     }
     if (command_is_internal(call)) {
         return internal_call_is_valid(call) && call->session == 0 ? 0 : KV_ERR_INVALID;
     }
-    const bool has_large_values =
-        is_large && call->arguments.size > VALUE_SIZE_MAX &&
-        (has_only_strings(row, reader_of(call->arguments)) ||
-         (has_elements && large_elements_fit(row, reader_of(call->arguments))));
-    if (is_large && call->arguments.size > PIECE_SIZE_MAX && !has_large_values &&
-        !stores_small_pieces(row, reader_of(call->arguments))) {
+    if (!fit_keys && !keys_fit(call)) {
+        return KV_ERR_KEY_TOO_LARGE;
+    }
+    if (call->arguments.size > VALUE_SIZE_MAX && !call_arguments_fit(row, call, is_large)) {
         return KV_ERR_VALUE_TOO_LARGE;
     }
-    if (fit_keys && (row->flags & ROW_HAS_RULES) == 0) {
-        return 0; /* So it does not matter which of them are keys. */
+    const bool has_rules = (row->flags & ROW_HAS_RULES) != 0;
+    return has_rules && has_password(reader_of(call->arguments)) ? KV_ERR_INVALID : 0;
+}
+
+/* ---- feature levels ---- */
+
+/* Whether a key, a bound of a range or a pattern has a size that needs LEVEL_LONG_KEYS. */
+static bool needs_long_keys(const struct command *command)
+{
+    if (operation_has(command->operation, HAS_POSITION)) {
+        const bool has_target = command_has_target(command);
+        const size_t bound_size_max = has_target ? VALUE_SIZE_MAX + 1 : SHORT_KEY_SIZE_MAX + 1;
+        return command->key.size > bound_size_max || command->end.size > bound_size_max ||
+               command->prefix.size > SHORT_KEY_SIZE_MAX ||
+               command->pattern.size > PATTERN_SIZE_MAX || command->options != 0 ||
+               (has_target && !key_is_short(command->target));
     }
     struct command_keys keys;
     struct slice key;
-    keys_begin(&keys, call, row, count);
-    while (command_keys_next(&keys, &key)) {
-        if (key.size == 0 || key.size > KEY_SIZE_MAX) {
-            return key.size == 0 ? KV_ERR_KEY_EMPTY : KV_ERR_KEY_TOO_LARGE;
+    for (command_keys_begin(&keys, command); command_keys_next(&keys, &key);) {
+        if (!key_is_short(key)) {
+            return true;
         }
     }
-    struct reader arguments = reader_of(call->arguments);
-    for (size_t place = 1; arguments.left > 0; place++) {
-        const struct slice argument = reader_sized(&arguments);
-        if (argument.size > (has_large_values ? STRING_SIZE_MAX : VALUE_SIZE_MAX)) {
-            return KV_ERR_VALUE_TOO_LARGE;
-        }
-        if ((row->flags & ROW_HAS_RULES) != 0 && place > 2 && user_rule_has_password(argument)) {
-            return KV_ERR_INVALID;
-        }
-    }
-    return 0;
+    return false;
 }
 
 /* Whether the command needs another database than the first one. A CLEAR of all databases does not:
@@ -445,10 +442,27 @@ static uint32_t with_commands(uint32_t level, const struct command *command)
     return needed > level ? needed : level;
 }
 
+static uint32_t number_level(const struct command *call)
+{
+    const struct command_row *row = call_row(call->number);
+    return call->number == row->number         ? row->level
+           : call->number == row->newer.number ? row->newer.level
+                                               : row->newest.level;
+}
+
 uint32_t command_level(const struct command *command)
 {
     if (command->budget.work_max != 0) {
         return LEVEL_WORK;
+    }
+    if ((command->options & OPTION_LARGE_MEMBERS) != 0) {
+        return LEVEL_LARGE_MEMBERS;
+    }
+    if (needs_long_keys(command)) {
+        return LEVEL_LONG_KEYS;
+    }
+    if (command->operation == OPERATION_JOIN && command->number > LEVEL_BUDGETS) {
+        return (uint32_t)command->number;
     }
     if (command->budget.weight_max != 0 || (command->options & OPTION_EFFECTS) != 0) {
         return LEVEL_BUDGETS;
@@ -457,7 +471,8 @@ uint32_t command_level(const struct command *command)
         return (uint32_t)command->number;
     }
     if ((command->options & OPTION_LARGE) != 0 && command_is_call(command->operation)) {
-        return LEVEL_LARGE_ELEMENTS;
+        const uint32_t level = number_level(command);
+        return level > LEVEL_LARGE_ELEMENTS ? level : LEVEL_LARGE_ELEMENTS;
     }
     if ((command->options & OPTION_UPLOADED) != 0 || command->operation >= OPERATION_PART) {
         return with_commands(LEVEL_UPLOADS, command);
@@ -469,10 +484,7 @@ uint32_t command_level(const struct command *command)
         return internal_call_of(command).is_extended ? LEVEL_ETCD_EXTENDED : LEVEL_ETCD;
     }
     if (command_is_call(command->operation)) {
-        const struct command_row *row = call_row(command->number);
-        return command->number == row->number         ? row->level
-               : command->number == row->newer.number ? row->newer.level
-                                                      : row->newest.level;
+        return number_level(command);
     }
     if (command->operation == OPERATION_MATCH && command->number != 0) {
         return LEVEL_COLLECTIONS;
@@ -483,8 +495,7 @@ uint32_t command_level(const struct command *command)
     return needs_databases(command) ? LEVEL_DATABASES : commands_level(command->commands);
 }
 
-/* Most commands of a batch are no calls, have no options and use the first database, which their
- * first bytes say. So only the others are decoded. */
+/* Most commands of a batch are plain and use the first database. Only the others are decoded. */
 uint32_t commands_level(struct slice commands)
 {
     uint32_t level = 0;
@@ -492,12 +503,9 @@ uint32_t commands_level(struct slice commands)
     while (reader.left > 0) {
         const struct slice bytes = reader_sized(&reader);
         struct command command;
-        const uint8_t operation = bytes.data[0];
-        const bool is_plain = operation < OPERATION_CALL && operation != OPERATION_MATCH &&
-                              operation != OPERATION_RENAME && operation != OPERATION_COPY &&
-                              (get_u16(bytes.data + 1) & COMMAND_OPTIONS) == 0 &&
-                              bytes.data[DATABASE_OFFSET] == 0;
-        if (!is_plain && command_decode(bytes, &command) == 0) {
+        const bool needs_none = command_decode_plain(bytes, &command.key, &command.value) &&
+                                bytes.data[DATABASE_OFFSET] == 0;
+        if (!needs_none && command_decode(bytes, &command) == 0) {
             const uint32_t needed = command_level(&command);
             level = needed > level ? needed : level;
         }

@@ -23,14 +23,21 @@ const struct command_row *call_at(size_t index);
 
 /*
  * Checks the number and the arguments of a CALL. Returns 0, KV_ERR_COMMAND_UNKNOWN,
- * KV_ERR_MALFORMED, KV_ERR_INVALID for a wrong number of arguments, KV_ERR_KEY_EMPTY,
- * KV_ERR_KEY_TOO_LARGE or KV_ERR_VALUE_TOO_LARGE. `is_large`: as for command_check_large.
+ * KV_ERR_MALFORMED, KV_ERR_INVALID for a wrong number of arguments, KV_ERR_KEY_TOO_LARGE or
+ * KV_ERR_VALUE_TOO_LARGE. `is_large`: as for command_check_large.
  */
 int call_check(const struct command *call, bool is_large);
 
+/* Whether the call's options allow the sizes of its arguments. */
+bool call_arguments_fit(const struct command_row *row, const struct command *call, bool is_large);
+
+/* Adds the options that the sizes of the call's arguments need. Prefers those of the lowest feature
+ * level. Returns the result of command_check_large. */
+int call_add_size_options(struct command *call);
+
 /*
  * Returns the lowest feature level at which all servers understand the command, which has passed
- * command_check: the highest level of the calls in it. 0: it has none.
+ * command_check: the highest level that its calls, options and keys need. 0: any level will do.
  */
 uint32_t command_level(const struct command *command);
 
@@ -50,6 +57,8 @@ enum {
     LEVEL_UPLOADS = 7,        /* Large writes are logged in parts: uploads.h. */
     LEVEL_LARGE_ELEMENTS = 8, /* Servers know elements in blocks: values/element_value.h. */
     LEVEL_MIGRATION = 8,      /* Servers follow sources: admin/follow.h. */
+    LEVEL_LONG_KEYS = 9,      /* Keys may be empty, or longer than SHORT_KEY_SIZE_MAX. */
+    LEVEL_LARGE_MEMBERS = 9,  /* Servers know OPTION_LARGE_MEMBERS. */
 };
 
 enum { SWAPDB_NUMBER = 201, EVICT_NUMBER = 207 }; /* of the rows of SWAPDB and KV.EVICT */
@@ -71,6 +80,7 @@ struct command_keys {
     uint8_t database;        /* that of the key which command_keys_next has returned last */
     uint8_t target_database; /* that of the target */
     struct slice keys[2];    /* key and target */
+    bool is_left[2];         /* The command has that key, and it has not been returned yet. */
     /* for a call: */
     struct reader arguments; /* from the place `place` on */
     size_t place;

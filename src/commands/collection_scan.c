@@ -69,7 +69,10 @@ static struct slice fill_page(struct store *store, const struct command *command
                              slice_compare(element.key, command->key) >= 0 &&
                              hash_has(collection, &element);
         const size_t size = matches ? entry_size(store, &element, has_values) : 0;
-        const size_t with_last = store->page.size + size + 4 + element.key.size;
+        /* A page does not have a large member twice. */
+        const size_t last_size =
+            matches && element.key.size > VALUE_SIZE_MAX ? 0 : element.key.size;
+        const size_t with_last = store->page.size + size + 4 + last_size;
         reply->more = !is_small && (looked == command->limit || with_last > store->room);
         if (reply->more) {
             break;
@@ -78,7 +81,7 @@ static struct slice fill_page(struct store *store, const struct command *command
             put_entry(store, &element, has_values);
             reply->count++;
         }
-        last = element.key;
+        last = slice_of(element.key.data, last_size);
     }
     glob_free(glob);
     return last;

@@ -264,6 +264,18 @@ struct slice command_key(struct slice bytes, struct slice *ret_element)
     return is_call ? first : command.key;
 }
 
+bool command_has_key(const struct command *command)
+{
+    return command->key.size > 0 ||
+           (operation_rows[command->operation].required & COMMAND_KEY) != 0;
+}
+
+bool command_has_target(const struct command *command)
+{
+    return command->target.size > 0 || (command->options & OPTION_EMPTY_TARGET) != 0 ||
+           (operation_rows[command->operation].required & COMMAND_TARGET) != 0;
+}
+
 int64_t command_call_number(struct slice bytes)
 {
     struct reader reader = reader_of(bytes);
@@ -299,8 +311,8 @@ static int check_sizes(const struct operation_row *row, const struct command *co
     const bool is_match = command->operation == OPERATION_MATCH;
     size_t bound_size_max =
         (row->traits & IS_RANGE) != 0 || is_match ? KEY_SIZE_MAX + 1 : KEY_SIZE_MAX;
-    if (is_match && command->target.size > 0) {
-        bound_size_max = VALUE_SIZE_MAX + 1;
+    if (is_match && command_has_target(command)) {
+        bound_size_max = MEMBER_SIZE_MAX + 1;
     }
     if (command->key.size > bound_size_max || command->end.size > bound_size_max ||
         command->prefix.size > KEY_SIZE_MAX || command->target.size > KEY_SIZE_MAX) {
@@ -312,7 +324,7 @@ static int check_sizes(const struct operation_row *row, const struct command *co
          command->value.size > STRING_SIZE_MAX)) {
         return KV_ERR_VALUE_TOO_LARGE;
     }
-    return command->pattern.size > PATTERN_SIZE_MAX ? KV_ERR_INVALID : 0;
+    return command->pattern.size > KEY_PATTERN_SIZE_MAX ? KV_ERR_INVALID : 0;
 }
 
 /* Whether two options contradict each other, or one of them the session. */
@@ -342,8 +354,8 @@ static int check_options(const struct operation_row *row, const struct command *
     if (options == OPTION_LARGE && (parts & COMMAND_EXPIRY) == 0) { /* as every pop has */
         return (row->options & OPTION_LARGE) != 0 ? 0 : KV_ERR_INVALID;
     }
-    if ((parts & COMMAND_OPTIONS) != 0 && ((options & ~(uint32_t)row->options) != 0 ||
-                                           is_contradictory(options, command->session != 0))) {
+    if ((parts & COMMAND_OPTIONS) != 0 &&
+        ((options & ~row->options) != 0 || is_contradictory(options, command->session != 0))) {
         return KV_ERR_INVALID;
     }
     if ((options & OPTION_UPLOADED) != 0 && command->operation != OPERATION_BATCH &&
@@ -400,9 +412,6 @@ static int check_alone(const struct operation_row *row, const struct command *co
     }
     if ((row->required & ~parts & COMMAND_SESSION) != 0) {
         return KV_ERR_INVALID;
-    }
-    if ((row->required & ~parts & (COMMAND_KEY | COMMAND_TARGET)) != 0) {
-        return KV_ERR_KEY_EMPTY;
     }
     int err = check_meaning(row, command, parts, is_large);
     if (err == 0) {

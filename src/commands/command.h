@@ -122,6 +122,11 @@ enum command_option {
     /* JOIN: The commands are the effects of a script. Each gets the room for its reply that it had
      * on the fork, so that it does the same again. Needs LEVEL_BUDGETS. */
     OPTION_EFFECTS = 1 << 15,
+    /* CALL, READ_CALL: Members, field names and stream entries may have MEMBER_SIZE_MAX bytes, and
+     * with UPLOADED a reference may stand for a member or name. Needs LEVEL_LARGE_MEMBERS. */
+    OPTION_LARGE_MEMBERS = 1 << 16,
+    /* MATCH: A missing target means the empty key. Needs LEVEL_LONG_KEYS. */
+    OPTION_EMPTY_TARGET = 1 << 17,
 };
 
 /* When a key expires, in cluster time. */
@@ -249,6 +254,10 @@ static inline bool command_is_call(unsigned operation)
     return operation == OPERATION_CALL || operation == OPERATION_READ_CALL;
 }
 
+/* Whether the command has a key, or a target. Either may be empty. */
+bool command_has_key(const struct command *command);
+bool command_has_target(const struct command *command);
+
 /* Whether the operation is a write. Returns false for a number that is no operation. */
 bool operation_is_write(enum operation operation);
 
@@ -301,8 +310,7 @@ int64_t command_call_number(struct slice bytes);
 
 /*
  * Checks limits and meaning. A command that fails gets this error as its reply and is not logged.
- * Returns 0, KV_ERR_COMMAND_UNKNOWN, KV_ERR_KEY_EMPTY, KV_ERR_KEY_TOO_LARGE, KV_ERR_VALUE_TOO_LARGE
- * or one of these:
+ * Returns 0, KV_ERR_COMMAND_UNKNOWN, KV_ERR_KEY_TOO_LARGE, KV_ERR_VALUE_TOO_LARGE or one of these:
  *
  *     KV_ERR_INVALID      a part that the operation does not have; a sequence that is 0, not above
  *                         `acknowledged`, or set without a session; DELETE_RANGE without a range;
@@ -359,7 +367,8 @@ bool command_needs_parts(struct slice bytes, size_t count);
  * RANDOM: data = a key, or NOT_FOUND.
  * MATCH: data = the last key that was looked at (u32 size + bytes), then `count` keys. `more` if
  * there are keys behind it. With a target, each element of a hash is two strings, field and value,
- * and that of a sorted set its member and its score, a double of 8 bytes.
+ * and that of a sorted set its member and its score, a double of 8 bytes. The last key is left
+ * empty if it exceeds VALUE_SIZE_MAX and is also that of the page's last element.
  * LCS: count = the length, data = the bytes, or struct lcs_match for each range.
  * CALL, READ_CALL: data = the value that the command returns (commands/reply_value.h), revision =
  * this write's.

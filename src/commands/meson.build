@@ -20,7 +20,7 @@ commands_sources = files(
     'stream/stream_rows.c', 'string/lcs.c', 'string/string.c', 'string/bitfield.c',
     'string/bitmap.c', 'string/hyperloglog.c', 'string/hyperloglog_commands.c',
     'string/string_compare.c', 'string/string_lcs.c', 'string/string_numbers.c',
-    'string/string_parts.c', 'large/uploads.c', 'large/loans.c', 'large/large_elements.c',
+    'string/string_parts.c', 'large/argument_sizes.c', 'large/uploads.c', 'large/loans.c', 'large/large_elements.c',
     'string/growth.c',
 )
 commands_lib = static_library(

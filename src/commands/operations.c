@@ -72,7 +72,9 @@ const struct operation_row operation_rows[OPERATION_JOIN + 1] = {
     [OPERATION_COUNT] = {"count", keyspace_count, 0, 0, 0, 0, "dbsize"},
     [OPERATION_RANDOM] = {"random", keyspace_random, 0, COMMAND_NUMBER, 0, 0, "randomkey"},
     [OPERATION_MATCH] = {"match", range_match, HAS_POSITION | IS_HEAVY, COMMAND_PATTERN,
-                         COMMAND_KEY | COMMAND_LIMIT | COMMAND_NUMBER | COMMAND_TARGET, 0, "scan"},
+                         COMMAND_KEY | COMMAND_LIMIT | COMMAND_NUMBER | COMMAND_TARGET |
+                             COMMAND_OPTIONS,
+                         OPTION_EMPTY_TARGET, "scan"},
     [OPERATION_LCS] = {"lcs", string_lcs, IS_HEAVY, COMMAND_KEY | COMMAND_TARGET,
                        COMMAND_OPTIONS | COMMAND_NUMBER, OPTION_MATCHES, "lcs"},
     [OPERATION_READ_BATCH] = {"read-batch", NULL, 0, COMMAND_COMMANDS, COMMAND_OPTIONS,
@@ -81,9 +83,10 @@ const struct operation_row operation_rows[OPERATION_JOIN + 1] = {
                         COMMAND_NUMBER | COMMAND_ARGUMENTS,
                         COMMAND_SESSION | COMMAND_LAST | COMMAND_OPTIONS | COMMAND_VALUE |
                             COMMAND_BUDGET,
-                        OPTION_LARGE | OPTION_UPLOADED, NULL},
+                        OPTION_LARGE | OPTION_UPLOADED | OPTION_LARGE_MEMBERS, NULL},
     [OPERATION_READ_CALL] = {"read-call", call_execute, 0, COMMAND_NUMBER | COMMAND_ARGUMENTS,
-                             COMMAND_LAST | COMMAND_OPTIONS, OPTION_LARGE, NULL},
+                             COMMAND_LAST | COMMAND_OPTIONS, OPTION_LARGE | OPTION_LARGE_MEMBERS,
+                             NULL},
     [OPERATION_PART] = {"part", upload_add_part, IS_WRITE | NEEDS_SPACE,
                         COMMAND_VALUE | COMMAND_LAST,
                         COMMAND_SESSION | COMMAND_EXPECT | COMMAND_LIMIT | COMMAND_OPTIONS |

@@ -37,7 +37,7 @@ struct operation_row {
     unsigned traits;
     uint16_t required; /* the parts that a command needs: bits of enum command_flag */
     uint16_t optional;
-    uint16_t options; /* bits of enum command_option */
+    uint32_t options; /* bits of enum command_option */
     const char *like; /* the command of Redis whose right a user needs for it; NULL: none */
 };
 

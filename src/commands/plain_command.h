@@ -1,6 +1,6 @@
 /*
- * The fast path for plain commands: a GET or PUT with nothing but a key and a value within the
- * limits. Most commands are plain. Their encoding is the usual one (command.h):
+ * The fast path for plain commands: a GET or PUT with nothing but a short key and a value within
+ * the limits. Most commands are plain. Their encoding is the usual one (command.h):
  *
  *     header u32 │ size u32, key │ only PUT: size u32, value
  */
@@ -16,9 +16,15 @@ enum {
     PLAIN_PUT = OPERATION_PUT | (COMMAND_KEY | COMMAND_VALUE) << 8,
 };
 
+/* Whether the key is valid at every feature level. All other keys need LEVEL_LONG_KEYS. */
+static inline bool key_is_short(struct slice key)
+{
+    return key.size > 0 && key.size <= SHORT_KEY_SIZE_MAX;
+}
+
 static inline bool is_plain(struct slice key, struct slice value)
 {
-    return key.size > 0 && key.size <= KEY_SIZE_MAX && value.size <= VALUE_SIZE_MAX;
+    return key_is_short(key) && value.size <= VALUE_SIZE_MAX;
 }
 
 /* As command_encode_into_batch. Returns false, and appends nothing, if the command is not plain. */

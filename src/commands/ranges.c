@@ -55,6 +55,24 @@ static const struct item *range_next(const struct map *map, const struct command
     return before_end && slice_has_prefix(item->key, command->prefix) ? item : NULL;
 }
 
+/* Released clients cannot continue after a long key, so a page ends with a short one if it can. */
+static void end_at_short_key(struct buf *page, bool with_value, struct reply *reply)
+{
+    const size_t size = page->size;
+    struct reader entries = reader_of(buf_slice(page));
+    for (uint64_t count = 1; entries.left > 0; count++) {
+        const struct slice key = reader_sized(&entries);
+        if (with_value) {
+            (void)reader_sized(&entries);
+            (void)reader_u64(&entries);
+        }
+        if (key.size <= SHORT_KEY_SIZE_MAX) {
+            page->size = size - entries.left;
+            reply->count = count;
+        }
+    }
+}
+
 void range_list(struct store *store, const struct command *command, struct reply *reply)
 {
     bool with_value = command->operation == OPERATION_SCAN;
@@ -75,6 +93,7 @@ void range_list(struct store *store, const struct command *command, struct reply
         size_t size = is_shown ? entry_size(item, with_value) : 0;
         if (size > 0 && (reply->count == limit || store->page.size + size > size_max)) {
             reply->more = true;
+            end_at_short_key(&store->page, with_value, reply);
             break;
         }
         if (!work_budget_spend(&store->work, WORK_KEY + size)) {
@@ -116,7 +135,7 @@ static bool has_wanted_type(const struct store *store, const struct command *mat
  * limit, but never match. */
 void range_match(struct store *store, const struct command *command, struct reply *reply)
 {
-    if (command->target.size > 0) {
+    if (command_has_target(command)) {
         collection_match(store, command, reply);
         return;
     }
@@ -156,7 +175,7 @@ void range_match(struct store *store, const struct command *command, struct repl
         last = key;
     }
     glob_free(glob);
-    if (reply->more && (command->limit == 0 || last.size == 0)) {
+    if (reply->more && (command->limit == 0 || last.data == NULL)) {
         reply->status = KV_ERR_REPLY_TOO_LARGE;
     }
     if (reply->status != 0) {

@@ -78,6 +78,7 @@ static bool add_match(struct translation *translation, uint64_t cursor, int64_t 
                       struct command *match)
 {
     const struct scanned scanned = {.database = translation->context->database,
+                                    .has_target = has_key(translation->row),
                                     .target = match->target};
     const uint32_t spare = scan_cursor_spare((uint64_t)count);
     struct buf position = {0};
@@ -111,9 +112,7 @@ static bool translate_scan(struct translation *translation)
     if (!read_options(translation, cursor_at + 1, &count, &match)) {
         return false;
     }
-    if (of_key && match.target.size == 0) {
-        return translation_fail(translation, "ERR the key is empty, which kvapp does not allow");
-    }
+    match.options = of_key && match.target.size == 0 ? OPTION_EMPTY_TARGET : 0;
     return add_match(translation, (uint64_t)cursor, count, &match);
 }
 
@@ -132,14 +131,32 @@ static struct slice read_value(struct reader *entries, bool *ret_is_loan)
     return reader_bytes(entries, *ret_is_loan ? LOAN_SIZE : size);
 }
 
+/* Reads an entry, and returns its key. */
+static struct slice read_entry(enum value_type scanned, struct reader *entries)
+{
+    const struct slice key = reader_sized(entries);
+    bool is_loan;
+    if (has_values(scanned)) {
+        (void)read_value(entries, &is_loan);
+    }
+    return key;
+}
+
+static struct slice last_entry_key(enum value_type scanned, struct reader entries, uint64_t count)
+{
+    struct slice key = {0};
+    for (uint64_t i = 0; i < count && !entries.failed; i++) {
+        key = read_entry(scanned, &entries);
+    }
+    return key;
+}
+
 /* Returns how many of the entries, which are in order, are before the end of the page. */
 static uint64_t count_before(enum value_type scanned, struct reader entries, uint64_t count,
                              struct slice end)
 {
     uint64_t before = 0;
-    while (before < count && slice_compare(reader_sized(&entries), end) < 0) {
-        bool is_loan;
-        (void)(has_values(scanned) ? read_value(&entries, &is_loan) : slice_of(NULL, 0));
+    while (before < count && slice_compare(read_entry(scanned, &entries), end) < 0) {
         before++;
     }
     return before;
@@ -194,16 +211,18 @@ static void render_scan(struct rendering *rendering)
         return;
     }
     struct reader notes = reader_of(rendering->context->notes);
-    struct scanned scanned = {.database = reader_u8(&notes)};
+    struct scanned scanned = {.database = reader_u8(&notes),
+                              .has_target = has_key(rendering->form->row)};
     const uint32_t spare = reader_u32(&notes);
     scanned.target = reader_sized(&notes);
     const struct slice from = reader_sized(&notes);
     struct reader entries = reader_of(reply.data);
-    const struct slice last = reader_sized(&entries);
+    struct slice last = reader_sized(&entries);
     uint64_t cursor = 0;
     uint64_t count = reply.count;
     if (reply.more) {
         struct buf end = {0};
+        last = last.size > 0 ? last : last_entry_key(rendering->form->row->scanned, entries, count);
         cursor = scan_cursor_choose(rendering->context->map, &scanned, from, last, spare, &end);
         count = count_before(rendering->form->row->scanned, entries, count, buf_slice(&end));
         buf_done(&end);

@@ -16,6 +16,7 @@
 #include "commands/admin/follow.h"
 #include "commands/arguments.h"
 #include "commands/executor/executor.h"
+#include "commands/large/large_elements.h"
 #include "commands/list/list_commands.h"
 #include "values/hash_fields.h"
 #include "values/sorted_set.h"
@@ -34,6 +35,7 @@ struct sort_options {
     struct slice destination; /* that of STORE; no data: none */
     bool has_scores;          /* The source is a sorted set. */
     bool has_large;           /* Some of the elements that were weighed are large. */
+    struct store *store;      /* in which comparisons look up large weights */
 };
 
 /* ---- options ---- */
@@ -118,7 +120,7 @@ static bool find_value(struct store *store, struct slice pattern, struct element
     const bool has_field = arrow != NULL && arrow + 2 < end;
     const uint8_t *key_end = has_field ? arrow : end;
     const size_t key_size = (size_t)(key_end - pattern.data) - 1 + element_value_size(element);
-    if (key_size == 0 || key_size > KEY_SIZE_MAX) {
+    if (key_size > KEY_SIZE_MAX) {
         return false;
     }
     buf_clear(&store->value);
@@ -139,9 +141,12 @@ static bool find_value(struct store *store, struct slice pattern, struct element
 
 /* ---- sorting ---- */
 
-enum { TEXT_SIZE_BITS = 24 };
+enum {
+    TEXT_SIZE_BITS = 26,
+    TEXT_IN_BLOCKS = (1 << TEXT_SIZE_BITS) - 1, /* in place of the size of a large weight */
+};
 
-STATIC_CHECK(COMMAND_SIZE_MAX < 1 << TEXT_SIZE_BITS, "every text fits an entry");
+STATIC_CHECK((int)MEMBER_SIZE_MAX < (int)TEXT_IN_BLOCKS, "every text fits an entry");
 
 /* An element and its weight. */
 struct sort_entry {
@@ -195,6 +200,19 @@ static struct slice text_of(const struct sort_options *options, const struct sor
     return slice_of(text, entry->position_and_size & ((1 << TEXT_SIZE_BITS) - 1));
 }
 
+/* Returns the text that BY names. An entry has no room for a handle, so that is looked up again. */
+static struct element_value weight_of(const struct sort_options *options,
+                                      const struct sort_entry *entry, struct large_element *room)
+{
+    const struct slice text = text_of(options, entry);
+    struct string_value weight;
+    if (text.size != TEXT_IN_BLOCKS) {
+        return (struct element_value){.bytes = text};
+    }
+    CHECK(find_value(options->store, options->by, element_of(options, entry), &weight));
+    return element_value_of(&weight, room);
+}
+
 static int compare_numbers(const void *a, const void *b, void *context)
 {
     const struct sort_options *options = context;
@@ -219,6 +237,12 @@ static int compare_texts(const void *a, const void *b, void *context)
     int order = (left_text.data != NULL) - (right_text.data != NULL);
     if (options->has_large && options->by.data == NULL) {
         order = element_value_compare(element_of(options, left), element_of(options, right),
+                                      options->destination.data == NULL);
+    } else if (order == 0 &&
+               (left_text.size == TEXT_IN_BLOCKS || right_text.size == TEXT_IN_BLOCKS)) {
+        struct large_element rooms[2];
+        order = element_value_compare(weight_of(options, left, &rooms[0]),
+                                      weight_of(options, right, &rooms[1]),
                                       options->destination.data == NULL);
     } else if (order == 0) {
         order = slice_compare(left_text, right_text);
@@ -254,9 +278,10 @@ static bool parse_source_weight(struct store *store, const struct string_value *
 }
 
 /* Sets what the element at this position is sorted by. Returns false if it should be a number and
- * is not, or if BY names a large value. */
+ * is not, if a call of a released level finds a large weight, or with the status set. */
 static bool weigh(struct store *store, const struct sort_options *options,
-                  struct element_value element, uint64_t position, struct sort_entry *entry)
+                  struct element_value element, uint64_t position, struct sort_entry *entry,
+                  struct reply *reply)
 {
     struct string_value found =
         element.is_large ? element_value_string(element) : string_value_of_bytes(element.bytes);
@@ -266,6 +291,12 @@ static bool weigh(struct store *store, const struct sort_options *options,
     const bool exists = options->by.data == NULL || find_value(store, options->by, element, &found);
     if (exists && !options->is_text && follow_is_source(store)) {
         return parse_source_weight(store, &found, &entry->number);
+    }
+    if (exists && string_value_has_blocks(&found) && options->is_text && options->by.data != NULL &&
+        store->is_newer) {
+        entry->text = entry->element; /* anything but NULL */
+        entry->position_and_size |= TEXT_IN_BLOCKS;
+        return spend_work(store, found.size, reply);
     }
     if (!exists || string_value_has_blocks(&found)) {
         return !exists || (options->is_text && options->by.data == NULL);
@@ -359,8 +390,11 @@ static bool sort_all(struct store *store, const struct collection *source,
             return false;
         }
         options->has_large = options->has_large || element.is_large;
-        is_complete =
-            is_complete && weigh(store, options, element_bytes(options, &element), i, &entry);
+        is_complete = is_complete &&
+                      weigh(store, options, element_bytes(options, &element), i, &entry, reply);
+        if (reply->status != 0) {
+            return false;
+        }
         if (is_complete) {
             sorter_add(&chosen->sorter, &entry);
         }
@@ -425,7 +459,7 @@ static bool add(struct store *store, struct collection *list, const struct strin
     const struct slice bytes =
         value == NULL ? slice_of(NULL, 0) : slice_of(value->bytes, value->size);
     if (list != NULL) {
-        push_at(list, RIGHT, (struct element_value){.bytes = bytes});
+        push_at(list, RIGHT, element_argument(store, bytes));
         return collection_fits(store, list, reply);
     }
     if (value != NULL) {
@@ -533,10 +567,10 @@ static void execute(struct store *store, struct reader *arguments, bool may_stor
                     struct reply *reply)
 {
     const struct slice key = reader_sized(arguments);
-    struct sort_options options = {.count = -1};
+    struct sort_options options = {.count = -1, .store = store};
     struct collection source;
     if (parse_options(store, arguments, may_store, &options) &&
-        check_stored_key(options.destination, reply) && read_source(store, key, &source)) {
+        check_stored_key(store, options.destination, reply) && read_source(store, key, &source)) {
         options.has_scores = source.type == TYPE_SORTED_SET;
         if (source.type == TYPE_SET && options.keeps_order) {
             /* A set has no order of its own. */

@@ -3,9 +3,9 @@
  * therefore an error even where redis-server looks at the key first and returns null if it does not
  * exist; among today's commands only GETEX does that.
  *
- * The store has limits that Redis does not have: keys are 1 to KEY_SIZE_MAX bytes, members and
- * field names at most VALUE_SIZE_MAX, patterns at most PATTERN_SIZE_MAX, and a request becomes at
- * most LARGE_BATCH_COUNT_MAX commands.
+ * The store has limits that Redis does not have: keys have at most KEY_SIZE_MAX bytes, members and
+ * field names MEMBER_SIZE_MAX, patterns KEY_PATTERN_SIZE_MAX, and a request becomes at most
+ * LARGE_BATCH_COUNT_MAX commands.
  */
 #include "commands/translation.h"
 
@@ -27,8 +27,6 @@ enum {
 static bool refuse(struct translation *translation, int err)
 {
     switch (err) {
-    case KV_ERR_KEY_EMPTY:
-        return translation_fail(translation, "ERR the key is empty, which kvapp does not allow");
     case KV_ERR_KEY_TOO_LARGE:
         return translation_fail(translation,
                                 "ERR the key is larger than %d bytes, which kvapp does not allow",
@@ -36,13 +34,13 @@ static bool refuse(struct translation *translation, int err)
     case KV_ERR_VALUE_TOO_LARGE:
         return translation_fail(
             translation,
-            "ERR the value is larger than %d bytes, which kvapp allows only for strings, list "
-            "elements and the values of hashes and streams, not for members or field names",
-            VALUE_SIZE_MAX);
+            "ERR the value is larger than kvapp allows: %d bytes for a string or element, %d for a "
+            "member, field name or stream entry, and %d for other arguments",
+            STRING_SIZE_MAX, MEMBER_SIZE_MAX, VALUE_SIZE_MAX);
     case KV_ERR_INVALID: /* The translation has checked everything else. */
         return translation_fail(
             translation, "ERR the pattern is larger than %d bytes, which kvapp does not allow",
-            PATTERN_SIZE_MAX);
+            KEY_PATTERN_SIZE_MAX);
     default:
         UNREACHABLE();
     }
@@ -64,13 +62,11 @@ bool translation_add(struct translation *translation, const struct command *comm
     }
     /* A guard has a meaning only among other commands. They check its key. */
     int err = command->operation == OPERATION_GUARD ? 0 : command_check_large(command);
-    if (err == KV_ERR_VALUE_TOO_LARGE && command_is_call(command->operation) &&
-        call_row(command->number)->elements.first != 0) {
-        /* Below LEVEL_LARGE_ELEMENTS, the leader refuses this call and names the remedy. */
+    if (err == KV_ERR_VALUE_TOO_LARGE && command_is_call(command->operation)) {
+        /* If the feature level is too low, the leader refuses this call and names the remedy. */
         changed = *command;
-        changed.options |= OPTION_LARGE;
         command = &changed;
-        err = command_check_large(command);
+        err = call_add_size_options(&changed);
     }
     if (err != 0) {
         return refuse(translation, err);

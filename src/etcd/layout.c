@@ -3,8 +3,9 @@
 #include "base/pause.h"
 #include "base/protobuf.h"
 
-STATIC_CHECK(ETCD_KEY_SIZE_MAX + 10 <= KEY_SIZE_MAX, "each key of an item fits");
-STATIC_CHECK(sizeof(struct key_room) >= KEY_SIZE_MAX, "there is room for each key of an item");
+STATIC_CHECK(ETCD_KEY_SIZE_MAX + 10 <= SHORT_KEY_SIZE_MAX, "each key of an item fits");
+STATIC_CHECK(sizeof(struct key_room) >= SHORT_KEY_SIZE_MAX,
+             "there is room for each key of an item");
 
 enum { ESCAPE = 255 };
 

@@ -70,6 +70,8 @@ static void note_key(struct activity *activity, uint8_t database, struct slice k
                      uint64_t weight)
 {
     struct heavy_hitters *names = activity->present->names;
+    /* The report must fit a frame. */
+    key.size = key.size < SHORT_KEY_SIZE_MAX ? key.size : SHORT_KEY_SIZE_MAX;
     buf_clear(&activity->name);
     buf_put_u8(&activity->name, database);
     buf_append_slice(&activity->name, key);

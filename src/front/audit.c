@@ -184,7 +184,7 @@ static void expect_key(struct client_connection *connection, const struct reques
                        const struct command *command, uint32_t place, struct slice key)
 {
     struct buf *record = begin_write(connection, name_of(command), command->database);
-    if (key.size > 0) {
+    if (key.data != NULL) {
         audit_text(record, "key", key);
     }
     if (command->end.size > 0) {

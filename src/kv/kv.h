@@ -147,7 +147,7 @@ uint64_t kv_served_wait(const struct kv *kv);
 void kv_note_written(struct kv *kv, enum map_waits waits, bool notes);
 
 /* Returns the keys that were noted since the last call: records of database u8 and key (size u32,
- * bytes). An empty key stands for all. Valid until the next entry. */
+ * bytes). The database WRITTEN_ALL stands for all keys. Valid until the next entry. */
 struct slice kv_take_written(struct kv *kv, enum map_waits waits);
 
 /* Returns the keys, for reading until the next entry; NULL while a call is suspended. */

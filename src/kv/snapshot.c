@@ -7,12 +7,16 @@
 #include "commands/admin/users.h"
 #include "commands/functions.h"
 #include "kv/state.h"
+#include "tree/elements_node.h"
 #include "values/collection.h"
 #include "values/element_value.h"
 
 #include <stdlib.h>
 
 enum { FREED_PER_CHUNK = 256 }; /* nodes; a chunk has the items of fewer */
+
+/* A value of etcd is split if its chunk would be larger, as in released versions. */
+enum { WHOLE_VALUE_CHUNK_MAX = KV_CHUNK_SIZE_MAX - KEY_SIZE_MAX + SHORT_KEY_SIZE_MAX };
 
 struct kv_snapshot {
     struct items items[STORED_DATABASES]; /* frozen; without a root if there are none */
@@ -21,8 +25,9 @@ struct kv_snapshot {
     struct elements_place place; /* the next item */
     uint64_t rank;               /* elements or bytes of this item that have been written */
     uint64_t block_rank;         /* the same for the blocks of a large element at that rank */
-    bool is_at_members;          /* The elements of this stream are written. */
-    uint32_t format;             /* See state.h. */
+    size_t offset;      /* bytes of an oversized element at that rank that have been written */
+    bool is_at_members; /* The elements of this stream are written. */
+    uint32_t format;    /* See state.h. */
     struct sessions_frozen sessions;
     uint64_t index;
     uint64_t time_ms;
@@ -154,10 +159,15 @@ static void put_state(const struct kv_snapshot *snapshot, struct buf *chunk)
     piece_end(chunk, at, 1);
 }
 
+static bool has_long_key(const struct item *item)
+{
+    return item->key.size > SHORT_KEY_SIZE_MAX;
+}
+
 static void put_item(const struct item *item, unsigned database, unsigned type, size_t value_size,
                      struct buf *chunk)
 {
-    buf_put_u16(chunk, (uint16_t)item->key.size);
+    buf_put_u16(chunk, has_long_key(item) ? LONG_KEY_MARK : (uint16_t)item->key.size);
     buf_put_u8(chunk, (uint8_t)database);
     buf_put_u8(chunk, (uint8_t)type);
     buf_put_u32(chunk, (uint32_t)value_size);
@@ -165,19 +175,30 @@ static void put_item(const struct item *item, unsigned database, unsigned type, 
     buf_put_u64(chunk, item->facts.modify);
     buf_put_u64(chunk, item->facts.version);
     buf_put_u64(chunk, item->facts.expires_ms);
+    if (has_long_key(item)) {
+        buf_put_u32(chunk, (uint32_t)item->key.size);
+    }
     buf_append_slice(chunk, item->key);
 }
 
-/* Appends elements from `*rank` on, up to the usual size of a chunk or to a large element. */
-static void put_run(const struct elements *elements, uint64_t *rank, struct buf *chunk)
+/* Whether the element is split over several records. */
+static bool is_oversized(const struct element *element)
+{
+    return element->key.size + element->value.size > COMMAND_SIZE_MAX;
+}
+
+/* Appends elements from `*rank` on, until the chunk has `end` bytes or the next element is large or
+ * oversized. */
+static void put_run(const struct elements *elements, uint64_t *rank, size_t end, struct buf *chunk)
 {
     const size_t begin = chunk->size;
     struct elements_place place;
     struct element element;
     elements_seek(elements, *rank, &place);
-    while (elements_next(elements, &place, &element) && !element.is_large) {
+    while (elements_next(elements, &place, &element) && !element.is_large &&
+           !is_oversized(&element)) {
         const size_t size = element_size(&element, elements->has_values);
-        if (chunk->size > begin && chunk->size + size > KV_CHUNK_SIZE) {
+        if (chunk->size > begin && chunk->size + size > end) {
             break;
         }
         if (!MUTATION(element_out_of_snapshot) || *rank > 0) {
@@ -187,28 +208,41 @@ static void put_run(const struct elements *elements, uint64_t *rank, struct buf 
     }
 }
 
-/* Appends the next blocks of the large element at the snapshot's rank, and returns true. After the
- * last block, appends the element itself without its handle. */
-static bool put_large_element(struct kv_snapshot *snapshot, const struct elements *elements,
-                              struct buf *chunk)
+/* Appends the next part of the large or oversized element at the snapshot's rank: first its blocks,
+ * then the element itself without its handle. Returns the mark for the record's type. */
+static uint8_t put_element_part(struct kv_snapshot *snapshot, const struct elements *elements,
+                                size_t end, struct buf *chunk)
 {
+    const bool has_values = elements->has_values;
     struct elements_place place;
     struct element element;
     elements_seek(elements, snapshot->rank, &place);
-    CHECK(elements_at(elements, &place, &element) && element.is_large);
-    struct slice *handle = elements->has_values ? &element.value : &element.key;
-    const struct string_value string =
-        element_value_string((struct element_value){.bytes = *handle, .is_large = true});
-    if (snapshot->block_rank < string.blocks.count) {
-        put_run(&string.blocks, &snapshot->block_rank, chunk);
-        return true;
+    CHECK(elements_at(elements, &place, &element));
+    size_t left = element_size(&element, has_values) - snapshot->offset;
+    if (element.is_large) {
+        const struct string_value string = element_value_string((struct element_value){
+            .bytes = has_values ? element.value : element.key, .is_large = true});
+        if (snapshot->block_rank < string.blocks.count) {
+            put_run(&string.blocks, &snapshot->block_rank, end, chunk);
+            return RECORD_HAS_BLOCKS;
+        }
+        left -= element_last_size(&element, has_values);
     }
-    *handle = slice_of(NULL, 0);
-    element.is_large = false;
-    run_append(chunk, &element, elements->has_values);
+    const size_t size = is_oversized(&element) && left > KV_CHUNK_SIZE ? KV_CHUNK_SIZE : left;
+    buf_append(chunk, element_start(&element) + snapshot->offset, size);
+    if (size < left) {
+        snapshot->offset += size;
+        return RECORD_CONTINUES;
+    }
+    if (element.is_large) {
+        const struct element empty = {.expires_ms = element.expires_ms};
+        (void)element_write_last(buf_extend(chunk, element_last_size(&empty, has_values)), &empty,
+                                 has_values);
+    }
+    snapshot->offset = 0;
     snapshot->block_rank = 0;
     snapshot->rank++;
-    return false;
+    return 0;
 }
 
 /* Writes the next elements of a large collection as one record, up to the usual size of a chunk.
@@ -227,10 +261,12 @@ static bool put_elements(struct kv_snapshot *snapshot, const struct item *item, 
     const unsigned type = item->type == TYPE_LARGE_STRING ? item->type : collection.type;
     put_item(item, snapshot->database, type | mark, 0, chunk);
     const size_t value = chunk->size;
-    put_run(elements, &snapshot->rank, chunk);
-    if (chunk->size == value && snapshot->rank < elements->count &&
-        put_large_element(snapshot, elements, chunk)) {
-        chunk->data[record + 3] |= RECORD_HAS_BLOCKS;
+    /* Every record repeats the key, so a long key must not crowd out the elements. */
+    const size_t end = KV_CHUNK_SIZE + (has_long_key(item) ? 4 * item->key.size : 0);
+    put_run(elements, &snapshot->rank, end, chunk);
+    if (chunk->size == value && snapshot->rank < elements->count) {
+        const uint8_t part_mark = put_element_part(snapshot, elements, end, chunk);
+        chunk->data[record + 3] |= part_mark;
     }
     put_u32(chunk->data + record + 4, (uint32_t)(chunk->size - value));
     if (snapshot->rank < elements->count) {
@@ -269,12 +305,13 @@ static void put_items(struct kv_snapshot *snapshot, struct buf *chunk)
         CHECK(item != NULL);
         /* The elements of a large collection begin with a chunk. */
         const bool is_large = item_has_trees(item);
-        size_t size = ITEM_HEADER_SIZE + item->key.size + item->value.size;
+        size_t size = ITEM_HEADER_SIZE + (has_long_key(item) ? sizeof(uint32_t) : 0) +
+                      item->key.size + item->value.size;
         if (!piece_takes(chunk, at, count, is_large ? KV_CHUNK_SIZE : size)) {
             break;
         }
         count++;
-        if (!is_large && PIECE_HEADER_SIZE + size > KV_CHUNK_SIZE_MAX) {
+        if (!is_large && PIECE_HEADER_SIZE + size > WHOLE_VALUE_CHUNK_MAX) {
             if (!put_value_part(snapshot, item, chunk)) {
                 break;
             }

@@ -5,6 +5,7 @@
  */
 #include "base/limits.h"
 #include "base/memory.h"
+#include "commands/plain_command.h"
 #include "etcd/keyspace.h"
 #include "etcd/request.h"
 #include "kv/state.h"
@@ -20,6 +21,7 @@ struct kv_load {
     uint64_t key_count;
     uint64_t session_count;
     struct buf last_key;
+    bool has_last_key;          /* in this database */
     struct items_loader loader; /* the last items, which fill no leaf yet */
     /* The collection of the last key, which is stored when all of its records have come. */
     struct collection collection;
@@ -121,9 +123,22 @@ static bool take_database(struct kv_load *load, unsigned database)
         }
         items_load_end(&load->kv->store.map.database->items, &load->loader);
         load->database = database;
-        buf_clear(&load->last_key);
+        load->has_last_key = false;
     }
     map_select(&load->kv->store.map, database);
+    return true;
+}
+
+/* Ends the previous key. Returns false if that is damaged, or if the keys are out of order. */
+static bool begin_key(struct kv_load *load, struct slice key)
+{
+    if (!end_collection(load) ||
+        (load->has_last_key && slice_compare(buf_slice(&load->last_key), key) >= 0)) {
+        return false;
+    }
+    buf_clear(&load->last_key);
+    buf_append_slice(&load->last_key, key);
+    load->has_last_key = true;
     return true;
 }
 
@@ -155,17 +170,16 @@ static int take_elements(struct kv_load *load, struct slice key, unsigned record
         return KV_ERR_VERSION;
     }
     if (load->facts.create == 0 || !slice_equal(buf_slice(&load->last_key), key)) {
-        if (!end_collection(load) || slice_compare(buf_slice(&load->last_key), key) >= 0) {
+        if (!begin_key(load, key)) {
             return KV_ERR_DAMAGED;
         }
-        buf_clear(&load->last_key);
-        buf_append_slice(&load->last_key, key);
         load->collection = collection_new(type);
         load->facts = *facts;
     }
     const bool fits = load->collection.type == type &&
                       memcmp(facts, &load->facts, sizeof *facts) == 0 &&
                       take_run(load, record_type, run);
+    buf_done(&load->value);
     return fits ? 0 : KV_ERR_DAMAGED;
 }
 
@@ -181,37 +195,38 @@ static int take_item(struct kv_load *load, struct reader *reader)
     facts.modify = reader_u64(reader);
     facts.version = reader_u64(reader);
     facts.expires_ms = reader_u64(reader);
+    key_size = key_size == LONG_KEY_MARK ? reader_u32(reader) : key_size;
     struct slice key = reader_bytes(reader, key_size);
     struct slice value = reader_bytes(reader, value_size);
     const bool is_of_etcd = database >= ETCD_KEYS_DATABASE && database <= ETCD_FACTS_DATABASE;
-    if (is_of_etcd && type == (TYPE_STRING | RECORD_CONTINUES)) {
+    /* Outside etcd's keyspace, this bit of a string's type means that it has blocks. */
+    if ((type & RECORD_CONTINUES) != 0 &&
+        is_of_etcd == (type == (TYPE_STRING | RECORD_CONTINUES))) {
+        const size_t size_max =
+            is_of_etcd ? ETCD_LARGE_REQUEST_SIZE_MAX : MEMBER_SIZE_MAX + COMMAND_SIZE_MAX;
         buf_append_slice(&load->value, value);
-        const bool fits = load->value.size <= ETCD_LARGE_REQUEST_SIZE_MAX + KV_CHUNK_SIZE;
-        return !reader->failed && fits ? 0 : KV_ERR_DAMAGED;
+        return !reader->failed && load->value.size <= size_max + KV_CHUNK_SIZE ? 0 : KV_ERR_DAMAGED;
     }
     if (load->value.size > 0) {
         buf_append_slice(&load->value, value);
         value = buf_slice(&load->value);
     }
+    const bool key_fits = database < DATABASES ? key_size <= KEY_SIZE_MAX : key_is_short(key);
     const bool is_possible =
         is_of_etcd
             ? type == TYPE_STRING && etcd_item_is_sound(database, key, value, &facts)
-            : load->value.size == 0 && (value_size <= VALUE_SIZE_MAX || type != TYPE_STRING) &&
+            : (type != TYPE_STRING || (load->value.size == 0 && value_size <= VALUE_SIZE_MAX)) &&
                   facts_are_sound(&facts, kv->store.map.applied);
-    bool sound = !reader->failed && key_size >= 1 && key_size <= KEY_SIZE_MAX && is_possible &&
-                 take_database(load, database);
+    bool sound = !reader->failed && key_fits && is_possible && take_database(load, database);
     sound = sound && (database < DATABASES || type == TYPE_STRING || type == TYPE_LARGE_STRING);
     if (sound && type != TYPE_STRING && load->format > SNAPSHOT_FORMAT_FIRST) {
         return take_elements(load, key, type, value, &facts);
     }
-    if (!end_collection(load) || !sound || type != TYPE_STRING ||
-        slice_compare(buf_slice(&load->last_key), key) >= 0) {
+    if (!sound || type != TYPE_STRING || !begin_key(load, key)) {
         return KV_ERR_DAMAGED;
     }
     map_load(&kv->store.map, &load->loader, key, value, TYPE_STRING, &facts, 0);
     buf_done(&load->value);
-    buf_clear(&load->last_key);
-    buf_append_slice(&load->last_key, key);
     return 0;
 }
 

@@ -67,6 +67,9 @@ uint64_t kv_state_digest(const struct kv *kv, uint64_t databases, uint64_t sessi
  *                 RECORD_CONTINUES. A large element, also from level 8 on, becomes records with
  *                 RECORD_HAS_BLOCKS, which have the blocks of its string, and then one that has
  *                 only the element, with an empty last part. Older versions refuse that type.
+ *                 From level 9 on, a key may be empty, and the key size LONG_KEY_MARK means that
+ *                 the real size (u32) precedes the key. The run of one element that is too large
+ *                 for a chunk is split with RECORD_CONTINUES.
  *     SESSIONS    see session_snapshot.c
  *
  * The pieces are one STATE, then the items in the order of their databases and keys, then the
@@ -85,6 +88,7 @@ enum {
     PIECE_SESSIONS = 3,
     PIECE_HEADER_SIZE = 8,
     ITEM_HEADER_SIZE = 40,
+    LONG_KEY_MARK = UINT16_MAX,
     RECORD_HAS_BLOCKS = 0x20,  /* in the type of an item's record */
     RECORD_HAS_MEMBERS = 0x40, /* the same */
     RECORD_CONTINUES = 0x80,   /* added to the type */
@@ -103,7 +107,7 @@ STATIC_CHECK((int)KV_CHUNK_SIZE_MAX >=
              "the largest string fits a chunk");
 STATIC_CHECK((int)KV_CHUNK_SIZE_MAX >=
                  (int)PIECE_HEADER_SIZE + ITEM_HEADER_SIZE + KEY_SIZE_MAX + COMMAND_SIZE_MAX,
-             "the largest element, which one command has created, fits a chunk");
+             "the largest element that is not split fits a chunk");
 
 STATIC_CHECK((int)KV_CHUNK_SIZE_MAX >= (int)PIECE_HEADER_SIZE + ITEM_HEADER_SIZE + KEY_SIZE_MAX +
                                            ETCD_REQUEST_SIZE_MAX + 16,

@@ -229,7 +229,9 @@ static bool needs_no_entry(struct kvapp_node *node, const struct request *reques
            memory_limit_rejects_growth(&node->memory, request,
                                        growth_of(node, command, kept_max)) ||
            eviction_rejects_upload(node, request, command) ||
-           wait_queue_answers(&node->waits.queue, request, command);
+           /* A waiting command must be one that every future leader understands. */
+           (level_allows(&node->level, command) &&
+            wait_queue_answers(&node->waits.queue, request, command));
 }
 
 static void stage_request(struct proposer *proposer, struct entry entry, struct slice messages,

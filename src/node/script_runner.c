@@ -360,7 +360,7 @@ static bool is_waited(struct script_state *state)
     while (written.left > 0) {
         const uint8_t database = reader_u8(&written);
         const struct slice key = reader_sized(&written);
-        if (key.size == 0 || wait_queue_has_key(&node->waits.queue, database, key)) {
+        if (database == WRITTEN_ALL || wait_queue_has_key(&node->waits.queue, database, key)) {
             return true;
         }
     }

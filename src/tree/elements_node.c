@@ -191,8 +191,8 @@ static void set_heads(struct elements_inner *inner)
     size_t prefix_size = INNER_PREFIX_MAX;
     for (size_t i = 1; i < inner->node.count; i++) {
         keys[i] = first_key(inner->children[i]);
-        const size_t common = common_prefix_size(keys[1], keys[i]);
-        prefix_size = common < prefix_size ? common : prefix_size;
+        prefix_size = keys[1].size < prefix_size ? keys[1].size : prefix_size;
+        prefix_size = common_prefix_size(slice_of(keys[1].data, prefix_size), keys[i]);
     }
     inner->prefix_size = (uint8_t)prefix_size;
     if (prefix_size > 0) {

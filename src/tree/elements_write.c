@@ -18,8 +18,6 @@
 #include "tree/item_record.h"
 #include "tree/large_element.h"
 
-#include <stdlib.h>
-
 enum {
     LARGE_SIZE = RUN_SIZE_MAX / 2, /* An element of more bytes gets a leaf of its own. */
     PARTS_MAX = 3,                 /* nodes that take the place of one */
@@ -38,7 +36,9 @@ void elements_set_node(struct elements *elements, struct elements_place *path, u
     }
 }
 
-void elements_own(struct elements *elements, struct elements_place *path)
+/* An insertion does not change a leaf with one oversized element, so that leaf stays shared. */
+static inline void own_path(struct elements *elements, struct elements_place *path,
+                            bool is_insertion)
 {
     pause_point(PAUSE_ELEMENTS_CHANGE);
     if (elements->root == NULL) {
@@ -53,10 +53,17 @@ void elements_own(struct elements *elements, struct elements_place *path)
     }
     /* A copied node has the same children, which then have one more reference. */
     for (unsigned depth = 0; depth <= path->leaf; depth++) {
-        if (path->nodes[depth]->references > 1) {
+        if (path->nodes[depth]->references > 1 &&
+            !(is_insertion && depth == path->leaf &&
+              leaf_of(path->nodes[depth])->size > RUN_SIZE_MAX)) {
             elements_set_node(elements, path, depth, elements_node_own(path->nodes[depth]));
         }
     }
+}
+
+void elements_own(struct elements *elements, struct elements_place *path)
+{
+    own_path(elements, path, false);
 }
 
 /* Adds to the counts of all nodes above the leaf. */
@@ -333,7 +340,7 @@ static void split_leaf(struct elements *elements, struct elements_place *path,
 void elements_insert(struct elements *elements, struct elements_place *place,
                      const struct element *element)
 {
-    elements_own(elements, place);
+    own_path(elements, place, true);
     if (element->expires_ms != 0) {
         add_earliest(elements, place);
     }

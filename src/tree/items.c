@@ -294,7 +294,6 @@ void items_check(const struct items *items)
     struct item room;
     items_seek(items, slice_of(NULL, 0), &place);
     for (const struct item *item; (item = items_next(items, &place, &room)) != NULL; count++) {
-        CHECK(item->key.size > 0);
         CHECK(item->facts.create <= item->facts.modify);
         CHECK(item->outside == NULL || item->outside->references > 0);
         add(&sums, item);

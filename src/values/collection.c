@@ -325,8 +325,10 @@ bool collection_append_run(struct collection *collection, struct slice run, bool
     if (to_members && collection->type != TYPE_STREAM) {
         return false;
     }
+    const bool has_members = collection->type != TYPE_LIST && collection->type != TYPE_STRING;
+    const size_t size_max = has_members ? MEMBER_SIZE_MAX + COMMAND_SIZE_MAX : COMMAND_SIZE_MAX;
     while (run_next(&reader, elements->has_values, &element)) {
-        if (element.key.size + element.value.size > COMMAND_SIZE_MAX ||
+        if (element.key.size + element.value.size > size_max ||
             (element.expires_ms != 0 && collection->type != TYPE_HASH) ||
             !append(collection, elements, &element)) {
             return false;
@@ -350,7 +352,7 @@ bool collection_append_large(struct collection *collection, struct slice run, bo
         return false;
     }
     struct slice *last = elements->has_values ? &element.value : &element.key;
-    if (last->size > 0 || element.key.size > VALUE_SIZE_MAX ||
+    if (last->size > 0 || element.key.size > MEMBER_SIZE_MAX ||
         (element.expires_ms != 0 && collection->type != TYPE_HASH)) {
         return false;
     }

@@ -97,12 +97,12 @@ static uint64_t count_expired(const struct collection *hash, struct elements_pla
 uint64_t hash_purge(struct map *map, struct slice key, uint64_t work_max)
 {
     enum { FIELDS_AT_ONCE = 32 }; /* as fast as one */
-    uint8_t bytes[KEY_SIZE_MAX];
+    struct buf name = {0};        /* The key is in a leaf, which may move. */
     struct collection hash;
     struct elements_place place;
     uint64_t work = 0;
-    memcpy(bytes, key.data, key.size);
-    CHECK(collection_open(map, slice_of(bytes, key.size), TYPE_HASH, &hash));
+    buf_append_slice(&name, key);
+    CHECK(collection_open(map, buf_slice(&name), TYPE_HASH, &hash));
     while (work < work_max && elements_first_to_expire(&hash.elements, &place)) {
         const uint64_t count =
             count_expired(&hash, place, map->time_ms, (work_max - work) * FIELDS_AT_ONCE);
@@ -116,5 +116,6 @@ uint64_t hash_purge(struct map *map, struct slice key, uint64_t work_max)
     CHECK(work > 0);
     event_begin(map, "hexpired", "del", 0);
     collection_close(map, &hash);
+    buf_done(&name);
     return work;
 }

@@ -217,10 +217,12 @@ static void note_change(struct map *map, enum map_change kind, struct slice key)
 /* Notes that any key may have been written. */
 static void note_all(struct map *map)
 {
-    const struct slice any = {0};
-    note_for(map, WAITS_FOR_ELEMENTS, any);
-    note_for(map, WAITS_FOR_ENTRIES, any);
-    note_for(map, WRITES_FOR_COPIES, any);
+    for (size_t i = 0; i < MAP_WAITS; i++) {
+        if (map->written[i].is_noted && map_is_for_clients(map)) {
+            buf_put_u8(&map->written[i].keys, WRITTEN_ALL);
+            buf_put_u32(&map->written[i].keys, 0);
+        }
+    }
 }
 
 /* Lets a cache know that the item was written. */

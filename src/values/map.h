@@ -52,8 +52,10 @@ enum map_waits {
     MAP_WAITS,
 };
 
-/* Keys that were written: records of database u8 and key (size u32, bytes). An empty key stands for
- * all. */
+/* Keys that were written: records of database u8 and key (size u32, bytes). A record with the
+ * database WRITTEN_ALL stands for all keys. */
+enum { WRITTEN_ALL = UINT8_MAX };
+
 struct written_keys {
     bool is_noted;
     struct buf keys;

@@ -1,6 +1,8 @@
 #include "values/scan_cursor.h"
 
+#include "base/amounts.h"
 #include "base/assert.h"
+#include "base/hash.h"
 #include "values/collection.h"
 #include "values/map.h"
 
@@ -12,6 +14,7 @@ enum {
     HASH_BITS = 20,
     SPARE_MAX = 48,
     LOOK_BYTES_MAX = 16 * 1024 * 1024, /* of the keys that a search looks at */
+    COMPARED_PER_BYTE = 32,            /* bytes of a long prefix that count as one of these */
 };
 
 STATIC_CHECK(AFTER_BITS + SIZE_BITS + BYTE_BITS + HASH_BITS == 53,
@@ -33,10 +36,9 @@ static struct elements keys_of(const struct map *map, const struct scanned *scan
     }
     const struct items *items = &map->databases[scanned->database].items;
     struct item room;
-    const struct item *item =
-        scanned->target.size == 0 ? NULL : items_get(items, scanned->target, &room);
+    const struct item *item = scanned->has_target ? items_get(items, scanned->target, &room) : NULL;
     if (item == NULL) {
-        return scanned->target.size == 0 ? items->elements : none;
+        return scanned->has_target ? none : items->elements;
     }
     const unsigned type = item->type & ITEM_TYPE;
     if (type != TYPE_HASH && type != TYPE_SET && type != TYPE_SORTED_SET) {
@@ -78,6 +80,18 @@ static uint64_t hash_end(uint64_t hash)
     return (hash ^ hash >> 32) * 0x9e3779b97f4a7c15 >> (64 - HASH_BITS);
 }
 
+static uint64_t hash_of(struct slice prefix)
+{
+    if (prefix.size > SHORT_KEY_SIZE_MAX) {
+        return hash_end(hash_bytes_seeded(prefix.data, prefix.size, hash_start));
+    }
+    uint64_t hash = hash_start;
+    for (size_t i = 0; i < prefix.size; i++) {
+        hash = hash_next(hash, prefix.data[i]);
+    }
+    return hash_end(hash);
+}
+
 /* What a cursor says. */
 struct fields {
     uint64_t after; /* how many keys follow the position, about */
@@ -90,14 +104,10 @@ struct fields {
 static uint64_t encode(uint64_t after, struct slice prefix, uint8_t byte)
 {
     uint64_t exponent = 0;
-    uint64_t hash = hash_start;
     for (; after >> exponent >= 1 << (AFTER_BITS - EXPONENT_BITS); exponent++) {
     }
     CHECK(exponent < 1 << EXPONENT_BITS);
-    for (size_t i = 0; i < prefix.size; i++) {
-        hash = hash_next(hash, prefix.data[i]);
-    }
-    uint64_t cursor = hash_end(hash);
+    uint64_t cursor = hash_of(prefix);
     cursor = cursor << BYTE_BITS | byte;
     cursor = cursor << SIZE_BITS | prefix.size % (1 << SIZE_BITS);
     cursor = cursor << (AFTER_BITS - EXPONENT_BITS) | after >> exponent;
@@ -162,6 +172,31 @@ static void look_at(struct slice key, const struct fields *wanted, struct buf *r
     }
 }
 
+static void try_long_prefix(struct slice prefix, const struct fields *wanted,
+                            struct buf *ret_position)
+{
+    if (prefix.size > SHORT_KEY_SIZE_MAX && prefix.size % (1 << SIZE_BITS) == wanted->size &&
+        is_first(prefix, wanted->byte, ret_position) && hash_of(prefix) == wanted->hash) {
+        set_position(prefix, wanted->byte, ret_position);
+    }
+}
+
+/* As look_at, for a key of any size. Returns the cost, which counts toward LOOK_BYTES_MAX. */
+static size_t look_after(struct slice before, struct slice key, const struct fields *wanted,
+                         struct buf *ret_position)
+{
+    look_at(slice_of(key.data, least(key.size, SHORT_KEY_SIZE_MAX)), wanted, ret_position);
+    if (key.size <= SHORT_KEY_SIZE_MAX) {
+        return key.size;
+    }
+    const size_t common = common_prefix_size(before, key);
+    try_long_prefix(slice_of(key.data, common), wanted, ret_position);
+    if (wanted->byte == 0) {
+        try_long_prefix(key, wanted, ret_position);
+    }
+    return SHORT_KEY_SIZE_MAX + (wanted->byte == 0 ? key.size : common) / COMPARED_PER_BYTE;
+}
+
 /* Finds the first position that fits. If another prefix has the same hash, the scan goes on too
  * early and not too late. */
 static void find(const struct elements *keys, uint64_t cursor, struct buf *ret_position)
@@ -177,12 +212,13 @@ static void find(const struct elements *keys, uint64_t cursor, struct buf *ret_p
         const uint64_t first = place > reach ? place - reach : 0;
         struct elements_place walk;
         elements_seek(keys, first, &walk);
+        struct slice before = {0};
         struct slice key;
         for (uint64_t rank = first;
              rank < place + reach && looked_bytes < LOOK_BYTES_MAX && walk_next(keys, &walk, &key);
              rank++) {
-            look_at(key, &wanted, ret_position);
-            looked_bytes += key.size;
+            looked_bytes += look_after(before, key, &wanted, ret_position);
+            before = key;
         }
         is_all = ret_position->size > 0 || (first == 0 && place + reach >= count);
     }

@@ -18,6 +18,9 @@
  * meanwhile. The prefix is found as long as one key has it, and a page ends where many do. If none
  * is left, the scan begins again: it may return a key twice, as in Redis, but it misses none that
  * was there all the time.
+ *
+ * A long key has so many prefixes that some would match the hash by chance. So a prefix of more
+ * than SHORT_KEY_SIZE_MAX bytes is only found where two neighbours diverge, or as a whole key.
  */
 #ifndef VALUES_SCAN_CURSOR_H
 #define VALUES_SCAN_CURSOR_H
@@ -29,7 +32,8 @@ struct map;
 /* What a scan goes through. */
 struct scanned {
     uint8_t database;
-    struct slice target; /* the key of a collection; empty: the keys of the database */
+    bool has_target;     /* false: the keys of the database */
+    struct slice target; /* the key of a collection */
 };
 
 /* The functions below take NULL in place of a map that cannot be read now. A scan may then begin

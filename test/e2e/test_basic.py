@@ -148,7 +148,7 @@ def a_batch_with_a_session_tells_whether_its_guard_held(env):
 
 
 @case()
-def one_byte_over_a_limit_and_an_empty_key_are_refused_and_nothing_changes(env):
+def one_byte_over_a_limit_is_refused_and_nothing_changes(env):
     cluster = env.cluster()
     long_key = b"k" * (native.KEY_SIZE_MAX + 1)
     long_value = b"v" * (native.VALUE_SIZE_MAX + 1)
@@ -159,10 +159,7 @@ def one_byte_over_a_limit_and_an_empty_key_are_refused_and_nothing_changes(env):
                 (native.command(native.PUT, key=long_key, value=b"v"), native.KEY_TOO_LARGE),
                 (native.command(native.GET, key=long_key), native.KEY_TOO_LARGE),
                 (native.command(native.DELETE, key=long_key), native.KEY_TOO_LARGE),
-                (native.command(native.PUT, key=b"k", value=long_value), native.VALUE_TOO_LARGE),
-                (native.command(native.PUT, key=b"", value=b"v"), native.KEY_EMPTY),
-                (native.command(native.GET, key=b""), native.KEY_EMPTY),
-                (native.command(native.DELETE, key=b""), native.KEY_EMPTY)):
+                (native.command(native.PUT, key=b"k", value=long_value), native.VALUE_TOO_LARGE)):
             answer = connection.ask(body)
             expect_equal(answer.status, status, "status")
         expect_equal(connection.ask(native.command(native.LIST)).count, 0, "keys")
@@ -172,16 +169,14 @@ def one_byte_over_a_limit_and_an_empty_key_are_refused_and_nothing_changes(env):
 @case()
 def command_line_tells_limits_in_words(env):
     cluster = env.cluster()
-    for words, text in ((("put", "", "v"), b"empty"),
-                        (("put", "k" * 4097, "v"), b"4096"),
-                        (("get", ""), b"empty")):
+    for words, text in ((("put", "k" * 65537, "v"), b"65536"), (("get", "k" * 65537), b"65536")):
         done = env.client(cluster, *words)
         expect(done.returncode != 0, "refused")
         expect(b"Error: " in done.stderr + done.stdout, "an error is told", done)
         expect(text in done.stderr + done.stdout, "naming the limit", done)
     # An element beyond the limit does not fit an argument; the shell reads it from a pipe.
-    done = env.client(cluster, stdin=b"sadd k " + b"v" * (1024 * 1024 + 1) + b"\nget k\nquit\n")
-    expect(b"1048576" in done.stderr + done.stdout, "naming the limit",
+    done = env.client(cluster, stdin=b"sadd k " + b"v" * (33554432 + 1) + b"\nget k\nquit\n")
+    expect(b"33554432" in done.stderr + done.stdout, "naming the limit",
            done.stdout[-300:], done.stderr[-300:])
     expect(b"Key not found" in done.stdout, "nothing was stored", done.stdout[-300:])
 

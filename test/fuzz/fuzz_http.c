@@ -45,7 +45,9 @@ static int transcribe(struct slice bytes, struct buf *out)
     struct slice head = slice_of(copy + 1, bytes.size);
     int err = http_request_decode(head, &request, &size, &refusal);
     if (err == 0) {
-        CHECK(size > 0 && size <= bytes.size && size <= HTTP_HEAD_SIZE_MAX);
+        const bool has_key = slice_has_prefix(bytes, slice_of_string("GET /browse/"));
+        CHECK(size > 0 && size <= bytes.size);
+        CHECK(size <= (size_t)HTTP_HEAD_SIZE_MAX + (has_key ? HTTP_KEY_SIZE_MAX : 0));
         check_inside(request.path, slice_of(head.data, size));
         check_inside(request.host, slice_of(head.data, size));
         check_inside(request.authorization, slice_of(head.data, size));

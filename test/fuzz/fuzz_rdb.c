@@ -56,9 +56,8 @@ static bool apply(struct load_arguments *load)
 static bool read_value(struct reading *reading, uint8_t type, struct slice key)
 {
     struct load_arguments *load = &reading->load;
-    load->words =
-        (struct load_words){key.size > 0 && key.size <= KEY_SIZE_MAX ? key : slice_of_string("k"),
-                            slice_of_string("REPLACE"), slice_of_string("0")};
+    load->words = (struct load_words){key.size <= KEY_SIZE_MAX ? key : slice_of_string("k"),
+                                      slice_of_string("REPLACE"), slice_of_string("0")};
     load->kind = rdb_kind_of(&reading->input, type);
     load->part = apply;
     load_arguments_begin(load);

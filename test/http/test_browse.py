@@ -77,12 +77,21 @@ def the_tree_and_a_search_reach_every_key_at_a_follower(env: Environment):
     for number in range(20):
         send(leader, "SET fresh %d" % number)
         expect_equal(viewer.whole(key="fresh"), b"%d" % number, "the last acknowledged write")
-    for wrong in ({"db": 16}, {"db": "x"}, {"match": "*" * 300}, {"prefix": "p" * 5000}):
+    for wrong in ({"db": 16}, {"db": "x"}, {"match": "*" * 300}, {"prefix": "p" * 65537}):
         expect_equal(viewer.status(**wrong), 400, wrong)
     for server in cluster.servers:
         if server.port + HTTP_OFFSET != viewer.port:
             server.kill()
     expect_equal(viewer.status("value", key="fresh"), 503, "without a majority")
+
+
+@case()
+def empty_and_long_keys_are_listed_and_shown(env: Environment) -> None:
+    server = env.cluster(size=1).servers[0]
+    viewer, longest = Viewer(server), b"\xff" * 65536
+    send(server, ["MSET", "", "empty", longest, "long"])
+    expect(viewer.names() == [(b"", None), (longest, None)], "the names")
+    expect_equal([viewer.whole(key=""), viewer.whole(key=longest)], [b"empty", b"long"])
 
 
 @case()

@@ -224,7 +224,7 @@ def a_standby_may_have_the_same_cluster_id_as_its_source(env: Environment) -> No
 def it_stops_at_what_it_cannot_apply_and_check_predicts_that(env: Environment) -> None:
     cluster, redis = env.cluster(size=1), Redis(env, "--databases", "20")
     resp.ask(cluster.servers[0].client_address, "SET", "precious", 1)
-    redis.send(("SADD", "wide", "m" * 2_000_000), ("CONFIG", "SET", "repl-backlog-size", "1mb"),
+    redis.send(("SADD", "wide", "m" * 33554433), ("CONFIG", "SET", "repl-backlog-size", "1mb"),
                ("SELECT", 17), ("SET", "far", 1))
     Migrate(env, cluster, redis.url, "--check").expect_exit(
         1, '"wide" in database 0', '"far" in database 17', "not empty", "repl-backlog-size")
@@ -234,7 +234,7 @@ def it_stops_at_what_it_cannot_apply_and_check_predicts_that(env: Environment) -
     redis.send(("FLUSHALL",))
     selects = [words for number in range(70) for words in (("SELECT", number % 2), ("INCR", "n"))]
     for requests, message in (
-            ([("SET", "k" * 5000, 1)], "cannot apply SET kkk"),
+            ([("SET", "k" * 65537, 1)], "cannot apply SET kkk"),
             ([("PFADD", "p", 1), ("PFDEBUG", "TODENSE", "p")], "PFDEBUG TODENSE: ERR unknown"),
             ([("SELECT", 17), ("SET", "far", 1)], "database 17"),
             ([("MULTI",), *selects, ("EXEC",)], "too large")):

@@ -195,9 +195,9 @@ def a_value_larger_than_a_log_entry_appears_at_once_and_is_restored(env):
 def what_cannot_be_imported_is_named(env):
     redis, file = start_redis(env)
     with resp.Connection(redis.address) as connection:
-        connection.pipeline([("SET", "k" * 5000, 1), ("SET", "good", 1), ("SET", "\x1b[1m", 1),
+        connection.pipeline([("SET", "k" * 65537, 1), ("SET", "good", 1), ("SET", "\x1b[1m", 1),
                              ("CONFIG", "SET", "proto-max-bulk-len", "512mb"),
-                             ("SADD", "big", "y" * 1048577), ("SAVE",)])
+                             ("SADD", "big", "y" * 33554433), ("SAVE",)])
     redis.stop()
     cluster = env.cluster(size=1)
     address = cluster.client_addresses[0]
@@ -262,7 +262,7 @@ def library_of(name, function, more=b""):
 @case()
 def no_part_of_a_value_stays_that_is_too_large_or_ends_early(env):
     cluster = env.cluster(size=1)
-    for file, status in ((large_hash(b"visits", 60, b"x" * 2000000) + END, 1),
+    for file, status in ((large_hash(b"visits", 60, b"x" * 33554433) + END, 1),
                          (large_hash(b"visits", 60)[:-100000], 2)):
         done = transfer(env, cluster, "import", "-", stdin=BEGIN + file)
         expect_equal(done.returncode, status, "exit status of %s" % (done,))

@@ -313,12 +313,12 @@ TABLE = [
 # Never sent, since the two databases would stay different:
 #   a timeout beyond 292 million years  Redis calls it negative
 #   a zero byte in the ends of a range of scores    Redis reads the number before it
-#   an empty key            kvapp rejects it: a key has 1 to 4096 bytes
+#   keys beyond 64 KiB      kvapp answers an error
 #   SCAN with an unknown cursor     Both continue somewhere
 #   WATCH of a missing key that is created and deleted    kvapp compares revisions, which are equal.
 #                           Redis counts that as a change
 #   WATCH of a stream       In Redis, some commands of groups do not count as a change
-#   members beyond 1 MiB    kvapp answers an error
+#   members beyond 32 MiB   kvapp answers an error
 #   requests with more than 32776 arguments or 2 MiB    kvapp's limits
 #   CLIENT SETINFO          new in Redis 7.2; today's clients expect it
 #   SORT after a number out of range    Redis refuses valid numbers, until it reads another one.

@@ -67,7 +67,7 @@ def tame(make, words):
 
 
 def tame_keys(make, name, words):
-    """kvapp has no empty keys, and other new keys would show in SCAN."""
+    """New keys would show in SCAN."""
     options = [word.lower() for word in words]
     by_lex = name in BY_LEX or name in (b"zrange", b"zrangestore") and b"bylex" in options
     allowed = [LEX_KEY] if by_lex or name == b"zadd" else \

@@ -327,8 +327,8 @@ def a_transaction_with_a_wrong_fence_writes_nothing(env):
         multi, put = [("MULTI",)], [("SET", "data", "1"), ("EXEC",)]
         # Each key is valid, but together they are larger than a request may be.
         many = ("WATCH", *[b"%04d" % number + bytes(4092) for number in range(600)])
-        for wrong in (("KV.FENCE", "lock", "x"), ("KV.FENCE", "lock"), ("KV.FENCE", "", "1"),
-                      ("KV.FENCE", bytes(3000000), "1"), many):
+        for wrong in (("KV.FENCE", "lock", "x"), ("KV.FENCE", "lock"),
+                      ("KV.FENCE", bytes(65537), "1"), ("KV.FENCE", bytes(3000000), "1"), many):
             for words in ([wrong] + multi + put, multi + [wrong] + put):
                 answers = owner.pipeline(words)
                 error_of(answers[words.index(wrong)], "ERR")
@@ -809,17 +809,18 @@ def clients_can_disconnect_while_their_requests_are_executed(env):
 # ---- limits ----
 
 @case()
-def empty_and_too_large_arguments_get_errors(env):
+def too_large_arguments_get_errors(env):
     server = env.cluster(size=1).servers[0]
     with connect(server) as connection:
-        for words in (("SET", "", "v"), ("GET", ""), ("DEL", ""), ("MSET", "a", "1", "", "2"),
-                      ("SET", "k" * 4097, "v"), ("GET", "k" * 4097), ("WATCH", ""),
-                      ("SADD", "k", b"v" * (1024 * 1024 + 1))):
+        key = "k" * 65537
+        for words in (("SET", key, "v"), ("GET", key), ("DEL", key), ("MSET", "a", "1", key, "2"),
+                      ("WATCH", key), ("HSCAN", key, 0), ("SORT", "k", "STORE", key),
+                      ("SADD", "k", b"v" * (32 * 1024 * 1024 + 1))):
             error_of(connection.ask(*words), "ERR")
         expect_equal(connection.ask("DBSIZE"), 0, "nothing was stored")
-        expect_equal(connection.ask("SET", "k" * 4096, b"v" * 1024 * 1024), b"OK", "the largest")
-        expect_equal(connection.ask("STRLEN", "k" * 4096), 1024 * 1024, "it is there")
-        error_of(connection.ask("SETRANGE", "k" * 4096, 512 * 1024 * 1024, "v"), "ERR")
+        expect_equal(connection.ask("SET", "k" * 65536, b"v" * 1024 * 1024), b"OK", "the largest")
+        expect_equal(connection.ask("STRLEN", "k" * 65536), 1024 * 1024, "it is there")
+        error_of(connection.ask("SETRANGE", "k" * 65536, 512 * 1024 * 1024, "v"), "ERR")
 
 
 @case()

@@ -220,7 +220,7 @@ static void describe_single(const struct command *command, struct buf *out)
     buf_print(out, "%s%s", operation_name(command->operation),
               command->database == ALL_DATABASES ? " all databases" : "");
     bool range = command->operation == OPERATION_DELETE_RANGE;
-    if (command->key.size > 0) {
+    if (command_has_key(command)) {
         buf_print(out, "%s", range ? " from" : "");
         append_word(out, command->key, KEY_SHOWN_MAX);
     }

@@ -236,7 +236,7 @@ static void set_single(struct output *output, json_t *object, const struct comma
         return;
     }
     output_set(object, "command", json_string(operation_name(command->operation)));
-    if (command->key.size > 0) {
+    if (command_has_key(command)) {
         output_set_bytes(output, object, "key", command->key);
     }
     if (command->operation == OPERATION_PUT || command->value.size > 0) {
@@ -245,7 +245,7 @@ static void set_single(struct output *output, json_t *object, const struct comma
     if (command->operation == OPERATION_ADD || command->number != 0) {
         output_set(object, "number", json_integer(command->number));
     }
-    if (command->target.size > 0) {
+    if (command_has_target(command)) {
         output_set_bytes(output, object, "target", command->target);
     }
     if (command->end.size > 0) {

@@ -182,11 +182,10 @@ static const struct {
     [IMPORT_EXISTS] = {"exists", "exist already; --replace overwrites them"},
     [IMPORT_VALUE_TOO_LARGE] =
         {"has an element of %s bytes",
-         "have a member or field name above 1 MiB, or a value above 512 MiB; split it at the old "
+         "have a member or field name above 32 MiB, or a value above 512 MiB; split it at the old "
          "server"},
     [IMPORT_KEY_TOO_LARGE] = {"has a name of %s bytes",
-                              "have a name above 4,096 bytes; rename them at the old server"},
-    [IMPORT_KEY_EMPTY] = {"has an empty name", "have an empty name; rename them at the old server"},
+                              "have a name above 64 KiB; rename them at the old server"},
     [IMPORT_MODULE] = {"belongs to a module of Redis", "belong to modules of Redis"},
     [IMPORT_FOREIGN] = {"is %s", "have a type that kvapp does not have; copy their elements into "
                                  "hashes or plain sets at the old server"},
@@ -235,7 +234,6 @@ static bool on_key(struct rdb_visitor *visitor, struct rdb_input *input, const s
                                       : key->kind == RDB_KIND_MODULE  ? IMPORT_MODULE
                                       : key->kind == RDB_KIND_FOREIGN ? IMPORT_FOREIGN
                                       : name_size > KEY_SIZE_MAX      ? IMPORT_KEY_TOO_LARGE
-                                      : name_size == 0                ? IMPORT_KEY_EMPTY
                                       : key->database >= DATABASES    ? IMPORT_DATABASE
                                                                       : IMPORT_DONE;
     if (result == IMPORT_DONE) {

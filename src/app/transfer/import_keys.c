@@ -240,7 +240,7 @@ static bool begin_large(struct importing *importing)
             return fail_request(keys, status);
         }
     }
-    const size_t room = KEY_SIZE_MAX - (sizeof unfinished - 1);
+    const size_t room = SHORT_KEY_SIZE_MAX - (sizeof unfinished - 1);
     buf_append(&importing->unfinished, key->name.data,
                key->name.size < room ? key->name.size : room);
     buf_append_slice(&importing->unfinished, slice_of_string(unfinished));
@@ -479,7 +479,7 @@ bool import_key(struct import_keys *keys, struct rdb_input *input, const struct 
     };
     load_arguments_begin(&importing.load);
     const bool may_be_large = key->kind == RDB_KIND_STRING || load_has_large_elements(key->kind);
-    input->string_max = may_be_large ? STRING_SIZE_MAX : VALUE_SIZE_MAX;
+    input->string_max = may_be_large ? STRING_SIZE_MAX : MEMBER_SIZE_MAX;
     keys->importing = &importing;
     const bool is_read = rdb_read_value(input, key->type, &importing.load.sink);
     keys->importing = NULL;

@@ -23,7 +23,7 @@ enum {
     RETRY_MS = 500,
     NS_PER_MS = 1000000,
     ID_TEXT_SIZE = 48,
-    PAGE_ENTRIES_MIN = 250, /* So many of the longest keys fit a reply. */
+    PAGE_ENTRIES_MIN = 50, /* So many of the longest keys fit a reply. */
     PAGE_ENTRIES_MAX = 16000,
     PRINTED_PER_STEP = 1000,
     BACKLOG_SIZE_MAX = 256 * 1024 * 1024, /* bytes: a few million changes */
@@ -111,6 +111,13 @@ static struct change next_change(const struct kvapp_reply *reply, size_t *cursor
     return change;
 }
 
+/* An empty key is a real one, except in events about whole databases or about the stream. */
+static bool has_key(const struct change *change)
+{
+    return change->key.size > 0 ||
+           (change->database >= 0 && change->with < 0 && !slice_is_word(change->event, "flushdb"));
+}
+
 /* Calls XRANGE or XREVRANGE. */
 static int ask_range(struct watch *watch, const char *command, struct change_id from,
                      const char *to, unsigned entries, struct kvapp_reply *ret_reply)
@@ -153,7 +160,7 @@ static void print_json(struct output *output, const struct change *change)
     if (change->with >= 0) {
         output_set_number(object, "with", (uint64_t)change->with);
     }
-    if (change->key.size > 0) {
+    if (has_key(change)) {
         output_set_bytes(output, object, "key", change->key);
         output_set(object, "exists", json_boolean(change->exists));
     }
@@ -173,7 +180,7 @@ static void print_text(struct output *output, const struct change *change)
     }
     (void)fputc('\t', output->out);
     output_bytes(output, change->event);
-    if (change->key.size > 0) {
+    if (has_key(change)) {
         (void)fputc('\t', output->out);
         output_bytes(output, change->key);
     }
@@ -270,7 +277,7 @@ static enum exit_status take_page(struct watch *watch, const struct kvapp_reply 
             continue;
         }
         watch->next = (struct change_id){change.id.revision, change.id.number + 1};
-        if (change.key.size == 0 || slice_has_prefix(change.key, watch->prefix)) {
+        if (!has_key(&change) || slice_has_prefix(change.key, watch->prefix)) {
             add_to_backlog(watch, &change);
             watch->left--;
         }

@@ -38,6 +38,8 @@ static bool needs_link(const struct command_row *row, size_t count, int status)
         return row->translate != NULL;
     case KV_ERR_INVALID:
         return row->translate != NULL && count > BATCH_COUNT_MAX;
+    case KV_ERR_VALUE_TOO_LARGE: /* such as ZSCORE of a large member, as reads cannot upload */
+        return true;
     case KV_ERR_REPLY_TOO_LARGE:
         return (row->flags & ROW_WRITES) == 0;
     default:

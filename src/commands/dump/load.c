@@ -77,16 +77,16 @@ bool load_is_string(struct reader arguments)
 
 /* ---- checking the elements ---- */
 
-bool load_entry_fits(struct slice part)
+bool load_entry_fits(struct slice part, size_t member_max)
 {
     struct reader fields = reader_of(part);
     (void)reader_bytes(&fields, 1 + STREAM_ID_SIZE);
     return part.size <= VALUE_SIZE_MAX ||
            (part.size <= STRING_SIZE_MAX && part.data[0] == STREAM_PART_ENTRY &&
-            stream_fields_fit(fields));
+            stream_fields_fit(fields, member_max));
 }
 
-bool load_elements_fit(struct reader arguments)
+bool load_elements_fit(struct reader arguments, size_t member_max)
 {
     enum value_type type;
     bool has_expiries;
@@ -100,8 +100,8 @@ bool load_elements_fit(struct reader arguments)
         const struct slice string = reader_sized(&arguments);
         const bool may_be_large =
             type == TYPE_LIST || (type == TYPE_HASH && i % (has_expiries ? 3 : 2) == 1);
-        if (type == TYPE_STREAM ? !load_entry_fits(string)
-                                : string.size > (may_be_large ? STRING_SIZE_MAX : VALUE_SIZE_MAX)) {
+        if (type == TYPE_STREAM ? !load_entry_fits(string, member_max)
+                                : string.size > (may_be_large ? STRING_SIZE_MAX : member_max)) {
             return false;
         }
     }

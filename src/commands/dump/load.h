@@ -31,10 +31,10 @@ bool load_is_string(struct reader arguments);
 bool load_is_continuation(struct reader arguments);
 
 /* As large_elements_fit, for a call with these arguments. */
-bool load_elements_fit(struct reader arguments);
+bool load_elements_fit(struct reader arguments, size_t member_max);
 
 /* The same for one part of a stream, which is an entry. */
-bool load_entry_fits(struct slice part);
+bool load_entry_fits(struct slice part, size_t member_max);
 
 /* Returns the call's `last` that gives a cache the key's idle seconds or its frequency; -1: not
  * this one. Uses are no part of the state, so older servers may ignore them. */

@@ -8,8 +8,11 @@ enum {
     GROUP_SIZE_MAX = LIMIT(32 * 1024, 256)
 }; /* of the names of groups and consumers, which may come again */
 
-STATIC_CHECK((int)COMMAND_SIZE_MAX > (int)LOAD_PART_SIZE + 2 * GROUP_SIZE_MAX + 2 * KEY_SIZE_MAX,
+/* The key counts toward LOAD_PART_SIZE, but an import may replace it with a temporary one. */
+STATIC_CHECK((int)COMMAND_SIZE_MAX > (int)LOAD_PART_SIZE + 2 * SHORT_KEY_SIZE_MAX,
              "a call fits a log entry");
+STATIC_CHECK((int)COMMAND_SIZE_MAX > (int)VALUE_SIZE_MAX + 2 * GROUP_SIZE_MAX + 2 * KEY_SIZE_MAX,
+             "and so does a call with a single element");
 
 static void put_words(struct load_arguments *load, struct slice mode)
 {
@@ -71,12 +74,13 @@ static bool fits_call(enum rdb_kind kind, const struct slice *strings)
         return strings[0].size <= STRING_SIZE_MAX;
     case RDB_KIND_HASH:
     case RDB_KIND_HASH_EXPIRING:
-        return strings[0].size <= VALUE_SIZE_MAX && strings[1].size <= STRING_SIZE_MAX;
+        return strings[0].size <= MEMBER_SIZE_MAX && strings[1].size <= STRING_SIZE_MAX;
     case RDB_KIND_STREAM:
-        return strings[0].data[0] == STREAM_PART_ENTRY ? load_entry_fits(strings[0])
-                                                       : strings[0].size <= GROUP_SIZE_MAX;
+        return strings[0].data[0] == STREAM_PART_ENTRY
+                   ? load_entry_fits(strings[0], MEMBER_SIZE_MAX)
+                   : strings[0].size <= GROUP_SIZE_MAX;
     default:
-        return strings[0].size <= VALUE_SIZE_MAX;
+        return strings[0].size <= MEMBER_SIZE_MAX;
     }
 }
 

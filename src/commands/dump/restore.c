@@ -161,13 +161,10 @@ static bool decode(struct translation *translation, struct restoring *restoring)
     if (!rdb_open_dump(&input, translation->arguments[3], &type)) {
         return translation_fail(translation, "ERR DUMP payload version or checksum are wrong");
     }
-    input.string_max = VALUE_SIZE_MAX;
+    input.string_max = restoring->size_max;
     input.packed_max = restoring->size_max;
     struct load_arguments *load = &restoring->load;
     load->kind = rdb_kind_of(&input, type);
-    if (load->kind == RDB_KIND_STRING || load_has_large_elements(load->kind)) {
-        input.string_max = restoring->size_max;
-    }
     if (!input.has_error && load->kind == RDB_KIND_MODULE) {
         return translation_fail(translation,
                                 "ERR the value belongs to a module of Redis, and kvapp "
@@ -180,13 +177,14 @@ static bool decode(struct translation *translation, struct restoring *restoring)
     load->strict = &input;
     load_arguments_begin(load);
     const bool is_whole = rdb_read_value(&input, type, &load->sink);
-    if (load->too_large > 0 || (input.skipped > 0 && input.string_max == VALUE_SIZE_MAX)) {
+    const bool has_members = load->kind != RDB_KIND_STRING && !load_has_large_elements(load->kind);
+    if (load->too_large > 0 || (input.skipped > MEMBER_SIZE_MAX && has_members)) {
         return translation_fail(
             translation,
             "ERR the value has an element of %llu bytes; kvapp allows %d for members and field "
             "names",
             (unsigned long long)(load->too_large > 0 ? load->too_large : input.skipped),
-            VALUE_SIZE_MAX);
+            MEMBER_SIZE_MAX);
     }
     if (input.skipped > 0 || (!is_whole && !input.has_error)) {
         return translation_fail(translation,

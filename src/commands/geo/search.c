@@ -407,7 +407,8 @@ static void search_radius(struct store *store, struct reader *arguments, bool is
         return;
     }
     if ((is_missing || parse_radius(store, arguments, &search)) &&
-        parse_options(store, arguments, &search) && check_stored_key(search.destination, reply)) {
+        parse_options(store, arguments, &search) &&
+        check_stored_key(store, search.destination, reply)) {
         execute(store, &search, reply);
     }
 }

@@ -11,8 +11,9 @@
 #include <stdlib.h>
 
 enum {
-    /* A stream's entry must fit a chunk of a snapshot. That is so for every entry that one log
-     * entry can add, since a call has more than 24 bytes besides the fields. */
+    /* Below LEVEL_LARGE_MEMBERS, a stream's entry must fit a chunk of a snapshot. That is so for
+       every entry that one log entry can add, since a call has more than 24 bytes besides the
+       fields. */
     ENTRY_INLINE_MAX = COMMAND_SIZE_MAX - 24,
     /* In a larger entry, the values above this size are stored in blocks. */
     ENTRY_VALUE_INLINE_MAX = LIMIT(4096, 256),
@@ -41,31 +42,31 @@ bool element_places_next(struct element_places *places, struct slice argument)
             (places->value_at != 0 && place % 2 == places->value_at % 2));
 }
 
-bool stream_fields_fit(struct reader fields)
+bool stream_fields_fit(struct reader fields, size_t member_max)
 {
     size_t inline_size = 0;
     while (fields.left > 0 && !fields.failed) {
         const size_t name = reader_sized(&fields).size;
         const size_t value = reader_sized(&fields).size;
-        if (name > VALUE_SIZE_MAX || value > STRING_SIZE_MAX) {
+        if (name > member_max || value > STRING_SIZE_MAX) {
             return false;
         }
         inline_size += 3 * sizeof(uint32_t) + name + (value > ENTRY_VALUE_INLINE_MAX ? 0 : value);
     }
-    return inline_size <= ENTRY_INLINE_MAX;
+    return inline_size <= ENTRY_INLINE_MAX || inline_size <= member_max;
 }
 
-bool large_elements_fit(const struct command_row *row, struct reader arguments)
+bool large_elements_fit(const struct command_row *row, struct reader arguments, size_t member_max)
 {
     if (row->number == LOAD_NUMBER) {
-        return load_elements_fit(arguments);
+        return load_elements_fit(arguments, member_max);
     }
     const size_t count = reader_count_sized(arguments);
     struct element_places places = element_places_begin(row, 1 + count);
     for (struct reader rest = arguments; rest.left > 0;) {
         const struct slice argument = reader_sized(&rest);
         const bool is_element = element_places_next(&places, argument);
-        if (argument.size > (is_element ? STRING_SIZE_MAX : VALUE_SIZE_MAX)) {
+        if (argument.size > (is_element ? STRING_SIZE_MAX : member_max)) {
             return false;
         }
     }
@@ -76,7 +77,23 @@ bool large_elements_fit(const struct command_row *row, struct reader arguments)
     if (count % 2 != 0) {
         (void)reader_sized(&arguments);
     }
-    return stream_fields_fit(arguments);
+    return stream_fields_fit(arguments, member_max);
+}
+
+bool row_has_members(const struct command_row *row)
+{
+    static const char *const groups[] = {"set", "sorted-set", "geo", "hash"};
+    for (size_t i = 0; row->group != NULL && i < sizeof groups / sizeof groups[0]; i++) {
+        if (strcmp(row->group, groups[i]) == 0) {
+            return true;
+        }
+    }
+    return row->number == LOAD_NUMBER || row->execute == execute_xadd;
+}
+
+bool call_has_large_members(const struct command *call)
+{
+    return (call->options & OPTION_LARGE_MEMBERS) != 0 && row_has_members(call_row(call->number));
 }
 
 /* ---- arguments ---- */

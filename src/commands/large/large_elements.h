@@ -7,6 +7,8 @@
  * - A reply has a loan in place of a large element (loans.h). Clients that cannot take loans get
  *   the bytes, if the reply has room for them.
  *
+ * Members and field names are sort keys, so they stay in one piece whatever their size.
+ *
  * The values that these functions return stay valid until the call ends.
  */
 #ifndef COMMANDS_LARGE_LARGE_ELEMENTS_H
@@ -34,11 +36,18 @@ struct element_places element_places_begin(const struct command_row *row, size_t
 /* Takes the next argument, and returns whether it may be large. */
 bool element_places_next(struct element_places *places, struct slice argument);
 
-/* Whether the sizes of all arguments are valid for a call with OPTION_LARGE. */
-bool large_elements_fit(const struct command_row *row, struct reader arguments);
+/* Whether the sizes of all arguments are valid for a call with OPTION_LARGE. Those that are not
+ * elements may have `member_max` bytes. */
+bool large_elements_fit(const struct command_row *row, struct reader arguments, size_t member_max);
 
 /* The same for the fields of a stream's entry: names and values in turn. */
-bool stream_fields_fit(struct reader fields);
+bool stream_fields_fit(struct reader fields, size_t member_max);
+
+/* Whether the command's arguments may include members or field names. */
+bool row_has_members(const struct command_row *row);
+
+/* Whether they do, and the call has OPTION_LARGE_MEMBERS. */
+bool call_has_large_members(const struct command *call);
 
 /* ---- arguments ---- */
 
@@ -55,14 +64,17 @@ static inline struct element_value element_argument(struct store *store, struct 
     return large_argument_value(store, argument, VALUE_SIZE_MAX);
 }
 
-/* The same for the value of a hash's field. Both together must fit a chunk of a snapshot. */
+/* The same for the value of a hash's field. Both together must fit a chunk of a snapshot, unless
+ * the name itself is large. */
 static inline struct element_value field_argument(struct store *store, struct slice field,
                                                   struct slice argument)
 {
     if (store->held == NULL && field.size + argument.size <= VALUE_SIZE_MAX) {
         return (struct element_value){.bytes = argument};
     }
-    return large_argument_value(store, argument, COMMAND_SIZE_MAX - field.size);
+    return large_argument_value(store, argument,
+                                field.size > VALUE_SIZE_MAX ? VALUE_SIZE_MAX
+                                                            : COMMAND_SIZE_MAX - field.size);
 }
 
 /* As stream_append, for fields that are arguments. */

@@ -225,8 +225,8 @@ struct uploaded_element {
 
 /*
  * Copies the arguments of a call, and finds the uploads for those that are its references. An
- * upload in blocks goes to `elements`. Any other takes the place of its reference, as do all those
- * of KV.LOAD, which looks into them. Returns a status.
+ * upload in blocks goes to `elements`. Any other takes the place of its reference, as do members
+ * and all uploads of KV.LOAD, which looks into them. Returns a status.
  */
 static int resolve_references(struct map *map, const struct command *call, struct buf *arguments,
                               struct buf *elements)
@@ -235,10 +235,12 @@ static int resolve_references(struct map *map, const struct command *call, struc
     struct reader rest = reader_of(call->arguments);
     struct reader references = reader_of(call->value);
     struct element_places places = element_places_begin(row, 1 + reader_count_sized(rest));
+    const bool has_members = call_has_large_members(call);
     uint64_t copied = 0;
     while (rest.left > 0) {
         const struct slice argument = reader_sized(&rest);
-        if (!element_places_next(&places, argument) || references.left == 0 ||
+        const bool is_element = element_places_next(&places, argument);
+        if ((!is_element && !has_members) || references.left == 0 ||
             !slice_equal(argument, slice_of(references.at, UPLOAD_REFERENCE_SIZE))) {
             buf_put_sized(arguments, argument);
             continue;
@@ -249,7 +251,10 @@ static int resolve_references(struct map *map, const struct command *call, struc
             return KV_ERR_UPLOAD_GONE;
         }
         const struct string_value string = string_value_of(stored.item);
-        if (string_value_has_blocks(&string) && row->number != LOAD_NUMBER) {
+        if (!is_element && string.size <= KEY_SIZE_MAX) {
+            return KV_ERR_INVALID; /* It could become a key that no ACL check has seen. */
+        }
+        if (is_element && string_value_has_blocks(&string) && row->number != LOAD_NUMBER) {
             const struct uploaded_element element = {arguments->size + sizeof(uint32_t),
                                                      string_value_copy(&string)};
             buf_append(elements, &element, sizeof element);

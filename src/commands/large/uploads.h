@@ -46,10 +46,11 @@ struct upload {
 void upload_encode(const struct upload *upload, struct buf *out);
 struct upload upload_decode(struct slice reference);
 
-/* Whether the uploads of a command with OPTION_UPLOADED are elements. */
+/* Whether the uploads of a command with OPTION_UPLOADED are elements or members. */
 static inline bool upload_has_elements(const struct command *command)
 {
-    return command->operation == OPERATION_CALL && (command->options & OPTION_LARGE) != 0;
+    return command->operation == OPERATION_CALL &&
+           (command->options & (OPTION_LARGE | OPTION_LARGE_MEMBERS)) != 0;
 }
 
 /* Whether the value of such a command has the size of its references. */

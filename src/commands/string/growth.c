@@ -107,7 +107,7 @@ uint64_t transaction_growth(const struct map *map, struct slice write)
     uint64_t growth = 0;
     for (struct command command; command_next(&commands, &command);) {
         struct reader arguments = reader_of(command.arguments);
-        const struct slice key = command.key.size > 0 ? command.key : reader_sized(&arguments);
+        const struct slice key = command_has_key(&command) ? command.key : reader_sized(&arguments);
         const uint64_t byte = last_byte(&command);
         if (command.operation == OPERATION_COPY) {
             growth += stored_weight(map, command.database, key);

@@ -410,12 +410,24 @@ static int take_lines(struct head *head, struct slice *rest)
     return err;
 }
 
+/* The request line of the key browser does not count, up to the size of an escaped key. */
+static size_t head_size_max(struct slice bytes)
+{
+    if (!slice_has_prefix(bytes, slice_of_string("GET /browse/"))) {
+        return HTTP_HEAD_SIZE_MAX;
+    }
+    const size_t size = bytes.size < HTTP_KEY_SIZE_MAX ? bytes.size : HTTP_KEY_SIZE_MAX;
+    const uint8_t *end = memchr(bytes.data, '\n', size);
+    return HTTP_HEAD_SIZE_MAX + (end == NULL ? size : (size_t)(end - bytes.data));
+}
+
 int http_request_decode(struct slice bytes, struct http_request *ret_request, size_t *ret_size,
                         struct http_refusal *ret_refusal)
 {
     struct head head = {.request.method = HTTP_OTHER};
-    bool is_cut = bytes.size > HTTP_HEAD_SIZE_MAX;
-    struct slice rest = slice_of(bytes.data, is_cut ? HTTP_HEAD_SIZE_MAX : bytes.size);
+    const size_t size_max = head_size_max(bytes);
+    bool is_cut = bytes.size > size_max;
+    struct slice rest = slice_of(bytes.data, is_cut ? size_max : bytes.size);
     const size_t size = rest.size;
     int err = take_lines(&head, &rest);
     if (err == KV_ERR_INCOMPLETE && is_cut) {

@@ -6,8 +6,10 @@
 #define FRONT_HTTP_HTTP_REQUEST_H
 
 #include "base/bytes.h"
+#include "base/limits.h"
 
-enum { HTTP_HEAD_SIZE_MAX = 16 * 1024 }; /* bytes of a request without its body */
+enum { HTTP_HEAD_SIZE_MAX = 16 * 1024 };       /* bytes of a request without its body */
+enum { HTTP_KEY_SIZE_MAX = 3 * KEY_SIZE_MAX }; /* what the key browser may add to that */
 
 enum http_method { HTTP_GET, HTTP_HEAD, HTTP_OPTIONS, HTTP_OTHER };
 

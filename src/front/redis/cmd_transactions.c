@@ -203,7 +203,7 @@ static enum redis_taken take_watch(struct client_connection *connection,
         if (command_check(&command) != 0) {
             commands->size = before;
             redis->transaction.has_failed_watch = true;
-            resp_error(writer, "ERR a watched key must have 1 to %d bytes", KEY_SIZE_MAX);
+            resp_error(writer, "ERR a watched key can have at most %d bytes", KEY_SIZE_MAX);
             return REDIS_TAKEN;
         }
         command_encode_into_batch(&command, commands);
@@ -222,8 +222,8 @@ static bool read_fence(const struct redis_connection *redis, const struct resp_r
     struct slice key = request->arguments[1];
     if (!redis_parse_number(request->arguments[2], ret_revision)) {
         resp_error(writer, "ERR value is not an integer or out of range");
-    } else if (key.size < 1 || key.size > KEY_SIZE_MAX) {
-        resp_error(writer, "ERR a watched key must have 1 to %d bytes", KEY_SIZE_MAX);
+    } else if (key.size > KEY_SIZE_MAX) {
+        resp_error(writer, "ERR a watched key can have at most %d bytes", KEY_SIZE_MAX);
     } else if (redis->transaction.watched_count >= WATCHED_KEYS_MAX) {
         resp_error(writer, "ERR at most %d keys can be watched", WATCHED_KEYS_MAX);
     } else {

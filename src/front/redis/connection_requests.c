@@ -68,7 +68,7 @@ static bool translate(struct client_connection *connection, const struct resp_re
     record->form.row = row;
     if ((row->flags & ROW_MAY_BE_LARGE) != 0 && record->form.count > 1 &&
         view_level(front->node) < LEVEL_UPLOADS &&
-        redis_of(connection)->request_text.size < COMMAND_SIZE_MAX - 2 * KEY_SIZE_MAX) {
+        redis_of(connection)->request_text.size < COMMAND_SIZE_MAX - 2 * SHORT_KEY_SIZE_MAX) {
         commands->size = before;
         buf_clear(writer->out);
         return large_translate(connection, request, writer, commands);

@@ -154,7 +154,7 @@ static const char *name_of(const struct command *command)
                : command->operation == OPERATION_DELETE ? "getdel"
                                                         : name;
     }
-    if (command->operation == OPERATION_MATCH && command->target.size > 0) {
+    if (command->operation == OPERATION_MATCH && command_has_target(command)) {
         name = "hscan"; /* the elements of any collection */
     }
     return name;
@@ -171,7 +171,8 @@ static bool may_execute(struct tried *tried, const struct command *command)
     }
     const bool has_key = !operation_has(command->operation, HAS_POSITION);
     const struct slice words[] = {{0}, has_key ? command->key : command->target, command->target};
-    const size_t keys = (words[1].size > 0 ? 1u : 0u) + (has_key && words[2].size > 0 ? 1u : 0u);
+    const size_t keys =
+        (has_key && command_has_key(command) ? 1u : 0u) + (command_has_target(command) ? 1u : 0u);
     tried->request = (struct access_request){
         .row = find_row(tried, name_of(command)),
         .arguments = words,

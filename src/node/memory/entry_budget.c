@@ -7,7 +7,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-enum { LARGEST_WRITE = ETCD_REQUEST_SIZE_MAX + 4 * KEY_SIZE_MAX, DELETE_SHARES = 3 };
+enum { LARGEST_WRITE = ETCD_REQUEST_SIZE_MAX + 4 * SHORT_KEY_SIZE_MAX, DELETE_SHARES = 3 };
 
 struct entry_budget entry_budget_choose(const struct kvapp_node *node)
 {

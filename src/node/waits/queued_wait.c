@@ -54,7 +54,7 @@ static struct waited_key *add_key(struct wait_queue *queue, uint8_t database, un
     key->reader_hash = reader_hash;
     key->database = database;
     key->type = (uint8_t)type;
-    key->size = (uint16_t)bytes.size;
+    key->size = (uint32_t)bytes.size;
     memcpy(key->bytes, bytes.data, bytes.size);
     hash_table_insert(&queue->keys, &key->node, hash_of(database, bytes, reader_hash));
     return key;

@@ -27,7 +27,7 @@ struct waited_key {
     size_t parked;  /* waits whose commands are parked */
     uint8_t database;
     uint8_t type; /* of the value that has elements (enum value_type) */
-    uint16_t size;
+    uint32_t size;
     uint8_t bytes[];
 };
 

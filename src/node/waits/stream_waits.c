@@ -359,7 +359,7 @@ static void take_written(struct stream_waits *waits)
         const uint8_t database = reader_u8(&reader);
         const struct slice key = reader_sized(&reader);
         const struct waited_stream *stream = find_stream(waits, hash_of(database, key));
-        if (key.size == 0) {
+        if (database == WRITTEN_ALL) {
             mark_all_ready(waits);
         }
         if (stream == NULL) {

@@ -428,7 +428,7 @@ uint64_t wait_queue_written(struct wait_queue *queue, uint64_t index)
             (types[i] == TYPE_STREAM ? stream_written : waited_key_mark)(queue, key, cause);
             is_waited = is_waited || has_something(queue, key);
         }
-        if (bytes.size == 0) {
+        if (database == WRITTEN_ALL) {
             all_written(queue, cause);
             is_waited = true;
         }

@@ -54,9 +54,12 @@ void generate_key(struct generator *generator, const char *group, struct buf *ou
         generator->key_number != 0 ? generator->key_number - 1 : generate_below(generator, keys);
     buf_print(out, "%zu", number);
     generator->has_long_ids = number % 2 == 1;
-    if (number == 2) {
-        const size_t size = KEY_SIZE_MAX + generate_one_in(generator, 8) - (out->size - begin);
+    if (number == 2 || number == 3) {
+        const size_t limit = number == 2 ? KEY_SIZE_MAX : SHORT_KEY_SIZE_MAX;
+        const size_t size = limit + generate_one_in(generator, 8) - (out->size - begin);
         memset(buf_extend(out, size), 'k', size);
+    } else if (number == 4 || number == 5) {
+        out->size = begin; /* the empty key */
     }
 }
 
@@ -74,7 +77,11 @@ void generate_value(struct generator *generator, struct buf *out)
     } else if (choice < 63) {
         put_letters(generator, generate_below(generator, VALUE_SIZE_MAX), out);
     } else {
-        put_letters(generator, VALUE_SIZE_MAX + 1 - generate_below(generator, 4), out);
+        /* With real limits, large members would take too long. */
+        static const size_t limits[] = {VALUE_SIZE_MAX, VALUE_SIZE_MAX, COMMAND_SIZE_MAX,
+                                        LIMIT(COMMAND_SIZE_MAX, MEMBER_SIZE_MAX)};
+        const size_t limit = limits[generate_below(generator, sizeof limits / sizeof limits[0])];
+        put_letters(generator, limit + 1 - generate_below(generator, 4), out);
     }
 }
 

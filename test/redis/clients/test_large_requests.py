@@ -233,10 +233,11 @@ def nothing_is_logged_for_a_request_that_will_be_refused(env):
                              ("AUTH", "u", "p")])
         before = server.status().last_index
         expect_error(connection.ask("SET", "other", TWO), "NOPERM", "keys")
-        expect_error(connection.ask("SET", "mine" * 2000, TWO), "ERR", "key is larger")
-        for words in (("SADD", "mine", ONE), ("HSET", "mine", ONE, "value"),
-                      ("XADD", "mine", "*", ONE[1:], "a", ONE[1:], "b")):
-            expect_error(connection.ask(*words), "ERR", "not for members or field names")
+        expect_error(connection.ask("SET", "mine" * 20000, TWO), "ERR", "key is larger")
+        name = bytes(32 * 1024 * 1024 + 1)
+        for words in (("SADD", "mine", name), ("HSET", "mine", name, "value"),
+                      ("XADD", "mine", "*", name[1:], "a", ONE[1:], "b")):
+            expect_error(connection.ask(*words), "ERR", "33554432 for a member, field name")
         expect_error(connection.ask("ECHO", TWO), "ERR", "larger than 2097152")
         expect_equal(server.status().last_index, before, "the log")
         expect_equal(connection.ask("SET", "mine", TWO), b"OK", "its own key")

@@ -300,10 +300,10 @@ static void arguments_beyond_the_limits_of_the_store_are_errors(void **state)
     (void)state;
     struct scene scene = {.context = {.now_ms = 1}};
     struct buf large = {0};
-    memset(buf_extend(&large, VALUE_SIZE_MAX + 1), 'x', VALUE_SIZE_MAX + 1);
+    memset(buf_extend(&large, MEMBER_SIZE_MAX + 1), 'x', MEMBER_SIZE_MAX + 1);
     struct slice words[] = {slice_of_string("rename"), slice_of_string("a"), slice_of_string("b")};
     static const char key_error[] =
-        "-ERR the key is larger than 4096 bytes, which kvapp does not allow\r\n";
+        "-ERR the key is larger than 65536 bytes, which kvapp does not allow\r\n";
     for (size_t i = 1; i <= 2; i++) {
         struct slice small = words[i];
         words[i] = slice_of(large.data, KEY_SIZE_MAX);
@@ -313,22 +313,21 @@ static void arguments_beyond_the_limits_of_the_store_are_errors(void **state)
         words[i] = small;
     }
     words[0] = slice_of_string("set");
-    words[2] = slice_of(large.data, VALUE_SIZE_MAX + 1);
+    words[2] = slice_of(large.data, MEMBER_SIZE_MAX + 1);
     assert_taken(&scene, words, 3, 1);
     words[0] = slice_of_string("sadd");
     assert_refused(
         &scene, words, 3,
-        "-ERR the value is larger than 1048576 bytes, which kvapp allows only for strings, "
-        "list elements and the values of hashes and streams, not for members or field "
-        "names\r\n");
+        "-ERR the value is larger than kvapp allows: 536870912 bytes for a string or element, "
+        "33554432 for a member, field name or stream entry, and 1048576 for other arguments\r\n");
     words[2].size--;
     assert_taken(&scene, words, 3, 1);
     words[0] = slice_of_string("keys");
-    words[1] = slice_of(large.data, PATTERN_SIZE_MAX);
+    words[1] = slice_of(large.data, KEY_PATTERN_SIZE_MAX);
     assert_taken(&scene, words, 2, 1);
-    words[1] = slice_of(large.data, PATTERN_SIZE_MAX + 1);
+    words[1] = slice_of(large.data, KEY_PATTERN_SIZE_MAX + 1);
     assert_refused(&scene, words, 2,
-                   "-ERR the pattern is larger than 4096 bytes, which kvapp does not allow\r\n");
+                   "-ERR the pattern is larger than 131074 bytes, which kvapp does not allow\r\n");
     buf_done(&large);
     scene_done(&scene);
 }

@@ -285,10 +285,9 @@ static void commands_beyond_the_limits_fail_without_a_server(void **state)
     start_client(world, &(struct kvapp_client_options){0});
     struct kvapp_reply reply;
     static char large[KEY_SIZE_MAX + 1];
-    assert_int_equal(kvapp_get(world->client, "", 0, &reply), KV_ERR_KEY_EMPTY);
-    assert_mentions(kvapp_client_error(world->client), "the get was not sent");
     assert_int_equal(kvapp_get(world->client, large, KEY_SIZE_MAX + 1, &reply),
                      KV_ERR_KEY_TOO_LARGE);
+    assert_mentions(kvapp_client_error(world->client), "the get was not sent");
     assert_int_equal(kvapp_put(world->client, "k", 1, large, STRING_SIZE_MAX + 1, &reply),
                      KV_ERR_VALUE_TOO_LARGE);
     struct kvapp_range everything = {0};

@@ -8,6 +8,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+static const char long_key[KEY_SIZE_MAX + 1];
+
 /* Advances the cluster time and removes expired keys. */
 static void pass_ms(struct world *world, uint64_t time_ms)
 {
@@ -213,7 +215,8 @@ static void a_batch_without_a_session_has_the_same_reply(void **state)
     assert_int_equal(kv_session_count(world->kv), 0);
     struct kvapp_reply reply;
     struct kvapp_command commands[] = {guard_for("none", 1), put_for("k", "w")};
-    assert_int_equal(kvapp_add(world->client, "", 0, 1, &reply), KV_ERR_KEY_EMPTY);
+    assert_int_equal(kvapp_add(world->client, long_key, sizeof long_key, 1, &reply),
+                     KV_ERR_KEY_TOO_LARGE);
     assert_int_equal(batch_of(world, commands, 2, &reply), KV_ERR_CONDITION);
     assert_mentions(kvapp_client_error(world->client), "the batch was not done");
 }
@@ -233,7 +236,8 @@ static void invalid_commands_are_not_sent(void **state)
     for (size_t i = 0; i < sizeof bad / sizeof bad[0]; i++) {
         assert_int_equal(put_with(world, "v", bad[i], &reply), KV_ERR_INVALID);
     }
-    assert_int_equal(kvapp_add(world->client, "", 0, 1, &reply), KV_ERR_KEY_EMPTY);
+    assert_int_equal(kvapp_add(world->client, long_key, sizeof long_key, 1, &reply),
+                     KV_ERR_KEY_TOO_LARGE);
 
     struct kvapp_command put_and_guard[] = {put_for("k", "w"), guard_for("k", 1)};
     assert_int_equal(batch_of(world, put_and_guard, 0, &reply), KV_ERR_INVALID);
@@ -246,8 +250,9 @@ static void invalid_commands_are_not_sent(void **state)
     pair[1].value_size = 1;
     pair[1].value = "x";
     assert_int_equal(batch_of(world, pair, 2, &reply), KV_ERR_INVALID);
-    pair[1] = guard_for("", 1);
-    assert_int_equal(batch_of(world, pair, 2, &reply), KV_ERR_KEY_EMPTY);
+    pair[1] = guard_for(long_key, 1);
+    pair[1].key_size = sizeof long_key;
+    assert_int_equal(batch_of(world, pair, 2, &reply), KV_ERR_KEY_TOO_LARGE);
     pair[1] = command_for(KVAPP_COMMAND_APPEND, "k");
     pair[1].how.ttl_ms = 1; /* a field that the command does not have */
     assert_int_equal(batch_of(world, pair, 2, &reply), KV_ERR_INVALID);

@@ -363,7 +363,7 @@ static const struct {
     [OPERATION_BATCH] = {0x2000, 0x2081},        [OPERATION_GUARD] = {0x0208, 0x028a},
     [OPERATION_STAT] = {0x0008, 0x0008},         [OPERATION_GET_RANGE] = {0x0608, 0x0608},
     [OPERATION_COUNT] = {0x0000, 0x0000},        [OPERATION_RANDOM] = {0x0200, 0x0200},
-    [OPERATION_MATCH] = {0x1000, 0x1a0c},        [OPERATION_LCS] = {0x0808, 0x0a88},
+    [OPERATION_MATCH] = {0x1000, 0x1a8c},        [OPERATION_LCS] = {0x0808, 0x0a88},
     [OPERATION_READ_BATCH] = {0x2000, 0x2080},   [OPERATION_CALL] = {0x4200, 0x4691},
     [OPERATION_READ_CALL] = {0x4200, 0x4680},    [OPERATION_PART] = {0x0410, 0x0697},
     [OPERATION_DROP_PARTS] = {0x0400, 0x0401},   [OPERATION_JOIN] = {0x0010, 0x0296},
@@ -477,7 +477,7 @@ static void sizes_are_checked_at_their_limits(void **state)
     assert_int_equal(command_check(&command), KV_ERR_KEY_TOO_LARGE);
     for (int operation = OPERATION_GET; operation <= OPERATION_DELETE; operation++) {
         command = (struct command){.operation = (enum operation)operation};
-        assert_int_equal(command_check(&command), KV_ERR_KEY_EMPTY);
+        assert_int_equal(command_check(&command), 0);
     }
     free(bytes);
 }
@@ -485,16 +485,16 @@ static void sizes_are_checked_at_their_limits(void **state)
 static void targets_and_patterns_are_checked_at_their_limits(void **state)
 {
     (void)state;
-    uint8_t *bytes = memory_new(1, KEY_SIZE_MAX + 2);
+    uint8_t *bytes = memory_new(1, KEY_PATTERN_SIZE_MAX + 1);
     struct command rename = {.operation = OPERATION_RENAME, .key = text("k")};
-    assert_int_equal(command_check(&rename), KV_ERR_KEY_EMPTY);
+    assert_int_equal(command_check(&rename), 0);
     rename.target = slice_of(bytes, KEY_SIZE_MAX);
     assert_int_equal(command_check(&rename), 0);
     rename.target.size++;
     assert_int_equal(command_check(&rename), KV_ERR_KEY_TOO_LARGE);
     struct command match = {.operation = OPERATION_MATCH,
                             .key = slice_of(bytes, KEY_SIZE_MAX + 1),
-                            .pattern = slice_of(bytes, PATTERN_SIZE_MAX)};
+                            .pattern = slice_of(bytes, KEY_PATTERN_SIZE_MAX)};
     assert_int_equal(command_check(&match), 0);
     match.pattern.size++;
     assert_int_equal(command_check(&match), KV_ERR_INVALID);

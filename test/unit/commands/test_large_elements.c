@@ -197,11 +197,43 @@ static void a_snapshot_has_the_elements_that_were_removed_after_it_began(void **
     assert_int_equal(tree_bytes, 0);
 }
 
+static void an_upload_can_become_a_member_but_never_a_key(void **state)
+{
+    (void)state;
+    struct driver driver = driver_with(&kv_options_default);
+    struct upload_call call = call_begin("sadd s");
+    add_upload(&driver, &call, 'a', LARGE);
+    assert_int_equal(value_of(call_end(&driver, &call, OPTION_LARGE_MEMBERS)).integer, 1);
+    for (size_t extra = 0; extra <= 1; extra++) {
+        call = call_begin("sunionstore copy");
+        add_upload(&driver, &call, 'k', KEY_SIZE_MAX + extra);
+        assert_int_equal(call_end(&driver, &call, OPTION_LARGE_MEMBERS).status,
+                         extra == 0 ? KV_ERR_INVALID : KV_ERR_KEY_TOO_LARGE);
+    }
+    driver_done(&driver);
+}
+
+static void a_released_sort_still_refuses_an_empty_or_long_destination(void **state)
+{
+    (void)state;
+    static const uint8_t key[SHORT_KEY_SIZE_MAX + 1];
+    struct driver driver = driver_with(&kv_options_default);
+    for (size_t size = 0; size <= sizeof key; size += sizeof key) {
+        struct upload_call call = call_begin("sort l store");
+        buf_put_sized(&call.words.arguments, slice_of(key, size));
+        assert_int_equal(call_end(&driver, &call, OPTION_LARGE).status,
+                         size == 0 ? KV_ERR_KEY_EMPTY : KV_ERR_KEY_TOO_LARGE);
+    }
+    driver_done(&driver);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_call_with_large_elements_needs_level_8_also_in_a_batch),
         cmocka_unit_test(only_elements_can_be_uploads),
+        cmocka_unit_test(an_upload_can_become_a_member_but_never_a_key),
+        cmocka_unit_test(a_released_sort_still_refuses_an_empty_or_long_destination),
         cmocka_unit_test(a_small_upload_becomes_an_ordinary_element),
         cmocka_unit_test(moving_and_copying_share_the_blocks),
         cmocka_unit_test(a_client_that_takes_no_loans_gets_an_error_and_loses_nothing),

@@ -125,11 +125,11 @@ static void keys_and_values_may_have_their_largest_size(void **state)
     struct slice too_large = slice_of(bytes, VALUE_SIZE_MAX + 1);
     assert_int_equal(apply_unchecked(&driver, too_long, text("v")).status, KV_ERR_KEY_TOO_LARGE);
     assert_int_equal(apply_unchecked(&driver, text("k"), too_large).status, KV_ERR_VALUE_TOO_LARGE);
-    assert_int_equal(apply_unchecked(&driver, text(""), text("v")).status, KV_ERR_KEY_EMPTY);
+    assert_int_equal(apply_unchecked(&driver, text(""), text("v")).status, 0);
     reply = query(&driver, (struct command){.operation = OPERATION_GET, .key = too_long});
     assert_int_equal(reply.status, KV_ERR_KEY_TOO_LARGE);
-    assert_int_equal(get(&driver, "").status, KV_ERR_KEY_EMPTY);
-    assert_int_equal(kv_key_count(driver.kv), 1);
+    assert_int_equal(get(&driver, "").status, 0);
+    assert_int_equal(kv_key_count(driver.kv), 2);
     assert_int_equal(kv_applied_index(driver.kv), 5);
     free(bytes);
     driver_done(&driver);

@@ -595,7 +595,10 @@ static void commands_that_a_batch_may_not_have_are_rejected(void **state)
         assert_int_equal(check_one(OPERATION_BATCH, bad[i]), KV_ERR_INVALID);
         assert_int_equal(check_one(OPERATION_READ_BATCH, bad[i]), KV_ERR_INVALID);
     }
-    assert_int_equal(check_one(OPERATION_BATCH, of(OPERATION_GET, "")), KV_ERR_KEY_EMPTY);
+    static const uint8_t long_key[KEY_SIZE_MAX + 1];
+    const struct command long_get = {.operation = OPERATION_GET,
+                                     .key = slice_of(long_key, sizeof long_key)};
+    assert_int_equal(check_one(OPERATION_BATCH, long_get), KV_ERR_KEY_TOO_LARGE);
     assert_int_equal(check_one(OPERATION_BATCH, put_of("a", "v")), 0);
     assert_int_equal(check_one(OPERATION_READ_BATCH, put_of("a", "v")), KV_ERR_INVALID);
     assert_int_equal(check_one(OPERATION_READ_BATCH, of(OPERATION_GET, "a")), 0);

@@ -314,7 +314,9 @@ static void a_command_beyond_a_limit_uses_no_sequence_number(void **state)
     struct driver driver = driver_new(4, 4);
     uint64_t session = open_session(&driver);
     struct stamp stamp = {.session = session, .sequence = 1};
-    assert_int_equal(put_once(&driver, stamp, "", "v").status, KV_ERR_KEY_EMPTY);
+    static char long_key[KEY_SIZE_MAX + 2];
+    memset(long_key, 'k', KEY_SIZE_MAX + 1);
+    assert_int_equal(put_once(&driver, stamp, long_key, "v").status, KV_ERR_KEY_TOO_LARGE);
     assert_int_equal(put_once(&driver, stamp, "a", "v").status, 0);
     assert_value(&driver, "a", "v");
     driver_done(&driver);

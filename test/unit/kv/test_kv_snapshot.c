@@ -211,9 +211,9 @@ static void chunks_are_small_and_can_be_loaded_one_by_one(void **state)
     struct driver driver = driver_new(4, 4);
     uint8_t *bytes = memory_new(1, VALUE_SIZE_MAX);
     for (size_t i = 0; i < 8; i++) {
-        bytes[KEY_SIZE_MAX - 1] = (uint8_t)('a' + i);
+        bytes[SHORT_KEY_SIZE_MAX - 1] = (uint8_t)('a' + i);
         struct command command = {.operation = OPERATION_PUT,
-                                  .key = slice_of(bytes, KEY_SIZE_MAX),
+                                  .key = slice_of(bytes, SHORT_KEY_SIZE_MAX),
                                   .value = slice_of(bytes, values[i])};
         assert_int_equal(apply(&driver, command).status, 0);
     }

@@ -136,8 +136,8 @@ static void impossible_fields_are_damage(void **state)
         {ITEMS_AT + 4, 4, 0},                          /* an empty piece */
         {ITEMS_AT + 4, 4, 3},                          /* more items than follow */
         {ITEMS_AT + 4, 4, UINT32_MAX},                 /* far more */
-        {A_AT, 2, 0},                                  /* an empty key */
-        {A_AT, 2, KEY_SIZE_MAX + 1},                   /* a key too large */
+        {A_AT, 2, 0},                                  /* a key cut short */
+        {A_AT, 2, UINT16_MAX},                         /* a key too large */
         {A_AT + 2, 2, 1},                              /* reserved */
         {A_AT + 4, 4, VALUE_SIZE_MAX + 1},             /* a value too large */
         {A_AT + 4, 4, UINT32_MAX},                     /* far larger than the rest */

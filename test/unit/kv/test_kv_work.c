@@ -162,12 +162,12 @@ static void a_batch_can_format_few_long_floats(void **state)
     buf_done(&commands);
 }
 
-/* The keys and the pattern have their largest sizes, which causes the most work. The match fails at
+/* The keys and the pattern have the largest sizes of released feature levels. The match fails at
  * the second byte, which makes the test fast; the budget does not take this into account. */
 static struct command make_large_match(struct driver *driver, uint8_t pattern[PATTERN_SIZE_MAX])
 {
     enum { KEYS = 520 };
-    uint8_t key[KEY_SIZE_MAX];
+    uint8_t key[SHORT_KEY_SIZE_MAX];
     memset(key, 'a', sizeof key);
     for (unsigned i = 0; i < KEYS; i++) {
         put_u16(key + sizeof key - 2, (uint16_t)i);

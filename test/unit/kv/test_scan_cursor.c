@@ -94,6 +94,7 @@ static struct world *world_new(unsigned shape, struct slice target, unsigned cou
     struct world *world = memory_new(1, sizeof *world);
     world->shape = shape;
     world->scanned.target = target;
+    world->scanned.has_target = target.size > 0;
     prng_init(&world->random, shape + target.size);
     for (unsigned n = 0; n < KEYS_MAX; n++) {
         char key[KEY_SIZE];

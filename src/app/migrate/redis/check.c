@@ -35,7 +35,7 @@ static void report_key(struct check *check, struct slice key, const char *proble
     }
 }
 
-/* The types, and how to list the elements that are limited to 1 MiB: every `step`th string. */
+/* The types, and how to list the elements that are limited to 32 MiB: every `step`th string. */
 static const struct key_type {
     const char *name;
     const char *scan;
@@ -74,8 +74,8 @@ static bool check_members(struct check *check, struct slice key, const struct ke
         (void)snprintf(cursor, sizeof cursor, "%.*s", SHOWN(next));
         struct response members = response_next(&reply);
         for (int64_t i = 0; members.text.size > 0; i++) {
-            if (response_next(&members).text.size > VALUE_SIZE_MAX && i % type->step == 0) {
-                report_key(check, key, "a member or field name is larger than 1 MiB");
+            if (response_next(&members).text.size > MEMBER_SIZE_MAX && i % type->step == 0) {
+                report_key(check, key, "a member or field name is larger than 32 MiB");
                 return true;
             }
         }

@@ -20,8 +20,8 @@ struct channel source_channel(const struct migration *migration, uint32_t timeou
 
 const char *source_key_problem(struct slice name, uint64_t database)
 {
-    if (name.size == 0 || name.size > KEY_SIZE_MAX) {
-        return "its name must have 1 to 4,096 bytes";
+    if (name.size > KEY_SIZE_MAX) {
+        return "its name is longer than 64 KiB";
     }
     return database >= DATABASES ? "kvapp only has the databases 0 to 15" : NULL;
 }

@@ -22,7 +22,8 @@ bool reply_needs(struct query *query, const char *command, struct slice key)
     if (viewer_may_run(viewer, command, key)) {
         return true;
     }
-    if (key.size > 0 && !viewer_has_key_rule(viewer, key)) {
+    const bool has_key = viewer->is_etcd ? key.size > 0 : strcmp(command, "scan") != 0;
+    if (has_key && !viewer_has_key_rule(viewer, key)) {
         read_log_refusal(query, "key", key);
         reply_fail(query, 403, "this user has no permission to read this key");
     } else {
@@ -127,7 +128,7 @@ void reply_put_preview(struct buf *out, const char *name, struct string_value va
 void reply_put_name(struct buf *out, const char *name, struct slice bytes)
 {
     const struct string_value value = string_value_of_bytes(bytes);
-    (void)put_part(out, name, &value, 0, KEY_SIZE_MAX);
+    (void)put_part(out, name, &value, 0, SHORT_KEY_SIZE_MAX);
 }
 
 void reply_put_range(struct query *query, struct string_value value)

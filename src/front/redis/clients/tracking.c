@@ -199,9 +199,10 @@ void tracking_tell_readers(struct front *front, const struct caller *writer)
     struct tracking *tracking = tracking_of(front);
     bool has_cleared = false; /* FLUSHALL clears several databases. */
     for (struct reader reader = reader_of(tracking->written); reader.left > 0;) {
-        (void)reader_u8(&reader); /* As in Redis, copies have no database. */
+        /* As in Redis, copies have no database. */
+        const bool is_all = reader_u8(&reader) == WRITTEN_ALL;
         const struct slice key = reader_sized(&reader);
-        if (key.size > 0) {
+        if (!is_all) {
             invalidate(front, key, tracking->told_index, writer);
         } else if (!has_cleared) {
             tell_all_to_forget(tracking);
@@ -218,11 +219,11 @@ void tracking_written(struct front *front, uint64_t index, const struct caller *
     tracking->told_index = index;
     tracking_tell_readers(front, writer);
     for (struct reader reader = reader_of(tracking->written); reader.left > 0;) {
-        (void)reader_u8(&reader);
+        const bool is_all = reader_u8(&reader) == WRITTEN_ALL;
         const struct slice key = reader_sized(&reader);
         struct tracked_prefix *prefix = NULL;
         size_t place = 0;
-        while (key.size > 0 &&
+        while (!is_all &&
                (prefix = tracked_prefixes_match(&tracking->prefixes, key, &place)) != NULL) {
             tracked_prefix_note(&tracking->prefixes, prefix, key,
                                 find_writer(prefix, index, writer));
