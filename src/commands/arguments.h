@@ -6,6 +6,7 @@
 #define COMMANDS_ARGUMENTS_H
 
 #include "commands/command_row.h"
+#include "commands/executor/drain.h"
 #include "commands/operations.h"
 #include "commands/reply_value.h"
 #include "tree/elements.h"
@@ -92,13 +93,6 @@ struct pop_request {
  * words of the command, in lower case. */
 bool parse_pop_request(struct store *store, struct reader *arguments, const char *first,
                        const char *last, struct pop_request *ret_request);
-
-/* Whether a reply that is being written has become larger than it may be. Commands that return many
- * elements then end early: the reply will be an error. */
-static inline bool reply_is_too_large(const struct store *store)
-{
-    return store->page.size > store->room;
-}
 
 /* Converts positions that count from the end if they are negative, as in LRANGE, into ranks from
  * `first` up to but not including `*ret_end`. Returns false if there are none. */

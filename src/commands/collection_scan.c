@@ -53,6 +53,8 @@ static struct slice fill_page(struct store *store, const struct command *command
     struct elements_place place;
     struct element element;
     struct slice last = {0};
+    /* A page cannot be drained, so only its first element may have any size. */
+    const bool is_drained = store->drain != NULL;
     if (is_small) {
         elements_seek(elements, 0, &place);
     } else {
@@ -73,7 +75,8 @@ static struct slice fill_page(struct store *store, const struct command *command
         const size_t last_size =
             matches && element.key.size > VALUE_SIZE_MAX ? 0 : element.key.size;
         const size_t with_last = store->page.size + size + 4 + last_size;
-        reply->more = !is_small && (looked == command->limit || with_last > store->room);
+        const size_t room = is_drained && looked > 0 ? REPLY_SIZE_MAX : store->room;
+        reply->more = !is_small && (looked == command->limit || with_last > room);
         if (reply->more) {
             break;
         }

@@ -295,6 +295,9 @@ static int command_check_session(const struct command *command)
         bool unused = command->sequence == 0 && command->acknowledged == 0;
         return unused ? 0 : KV_ERR_INVALID;
     }
+    if (command->budget.replies != REPLIES_BOUNDED) {
+        return KV_ERR_INVALID; /* A session stores its replies. */
+    }
     if (command->operation == OPERATION_CLOSE_SESSION) {
         return 0;
     }

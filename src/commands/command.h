@@ -338,7 +338,7 @@ bool command_needs_parts(struct slice bytes, size_t count);
  *
  *     status i32 │ flags u8 │ zero u8 ×3 │ revision u64 │ count u64 │ size u32, data
  *
- * The flags are 1: more, 2: is_loan, and 4: has_loans.
+ * The flags are 1: more, 2: is_loan, 4: has_loans, and 8: is_continued.
  *
  * GET: data = value, revision = modify revision; or status NOT_FOUND.
  * PUT: revision = this write's. DELETE: likewise, count 1; or NOT_FOUND, count 0.
@@ -376,8 +376,7 @@ bool command_needs_parts(struct slice bytes, size_t count);
  * to its last command.
  *
  * BATCH, READ_BATCH: count = commands, data = a reply for each: u32 size + bytes. A command that a
- * guard skipped has the status CONDITION. If a reply does not fit any more, its status is
- * REPLY_TOO_LARGE and the command has no effect. executor.h says what happens at other limits.
+ * guard skipped has the status CONDITION. executor.h says what happens at a limit.
  * BATCH with a session: revision = this write's, count = the commands that succeeded, including
  * guards that held. CONDITION: a guard failed, and nothing but guards was executed. Then revision =
  * the present modify revision of the key of the first guard that failed, or 0.
@@ -389,8 +388,9 @@ bool command_needs_parts(struct slice bytes, size_t count);
 struct reply {
     int status; /* 0 or KV_ERR_* */
     bool more;
-    bool is_loan;   /* The data stand for a large string: large/loans.h. */
-    bool has_loans; /* The result of a call may have values of the kind VALUE_LOAN. */
+    bool is_loan;      /* The data stand for a large string: large/loans.h. */
+    bool has_loans;    /* The result of a call may have values of the kind VALUE_LOAN. */
+    bool is_continued; /* The data name a continuation: executor/continuation.h. */
     uint64_t revision;
     uint64_t count;
     struct slice data; /* borrowed */

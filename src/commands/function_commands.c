@@ -282,7 +282,7 @@ static void put_function(struct store *store, const struct library_function *fun
         reply_put_null(&store->page);
     }
     put_name(store, "flags");
-    const size_t count_at = reply_put_many(&store->page, VALUE_SET, 0);
+    const size_t count_at = reply_open(store, VALUE_SET);
     size_t count = 0;
     for (size_t bit = 0; function_flag_name(bit) != NULL; bit++) {
         if ((function->flags >> bit & 1) != 0) {
@@ -290,7 +290,7 @@ static void put_function(struct store *store, const struct library_function *fun
             count++;
         }
     }
-    reply_set_count(&store->page, count_at, count);
+    reply_close(store, count_at, count);
 }
 
 static void put_library(struct store *store, struct slice name, struct slice record, bool has_text)
@@ -303,13 +303,13 @@ static void put_library(struct store *store, struct slice name, struct slice rec
     put_name(store, "engine");
     put_name(store, "LUA");
     put_name(store, "functions");
-    const size_t count_at = reply_put_many(&store->page, VALUE_ARRAY, 0);
+    const size_t count_at = reply_open(store, VALUE_ARRAY);
     size_t count = 0;
     struct library_function function;
     for (; library_next_function(&reader, &function); count++) {
         put_function(store, &function);
     }
-    reply_set_count(&store->page, count_at, count);
+    reply_close(store, count_at, count);
     if (has_text) {
         put_name(store, "library_code");
         reply_put_bytes(&store->page, text);
@@ -361,7 +361,7 @@ static void execute_list(struct store *store, struct reader *arguments, struct r
         return;
     }
     struct glob *glob = request.has_pattern ? glob_new(put_lower(request.pattern, &pattern)) : NULL;
-    const size_t count_at = reply_put_many(&store->page, VALUE_ARRAY, 0);
+    const size_t count_at = reply_open(store, VALUE_ARRAY);
     size_t count = 0;
     struct slice name = {0};
     struct slice record;
@@ -371,7 +371,7 @@ static void execute_list(struct store *store, struct reader *arguments, struct r
             count++;
         }
     }
-    reply_set_count(&store->page, count_at, count);
+    reply_close(store, count_at, count);
     glob_free(glob);
     buf_done(&pattern);
 }

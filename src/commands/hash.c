@@ -183,14 +183,12 @@ static void execute_hget(struct store *store, struct reader *arguments, struct r
 static void execute_hmget(struct store *store, struct reader *arguments, struct reply *reply)
 {
     struct collection hash;
-    size_t count = 0;
     (void)reply;
     if (read_hash(store, arguments, &hash)) {
-        const size_t at = reply_put_many(&store->page, VALUE_ARRAY, 0);
-        for (; arguments->left > 0 && !reply_is_too_large(store); count++) {
+        (void)reply_put_many(&store->page, VALUE_ARRAY, reader_count_sized(*arguments));
+        while (arguments->left > 0 && !reply_is_too_large(store)) {
             put_field(store, &hash, reader_sized(arguments));
         }
-        reply_set_count(&store->page, at, count);
     }
 }
 
@@ -253,7 +251,10 @@ static void put_all(struct store *store, struct reader *arguments, enum reply_va
     if (!read_hash(store, arguments, &hash)) {
         return;
     }
-    const size_t at = reply_put_many(&store->page, kind, 0);
+    const bool has_expired = hash.expired_ms != 0;
+    const size_t at = has_expired
+                          ? reply_open(store, kind)
+                          : reply_put_many(&store->page, kind, elements_count(&hash.elements));
     size_t count = 0;
     note_expired_fields(store, &hash);
     elements_seek(&hash.elements, 0, &place);
@@ -263,7 +264,9 @@ static void put_all(struct store *store, struct reader *arguments, enum reply_va
             count++;
         }
     }
-    reply_set_count(&store->page, at, count);
+    if (has_expired) {
+        reply_close(store, at, count);
+    }
 }
 
 static void execute_hgetall(struct store *store, struct reader *arguments, struct reply *reply)

@@ -297,6 +297,7 @@ static void get_and_change(struct store *store, struct slice key, struct request
     while (request->fields.left > 0) {
         const struct slice name = reader_sized(&request->fields);
         struct element field;
+        (void)reply_is_too_large(store); /* values_fit has checked that, but it drains the page. */
         if (!hash_get(&hash, name, &field)) {
             reply_put_null(&store->page);
             continue;

@@ -2,6 +2,7 @@ commands_sources = files(
     'arguments.c', 'blocking.c', 'call.c', 'collection_scan.c', 'command.c', 'expiry.c',
     'effects/compare.c', 'effects/compare_collection.c', 'effects/compare_stream.c',
     'effects/effects.c', 'effects/emitter.c', 'effects/verbatim.c',
+    'executor/continuation.c', 'executor/drain.c',
     'executor/batch.c', 'executor/executor.c', 'executor/fork_notes.c',
     'function_commands.c', 'functions.c', 'hash.c', 'hash_expiry.c', 'keys.c',
     'keyspace.c', 'admin/largest_keys.c', 'list/list.c', 'list/list_positions.c', 'member_heap.c', 'operations.c',

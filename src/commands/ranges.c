@@ -3,6 +3,7 @@
  */
 #include "base/glob.h"
 #include "base/limits.h"
+#include "commands/executor/drain.h"
 #include "commands/operations.h"
 #include "commands/rendering.h"
 
@@ -132,7 +133,7 @@ static bool has_wanted_type(const struct store *store, const struct command *mat
 }
 
 /* Looks only at keys that begin with the pattern's literal prefix. Expired keys count towards the
- * limit, but never match. */
+ * limit, but never match. With a drain, KEYS returns an array as calls do, and sets `more`. */
 void range_match(struct store *store, const struct command *command, struct reply *reply)
 {
     if (command_has_target(command)) {
@@ -147,6 +148,8 @@ void range_match(struct store *store, const struct command *command, struct repl
         reply->status = KV_ERR_TOO_MUCH_WORK;
         return;
     }
+    const bool is_array = store->drain != NULL && command->limit == 0;
+    const size_t mark = is_array ? reply_open(store, VALUE_ARRAY) : 0;
     struct glob *glob = glob_new(command->pattern);
     const struct command range = {.key = command->key, .prefix = glob_prefix(command->pattern)};
     struct elements_place place;
@@ -164,12 +167,12 @@ void range_match(struct store *store, const struct command *command, struct repl
         /* The page will begin with the last key that was looked at, which is this key if the page
          * ends after it. */
         size_t size = store->page.size + 4 + key.size + (matches ? 4 + key.size : 0);
-        reply->more = looked == limit || size > size_max;
+        reply->more = is_array ? reply_is_too_large(store) : looked == limit || size > size_max;
         if (reply->more) {
             break;
         }
         if (matches) {
-            buf_put_sized(&store->page, key);
+            (is_array ? reply_put_bytes : buf_put_sized)(&store->page, key);
             reply->count++;
         }
         last = key;
@@ -181,7 +184,12 @@ void range_match(struct store *store, const struct command *command, struct repl
     if (reply->status != 0) {
         return;
     }
-    put_last_key(&store->page, last);
+    if (is_array) {
+        reply_close(store, mark, reply->count);
+        reply->more = true;
+    } else {
+        put_last_key(&store->page, last);
+    }
     reply->revision = store->map.applied;
     reply->data = buf_slice(&store->page);
 }
@@ -217,13 +225,14 @@ static bool translate_keys(struct translation *translation)
     return translation_add(translation, &command);
 }
 
-/* KEYS cannot return a part of the keys. If they do not fit into one reply, it fails, and the error
- * recommends SCAN. */
+/* KEYS cannot return a part of the keys. If they cannot be streamed and do not fit into one
+ * reply, it fails, and the error recommends SCAN. */
 static void render_keys(struct rendering *rendering)
 {
     struct reply reply = rendering_next(rendering, 0);
     if (reply.more && rendering->status == 0) {
-        rendering->status = KV_ERR_REPLY_TOO_LARGE;
+        rendering->sink->put_values(rendering->sink, reply.data);
+        return;
     }
     if (rendering->status == KV_ERR_REPLY_TOO_LARGE) {
         rendering->error = "ERR there are too many keys for one reply, use SCAN";

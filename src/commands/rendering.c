@@ -1,8 +1,9 @@
 #include "commands/rendering.h"
 
+#include "commands/executor/continuation.h"
 #include "commands/large/loans.h"
 
-struct reply store_replies_next(struct store_replies *replies)
+static inline struct reply next_reply(struct store_replies *replies, const struct value_sink *sink)
 {
     struct reply reply = {.status = KV_ERR_MALFORMED};
     if (replies->alone != NULL) {
@@ -12,13 +13,20 @@ struct reply store_replies_next(struct store_replies *replies)
         struct slice bytes = reader_sized(&replies->reader);
         /* If this fails, `reply` keeps the status KV_ERR_MALFORMED. */
         (void)reply_decode(bytes, &reply);
+    } else if (replies->continuation != NULL) {
+        reply = continuation_next(replies->continuation, sink);
     }
     return reply;
 }
 
+struct reply store_replies_next(struct store_replies *replies)
+{
+    return next_reply(replies, NULL);
+}
+
 struct reply rendering_next(struct rendering *rendering, unsigned accepted)
 {
-    struct reply reply = store_replies_next(rendering->replies);
+    struct reply reply = next_reply(rendering->replies, rendering->sink);
     rendering->taken++;
     bool has_value = reply.status == 0 ||
                      (reply.status == KV_ERR_NOT_FOUND && (accepted & ACCEPT_NOT_FOUND) != 0) ||

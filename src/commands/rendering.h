@@ -6,9 +6,11 @@
 #ifndef COMMANDS_RENDERING_H
 #define COMMANDS_RENDERING_H
 
+#include "base/limits.h"
 #include "commands/reply_value.h"
 #include "commands/translation.h"
 
+struct continuation;
 struct loan;
 struct loans;
 
@@ -16,6 +18,7 @@ struct loans;
 struct store_replies {
     struct reader reader;      /* reads the replies in the data of a batch's reply */
     const struct reply *alone; /* the reply to a command that was sent without a batch; else NULL */
+    struct continuation *continuation; /* has all replies, if it is not NULL */
 };
 
 /* Takes the next reply. After the last one it returns replies with the status KV_ERR_MALFORMED. */
@@ -27,6 +30,17 @@ struct value_sink {
     void (*put)(const struct value_sink *sink, const struct reply_value *value);
     /* Puts the string of a loan. Returns false if it is too large for that. NULL: it always is. */
     bool (*put_loan)(const struct value_sink *sink, const struct loan *loan);
+    /* Puts encoded values, which may be one chunk of a large reply. Only continuations need it. */
+    void (*put_values)(const struct value_sink *sink, struct slice values);
+};
+
+enum { OUTLET_CHUNK_SIZE = LIMIT(64 * 1024, 1024) };
+
+/* Sends a reply while it is being rendered. */
+struct reply_outlet {
+    /* Sends and clears the writer's buffer. Returns false if the client is gone. */
+    bool (*flush)(struct reply_outlet *outlet);
+    int status; /* not 0: a reply has failed after a part of it was sent */
 };
 
 /* What a few commands need besides the store's replies. */
@@ -37,6 +51,7 @@ struct rendering_context {
     /* Where the strings of loans (large/loans.h) go: */
     struct buf *gaps;    /* The reply leaves them out, and this gets a struct reply_gap for each. */
     struct loans *loans; /* Without `gaps`, they are copied from here. */
+    struct reply_outlet *outlet; /* NULL: the whole reply stays in the writer's buffer */
 };
 
 /* A reply that is being written. */

@@ -1,7 +1,12 @@
 /* Encodes and decodes replies. command.h shows the format. */
 #include "commands/command.h"
 
-enum { REPLY_MORE = 1 << 0, REPLY_LOAN = 1 << 1, REPLY_HAS_LOANS = 1 << 2 };
+enum {
+    REPLY_MORE = 1 << 0,
+    REPLY_LOAN = 1 << 1,
+    REPLY_HAS_LOANS = 1 << 2,
+    REPLY_CONTINUED = 1 << 3
+};
 enum { REPLY_HEADER_SIZE = BATCH_EMPTY_REPLY_SIZE - 4 };
 
 void key_stat_encode(const struct key_stat *stat, struct buf *out)
@@ -67,7 +72,8 @@ void reply_encode(const struct reply *reply, struct buf *out)
     uint8_t *at = buf_extend(out, REPLY_HEADER_SIZE + reply->data.size);
     put_u32(at, (uint32_t)reply->status);
     put_u32(at + 4, (reply->more ? REPLY_MORE : 0) | (reply->is_loan ? REPLY_LOAN : 0) |
-                        (reply->has_loans ? REPLY_HAS_LOANS : 0));
+                        (reply->has_loans ? REPLY_HAS_LOANS : 0) |
+                        (reply->is_continued ? REPLY_CONTINUED : 0));
     put_u64(at + 8, reply->revision);
     put_u64(at + 16, reply->count);
     put_u32(at + 24, (uint32_t)reply->data.size);
@@ -80,8 +86,7 @@ int reply_decode(struct slice bytes, struct reply *ret_reply)
 {
     const uint8_t *at = bytes.data;
     if (bytes.size < REPLY_HEADER_SIZE || (int32_t)get_u32(at) > 0 ||
-        get_u32(at + 4) > (REPLY_MORE | REPLY_LOAN | REPLY_HAS_LOANS) ||
-        get_u32(at + 24) != bytes.size - REPLY_HEADER_SIZE) {
+        get_u32(at + 4) > REPLY_CONTINUED || get_u32(at + 24) != bytes.size - REPLY_HEADER_SIZE) {
         return KV_ERR_MALFORMED;
     }
     *ret_reply = (struct reply){
@@ -89,6 +94,7 @@ int reply_decode(struct slice bytes, struct reply *ret_reply)
         .more = (at[4] & REPLY_MORE) != 0,
         .is_loan = (at[4] & REPLY_LOAN) != 0,
         .has_loans = (at[4] & REPLY_HAS_LOANS) != 0,
+        .is_continued = at[4] == REPLY_CONTINUED,
         .revision = get_u64(at + 8),
         .count = get_u64(at + 16),
         .data = slice_of(at + REPLY_HEADER_SIZE, bytes.size - REPLY_HEADER_SIZE),

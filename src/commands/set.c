@@ -114,7 +114,7 @@ static void put_all(struct store *store, const struct collection *set)
     struct element element;
     (void)reply_put_many(&store->page, VALUE_SET, elements_count(&set->elements));
     elements_seek(&set->elements, 0, &place);
-    while (elements_next(&set->elements, &place, &element) && !reply_is_too_large(store)) {
+    while (elements_next(&set->elements, &place, &element) && !reply_is_finished(store)) {
         put_member(store, &element);
     }
 }
@@ -140,14 +140,12 @@ static void execute_sismember(struct store *store, struct reader *arguments, str
 static void execute_smismember(struct store *store, struct reader *arguments, struct reply *reply)
 {
     struct collection set;
-    size_t count = 0;
     (void)reply;
     if (read_set(store, arguments, &set)) {
-        const size_t at = reply_put_many(&store->page, VALUE_ARRAY, 0);
-        for (; arguments->left > 0 && !reply_is_too_large(store); count++) {
+        (void)reply_put_many(&store->page, VALUE_ARRAY, reader_count_sized(*arguments));
+        while (arguments->left > 0 && !reply_is_too_large(store)) {
             reply_put_integer(&store->page, has_member(&set, reader_sized(arguments)));
         }
-        reply_set_count(&store->page, at, count);
     }
 }
 
@@ -216,7 +214,7 @@ static void pop_some(struct store *store, struct collection *set, uint64_t count
     }
     uint64_t *ranks = choose_ranks(store->random, count, elements_count(&set->elements));
     (void)reply_put_many(&store->page, VALUE_SET, count);
-    for (uint64_t i = 0; i < count && !reply_is_too_large(store); i++) {
+    for (uint64_t i = 0; i < count && !reply_is_finished(store); i++) {
         put_element_at(store, &set->elements, ranks[i], put_member);
     }
     if (count > 0 && result_fits(store, reply)) {

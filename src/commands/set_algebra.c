@@ -269,11 +269,11 @@ void put_combined_sets(struct store *store, enum set_operation operation, struct
     if (!begin(store, operation, keys, reply, &algebra)) {
         return;
     }
-    const size_t at = reply_put_many(&store->page, VALUE_SET, 0);
+    const size_t at = reply_open(store, VALUE_SET);
     for (; !reply_is_too_large(store) && next_member(&algebra, &member); count++) {
         reply_put_bytes(&store->page, member);
     }
-    reply_set_count(&store->page, at, count);
+    reply_close(store, at, count);
     end(&algebra);
 }
 

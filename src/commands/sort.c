@@ -517,6 +517,9 @@ static void put(struct store *store, const struct sort_options *options, struct 
                 struct reply *reply)
 {
     const size_t values = options->pattern_count == 0 ? 1 : options->pattern_count;
+    if (store->drain != NULL && count_is_too_large(store, chosen->count * values, reply)) {
+        return;
+    }
     (void)reply_put_many(&store->page, VALUE_ARRAY, chosen->count * values);
     if (!add_all(store, options, chosen, NULL, reply) && reply->status == 0) {
         (void)result_fits(store, reply);

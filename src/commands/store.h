@@ -13,6 +13,7 @@
 #include "values/string_value.h"
 
 struct command_row;
+struct drain;
 struct effects;
 struct held_value;
 struct loans;
@@ -26,7 +27,10 @@ struct following {
 struct store {
     struct map map;
     size_t room;                   /* bytes that the data of the reply may have */
+    struct drain *drain;           /* empties the page: executor/drain.h; or NULL */
     size_t scratch_max;            /* of a read: see scratch_fits; 0: no limit */
+    bool lacks_scratch;            /* scratch_fits has returned false. */
+    bool can_undo;                 /* The transaction has a savepoint. */
     struct work_budget work;       /* work that the command may still cause */
     struct entry_budget budget;    /* of the entry: executor.h */
     uint64_t weight_before;        /* map_weight when map.allocated was 0 */
@@ -53,11 +57,24 @@ struct store {
 };
 
 /* Whether a command may use so many bytes while it runs, for example to sort. If not, it must end
- * with KV_ERR_REPLY_TOO_LARGE. Only reads outside of the log have this limit, which depends on the
- * free memory of their server. */
-static inline bool scratch_fits(const struct store *store, uint64_t size)
+ * with KV_ERR_REPLY_TOO_LARGE. Only reads have this limit. Outside the log, it depends on the free
+ * memory of their server. */
+static inline bool scratch_fits(struct store *store, uint64_t size)
 {
-    return store->scratch_max == 0 || size <= store->scratch_max;
+    store->lacks_scratch = store->scratch_max != 0 && size > store->scratch_max;
+    return !store->lacks_scratch;
+}
+
+static inline void store_free_buffers(struct store *store)
+{
+    for (size_t i = 0; i < MAP_WAITS; i++) {
+        buf_done(&store->map.written[i].keys);
+    }
+    buf_done(&store->map.events);
+    changes_done(&store->map.changes);
+    buf_done(&store->page);
+    buf_done(&store->value);
+    buf_done(&store->replies);
 }
 
 #endif

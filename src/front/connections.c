@@ -359,6 +359,7 @@ static bool is_done(const struct client_connection *connection)
 {
     const struct protocol *protocol = connection->protocol;
     return connection->waiting == 0 && send_buffer_size(&connection->out) == 0 &&
+           !connection->out.is_holding &&
            (protocol == NULL || protocol->is_done == NULL || protocol->is_done(connection));
 }
 

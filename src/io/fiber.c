@@ -83,6 +83,7 @@ struct fiber {
     struct fiber_stack outside;
     struct fiber_stack inside;
     uint8_t *memory;
+    size_t stack_size;
     void (*function)(void *context);
     void *context;
     bool is_running; /* The function has begun and has not returned. */
@@ -103,7 +104,7 @@ static void leave(struct fiber *fiber)
 
 static void enter(struct fiber *fiber)
 {
-    LEAVE(&fiber->notes_outside, fiber->memory + GUARD_SIZE, (size_t)STACK_SIZE);
+    LEAVE(&fiber->notes_outside, fiber->memory + GUARD_SIZE, fiber->stack_size);
     fiber_change(&fiber->outside, &fiber->inside);
     ARRIVE(fiber->notes_outside, NULL, NULL);
 }
@@ -131,7 +132,7 @@ static void prepare(struct fiber *fiber)
 {
     enum { REGISTERS = 6 };
     /* `begin` finds the stack as if it had been called: with a return address, here of nothing. */
-    void **top = (void **)(void *)(fiber->memory + GUARD_SIZE + STACK_SIZE) - 2;
+    void **top = (void **)(void *)(fiber->memory + GUARD_SIZE + fiber->stack_size) - 2;
     top[0] = (void *)(uintptr_t)begin;
     fiber->inside.top = top - REGISTERS;
 }
@@ -148,15 +149,21 @@ static void prepare(struct fiber *fiber)
     const uint64_t address = (uintptr_t)fiber;
     CHECK(getcontext(context) == 0);
     context->uc_stack.ss_sp = fiber->memory + GUARD_SIZE;
-    context->uc_stack.ss_size = STACK_SIZE;
+    context->uc_stack.ss_size = fiber->stack_size;
     makecontext(context, (void (*)(void))begin, 2, (unsigned)(address >> 32), (unsigned)address);
 }
 #endif
 
 struct fiber *fiber_new(void)
 {
+    return fiber_new_sized(STACK_SIZE);
+}
+
+struct fiber *fiber_new_sized(size_t stack_size)
+{
     struct fiber *fiber = memory_new(1, sizeof *fiber);
-    const size_t size = (size_t)GUARD_SIZE + STACK_SIZE;
+    fiber->stack_size = stack_size;
+    const size_t size = GUARD_SIZE + fiber->stack_size;
     fiber->memory = mmap(NULL, size, PROT_READ | PROT_WRITE,
                          MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE | MAP_STACK, -1, 0);
     if (fiber->memory == MAP_FAILED || mprotect(fiber->memory, GUARD_SIZE, PROT_NONE) != 0) {
@@ -169,7 +176,7 @@ struct fiber *fiber_new(void)
 void fiber_free(struct fiber *fiber)
 {
     if (fiber != NULL) {
-        CHECK(munmap(fiber->memory, (size_t)GUARD_SIZE + STACK_SIZE) == 0);
+        CHECK(munmap(fiber->memory, GUARD_SIZE + fiber->stack_size) == 0);
         free(fiber);
     }
 }

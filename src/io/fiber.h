@@ -9,10 +9,14 @@
 #define IO_FIBER_H
 
 #include <stdbool.h>
+#include <stddef.h>
 
 struct fiber;
 
 struct fiber *fiber_new(void);
+
+/* The same with a smaller stack than a main thread has, for fibers of which there may be many. */
+struct fiber *fiber_new_sized(size_t stack_size);
 
 /* If its function has not returned, it never will, and what it has allocated stays. Takes NULL. */
 void fiber_free(struct fiber *fiber);

@@ -14,18 +14,7 @@ struct kv *kv_fork(const struct kv *kv)
     CHECK(!kv->is_suspended);
     const struct map *map = &kv->store.map;
     struct kv *fork = memory_new(1, sizeof *fork);
-    struct map *forked = &fork->store.map;
-    for (unsigned i = 0; i < map->database_count; i++) {
-        forked->databases[i] = map->databases[i];
-        elements_share(map->databases[i].items.elements.root);
-    }
-    forked->database_count = map->database_count;
-    forked->applied = map->applied;
-    forked->time_ms = map->time_ms;
-    memcpy(forked->settings, map->settings, sizeof map->settings);
-    forked->followed = map->followed;
-    forked->usage = map->usage;
-    forked->changes.is_fork = true;
+    map_fork(&fork->store.map, map);
     fork->forked_index = map->applied;
     list_init(&fork->sessions.recent);
     list_init(&fork->sessions.holders);

@@ -53,8 +53,11 @@ void join_execute(struct store *store, const struct command *join, struct reply 
     const struct upload upload = upload_decode(join->value);
     struct buf bytes = {0};
     int err = upload_read(&store->map, &upload, &bytes) ? 0 : KV_ERR_UPLOAD_GONE;
-    /* A cache keeps the upload for a retry, so its size is added to the budget instead. */
-    const bool may_retry = store->budget.evictable > 0;
+    /* The upload is kept if there may be a retry, so its size is added to the budget instead: after
+     * a cache has made room, or when the client's server can stream the reply. */
+    const bool is_bounded =
+        executor_has_work_limit(store) && store->budget.replies == REPLIES_BOUNDED;
+    const bool may_retry = store->budget.evictable > 0 || is_bounded;
     if (may_retry) {
         store->budget.weight_max += upload.size;
     } else {
@@ -65,15 +68,17 @@ void join_execute(struct store *store, const struct command *join, struct reply 
         err = check_one(&store->map, next_of(&unchecked));
     }
     reply->status = err;
-    const size_t room = (join->options & OPTION_EFFECTS) != 0
-                            ? REPLY_SIZE_MAX
-                            : executor_large_room(store, upload.size);
+    const size_t room =
+        (join->options & OPTION_EFFECTS) != 0 || store->budget.replies == REPLIES_STREAMED
+            ? REPLY_SIZE_MAX
+            : executor_large_room(store, upload.size);
     store->is_joined = true;
     while (err == 0 && all.left > 0) {
         execute_one(store, next_of(&all), room, reply);
     }
     store->is_joined = false;
-    if (may_retry && reply->status != KV_ERR_BUSY) {
+    if (may_retry && reply->status != KV_ERR_BUSY &&
+        !(is_bounded && reply->status == KV_ERR_REPLY_TOO_LARGE)) {
         (void)upload_remove(&store->map, &upload);
     }
     buf_done(&bytes);

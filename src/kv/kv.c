@@ -15,6 +15,7 @@
  */
 #include "kv/kv.h"
 
+#include "base/amounts.h"
 #include "base/hash.h"
 #include "base/limits.h"
 #include "base/memory.h"
@@ -68,14 +69,7 @@ bool kv_free_step(struct kv *kv, size_t nodes)
         return false;
     }
     sessions_done(&kv->sessions);
-    buf_done(&kv->store.page);
-    for (size_t i = 0; i < MAP_WAITS; i++) {
-        buf_done(&kv->store.map.written[i].keys);
-    }
-    buf_done(&kv->store.map.events);
-    changes_done(&kv->store.map.changes);
-    buf_done(&kv->store.value);
-    buf_done(&kv->store.replies);
+    store_free_buffers(&kv->store);
     buf_done(&kv->series);
     fork_notes_free(kv->store.notes);
     effects_free(kv->store.effects);
@@ -355,7 +349,8 @@ void kv_query_lending(struct kv *kv, const struct command *command, size_t reply
         reply.status = KV_ERR_INVALID;
     }
     if (reply.status == 0) {
-        kv->store.room = reply_size_max;
+        const bool streams = kv->store.budget.replies == REPLIES_STREAMED;
+        kv->store.room = streams ? least(reply_size_max, REPLY_SIZE_MAX) : reply_size_max;
         kv->store.reads_may_lend = may_lend;
         kv->store.work = (struct work_budget){0};
         switch (command->operation) {
@@ -368,11 +363,21 @@ void kv_query_lending(struct kv *kv, const struct command *command, size_t reply
         default:
             kv->store.work.shared = executor_single_work(&kv->store);
             operation_read(&kv->store, command, &reply);
+            if (executor_must_continue(&kv->store, &reply)) {
+                executor_continue(&kv->store, command, &reply);
+            }
             break;
         }
     }
     kv->store.scratch_max = 0;
+    kv->store.lacks_scratch = false;
+    kv->store.budget.replies = REPLIES_BOUNDED;
     *ret_reply = reply;
+}
+
+void kv_stream_reply(struct kv *kv)
+{
+    kv->store.budget.replies = REPLIES_STREAMED;
 }
 
 void kv_limit_scratch(struct kv *kv, size_t size)
@@ -383,6 +388,7 @@ void kv_limit_scratch(struct kv *kv, size_t size)
 void kv_limit_reply(struct kv *kv, size_t size)
 {
     const size_t room = kv->store.page.size + size;
+    kv->store.budget.replies = REPLIES_BOUNDED;
     kv->store.room = room < kv->store.room ? room : kv->store.room;
 }
 

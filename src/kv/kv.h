@@ -111,6 +111,10 @@ void kv_query(struct kv *kv, const struct command *command, size_t reply_size_ma
  * (commands/large/loans.h). */
 void kv_query_lending(struct kv *kv, const struct command *command, size_t reply_size_max,
                       bool may_lend, struct reply *ret_reply);
+/* Call it directly before a query: a large reply is continued instead of failing. See
+ * commands/executor/continuation.h. */
+void kv_stream_reply(struct kv *kv);
+
 /* Call it directly before a query: limits the memory that it uses beside its reply (scratch_fits).
  */
 void kv_limit_scratch(struct kv *kv, size_t size);

@@ -314,7 +314,8 @@ static uint64_t stage_writes(struct kvapp_node *node, uint64_t room)
                 .time_ms = time_ms,
                 .payload = held_replies_cut(&node->waits.queue, command, &scratch),
             };
-            const struct entry_budget budget = entry_budget_for(node, entry.payload);
+            struct entry_budget budget = entry_budget_for(node, entry.payload);
+            budget.replies = request.takes_stream ? REPLIES_STREAMED : REPLIES_BOUNDED;
             stage_request(&node->proposer, entry, slice_of(NULL, 0), &request, &budget);
             node->proposer.write_index = first + count;
             node->proposer.kept_size += kept_max;

@@ -70,6 +70,10 @@ static bool execute(struct reads *reads, const struct request *request, struct s
     const size_t room = command_is_internal(&command) && reads->room > 2 * REPLY_ROOM_MIN
                             ? reads->room / 4 * 3
                             : reads->room;
+    /* A stream needs buffers too, so under memory pressure the read waits instead. */
+    if (request->takes_stream && room >= REPLY_ROOM_MIN) {
+        kv_stream_reply(machine->kv);
+    }
     return state_machine_query(machine, &command, least(room, reply_size_max(request, &command)),
                                request->takes_loans, ret_reply);
 }
@@ -85,7 +89,7 @@ static void end_read(struct reads *reads, const struct request *request, struct 
         answer(reads, request, reply);
         return;
     }
-    if (starved_reads_lacked_room(&machine->command, &reply, room)) {
+    if (!reply.is_continued && starved_reads_lacked_room(&machine->command, &reply, room)) {
         state_machine_end_loans(machine);
         client_memory_release_reply(node);
         starved_reads_add(node, request, bytes, reads->room);

@@ -63,6 +63,8 @@ struct request {
                                    behind that the leader should answer it: reads_need_leader */
     bool has_large_reply; /* The reply may be larger than a frame, because it is not sent in one. */
     bool takes_loans;     /* a read whose reply may have loans: commands/large/loans.h */
+    bool takes_stream;    /* The reply may be continued: commands/executor/continuation.h. */
+    bool is_behind;       /* It was forwarded by a server too far behind to stream its reply. */
     bool is_parked;       /* see request_park */
 };
 

@@ -79,6 +79,10 @@ void state_machine_begin_turn(struct state_machine *machine)
         machine->loans.server = machine->shared->config->id;
         machine->loans.next_number = io_wall_ms(machine->shared->io) << 20;
     }
+    if (machine->present != STATE_CALL_NONE) {
+        /* The loans of a paused call have no reader yet. */
+        loans_renew(&machine->loans, machine->loans.first_number, UINT64_MAX);
+    }
     if (!loans_step(&machine->loans, machine->turn_ms)) {
         machine->shared->more_work = true;
     }
@@ -176,7 +180,7 @@ static bool start(struct state_machine *machine, enum state_call call,
     CHECK(machine->present == STATE_CALL_NONE);
     machine->is_query = call == STATE_CALL_QUERY;
     machine->pauser.busy_ms = 0;
-    machine->first_loan = machine->loans.next_number;
+    machine->loans.first_number = machine->loans.next_number;
     kv_store(machine->kv)->loans = &machine->loans;
     if (machine->has_figures) {
         kv_keep_position(machine->kv); /* The applied index must not go back in a pause. */
@@ -243,7 +247,7 @@ void state_machine_end(struct state_machine *machine)
 
 void state_machine_end_loans(struct state_machine *machine)
 {
-    loans_end_from(&machine->loans, machine->first_loan);
+    loans_end_from(&machine->loans, machine->loans.first_number);
 }
 
 bool state_machine_lacks_memory(const struct state_machine *machine)

@@ -54,7 +54,6 @@ struct state_machine {
     struct command command;
     size_t reply_size_max;
     bool may_lend;
-    uint64_t first_loan; /* the number of the first loan that the call may have made */
     struct reply reply;
 };
 

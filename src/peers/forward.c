@@ -156,6 +156,8 @@ bool forward_send_checked(const struct request *client, struct slice command, co
     }
     request.is_traced =
         client->is_traced && level_is_spoken_by(&node->shared, forwarded->to, LEVEL_STEPS);
+    request.takes_stream = client->takes_stream && (client->is_read || !client->is_behind) &&
+                           node->level.used >= LEVEL_WORK;
     if (!client->is_script && node->level.used < LEVEL_DATABASES &&
         level_of_peer(&node->level, node->core.leader) < LEVEL_DATABASES) {
         request.command = command_for_one_database(command, &older);
@@ -278,9 +280,11 @@ static int take_response(struct kvapp_node *node, uint64_t from, struct slice pa
         timeline_add_remote(forwarded->client.timeline, response.steps, io_now_us(node->io));
     }
     request_note(&forwarded->client, STEP_LEADER_ANSWERED, from);
-    if (response.reply.data.size >= LOAN_SIZE && is_traceable(forwarded) &&
-        forward_prefers_own_reply(node, forwarded, &response.reply)) {
-        if (forwarded->has_loans) {
+    if ((response.reply.data.size >= LOAN_SIZE || response.reply.is_continued) &&
+        is_traceable(forwarded) && forward_prefers_own_reply(node, forwarded, &response.reply)) {
+        if (forwarded->has_loans && response.reply.is_continued) {
+            forwarded->deadline_ms = state_machine_request_ms(&node->machine) + REQUEST_TIMEOUT_MS;
+        } else if (forwarded->has_loans) {
             give_up_leader(node, forwarded, 0);
         } else {
             end_applied(node, forwarded);

@@ -2,6 +2,8 @@
  * The leader's reply to a forwarded write may have loans in place of large strings or elements
  * (commands/large/loans.h). They would be lost with the leader while the client reads. So the
  * follower waits until it has applied the entry, uses its own reply, and ends the leader's loans.
+ *
+ * A continued reply (commands/executor/continuation.h) is always the follower's own.
  */
 #include "peers/forward.h"
 
@@ -66,6 +68,9 @@ static void end_loans_of_one(struct kvapp_node *node, const struct reply *reply)
 static void end_loans(struct kvapp_node *node, const struct reply *of_leader,
                       const struct reply *own)
 {
+    if (of_leader->is_continued) {
+        return; /* The leader has ended them itself. */
+    }
     if (slice_equal(of_leader->data, own->data)) {
         return; /* A client's value only looks like a list of replies. */
     }
@@ -90,7 +95,8 @@ static struct reply kept_reply(const struct forwarded *forwarded)
 bool forward_prefers_own_reply(struct kvapp_node *node, struct forwarded *forwarded,
                                const struct reply *of_leader)
 {
-    if (forwarded->client.is_script || !may_have_loans(of_leader) || reads_need_leader(node)) {
+    if (!of_leader->is_continued &&
+        (forwarded->client.is_script || !may_have_loans(of_leader) || reads_need_leader(node))) {
         return false;
     }
     if (forwarded->is_applied) {

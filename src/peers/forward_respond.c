@@ -1,6 +1,7 @@
 /* The leader takes a request that another server has forwarded, and responds: see forward.c. */
 #include "peers/forward.h"
 
+#include "commands/executor/continuation.h"
 #include "commands/internal_call.h"
 #include "node/node.h"
 #include "peers/peers.h"
@@ -14,6 +15,7 @@ void forward_respond(struct caller *caller, const struct request *request,
 {
     struct kvapp_node *node = caller->node;
     struct send_buffer *out = peers_reply_buffer(node->peers, request->context);
+    continuation_drop(&node->machine.loans, &result->reply);
     if (out == NULL) {
         /* That server may still use an old connection from here, on which no response would ever
          * come. Close its own connection, so that both are made anew. */
@@ -21,7 +23,8 @@ void forward_respond(struct caller *caller, const struct request *request,
         timeline_free(request->timeline);
         return;
     }
-    if (!list_empty(&node->machine.loans.lent) && request->tag != 0) {
+    if ((!list_empty(&node->machine.loans.lent) || result->reply.is_continued) &&
+        request->tag != 0) {
         /* The follower may wait until it has applied the entry: forward_loans.c. */
         reads_announce_commit(&node->reads, kv_applied_index(node->machine.kv));
     }
@@ -32,6 +35,10 @@ void forward_respond(struct caller *caller, const struct request *request,
         .reply = result->reply,
         .sentence = sentence == NULL ? slice_of(NULL, 0) : slice_of_string(sentence),
     };
+    if (request->is_read && result->reply.is_continued) {
+        /* The follower then executes the read itself. */
+        response.reply = (struct reply){.status = KV_ERR_REPLY_TOO_LARGE};
+    }
     if (request->timeline != NULL) {
         request_look_up(request, io_clock_us(node->io), request->timeline);
         response.steps = buf_slice(&request->timeline->steps);
@@ -110,6 +117,7 @@ int forward_take_request(struct kvapp_node *node, uint64_t from, struct slice pa
         .is_script = is_script,
         .waits_for_outcome = true,
         .takes_loans = true, /* Only servers that know loans can be members beside large strings. */
+        .takes_stream = request.takes_stream,
         .has_large_reply =
             (is_script || is_etcd) && level_is_spoken_by(&node->shared, from, LEVEL_LARGE_ANSWERS),
     };

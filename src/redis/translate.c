@@ -3,6 +3,7 @@
  */
 #include "redis/translate.h"
 
+#include "base/amounts.h"
 #include "base/assert.h"
 #include "base/pause.h"
 
@@ -88,27 +89,64 @@ static void put_value(const struct resp_writer *writer, const struct reply_value
             resp_array(writer, 2);
         }
         break;
-    case VALUE_LOAN: /* put_result puts it. */
+    case VALUE_LOAN: /* put_values puts it. */
     case VALUE_KINDS:
         break;
     }
 }
 
-/* Writes the values of older commands. */
+/* Writes the values of one reply. */
 struct resp_sink {
     struct value_sink sink;
     const struct resp_writer *writer;
     const struct rendering_context *context;
-    size_t begin; /* of the reply in the writer's buffer */
+    struct rendering *rendering;
+    size_t begin;           /* of the reply in the writer's buffer */
+    bool has_flushed;       /* A part of the reply was sent. */
+    uint64_t left;          /* values that put_values still expects, */
+    uint64_t left_of_pairs; /* and how many of them belong to PAIRS */
 };
+
+/* Sends the buffer if the reply is streamed and has filled a chunk. Returns false if the client is
+ * gone. */
+static bool flush(struct resp_sink *resp)
+{
+    struct reply_outlet *outlet = resp->context->outlet;
+    if (outlet == NULL || resp->writer->out->size - resp->begin < OUTLET_CHUNK_SIZE) {
+        return true;
+    }
+    resp->begin = 0;
+    resp->has_flushed = true;
+    return outlet->flush(outlet);
+}
+
+static void put_streamed(struct resp_sink *resp, const struct reply_value *value)
+{
+    struct buf *out = resp->writer->out;
+    if (value->kind != VALUE_BYTES || value->bytes.size < OUTLET_CHUNK_SIZE) {
+        put_value(resp->writer, value);
+    } else {
+        buf_print(out, "$%zu\r\n", value->bytes.size);
+        for (struct reader rest = reader_of(value->bytes); rest.left > 0 && flush(resp);) {
+            buf_append_slice(out, reader_bytes(&rest, least(rest.left, OUTLET_CHUNK_SIZE)));
+        }
+        buf_append(out, "\r\n", 2);
+    }
+    (void)flush(resp);
+}
 
 static void put_into_sink(const struct value_sink *sink, const struct reply_value *value)
 {
-    put_value(CONTAINER_OF(sink, struct resp_sink, sink)->writer, value);
+    struct resp_sink *resp = CONTAINER_OF(sink, struct resp_sink, sink);
+    if (resp->context->outlet == NULL) {
+        put_value(resp->writer, value);
+    } else {
+        put_streamed(resp, value);
+    }
 }
 
-/* Copies the string of a loan into the reply, for a script. */
-static bool copy_loan(const struct resp_sink *resp, const struct loan *loan)
+/* Copies the string of a loan into the reply, for a script or an outlet. */
+static bool copy_loan(struct resp_sink *resp, const struct loan *loan)
 {
     enum { PIECE_SIZE = 256 * 1024 };
     struct buf *out = resp->writer->out;
@@ -123,6 +161,9 @@ static bool copy_loan(const struct resp_sink *resp, const struct loan *loan)
             return false;
         }
         loan_note_piece(&writer, slice_of(out->data + out->size - size, size));
+        if (!flush(resp)) {
+            return false;
+        }
     }
     loan_put_tail(&writer, out);
     return true;
@@ -130,7 +171,7 @@ static bool copy_loan(const struct resp_sink *resp, const struct loan *loan)
 
 static bool put_loan(const struct value_sink *sink, const struct loan *loan)
 {
-    const struct resp_sink *resp = CONTAINER_OF(sink, struct resp_sink, sink);
+    struct resp_sink *resp = CONTAINER_OF(sink, struct resp_sink, sink);
     struct buf *out = resp->writer->out;
     buf_print(out, "$%zu\r\n", loan_formed_size(loan));
     if (resp->context->gaps != NULL) {
@@ -143,44 +184,48 @@ static bool put_loan(const struct value_sink *sink, const struct loan *loan)
     return true;
 }
 
-/* Writes the value that a call (commands/call.h) returns.
- *
- * Each value says how many others it contains, so one pass over all of them is enough. Only PAIRS
+/* Each value says how many others it contains, so one pass over all of them is enough. Only PAIRS
  * need a header for each pair, and their values contain no others. */
-static void put_result(struct rendering *rendering, const struct resp_writer *writer)
+static void put_values(const struct value_sink *sink, struct slice values)
 {
+    struct resp_sink *resp = CONTAINER_OF(sink, struct resp_sink, sink);
+    struct reader reader = reader_of(values);
+    struct reply_value value;
+    for (; resp->left > 0 && reply_value_next(&reader, &value); resp->left--) {
+        const bool is_in_pair = resp->left_of_pairs > 0;
+        if (is_in_pair && value.kind >= VALUE_ARRAY && value.kind != VALUE_STATUS &&
+            value.kind != VALUE_LOAN) {
+            break; /* No command has written these bytes. */
+        }
+        if (is_in_pair && resp->left_of_pairs-- % 2 == 0 && resp->writer->version >= 3) {
+            resp_array(resp->writer, 2);
+        }
+        put_into_sink(sink, &value);
+        if (value.kind == VALUE_MAP || value.kind == VALUE_PAIRS) {
+            resp->left += 2 * (uint64_t)value.integer;
+            resp->left_of_pairs = value.kind == VALUE_PAIRS ? 2 * (uint64_t)value.integer : 0;
+        } else if (value.kind == VALUE_ARRAY || value.kind == VALUE_SET ||
+                   value.kind == VALUE_TABLE) {
+            resp->left += (uint64_t)value.integer;
+        } else if (value.kind == VALUE_ROW) {
+            resp->left += 2;
+        } else if (value.kind == VALUE_LOAN) {
+            rendering_loan(resp->rendering, value.bytes);
+        }
+    }
+}
+
+/* Writes the value that a call (commands/call.h) returns. */
+static void put_result(struct resp_sink *resp)
+{
+    struct rendering *rendering = resp->rendering;
     const struct reply reply = rendering_next(rendering, 0);
     if (reply.is_loan) {
         rendering_string(rendering, &reply);
         return;
     }
-    struct reader reader = reader_of(reply.data);
-    uint64_t left = 1;
-    uint64_t left_of_pairs = 0;
-    struct reply_value value;
-    for (; left > 0 && reply_value_next(&reader, &value); left--) {
-        const bool is_in_pair = left_of_pairs > 0;
-        if (is_in_pair && value.kind >= VALUE_ARRAY && value.kind != VALUE_STATUS &&
-            value.kind != VALUE_LOAN) {
-            break; /* No command has written these bytes. */
-        }
-        if (is_in_pair && left_of_pairs-- % 2 == 0 && writer->version >= 3) {
-            resp_array(writer, 2);
-        }
-        put_value(writer, &value);
-        if (value.kind == VALUE_MAP || value.kind == VALUE_PAIRS) {
-            left += 2 * (uint64_t)value.integer;
-            left_of_pairs = value.kind == VALUE_PAIRS ? 2 * (uint64_t)value.integer : 0;
-        } else if (value.kind == VALUE_ARRAY || value.kind == VALUE_SET ||
-                   value.kind == VALUE_TABLE) {
-            left += (uint64_t)value.integer;
-        } else if (value.kind == VALUE_ROW) {
-            left += 2;
-        } else if (value.kind == VALUE_LOAN) {
-            rendering_loan(rendering, value.bytes);
-        }
-    }
-    if (left > 0 && rendering->status == 0) {
+    put_values(&resp->sink, reply.data);
+    if (resp->left > 0 && rendering->status == 0) {
         rendering->status = KV_ERR_MALFORMED;
     }
 }
@@ -271,20 +316,25 @@ void redis_error_of_command(int status, const struct resp_writer *writer)
 void redis_render(const struct reply_form *form, struct store_replies *replies,
                   const struct rendering_context *context, const struct resp_writer *writer)
 {
-    const struct resp_sink resp = {.sink = {.put = put_into_sink, .put_loan = put_loan},
-                                   .writer = writer,
-                                   .context = context,
-                                   .begin = writer->out->size};
+    struct resp_sink resp = {
+        .sink = {.put = put_into_sink, .put_loan = put_loan, .put_values = put_values},
+        .writer = writer,
+        .context = context,
+        .begin = writer->out->size,
+        .left = 1};
     struct rendering rendering = {
         .form = form, .replies = replies, .context = context, .sink = &resp.sink};
+    resp.rendering = &rendering;
     const size_t gaps_size = context->gaps == NULL ? 0 : context->gaps->size;
     if (form->row->render != NULL) {
         form->row->render(&rendering);
     } else {
-        put_result(&rendering, writer);
+        put_result(&resp);
     }
     CHECK(rendering.taken == form->count);
-    if (rendering.status != 0) {
+    if (rendering.status != 0 && resp.has_flushed) {
+        context->outlet->status = rendering.status;
+    } else if (rendering.status != 0) {
         writer->out->size = resp.begin;
         if (context->gaps != NULL) {
             context->gaps->size = gaps_size;

@@ -64,6 +64,21 @@ static uint64_t recompute_items_digest(const struct database *database)
 
 /* ---- databases ---- */
 
+void map_fork(struct map *fork, const struct map *map)
+{
+    for (unsigned i = 0; i < map->database_count; i++) {
+        fork->databases[i] = map->databases[i];
+        elements_share(map->databases[i].items.elements.root);
+    }
+    fork->database_count = map->database_count;
+    fork->applied = map->applied;
+    fork->time_ms = map->time_ms;
+    memcpy(fork->settings, map->settings, sizeof map->settings);
+    fork->followed = map->followed;
+    fork->usage = map->usage;
+    fork->changes.is_fork = true;
+}
+
 void map_create_databases(struct map *map, unsigned count)
 {
     CHECK(count <= STORED_DATABASES);

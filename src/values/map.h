@@ -101,6 +101,9 @@ struct map {
 /* Creates the first `count` databases, as far as they do not exist. */
 void map_create_databases(struct map *map, unsigned count);
 
+/* Makes a zeroed map share the trees of `map`. Later writes to either do not affect the other. */
+void map_fork(struct map *fork, const struct map *map);
+
 /* Selects the database that the following calls use. */
 static inline void map_select(struct map *map, unsigned number)
 {

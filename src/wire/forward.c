@@ -2,6 +2,8 @@
 
 #include "wire/timeline.h"
 
+enum { FLAG_TRACED = 1 << 0, FLAG_STREAM = 1 << 1 };
+
 void forward_request_encode(const struct forward_request *request, struct buf *out)
 {
     size_t mark = frame_begin(out, FRAME_FORWARD_REQUEST);
@@ -13,8 +15,10 @@ void forward_request_encode(const struct forward_request *request, struct buf *o
     if (request->has_users) {
         buf_put_u64(out, request->users);
     }
-    if (request->term != 0 && request->is_traced) {
-        buf_put_u32(out, 1);
+    const uint32_t flags =
+        (request->is_traced ? FLAG_TRACED : 0) | (request->takes_stream ? FLAG_STREAM : 0);
+    if (request->term != 0 && flags != 0) {
+        buf_put_u32(out, flags);
     }
     frame_end(out, mark);
 }
@@ -28,8 +32,11 @@ int forward_request_decode(struct slice payload, struct forward_request *ret_req
     request.term = has_term ? reader_u64(&reader) : 0;
     request.has_users = reader.left >= sizeof request.users;
     request.users = request.has_users ? reader_u64(&reader) : 0;
-    request.is_traced = reader.left > 0;
-    const bool is_known = !request.is_traced || reader_u32(&reader) == 1;
+    const bool has_flags = reader.left > 0;
+    const uint32_t flags = has_flags ? reader_u32(&reader) : 0;
+    const bool is_known = !has_flags || (flags != 0 && flags <= (FLAG_TRACED | FLAG_STREAM));
+    request.is_traced = (flags & FLAG_TRACED) != 0;
+    request.takes_stream = (flags & FLAG_STREAM) != 0;
     if (!reader_finished(&reader) || !is_known || (has_term && request.term == 0)) {
         return KV_ERR_MALFORMED;
     }

@@ -3,8 +3,10 @@
  * send on connections that they opened: the request uses the follower's connection to the leader,
  * and the response uses the leader's connection to the follower.
  *
- *     request    tag u64 │ command (size u32, bytes) │ [term u64] │ [users u64] │ [traced u32: 1]
+ *     request    tag u64 │ command (size u32, bytes) │ [term u64] │ [users u64] │ [flags u32]
  *     response   tag u64 │ reply │ sentence │ [steps]; each of the three: size u32, bytes
+ *
+ * The flags are 1: is_traced, and 2: takes_stream. They are left out if both are unset.
  *
  * Data of more than REPLY_SIZE_MAX bytes come in several responses. Each but the last has exactly
  * that many bytes, and the status KV_ERR_REPLY_TOO_LARGE.
@@ -42,11 +44,12 @@ struct loan_question {
 struct forward_request {
     uint64_t tag; /* chosen by the follower, which never uses a tag twice, even after a restart */
     struct slice command;
-    uint64_t term;  /* The leader logs the tag with the command, and only in this term. 0: the
-                       cluster is too old for that */
-    bool has_users; /* The follower has checked the rights of its client. Only with a term. */
-    uint64_t users; /* the users_digest of the users that it knew then */
-    bool is_traced; /* The response should have the leader's steps. Only with a term. */
+    uint64_t term;     /* The leader logs the tag with the command, and only in this term. 0: the
+                          cluster is too old for that */
+    bool has_users;    /* The follower has checked the rights of its client. Only with a term. */
+    uint64_t users;    /* the users_digest of the users that it knew then */
+    bool is_traced;    /* The response should have the leader's steps. Only with a term. */
+    bool takes_stream; /* The follower can stream a large reply itself. Only with a term. */
 };
 
 struct forward_response {

@@ -14,7 +14,8 @@ compat_program = executable(
     dependencies: threads,
 )
 foreach name, suites : {
-    'configuration': ['releases'], 'program': [], 'samples': [], 'surface': [], 'upgrade': ['releases'],
+    'configuration': ['releases'], 'full_replies': ['releases'],
+    'program': [], 'samples': [], 'surface': [], 'upgrade': ['releases'],
 }
     test(
         'compat-' + name,

@@ -42,7 +42,7 @@ tiny_state = static_library(
     '../../src/redis/resp_write.c', '../../src/redis/syntax.c', '../../src/redis/translate.c',
     '../../src/sim/generated/arguments.c', '../../src/sim/generated/requests.c',
     'state/batches.c', 'state/etcd.c', 'state/replicas.c', 'state/replies.c', 'state/scripts.c',
-    'state/mirror.c', 'state/squeeze.c', 'state/steps.c',
+    'state/mirror.c', 'state/squeeze.c', 'state/steps.c', 'state/streamed.c',
     include_directories: inc,
     c_args: ['-DKVAPP_TINY=1'] + (get_option('fuzz') ? state_fuzz_args : []),
     dependencies: [xxhash, openssl, md, math],

@@ -12,6 +12,7 @@ foreach file : [
     'clients/test_key_sizes.py',
     'clients/test_large_messages.py', 'clients/test_large_requests.py',
     'clients/test_large_strings.py', 'clients/test_newer.py', 'clients/test_pipelines.py',
+    'clients/test_large_replies.py',
     'clients/test_reclaim.py', 'clients/test_scaling.py', 'clients/test_sentinel.py',
     'test_admin.py', 'test_connections.py', 'test_databases.py', 'test_differential.py',
     'test_events.py', 'test_functions.py', 'test_pubsub.py', 'test_redis.py', 'test_restarts.py',

@@ -80,8 +80,16 @@ static void execute_dump(struct store *store, struct reader *arguments, struct r
     const uint64_t weight = item_has_trees(item) ? item_weight(item) : item->value.size;
     const uint64_t large_size = weight / 2 > STRING_SIZE_MAX ? 0 : large_size_of(item);
     const uint64_t size = weight > large_size ? weight : large_size;
-    /* Only a read outside of the log has a limit for its scratch memory. */
-    if (large_size > 0 && can_lend_elements(store, size) && store->scratch_max != 0) {
+    if (store->drain != NULL && (size > INT32_MAX || !scratch_fits(store, 2 * size))) {
+        reply->status = KV_ERR_REPLY_TOO_LARGE; /* A dump is one value, so it cannot be drained. */
+        return;
+    }
+    if (store->drain != NULL && store->drain->kind == DRAIN_PROBE) {
+        reply_put_null(page);
+        return;
+    }
+    if (large_size > 0 && can_lend_elements(store, size) && store->scratch_max != 0 &&
+        store->budget.replies == REPLIES_BOUNDED) {
         lend_dump(store, item, size, reply);
         return;
     }
@@ -282,10 +290,10 @@ static void render_restore(struct rendering *rendering)
     if (reply.status == 0 && !reply_value_next(&reader, &value)) {
         rendering->status = KV_ERR_MALFORMED;
     }
+    rendering->sink->put(rendering->sink, &value);
     while (rendering->taken < rendering->form->count) {
         (void)rendering_next(rendering, ACCEPT_CONDITION);
     }
-    rendering->sink->put(rendering->sink, &value);
 }
 
 /* ---- OBJECT ---- */

@@ -8,6 +8,9 @@
  * executed. So each one gets its own room first: what is left, minus the empty replies of the
  * commands behind it. Work and memory are limited too: see executor.h.
  *
+ * If the reply may be streamed, each command gets the whole room instead. Once a command exceeds it
+ * or the replies have filled it, the rest of the batch becomes a continuation (continuation.h).
+ *
  * A client that pipelines single commands does not know that they share a batch. It must not see
  * errors that occur only because the commands share a batch. So a batch can end early
  * (OPTION_PARTLY), and the caller sends the rest in another batch. If it ends before its first
@@ -19,6 +22,7 @@
  * use up the room, because only the room limits the work and growth of commands like XREADGROUP.
  */
 #include "base/limits.h"
+#include "commands/executor/continuation.h"
 #include "commands/executor/fork_notes.h"
 #include "commands/large/uploads.h"
 #include "commands/operations.h"
@@ -37,11 +41,8 @@ static void check_guard(struct store *store, const struct command *command, stru
     }
 }
 
-/* `bytes` has the command as it is encoded in the batch. */
-static void execute(struct store *store, const struct command *command, struct slice bytes,
-                    struct reply *reply)
+void executor_one(struct store *store, const struct command *command, struct reply *reply)
 {
-    const struct fork_mark before = fork_mark(store);
     if (command->operation == OPERATION_GUARD) {
         check_guard(store, command, reply);
     } else if (operation_is_write(command->operation)) {
@@ -49,7 +50,6 @@ static void execute(struct store *store, const struct command *command, struct s
     } else {
         operation_read(store, command, reply);
     }
-    fork_note(store, &before, bytes, reply);
 }
 
 void batch_add_reply(struct buf *replies, const struct reply *reply)
@@ -143,32 +143,141 @@ static uint64_t own_work(const struct store *store, const struct command *comman
     return is_unlimited ? UINT64_MAX : WORK_OWN_MAX;
 }
 
-/* Whether the batch ends before this command, because the command was rejected only for sharing the
- * reply or a budget with others. `one` is its reply. */
-static bool ends_early(const struct command *batch, const struct reply *one, bool is_alone)
-{
-    return (batch->options & OPTION_PARTLY) != 0 && !is_alone &&
-           (one->status == KV_ERR_REPLY_TOO_LARGE || one->status == KV_ERR_TOO_MUCH_WORK ||
-            reply_lacks_memory(one));
-}
+/* ---- the batch ---- */
+
+enum { SMALL_REPLY_SIZE = 64 };
+
+/* A batch that is being executed. */
+struct run {
+    struct store *store;
+    const struct command *batch;
+    struct reader commands; /* those that are not executed yet */
+    uint64_t left;          /* their number */
+    size_t room;            /* for all replies */
+    uint64_t noted_max;
+    bool is_alone;
+    bool may_end_early;
+    enum reply_mode mode; /* REPLIES_DISCARDED after a continuation has taken over */
+    struct tally tally;
+};
 
 /* Whether the reply to this command becomes that of the whole batch. Either nothing was executed
  * before it, or the caller undoes that. */
 static bool fails_batch(const struct store *store, const struct reply *one)
 {
-    const bool has_savepoint = store->map.keeps_old_root;
-    return store->notes == NULL &&
-           (reply_lacks_memory(one) || (one->status == KV_ERR_TOO_MUCH_WORK && has_savepoint));
+    const bool is_limit = one->status == KV_ERR_TOO_MUCH_WORK ||
+                          (one->status == KV_ERR_REPLY_TOO_LARGE && executor_has_work_limit(store));
+    return store->notes == NULL && (reply_lacks_memory(one) || (is_limit && store->can_undo));
 }
 
-/* ---- the batch ---- */
+/* `bytes` has the command as it is encoded in the batch. */
+static inline void execute(const struct run *run, const struct command *command, struct slice bytes,
+                           struct reply *reply)
+{
+    struct store *store = run->store;
+    store->work.own = own_work(store, command);
+    if (store->work.noted > run->noted_max && command_is_call(command->operation)) {
+        reply->status = KV_ERR_TOO_MUCH_WORK;
+        return;
+    }
+    if (run->mode == REPLIES_DISCARDED) {
+        executor_discarded(store, command, reply);
+        return;
+    }
+    if (run->mode == REPLIES_BOUNDED) {
+        store->room = run->room - store->replies.size - run->left * BATCH_EMPTY_REPLY_SIZE;
+    } else if (store->replies.size > run->room && command->operation != OPERATION_GUARD) {
+        reply->status = KV_ERR_REPLY_TOO_LARGE; /* EXEC needs its guards' replies immediately. */
+        return;
+    }
+    const struct fork_mark before = fork_mark(store);
+    executor_one(store, command, reply);
+    fork_note(store, &before, bytes, reply);
+}
+
+/* Executes commands until one ends the batch or needs a continuation, and returns its reply. That
+ * command remains in run->commands. */
+static struct reply execute_all(struct run *run)
+{
+    struct store *store = run->store;
+    const bool discards = run->mode == REPLIES_DISCARDED;
+    struct buf *replies = run->batch->session == 0 && !discards ? &store->replies : NULL;
+    struct command command;
+    for (const uint8_t *from = run->commands.at; command_next(&run->commands, &command);
+         from = run->commands.at) {
+        const struct slice bytes = slice_of(from, (size_t)(run->commands.at - from));
+        struct reply one = {0};
+        execute(run, &command, bytes, &one);
+        if (one.status != 0) {
+            if ((run->may_end_early && reply_exceeds_limit(&one)) || fails_batch(store, &one) ||
+                (run->mode == REPLIES_STREAMED && one.status == KV_ERR_REPLY_TOO_LARGE)) {
+                run->commands = reader_of(slice_of(from, bytes.size + run->commands.left));
+                return one;
+            }
+            if (one.status == KV_ERR_REPLY_TOO_LARGE && command_is_call(command.operation)) {
+                work_budget_note(&store->work, store->room * WORK_REPLY_BYTE);
+            }
+        }
+        if (replies != NULL) {
+            batch_add_reply(replies, &one);
+        } else if (!discards) {
+            tally_add(&run->tally, command.operation, &one);
+            run->room -= executor_has_budget(store) ? BATCH_EMPTY_REPLY_SIZE + one.data.size : 0;
+        }
+        const bool fails = command.operation == OPERATION_GUARD && one.status != 0;
+        run->left -= 1 + (fails ? batch_skip(&command, &run->commands, replies) : 0);
+    }
+    return (struct reply){0};
+}
+
+/* Leaves the remaining replies to a continuation. A log entry still has to apply its writes. */
+static void continue_batch(struct run *run, struct reply *reply)
+{
+    const bool is_logged = run->batch->operation == OPERATION_BATCH;
+    const uint64_t number =
+        continuation_begin(run->store, slice_of(run->commands.at, run->commands.left), is_logged);
+    run->mode = REPLIES_DISCARDED;
+    const struct reply failure = is_logged ? execute_all(run) : (struct reply){0};
+    if (failure.status != 0) {
+        *reply = failure;
+    } else {
+        continuation_refer(run->store, number, reply);
+    }
+}
+
+static struct run begin(struct store *store, const struct command *batch)
+{
+    struct run run = {.store = store,
+                      .batch = batch,
+                      .commands = reader_of(batch->commands),
+                      .room = store->room,
+                      .noted_max = noted_work_max(store, batch)};
+    run.left = reader_count_sized(run.commands);
+    run.is_alone = run.left == 1;
+    run.may_end_early = (batch->options & OPTION_PARTLY) != 0 && !run.is_alone;
+    run.mode = run.may_end_early ? REPLIES_BOUNDED : store->budget.replies;
+    store->work.noted = 0;
+    store->work.shared = shared_work(store, batch, run.is_alone);
+    if (batch->operation != OPERATION_BATCH || run.may_end_early) {
+        return run;
+    }
+    if (run.mode == REPLIES_STREAMED) {
+        run.room += run.left * SMALL_REPLY_SIZE; /* That is cheaper than executing writes twice. */
+    }
+    if (executor_has_work_limit(store) && !store->can_undo && store->notes == NULL &&
+        !run.is_alone) {
+        /* A few light commands cannot take long, and must not stop halfway. */
+        store->work.shared = UINT64_MAX;
+        run.noted_max = UINT64_MAX;
+    }
+    return run;
+}
 
 void batch_execute(struct store *store, const struct command *batch, struct reply *reply)
 {
-    const bool discards = store->budget.replies == REPLIES_DISCARDED;
-    size_t room = discards ? INT32_MAX : store->room;
-    uint64_t left = reader_count_sized(reader_of(batch->commands));
-    if (left * BATCH_EMPTY_REPLY_SIZE > room) {
+    struct run run = begin(store, batch);
+    const uint64_t count = run.left;
+    if (run.mode == REPLIES_BOUNDED && count * BATCH_EMPTY_REPLY_SIZE > run.room) {
         reply->status = KV_ERR_REPLY_TOO_LARGE;
         return;
     }
@@ -179,51 +288,18 @@ void batch_execute(struct store *store, const struct command *batch, struct repl
     }
     buf_clear(&store->replies);
     buf_shrink(&store->replies, FRAME_SIZE_MAX);
-    struct reader commands = reader_of(batch->commands);
-    struct command command;
-    struct tally tally = {0};
-    struct buf *replies = batch->session == 0 && !discards ? &store->replies : NULL;
-    const bool is_alone = left == 1;
-    const uint64_t noted_max = noted_work_max(store, batch);
-    store->work.noted = 0;
-    store->work.shared = shared_work(store, batch, is_alone);
-    for (const uint8_t *from = commands.at; command_next(&commands, &command); from = commands.at) {
-        struct reply one = {0};
-        store->room = room - store->replies.size - left * BATCH_EMPTY_REPLY_SIZE;
-        store->work.own = own_work(store, &command);
-        if (store->work.noted > noted_max && command_is_call(command.operation)) {
-            one.status = KV_ERR_TOO_MUCH_WORK;
-        } else {
-            execute(store, &command, slice_of(from, (size_t)(commands.at - from)), &one);
-        }
-        if (one.status != 0) {
-            if (ends_early(batch, &one, is_alone)) {
-                break;
-            }
-            if (fails_batch(store, &one)) {
-                *reply = one;
-                return;
-            }
-            if (one.status == KV_ERR_REPLY_TOO_LARGE && command_is_call(command.operation)) {
-                work_budget_note(&store->work, store->room * WORK_REPLY_BYTE);
-            }
-        }
-        tally_add(&tally, command.operation, &one);
-        if (replies != NULL) {
-            batch_add_reply(replies, &one);
-        } else if (executor_has_budget(store) && !discards) {
-            room -= BATCH_EMPTY_REPLY_SIZE + one.data.size;
-        }
-        const bool fails = command.operation == OPERATION_GUARD && one.status != 0;
-        const uint64_t count = 1 + (fails ? batch_skip(&command, &commands, replies) : 0);
-        reply->count += count;
-        left -= count;
+    const struct reply last = execute_all(&run);
+    CHECK(run.mode != REPLIES_BOUNDED || store->replies.size <= run.room);
+    if (run.mode == REPLIES_STREAMED && executor_must_continue(store, &last)) {
+        reply->count = count;
+        continue_batch(&run, reply);
+    } else if (last.status != 0 && !run.may_end_early) {
+        *reply = last;
+    } else if (batch->session != 0) {
+        tally_reply(&run.tally, store->map.applied, reply);
+    } else {
+        reply->count = count - run.left;
+        reply->revision = store->map.applied;
+        reply->data = buf_slice(&store->replies);
     }
-    CHECK(store->replies.size <= room);
-    if (batch->session != 0) {
-        tally_reply(&tally, store->map.applied, reply);
-        return;
-    }
-    reply->revision = store->map.applied;
-    reply->data = buf_slice(&store->replies);
 }

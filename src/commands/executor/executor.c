@@ -5,6 +5,8 @@
 #include "commands/admin/follow.h"
 #include "commands/call.h"
 #include "commands/effects/effects.h"
+#include "commands/executor/continuation.h"
+#include "commands/executor/drain.h"
 #include "commands/executor/fork_notes.h"
 #include "commands/internal_call.h"
 #include "commands/large/uploads.h"
@@ -21,8 +23,9 @@ enum {
     SHORT_GROWTH = 2 * COMMAND_SIZE_MAX,
     /* A transaction with at most this many light commands gets no savepoint. */
     LIGHT_COUNT_MAX = LIMIT(256, 0),
-    FREED_NODES = 64,       /* garbage nodes freed between two pause points */
-    FREED_WORK = 20 * 1000, /* the work of freeing them */
+    RESERVED_SCRATCH = 8 * 1024 * 1024, /* bytes that a read may use even if memory is full */
+    FREED_NODES = 64,                   /* garbage nodes freed between two pause points */
+    FREED_WORK = 20 * 1000,             /* the work of freeing them */
 };
 
 /* ---- kinds of commands ---- */
@@ -79,6 +82,38 @@ static bool may_exceed_budget(const struct store *store, const struct command *t
     return false;
 }
 
+/* Whether the replies of a transaction could exceed a room that limits it as a whole. */
+static bool may_exceed_room(const struct store *store, const struct command *transaction)
+{
+    if (!executor_has_work_limit(store) || store->budget.replies != REPLIES_BOUNDED) {
+        return false;
+    }
+    struct reader commands = reader_of(transaction->commands);
+    for (struct command one; command_next(&commands, &one);) {
+        const bool has_data =
+            one.operation == OPERATION_CALL || one.operation == OPERATION_ADD_FLOAT ||
+            (one.options & OPTION_RETURN) != 0 || !operation_is_write(one.operation);
+        if (has_data && one.operation != OPERATION_GUARD) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Whether a call may find out that its reply is too large after it has changed something. */
+static bool may_overflow(const struct store *store, const struct command *call)
+{
+    return store->room < SHORT_ROOM ||
+           ((call->number == XCLAIM_NUMBER || call->number == XAUTOCLAIM_NUMBER) &&
+            !reply_may_be_cut(store));
+}
+
+bool reply_exceeds_limit(const struct reply *reply)
+{
+    return reply->status == KV_ERR_REPLY_TOO_LARGE || reply->status == KV_ERR_TOO_MUCH_WORK ||
+           reply_lacks_memory(reply);
+}
+
 /* ---- memory ---- */
 
 /* Returns the weight of the state, with what it has replaced but cannot free yet. */
@@ -123,8 +158,7 @@ size_t executor_large_room(const struct store *store, size_t request_size)
     return room < LOCAL_REPLY_SIZE_MAX ? (size_t)room : LOCAL_REPLY_SIZE_MAX;
 }
 
-/* Frees what a refused entry has built, because the next one may use the same budget again. */
-static void free_garbage(struct map *map)
+void executor_free_garbage(struct map *map)
 {
     while (!map_lazy_free_step(map, FREED_NODES)) {
         pause_point(FREED_WORK);
@@ -165,7 +199,7 @@ static void write_and_check(struct store *store, const struct command *command, 
     const bool is_undone_whole = store->map.keeps_old_root;
     const bool is_near_ceiling =
         may_grow && !is_undone_whole && is_heavy(command) && growth_left(store) < SHORT_GROWTH;
-    if (is_near_ceiling || (command->operation == OPERATION_CALL && store->room < SHORT_ROOM)) {
+    if (is_near_ceiling || (command->operation == OPERATION_CALL && may_overflow(store, command))) {
         write_with_savepoint(store, command, is_near_ceiling, reply);
     } else {
         operation_write(store, command, reply);
@@ -216,8 +250,12 @@ write_without_large_reply(struct store *store, const struct command *command, st
 {
     const size_t room = store->room;
     const uint64_t first_loan = store->loans != NULL ? store->loans->next_number : 0;
-    store->room = LOCAL_REPLY_SIZE_MAX;
+    struct drain *outer = store->drain;
+    struct drain discard = {.kind = DRAIN_DISCARD};
+    store->drain = executor_has_work_limit(store) ? &discard : NULL;
+    store->room = executor_has_work_limit(store) ? DRAIN_ROOM : LOCAL_REPLY_SIZE_MAX;
     write_with_effects(store, command, reply);
+    store->drain = outer;
     store->room = room;
     const bool is_large = reply->data.size > FOLLOWED_REPLY_SIZE_MAX || reply->has_loans;
     if (reply->status == 0 && is_large && reply->data.data[0] != VALUE_ERROR) {
@@ -244,6 +282,54 @@ void executor_write(struct store *store, const struct command *command, struct r
     }
 }
 
+/* ---- large replies ---- */
+
+void executor_drained(struct store *store, const struct command *command, struct drain *drain,
+                      struct reply *reply)
+{
+    const size_t room = store->room;
+    store->room = DRAIN_ROOM;
+    store->drain = drain;
+    executor_one(store, command, reply);
+    store->drain = NULL;
+    store->room = room;
+}
+
+void executor_discarded(struct store *store, const struct command *command, struct reply *reply)
+{
+    const bool is_read = !operation_is_write(command->operation);
+    struct drain drain = {.kind = is_read ? DRAIN_PROBE : DRAIN_DISCARD};
+    struct loans *loans = store->loans;
+    store->loans = NULL;
+    store->scratch_max = is_read ? least(growth_left(store), DRAIN_ROOM) + RESERVED_SCRATCH : 0;
+    executor_drained(store, command, &drain, reply);
+    store->scratch_max = 0;
+    store->lacks_scratch = false;
+    store->loans = loans;
+    const bool is_probed = is_read && drain.has_overflowed;
+    *reply = (struct reply){.status = is_probed ? 0 : reply->status,
+                            .revision = reply->revision,
+                            .count = reply->count};
+}
+
+void executor_continue(struct store *store, const struct command *command, struct reply *reply)
+{
+    const bool is_write = operation_is_write(command->operation);
+    struct buf encoded = {0};
+    command_encode_into_batch(command, &encoded);
+    buf_clear(&store->replies);
+    const uint64_t number = continuation_begin(store, buf_slice(&encoded), is_write);
+    buf_done(&encoded);
+    *reply = (struct reply){0};
+    if (is_write) {
+        store->work.shared = executor_single_work(store);
+        executor_discarded(store, command, reply);
+    }
+    if (!reply_exceeds_limit(reply)) {
+        continuation_refer(store, number, reply);
+    }
+}
+
 /* ---- entries ---- */
 
 uint64_t executor_single_work(const struct store *store)
@@ -259,16 +345,22 @@ uint64_t executor_single_work(const struct store *store)
 static __attribute__((noinline)) void
 run_transaction(struct store *store, const struct command *batch, struct reply *reply)
 {
+    const bool limits_growth = may_exceed_budget(store, batch);
+    if (!limits_growth && !may_exceed_room(store, batch)) {
+        batch_execute(store, batch, reply);
+        return;
+    }
     struct savepoint savepoint;
     store->weight_before = map_weight(&store->map);
     store->map.allocated = 0;
-    store->map.keeps_old_root = true;
+    store->map.keeps_old_root = limits_growth;
+    store->can_undo = true;
     savepoint_begin(&savepoint, &store->map);
     if (store->effects != NULL) {
         effects_begin_transaction(store);
     }
     batch_execute(store, batch, reply);
-    if (reply_lacks_memory(reply) || reply->status == KV_ERR_TOO_MUCH_WORK) {
+    if (reply_exceeds_limit(reply)) {
         savepoint_rollback(&savepoint, &store->map);
         if (store->effects != NULL) {
             effects_roll_back(store);
@@ -277,6 +369,7 @@ run_transaction(struct store *store, const struct command *batch, struct reply *
         savepoint_release(&savepoint, &store->map);
     }
     store->map.keeps_old_root = false;
+    store->can_undo = false;
 }
 
 /* Executes a call of etcd with its uploaded request in place. The upload is gone afterwards. */
@@ -311,17 +404,25 @@ void executor_run(struct store *store, const struct command *command, struct rep
         }
         if (command_is_internal(command) && internal_call_of(command).upload.size > 0) {
             run_uploaded_etcd_call(store, command, reply);
+        } else if (store->budget.replies == REPLIES_DISCARDED) {
+            executor_discarded(store, command, reply);
         } else {
             executor_write(store, command, reply);
         }
+        if (executor_must_continue(store, reply)) {
+            executor_continue(store, command, reply);
+        }
     } else if (has_budget && (command->options & OPTION_PARTLY) == 0 &&
-               store->budget.replies != REPLIES_DISCARDED && may_exceed_budget(store, command)) {
+               store->budget.replies != REPLIES_DISCARDED) {
         run_transaction(store, command, reply);
     } else {
         batch_execute(store, command, reply);
     }
-    if (reply_lacks_memory(reply) || (has_budget && reply->status == KV_ERR_TOO_MUCH_WORK)) {
-        free_garbage(&store->map);
+    if (reply->status != 0 && has_budget && reply_exceeds_limit(reply)) {
+        if (store->loans != NULL) {
+            loans_end_from(store->loans, store->loans->first_number);
+        }
+        executor_free_garbage(&store->map); /* The next entry may use the same budget again. */
     }
 }
 

@@ -3,15 +3,18 @@
  * a check. Every decision depends only on the state and the entry, so all servers agree.
  *
  *     limit     amount                               beyond it
- *     reply     store->room                          KV_ERR_REPLY_TOO_LARGE for that command
+ *     reply     store->room                          KV_ERR_REPLY_TOO_LARGE, unless the reply is
+ *                                                    streamed (continuation.h) or discarded
  *     work      work_budget.h                        KV_ERR_TOO_MUCH_WORK
  *     memory    the entry's struct entry_budget     KV_ERR_FULL; in a cache that can make room,
  *                                                    KV_ERR_BUSY, and the client's server retries
  *
- *     form of the entry    what exceeding the work or memory budget does
+ *     form of the entry    what exceeding a limit does
  *     single command       it has no effect
  *     pipeline             it ends before that command, and the rest is sent again
  *     transaction          none of its commands has an effect
+ *
+ * Below LEVEL_WORK, a reply that is too large fails only its own command in a transaction.
  *
  * The memory budget is a ceiling for the weight of the whole state (map_weight), not an amount for
  * one entry. So it also covers the entries that were in flight when the leader chose it.
@@ -35,6 +38,34 @@ void executor_run(struct store *store, const struct command *command, struct rep
 
 /* Executes one write, which is no batch, within the limits that `store` has now. */
 void executor_write(struct store *store, const struct command *command, struct reply *reply);
+
+/* The same for any command of a batch: a write, a read or a guard. */
+void executor_one(struct store *store, const struct command *command, struct reply *reply);
+
+/* The same with a drain in place of the limit on the reply's size. */
+void executor_drained(struct store *store, const struct command *command, struct drain *drain,
+                      struct reply *reply);
+
+/* The same for a command whose reply is not needed. A read only finds out whether it exceeds a
+ * limit. The reply has no data. */
+void executor_discarded(struct store *store, const struct command *command, struct reply *reply);
+
+/* Whether a command has failed only because its reply has to be streamed. */
+static inline bool executor_must_continue(const struct store *store, const struct reply *reply)
+{
+    return reply->status == KV_ERR_REPLY_TOO_LARGE && store->budget.replies == REPLIES_STREAMED &&
+           !store->lacks_scratch;
+}
+
+/* Makes a continuation for such a command, which is not in a batch. Executes it if it is a write.
+ */
+void executor_continue(struct store *store, const struct command *command, struct reply *reply);
+
+/* Frees the map's deleted trees now, with pause points. */
+void executor_free_garbage(struct map *map);
+
+/* Whether the reply says that the command has exceeded one of the executor's limits. */
+bool reply_exceeds_limit(const struct reply *reply);
 
 /* Returns the work that a single command may do on this state. */
 uint64_t executor_single_work(const struct store *store);

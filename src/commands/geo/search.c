@@ -372,14 +372,14 @@ static void execute(struct store *store, struct search *search, struct reply *re
 {
     const bool stores = search->destination.data != NULL;
     struct collection set = collection_new(TYPE_SORTED_SET);
-    const size_t at = stores ? 0 : reply_put_many(&store->page, VALUE_ARRAY, 0);
+    const size_t at = stores ? 0 : reply_open(store, VALUE_ARRAY);
     uint64_t count = 0;
     if (elements_count(&search->source.elements) > 0) {
         count = (search->order == ORDER_NONE ? add_unsorted : add_sorted)(
             store, search, stores ? &set : NULL, reply);
     }
     if (!stores) {
-        reply_set_count(&store->page, at, count);
+        reply_close(store, at, count);
         (void)(reply->status == 0 && result_fits(store, reply));
     } else if (reply->status == 0) {
         store_sorted_set(store, search->destination, &set);

@@ -4,6 +4,7 @@
 #include "base/memory.h"
 #include "commands/call.h"
 #include "commands/dump/load.h"
+#include "commands/executor/drain.h"
 #include "commands/executor/fork_notes.h"
 #include "commands/large/uploads.h"
 #include "commands/stream/stream_commands.h"
@@ -219,6 +220,9 @@ bool lend_or_copy(struct store *store, const struct string_value *string)
     if (!store->elements_may_lend && page->size + sizeof(uint32_t) + string->size <= store->room) {
         buf_put_u32(page, (uint32_t)string->size);
         string_value_read(string, 0, string->size, buf_extend(page, string->size));
+    } else if (store->drain != NULL) {
+        store->room = 0;
+        store->drain->has_stopped = true;
     } else if (page->size <= store->room) {
         (void)buf_extend(page, store->room + 1 - page->size); /* Nobody reads these bytes. */
     }

@@ -1,6 +1,7 @@
 #include "commands/large/loans.h"
 
 #include "base/memory.h"
+#include "commands/executor/continuation.h"
 #include "rdb/crc64.h"
 #include "rdb/write.h"
 
@@ -18,6 +19,7 @@ struct lent {
     struct string_value string;
     size_t from;
     size_t size;
+    struct continuation *continuation; /* in place of a string; or NULL */
 };
 
 void loan_encode(const struct loan *loan, struct buf *out)
@@ -56,6 +58,7 @@ static void end(struct loans *loans, struct lent *lent)
     list_remove(&lent->link);
     hash_table_remove(&loans->numbers, &lent->by_number);
     string_value_drop(&lent->string, &loans->garbage);
+    continuation_free(lent->continuation, &loans->garbage);
     free(lent);
 }
 
@@ -73,6 +76,13 @@ void loans_done(struct loans *loans)
     (void)elements_free_step(&loans->garbage, &nodes);
 }
 
+static void insert(struct loans *loans, struct lent *lent, uint64_t number)
+{
+    hash_table_insert(&loans->numbers, &lent->by_number, number);
+    list_init(&lent->link);
+    list_push(&loans->lent, &lent->link);
+}
+
 struct loan loans_add(struct loans *loans, const struct string_value *string, size_t from,
                       size_t size)
 {
@@ -82,9 +92,7 @@ struct loan loans_add(struct loans *loans, const struct string_value *string, si
     struct lent *lent = memory_new(1, sizeof *lent);
     *lent = (struct lent){.string = string_value_copy(string), .from = from, .size = size};
     const uint64_t number = loans->next_number++;
-    hash_table_insert(&loans->numbers, &lent->by_number, number);
-    list_init(&lent->link);
-    list_push(&loans->lent, &lent->link);
+    insert(loans, lent, number);
     return (struct loan){.server = loans->server, .number = number, .size = (uint32_t)size};
 }
 
@@ -92,6 +100,42 @@ static struct lent *find(const struct loans *loans, uint64_t number)
 {
     struct hash_node *found = hash_table_find(&loans->numbers, number);
     return found == NULL ? NULL : CONTAINER_OF(found, struct lent, by_number);
+}
+
+uint64_t loans_add_continuation(struct loans *loans, struct continuation *continuation)
+{
+    struct lent *lent = memory_new(1, sizeof *lent);
+    const uint64_t number = loans->next_number++;
+    lent->continuation = continuation;
+    insert(loans, lent, number);
+    return number;
+}
+
+struct continuation *loans_take_continuation(struct loans *loans, uint64_t number)
+{
+    struct lent *lent = find(loans, number);
+    struct continuation *continuation = lent == NULL ? NULL : lent->continuation;
+    if (continuation != NULL) {
+        lent->continuation = NULL;
+        end(loans, lent);
+    }
+    return continuation;
+}
+
+void loans_split(struct loans *loans, struct loans *to)
+{
+    loans_init(to);
+    to->server = loans->server;
+    to->next_number = loans->next_number;
+    for (uint64_t number = loans->first_number; number < to->next_number; number++) {
+        struct lent *lent = find(loans, number);
+        if (lent != NULL) {
+            list_remove(&lent->link);
+            hash_table_remove(&loans->numbers, &lent->by_number);
+            insert(to, lent, number);
+        }
+    }
+    loans->first_number = loans->next_number;
 }
 
 bool loans_read(struct loans *loans, uint64_t number, size_t offset, size_t size, struct buf *out)

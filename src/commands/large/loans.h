@@ -16,6 +16,8 @@
 #include "base/list.h"
 #include "values/string_value.h"
 
+struct continuation;
+
 enum { LOAN_SIZE = 21, LOAN_SECONDS = 15 };
 
 /* What the client gets. */
@@ -39,7 +41,8 @@ bool loan_decode(struct slice bytes, struct loan *ret_loan);
 struct loans {
     uint64_t server;
     uint64_t next_number;
-    struct list lent; /* in the order of their numbers */
+    uint64_t first_number; /* of the request that is being executed */
+    struct list lent;      /* in the order of their numbers */
     struct hash_table numbers;
     uint64_t aged_ms; /* when they last became a second older */
     struct elements_garbage garbage;
@@ -51,6 +54,14 @@ void loans_done(struct loans *loans);
 /* Lends `size` bytes of a string, from `from` on. With NULL for `loans` nobody can read them. */
 struct loan loans_add(struct loans *loans, const struct string_value *string, size_t from,
                       size_t size);
+
+/* Keeps a continuation (executor/continuation.h) like a loan, and returns its number. */
+uint64_t loans_add_continuation(struct loans *loans, struct continuation *continuation);
+/* Hands it over to the caller. Returns NULL if it has ended. */
+struct continuation *loans_take_continuation(struct loans *loans, uint64_t number);
+
+/* Initializes `to`, and moves the loans from `first_number` on there. */
+void loans_split(struct loans *loans, struct loans *to);
 
 /* Appends `size` bytes of a loan, from `offset` on. Returns false if the loan has ended, or does
  * not have these bytes. Takes NULL for `loans`. */

@@ -75,7 +75,7 @@ static void pop(struct store *store, struct collection *list, enum list_end end,
         return;
     }
     walk_from(list, end, &walk);
-    for (uint64_t i = 0; i < count && !reply_is_too_large(store); i++) {
+    for (uint64_t i = 0; i < count && !reply_is_finished(store); i++) {
         CHECK(elements_walk_next(&walk, &element));
         put_element_value(store, list_element_value(&element));
     }

@@ -365,7 +365,7 @@ void execute_lpos(struct store *store, struct reader *arguments, struct reply *r
     if (options.compared_max > 0) {
         search.left_max = (uint64_t)options.compared_max;
     }
-    const size_t at = options.count < 0 ? 0 : reply_put_many(&store->page, VALUE_ARRAY, 0);
+    const size_t at = options.count < 0 ? 0 : reply_open(store, VALUE_ARRAY);
     int64_t found = 0;
     int64_t matches = 0;
     while ((options.count == 0 || found < llabs(options.count)) && !reply_is_too_large(store) &&
@@ -377,7 +377,7 @@ void execute_lpos(struct store *store, struct reader *arguments, struct reply *r
         }
     }
     if (options.count >= 0) {
-        reply_set_count(&store->page, at, (size_t)found);
+        reply_close(store, at, (size_t)found);
     } else if (found == 0) {
         reply_put_null(&store->page);
     }

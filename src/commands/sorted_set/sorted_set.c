@@ -305,14 +305,12 @@ static void execute_zscore(struct store *store, struct reader *arguments, struct
 static void execute_zmscore(struct store *store, struct reader *arguments, struct reply *reply)
 {
     struct collection set;
-    size_t count = 0;
     (void)reply;
     if (read_collection(store, reader_sized(arguments), TYPE_SORTED_SET, &set)) {
-        const size_t at = reply_put_many(&store->page, VALUE_ARRAY, 0);
-        for (; arguments->left > 0 && !reply_is_too_large(store); count++) {
+        (void)reply_put_many(&store->page, VALUE_ARRAY, reader_count_sized(*arguments));
+        while (arguments->left > 0 && !reply_is_too_large(store)) {
             put_score(store, &set, reader_sized(arguments));
         }
-        reply_set_count(&store->page, at, count);
     }
 }
 

@@ -220,8 +220,8 @@ static int compare_scores(const void *a, const void *b, void *context)
 }
 
 /* Sorts the members, unless their reply is too large. Returns false then. */
-static bool sort_result(const struct store *store, struct combination *combination,
-                        size_t extra_size, struct sorter *sorter)
+static bool sort_result(struct store *store, struct combination *combination, size_t extra_size,
+                        struct sorter *sorter)
 {
     struct scored_member member;
     size_t size = 0;
@@ -248,7 +248,7 @@ static void put_result(struct store *store, struct algebra *algebra, struct repl
         const struct sorted_member *member;
         (void)reply_put_many(&store->page, algebra->with_scores ? VALUE_PAIRS : VALUE_ARRAY,
                              sorter.count);
-        while ((member = sorter_next(&sorter)) != NULL) {
+        while (!reply_is_too_large(store) && (member = sorter_next(&sorter)) != NULL) {
             reply_put_bytes(&store->page, member_of(member));
             if (algebra->with_scores) {
                 reply_put_double(&store->page, member->score);

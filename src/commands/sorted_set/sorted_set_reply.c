@@ -27,7 +27,7 @@ void put_rank_range(struct store *store, const struct collection *set,
     struct element element;
     elements_walk_begin(&set->elements, range->is_reverse ? range->end : range->first,
                         range->is_reverse, &walk);
-    for (uint64_t left = rank_range_count(range); left > 0 && !reply_is_too_large(store); left--) {
+    for (uint64_t left = rank_range_count(range); left > 0 && !reply_is_finished(store); left--) {
         CHECK(elements_walk_next(&walk, &element));
         put(store, &element);
     }

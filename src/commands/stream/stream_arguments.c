@@ -301,7 +301,7 @@ uint64_t put_entries(struct store *store, const struct stream *stream, struct st
     struct stream_walk walk;
     struct stream_entry entry;
     uint64_t put = 0;
-    const size_t at = reply_put_many(&store->page, VALUE_ARRAY, 0);
+    const size_t at = reply_open(store, VALUE_ARRAY);
     stream_walk_begin(stream, is_backward ? to : from, is_backward, &walk);
     while ((count == 0 || put < count) && !reply_is_too_large(store) &&
            stream_walk_next(&walk, &entry) && stream_id_compare(entry.id, from) >= 0 &&
@@ -309,6 +309,6 @@ uint64_t put_entries(struct store *store, const struct stream *stream, struct st
         put_entry_reply(store, stream, &entry);
         put++;
     }
-    reply_set_count(&store->page, at, put);
+    reply_close(store, at, put);
     return put;
 }

@@ -23,6 +23,7 @@ struct claims {
     uint64_t min_idle_ms;
     bool has_only_ids;  /* JUSTID */
     bool is_full;       /* The reply has no room for another entry. */
+    bool is_dry_run;    /* XAUTOCLAIM only looks for the id at which it will stop. */
     bool has_changed;   /* the stream */
     uint64_t count;     /* entries that are taken over */
     struct buf removed; /* struct stream_id: pending entries that were deleted */
@@ -66,6 +67,10 @@ static bool claims_fit(struct store *store, const struct claims *claims, uint64_
  * entries. If not, removes that again. */
 static bool has_room(struct store *store, struct claims *claims, size_t size)
 {
+    if (!reply_may_be_cut(store)) {
+        claims->is_full = reply_is_too_large(store); /* The executor undoes the command. */
+        return !claims->is_full;
+    }
     const size_t ids = claims->removed.size / sizeof(struct stream_id) + 2;
     claims->is_full = store->page.size + ids * ID_REPLY_SIZE > store->room;
     if (claims->is_full) {
@@ -246,13 +251,13 @@ static void claim(struct store *store, struct reader *arguments, struct claims *
         claims->has_changed = true;
     }
     event_rename(&store->map, NULL);
-    const size_t at = reply_put_many(&store->page, VALUE_ARRAY, 0);
+    const size_t at = reply_open(store, VALUE_ARRAY);
     while (ids.left > 0 && !claims->is_full) {
         struct stream_id id = {0};
         (void)parse_id_text(reader_sized(&ids), 0, &id);
         claim_one(store, claims, &options, id);
     }
-    reply_set_count(&store->page, at, claims->count);
+    reply_close(store, at, claims->count);
     finish(store, claims, reply);
 }
 
@@ -273,7 +278,7 @@ void execute_xclaim(struct store *store, struct reader *arguments, struct reply 
 
 enum {
     LOOKED_AT_PER_ENTRY = 10,        /* pending entries to look at for each one to return */
-    CLAIMED_MAX = LIMIT(10000, 200), /* entries of one call; the next one goes on */
+    CLAIMED_MAX = LIMIT(10000, 200), /* entries of one call whose reply may be cut */
 };
 
 /* Reads the arguments behind the consumer. */
@@ -310,9 +315,13 @@ static bool parse_autoclaim(struct store *store, struct reader *arguments, struc
 static bool claim_idle(struct store *store, struct claims *claims, struct stream_pending *pending)
 {
     struct stream_entry entry;
+    const bool is_idle = idle_ms(store->map.time_ms, pending->delivered_ms) >= claims->min_idle_ms;
+    if (claims->is_dry_run) {
+        return is_idle || !stream_find(&claims->stream, pending->id, &entry);
+    }
     if (!stream_find(&claims->stream, pending->id, &entry)) {
         remove_deleted(store, claims, pending);
-    } else if (idle_ms(store->map.time_ms, pending->delivered_ms) >= claims->min_idle_ms) {
+    } else if (is_idle) {
         pending->delivered_ms = store->map.time_ms;
         if (!claims->has_only_ids) {
             pending->deliveries = one_more_delivery(store, pending->deliveries);
@@ -331,7 +340,6 @@ static struct stream_id claim_from(struct store *store, struct claims *claims,
 {
     struct record_range range = pending_of(&claims->stream, &claims->group, 0, from);
     struct stream_pending pending;
-    count = count < CLAIMED_MAX ? count : CLAIMED_MAX;
     uint64_t attempts = count * LOOKED_AT_PER_ENTRY;
     while (attempts > 0 && count > 0 &&
            next_pending(&claims->stream, &claims->group, &range, &pending)) {
@@ -353,15 +361,8 @@ static struct stream_id claim_from(struct store *store, struct claims *claims,
                                                                            : STREAM_ID_ZERO;
 }
 
-/* `taken` is the array of the entries, as it stands in the reply. */
-static void put_autoclaim_reply(struct store *store, const struct claims *claims,
-                                struct stream_id next, struct slice taken)
+static void put_removed(struct store *store, const struct buf *removed)
 {
-    buf_clear(&store->page);
-    (void)reply_put_many(&store->page, VALUE_ARRAY, 3);
-    put_id(store, next);
-    buf_append_slice(&store->page, taken);
-    const struct buf *removed = &claims->removed;
     (void)reply_put_many(&store->page, VALUE_ARRAY, removed->size / sizeof(struct stream_id));
     for (size_t i = 0; i < removed->size; i += sizeof(struct stream_id)) {
         struct stream_id id;
@@ -370,15 +371,41 @@ static void put_autoclaim_reply(struct store *store, const struct claims *claims
     }
 }
 
+/* `taken` is the array of the entries, as it stands in the reply. */
+static void put_autoclaim_reply(struct store *store, const struct claims *claims,
+                                struct stream_id next, struct slice taken)
+{
+    buf_clear(&store->page);
+    (void)reply_put_many(&store->page, VALUE_ARRAY, 3);
+    put_id(store, next);
+    buf_append_slice(&store->page, taken);
+    put_removed(store, &claims->removed);
+}
+
+/* The next id comes first in the reply, so a dry run finds it. */
 static void autoclaim(struct store *store, struct claims *claims, struct stream_id from,
-                      int64_t count, struct reply *reply)
+                      uint64_t count)
+{
+    (void)reply_put_many(&store->page, VALUE_ARRAY, 3);
+    claims->is_dry_run = true;
+    put_id(store, claim_from(store, claims, from, count));
+    claims->is_dry_run = false;
+    const size_t at = reply_open(store, VALUE_ARRAY);
+    (void)claim_from(store, claims, from, count);
+    reply_close(store, at, claims->count);
+    put_removed(store, &claims->removed);
+}
+
+/* Claims only as many entries as fit the reply. */
+static void autoclaim_cut(struct store *store, struct claims *claims, struct stream_id from,
+                          uint64_t count)
 {
     struct buf taken = {0};
-    event_rename(&store->map, NULL);
     /* The next id comes first, but is known last. So the entries are put first, and moved. */
-    const size_t at = reply_put_many(&store->page, VALUE_ARRAY, 0);
-    const struct stream_id next = claim_from(store, claims, from, (uint64_t)count);
-    reply_set_count(&store->page, at, claims->count);
+    const size_t at = reply_open(store, VALUE_ARRAY);
+    const struct stream_id next =
+        claim_from(store, claims, from, count < CLAIMED_MAX ? count : CLAIMED_MAX);
+    reply_close(store, at, claims->count);
     buf_append_slice(&taken, buf_slice(&store->page));
     put_autoclaim_reply(store, claims, next, buf_slice(&taken));
     if (claims->has_changed && store->page.size > store->room) {
@@ -387,7 +414,6 @@ static void autoclaim(struct store *store, struct claims *claims, struct stream_
         put_autoclaim_reply(store, claims, (struct stream_id){.ms = next.ms}, buf_slice(&taken));
     }
     buf_done(&taken);
-    finish(store, claims, reply);
 }
 
 void execute_xautoclaim(struct store *store, struct reader *arguments, struct reply *reply)
@@ -402,7 +428,10 @@ void execute_xautoclaim(struct store *store, struct reader *arguments, struct re
         open_stream(store, claims.key, &claims.stream) &&
         require_group(store, &claims.stream, claims.key, claims.group_name, &claims.group) &&
         claims_fit(store, &claims, 0, reply)) {
-        autoclaim(store, &claims, from, count, reply);
+        event_rename(&store->map, NULL);
+        (reply_may_be_cut(store) ? autoclaim_cut : autoclaim)(store, &claims, from,
+                                                              (uint64_t)count);
+        finish(store, &claims, reply);
     }
     buf_done(&claims.removed);
 }

@@ -117,6 +117,8 @@ struct stream_message message_of(struct store *store, const struct idempotence *
  * are applied like those of older levels. */
 uint64_t one_more_delivery(const struct store *store, uint64_t deliveries);
 
+enum { XAUTOCLAIM_NUMBER = 1003, XCLAIM_NUMBER = 1004 }; /* of their rows */
+
 /* Whether the row is XREADGROUP, XCLAIM, XAUTOCLAIM or XNACK. These are allowed when memory is
  * full, so that queues can drain, but they add pending entries and consumers. */
 bool row_delivers_entries(const struct command_row *row);

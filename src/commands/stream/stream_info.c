@@ -287,7 +287,7 @@ static void put_pending(struct store *store, const struct stream *stream,
     struct stream_consumer consumer = {0};
     struct stream_pending pending;
     uint64_t count = 0;
-    const size_t at = reply_put_many(&store->page, VALUE_ARRAY, 0);
+    const size_t at = reply_open(store, VALUE_ARRAY);
     if (filter->has_consumer && !consumer_find(stream, group, filter->consumer, &consumer)) {
         return;
     }
@@ -307,7 +307,7 @@ static void put_pending(struct store *store, const struct stream *stream,
         reply_put_integer(&store->page, (int64_t)pending.deliveries);
         count++;
     }
-    reply_set_count(&store->page, at, count);
+    reply_close(store, at, count);
 }
 
 /* Puts the pending entries' number, the first and last id, and how many each consumer has. */
@@ -336,7 +336,7 @@ static void put_summary(struct store *store, const struct stream *stream,
     struct stream_consumer consumer;
     struct slice name;
     size_t count = 0;
-    const size_t at = reply_put_many(&store->page, VALUE_ARRAY, 0);
+    const size_t at = reply_open(store, VALUE_ARRAY);
     while (!reply_is_too_large(store) && next_consumer(&consumers, &name, &consumer)) {
         const uint64_t own = pending_of(stream, group, consumer.number, STREAM_ID_ZERO).count;
         work_budget_note(&store->work, WORK_ELEMENT);
@@ -349,7 +349,7 @@ static void put_summary(struct store *store, const struct stream *stream,
             count++;
         }
     }
-    reply_set_count(&store->page, at, count);
+    reply_close(store, at, count);
 }
 
 void execute_xpending(struct store *store, struct reader *arguments, struct reply *reply)

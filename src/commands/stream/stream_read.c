@@ -2,10 +2,10 @@
  * XREAD and XREADGROUP: the entries of several streams behind given ids.
  *
  * XREADGROUP also notes what it has delivered to which consumer, stream by stream: a client may
- * name one twice. Both commands return as many entries as fit into the reply; clients ask again for
- * the others. So a log entry stays a short step, too. XREADGROUP is allowed when memory is full, so
- * that queues can drain, but it stops before a stream whose pending entries exceed the memory
- * budget.
+ * name one twice. Where the reply cannot be streamed (reply_may_be_cut), both commands return as
+ * many entries as fit, and clients ask again for the others. XREADGROUP is allowed when memory is
+ * full, so that queues can drain, but it stops before a stream whose pending entries exceed the
+ * memory budget.
  */
 #include "commands/stream/stream_commands.h"
 
@@ -16,6 +16,7 @@
 #include "commands/executor/fork_notes.h"
 #include "commands/stream/read_request.h"
 #include "commands/waits.h"
+#include "values/savepoint.h"
 
 #include <stdlib.h>
 
@@ -125,7 +126,7 @@ static bool has_entries(const struct read_request *request, const struct wanted 
 static bool drop_last(struct store *store, size_t size_before, uint64_t count_before)
 {
     const bool is_too_much = reply_is_too_large(store) && count_before > 0;
-    if (is_too_much) {
+    if (is_too_much && reply_may_be_cut(store)) {
         store->page.size = size_before;
         fork_note_cut(store);
     }
@@ -187,14 +188,14 @@ static void put_new(struct store *store, const struct read_request *request,
     struct stream_walk walk;
     struct stream_entry entry;
     struct stream_id from = wanted->after;
-    const size_t at = reply_put_many(&store->page, VALUE_ARRAY, 0);
+    const size_t at = reply_open(store, VALUE_ARRAY);
     bool goes_on = (!request->claims || put_claimed(store, request, wanted, deliveries)) &&
                    stream_id_next(&from);
     stream_walk_begin(&wanted->stream, from, false, &walk);
     while (goes_on && wants_more(request, deliveries) && stream_walk_next(&walk, &entry)) {
         goes_on = put_delivery(store, request, &wanted->stream, &entry, NULL, deliveries);
     }
-    reply_set_count(&store->page, at, deliveries->size / sizeof(struct delivery));
+    reply_close(store, at, deliveries->size / sizeof(struct delivery));
 }
 
 /* Puts the entries behind `after` that are pending for the consumer. */
@@ -206,9 +207,10 @@ static void put_history(struct store *store, const struct read_request *request,
     struct stream_entry entry;
     struct stream_id from = wanted->after;
     uint64_t count = 0;
-    const size_t at = reply_put_many(&store->page, VALUE_ARRAY, 0);
+    const size_t at = reply_open(store, VALUE_ARRAY);
     if (!consumer_find(&wanted->stream, &wanted->group, request->consumer, &consumer) ||
         !stream_id_next(&from)) {
+        reply_close(store, at, 0);
         return;
     }
     struct record_range range = pending_of(&wanted->stream, &wanted->group, consumer.number, from);
@@ -231,7 +233,7 @@ static void put_history(struct store *store, const struct read_request *request,
         }
         count++;
     }
-    reply_set_count(&store->page, at, count);
+    reply_close(store, at, count);
 }
 
 /* ---- delivering to a consumer ---- */
@@ -333,7 +335,7 @@ static void read_streams(struct store *store, struct read_request request, struc
 {
     struct buf deliveries = {0};
     uint64_t count = 0;
-    const size_t at = reply_put_many(&store->page, VALUE_TABLE, 0);
+    const size_t at = reply_open(store, VALUE_TABLE);
     for (size_t i = 0; i < request.streams; i++) {
         struct wanted wanted = {0};
         const size_t size = store->page.size;
@@ -342,7 +344,7 @@ static void read_streams(struct store *store, struct read_request request, struc
             continue;
         }
         if (!put_stream(store, &request, &wanted, &deliveries)) {
-            if (count > 0) {
+            if (count > 0 && reply_may_be_cut(store)) {
                 store->page.size = size;
                 fork_note_cut(store);
             }
@@ -351,7 +353,8 @@ static void read_streams(struct store *store, struct read_request request, struc
         if (request.is_group) {
             const uint64_t growth = delivery_growth(&request, &wanted, &deliveries);
             /* Earlier streams are delivered, unless the executor undoes them with a transaction. */
-            if (growth > growth_left(store) && count > 0 && !store->map.keeps_old_root) {
+            if (growth > growth_left(store) && count > 0 && !store->map.keeps_old_root &&
+                store->drain == NULL) {
                 store->page.size = size;
                 break;
             }
@@ -363,7 +366,7 @@ static void read_streams(struct store *store, struct read_request request, struc
         }
         count++;
     }
-    reply_set_count(&store->page, at, count);
+    reply_close(store, at, count);
     if (result_fits(store, reply) && count == 0) {
         buf_clear(&store->page);
         reply_put_null_array(&store->page);
@@ -385,7 +388,16 @@ void execute_xreadgroup(struct store *store, struct reader *arguments, struct re
     if (read_request_parse(store, arguments, true, &request) &&
         spend_work(store, names_work(store, &request), reply) && check_streams(store, request) &&
         spend_work(store, claim_work(store, request), reply)) {
+        /* A single stream is changed only after its reply is complete. */
+        const bool may_fail_late = request.streams > 1 && !reply_may_be_cut(store);
+        struct savepoint savepoint;
+        if (may_fail_late) {
+            savepoint_begin(&savepoint, &store->map);
+        }
         read_streams(store, request, reply);
+        if (may_fail_late) {
+            (reply->status == 0 ? savepoint_release : savepoint_rollback)(&savepoint, &store->map);
+        }
     }
 }
 

@@ -186,7 +186,7 @@ bool redis_is_drained(const struct kvapp_node *node)
             return false;
         }
     }
-    return true;
+    return list_empty(&front->redis->reply_streams);
 }
 
 void redis_stop(struct kvapp_node *node)

@@ -135,6 +135,7 @@ struct redis_connection {
     struct redis_transaction transaction;
     struct replicas_wait replicas;
     struct large_reply *large_reply;     /* NULL: no reply waits for a large string */
+    struct reply_stream *reply_stream;   /* NULL: no reply is being streamed */
     struct redis_uploads *uploads;       /* NULL: it has no large request */
     struct large_publish *large_publish; /* NULL: it has never published a large message */
     size_t part_size;    /* The simulator sets it, to have small requests uploaded; else 0. */
@@ -194,6 +195,8 @@ struct redis_server {
     struct client_pause pause;
     struct monitors *monitors;
     struct large_replies *large_replies;
+    struct list reply_streams; /* large/reply_stream.h */
+    size_t frozen_reply_count; /* replies of both kinds, which keep frozen trees */
     struct tracking tracking;
     struct kept_parameters kept;
     struct config_write config_write;
@@ -334,7 +337,7 @@ void large_replies_add(struct client_connection *connection, struct slice gaps);
  * it for each request of a batch that the leader would run like a script. */
 bool large_replies_expected(const struct redis_connection *redis);
 
-/* Returns the bytes of deleted strings that stay in a cache's memory for this client's reply. */
+/* Returns the bytes that stay in memory for this client's large reply, such as deleted values. */
 size_t large_replies_memory(const struct client_connection *connection);
 
 /* Removes the gaps behind the first `kept_size` bytes, since no client gets their strings. */

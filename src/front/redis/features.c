@@ -19,6 +19,7 @@ extern const struct redis_feature replicas_feature;
 extern const struct redis_feature slowlog_feature;
 extern const struct redis_feature stats_feature;
 extern const struct redis_feature large_replies_feature;
+extern const struct redis_feature reply_streams_feature;
 extern const struct redis_feature key_touches_feature;
 
 const struct redis_feature *const redis_features[FEATURES_MAX + 1] = {
@@ -40,6 +41,7 @@ const struct redis_feature *const redis_features[FEATURES_MAX + 1] = {
     &slowlog_feature,        /* SLOWLOG and LATENCY */
     &stats_feature,          /* the rates in INFO */
     &large_replies_feature,  /* sends large strings piece by piece */
+    &reply_streams_feature,  /* renders large replies as fast as their clients read */
     &key_touches_feature,    /* what a cache should keep */
 };
 

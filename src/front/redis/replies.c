@@ -3,9 +3,11 @@
  * from as many of the store's replies as the request has commands. Each reply uses the protocol
  * version that the connection spoke when the request came.
  */
+#include "commands/executor/continuation.h"
 #include "front/front.h"
 #include "front/redis/connection.h"
 #include "front/redis/execute.h"
+#include "front/redis/large/reply_stream.h"
 
 /* Requests of a batch that followed each other and ended alike. */
 struct counted {
@@ -21,9 +23,10 @@ struct writing {
     struct store_replies replies; /* Without answered.reply there are none, but this error: */
     int status;
     const char *sentence;
-    uint64_t now_ms;       /* cluster time */
-    struct counted newest; /* These are not in the statistics yet. */
-    struct buf gaps;       /* struct reply_gap */
+    uint64_t now_ms;             /* cluster time */
+    struct counted newest;       /* These are not in the statistics yet. */
+    struct buf gaps;             /* struct reply_gap */
+    struct reply_stream *stream; /* renders the store's replies later; or NULL */
 };
 
 /* ---- statistics ---- */
@@ -67,6 +70,20 @@ static void count_request(struct writing *writing, const struct redis_request *r
 
 /* ---- one reply ---- */
 
+/* Skips the store's replies to a request. */
+static void skip_replies(struct writing *writing, const struct redis_request *request,
+                         const struct resp_writer *writer)
+{
+    const struct reply_form form = {.count = request->form.count};
+    if (writing->stream != NULL && form.count > 0) {
+        reply_stream_add(writing->stream, &form, slice_of(NULL, 0), writer);
+        return;
+    }
+    for (uint32_t i = 0; i < form.count; i++) {
+        (void)store_replies_next(&writing->replies);
+    }
+}
+
 /* Executes a request that has waited for the replies before it. */
 static void put_local(struct writing *writing, const struct redis_request *request,
                       const struct resp_writer *writer)
@@ -79,15 +96,13 @@ static void put_local(struct writing *writing, const struct redis_request *reque
     if (request->kind == REPLY_WATCH) {
         watch_note_revisions(redis, &arguments, &writing->replies, writer);
     } else {
-        if (request->form.count > 0) { /* A read has brought this server up to date. */
-            (void)store_replies_next(&writing->replies);
-        }
         redis->is_executing_local = request->form.count == 0;
         redis->local_number = request->form.number;
         redis_execute(redis->connection, request->form.row, &arguments, writer);
         redis->is_executing_local = false;
         writing->answered.duration_us += redis->sleep_us;
         redis->sleep_us = 0;
+        skip_replies(writing, request, writer); /* A read has brought this server up to date. */
     }
     resp_decoder_done(&decoder);
 }
@@ -102,6 +117,9 @@ static void put_reply(struct writing *writing, const struct redis_request *reque
         (request->form.row->flags & ROW_NO_AUTH) == 0) {
         redis_of(connection)->transaction.has_failed_watch |= request->kind == REPLY_WATCH;
         redis_error_of(writing->status, writing->sentence, writer);
+    } else if (request->kind == REPLY_STORE && writing->stream != NULL) {
+        reply_stream_add(writing->stream, &request->form,
+                         pipeline_batch_reply(writing->batch, request), writer);
     } else if (request->kind == REPLY_STORE) {
         const struct rendering_context context = {
             .now_ms = writing->now_ms,
@@ -136,7 +154,8 @@ static void put_exec_error(const struct writing *writing, const struct resp_writ
     const struct resp_writer inner = {.out = &error, .version = writer->version};
     redis_error_of(writing->status, writing->sentence, &inner);
     if (writing->status == KV_ERR_FULL || writing->status == KV_ERR_REFUSED ||
-        writing->status == KV_ERR_UPLOAD_GONE || writing->status == KV_ERR_TOO_MUCH_WORK) {
+        writing->status == KV_ERR_UPLOAD_GONE || writing->status == KV_ERR_TOO_MUCH_WORK ||
+        writing->status == KV_ERR_REPLY_TOO_LARGE) {
         transaction_put_aborted(buf_slice(&error), writer);
     } else {
         buf_append_slice(writer->out, buf_slice(&error));
@@ -150,7 +169,7 @@ static void limit_local_reply(const struct writing *writing, size_t begin,
                               const struct resp_writer *writer)
 {
     struct client_memory *memory = writing->answered.connection->front->memory;
-    if (writer->out->size - begin > LARGE_REPLY_SIZE && writer->out->size > REPLY_ROOM_MIN &&
+    if (writer->out->size > begin + LARGE_REPLY_SIZE && writer->out->size > REPLY_ROOM_MIN &&
         writer->out->size > client_memory_reply_room(memory)) {
         writer->out->size = begin;
         resp_error(writer,
@@ -176,9 +195,7 @@ static void put_exec(struct writing *writing, struct redis_request *exec,
     for (struct redis_request *queued = exec + 1; queued <= exec + exec->queued_count; queued++) {
         if (!is_executed) {
             queued->is_uncounted = true;
-            for (uint32_t i = 0; i < queued->form.count; i++) {
-                (void)store_replies_next(&writing->replies);
-            }
+            skip_replies(writing, queued, writer);
             continue;
         }
         /* A HELLO in the transaction changes the version for the requests after it. */
@@ -212,6 +229,7 @@ static void put_batch(struct client_connection *connection, struct writing *writ
     redis->active_us = io_now_us(front->io);
     FEATURES_CALL(before_replies, answered)
     struct buf *out = send_buffer_begin(&connection->out);
+    bool is_stream_silent = false;
     for (size_t i = 0; i < answered->count; i += 1 + answered->requests[i].queued_count) {
         struct redis_request *request = &answered->requests[i];
         const struct resp_writer writer = {.out = out, .version = request->version};
@@ -226,11 +244,15 @@ static void put_batch(struct client_connection *connection, struct writing *writ
         if (request->is_silent) {
             out->size = begin;
             large_replies_drop(front, &writing->gaps, gaps_size);
+            is_stream_silent |= request->form.count > 0;
         }
     }
     add_counted(writing);
     if (writing->gaps.size > 0) {
         large_replies_add(connection, buf_slice(&writing->gaps));
+    }
+    if (writing->stream != NULL) {
+        reply_stream_start(writing->stream, is_stream_silent);
     }
     buf_done(&writing->gaps);
     send_buffer_end(&connection->out);
@@ -282,6 +304,22 @@ static size_t find_end(const struct redis_connection *redis, const struct reply 
     return end;
 }
 
+/* A reply is continued only if one request has all the commands that were executed. */
+static void take_continuation(struct client_connection *connection, struct writing *writing)
+{
+    struct continuation *continuation =
+        continuation_take(connection->front->loans, writing->answered.reply);
+    writing->replies = (struct store_replies){.continuation = continuation};
+    if (continuation != NULL) {
+        writing->stream = reply_stream_new(connection, continuation);
+    } else {
+        writing->answered.reply = NULL;
+        writing->status = KV_ERR_OUTCOME_UNKNOWN;
+        writing->sentence = "the request was executed, but this server has fallen too far behind "
+                            "the leader to produce its reply";
+    }
+}
+
 void redis_reply(struct client_connection *connection, const struct request *request,
                  const struct result *result)
 {
@@ -302,6 +340,9 @@ void redis_reply(struct client_connection *connection, const struct request *req
         .status = reply->status,
         .sentence = out_of_memory_sentence(result, text),
     };
+    if (reply->is_continued) {
+        take_continuation(connection, &writing);
+    }
     put_batch(connection, &writing, find_end(redis, reply));
 }
 

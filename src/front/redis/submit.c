@@ -14,6 +14,7 @@
 #include "front/redis/connection.h"
 
 #include "commands/call.h"
+#include "commands/executor/continuation.h"
 #include "front/activity.h"
 #include "front/front.h"
 #include "front/redis/large/large.h"
@@ -68,6 +69,7 @@ static void on_result(struct client_connection *connection, const struct request
         connection_abort(connection); /* The client left while it waited: it gets no error. */
     }
     if (connection->stream == NULL || connection->closing) {
+        continuation_drop(connection->front->loans, &result->reply);
         pipeline_batch_clear(&redis->batch);
     } else if (status != 0 && retry_after(&redis->sent.retry, request, status)) {
         redis_wait_for_leader(connection);
@@ -128,6 +130,19 @@ static void accept_request(struct client_connection *connection, const struct re
     }
 }
 
+/* Whether the reply may be streamed. WATCH needs the revisions of all its keys immediately. */
+static bool may_stream(const struct redis_connection *redis)
+{
+    const struct batch_command *command = &redis->sent.command;
+    const bool may_be_watch = command->is_list && !command->is_shared && !redis_sent_write(redis);
+    for (size_t i = redis->batch.answered; may_be_watch && i < command->end; i++) {
+        if (pipeline_batch_requests(&redis->batch)[i].kind == REPLY_WATCH) {
+            return false;
+        }
+    }
+    return true;
+}
+
 /* Submits the batch's command, or what stands for it, or forwards that to the leader. */
 static void send_command(struct client_connection *connection, struct slice command)
 {
@@ -146,6 +161,7 @@ static void send_command(struct client_connection *connection, struct slice comm
         .fails_without_leader = true,
         .has_large_reply = true,
         .takes_loans = true,
+        .takes_stream = may_stream(redis),
     };
     const struct redis_request *first = pipeline_batch_requests(&redis->batch);
     if (first->kind == REPLY_STORE && (first->form.row->flags & ROW_BLOCKING) != 0 &&

@@ -56,6 +56,7 @@ void submit_anywhere(struct request request, struct slice command)
     }
     request.fails_if_behind |= request.read_place != READ_HERE;
     request.is_forwarded = must_forward(&request);
+    request.is_behind = request.is_forwarded && request.takes_stream && reads_need_leader(node);
     node->shared.more_work = true;
     if (!request.is_forwarded) {
         submit_here(&request, command);
@@ -132,8 +133,11 @@ bool retry_after(struct retry *retry, const struct request *request, int status)
     /* A server that has refused the command needs a moment. */
     retry->due_ms = moves ? 0 : now_ms + node->config.timing.heartbeat_ms;
     const bool is_unknown = status == KV_ERR_OUTCOME_UNKNOWN || status == KV_ERR_TIMEOUT;
-    return moves || (now_ms < retry->deadline_ms &&
-                     (retry_is_safe(status) || (retry->is_idempotent && is_unknown)));
+    /* Such a write had no effect, and works once this server has caught up. */
+    const bool needs_stream =
+        status == KV_ERR_REPLY_TOO_LARGE && request->is_behind && node->level.used >= LEVEL_WORK;
+    return moves || (now_ms < retry->deadline_ms && (retry_is_safe(status) || needs_stream ||
+                                                     (retry->is_idempotent && is_unknown)));
 }
 
 /* ---- operators ---- */

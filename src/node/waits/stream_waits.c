@@ -199,6 +199,7 @@ static void send_read(struct stream_waits *waits, struct stream_wait *wait, stru
     request.caller = &waits->caller;
     request.id = wait->id;
     request.size = (uint32_t)command.size;
+    request.takes_stream = request.takes_stream && wait->state != STREAM_ENDS;
     request.timeline = NULL; /* The read may outlive the client. */
     request.read_place = wait->must_read_here ? READ_HERE : READ_ANYWHERE;
     request_accept(&request);
@@ -398,6 +399,10 @@ static bool read_key(struct stream_waits *waits, struct stream_wait *wait, size_
     struct kvapp_node *node = wait->request.caller->node;
     const size_t room = least(client_memory_reply_room(&node->clients), LOCAL_REPLY_SIZE_MAX);
     char sentence[160];
+    if (wait->request.takes_stream && room >= REPLY_ROOM_MIN) {
+        waits->machine->loans.first_number = waits->machine->loans.next_number;
+        kv_stream_reply(waits->machine->kv);
+    }
     kv_query_lending(waits->machine->kv, &command, room, wait->request.takes_loans, &result.reply);
     if (result.reply.status == KV_ERR_REPLY_TOO_LARGE && room < LOCAL_REPLY_SIZE_MAX) {
         result = starved_reads_error(node, room, sentence, sizeof sentence);

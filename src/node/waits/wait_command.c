@@ -46,6 +46,7 @@ static bool send_command(struct waits *waits, struct own_wait *wait)
         .size = (uint32_t)command.size,
         .waits_for_outcome = true,
         .has_large_reply = true,
+        .takes_stream = wait->request.takes_stream,
     };
     const bool is_sent = submit_has_route(&request);
     if (is_sent) {

@@ -35,6 +35,8 @@ struct generated_client {
     struct generator generator;
     size_t round_count;
     bool has_selected;
+    bool has_level;         /* An entry of LEVEL_WORK was applied, */
+    bool is_all_or_nothing; /* and that was before the present round began. */
     enum round round;
     size_t replies_left; /* of the present round */
     /* Each transaction increments one counter first, and another one last. Their value must be: */
@@ -138,6 +140,7 @@ static void put_round(struct generated_client *client, struct buf *out)
     put_line(client, "INCR last", out);
     put_line(client, "EXEC", out);
     client->count_max++;
+    client->is_all_or_nothing = client->has_level;
 }
 
 static void next(struct sim_event *event)
@@ -218,6 +221,26 @@ static void take_last_reply(struct generated_client *client, const struct redis_
     end_round(client);
 }
 
+/* A transaction that was executed has lost no reply to a limit. Its first reply is that to INCR. */
+static void check_nothing_lost(const struct generated_client *client, struct slice bytes)
+{
+    static const char *const limits[] = {"ERR the reply would be too large", "ERR too much work"};
+    struct reader rest = reader_of(bytes);
+    struct redis_reply reply;
+    for (size_t i = 0, size = 0; rest.left > 0; i++, (void)reader_bytes(&rest, size)) {
+        if (redis_reply_decode(slice_of(rest.at, rest.left), &reply, &size) != 0 ||
+            (i == 0 && reply.kind != '*') || (i == 1 && reply.kind != ':')) {
+            return;
+        }
+        for (size_t j = 0; reply.kind == '-' && j < sizeof limits / sizeof limits[0]; j++) {
+            if (slice_has_prefix(reply.text, slice_of_string(limits[j]))) {
+                simulation_fail(client->link.simulation, "redis",
+                                "a transaction took effect although a command got: %s", limits[j]);
+            }
+        }
+    }
+}
+
 static size_t on_received(struct redis_link *link, struct slice bytes)
 {
     struct generated_client *client = CONTAINER_OF(link, struct generated_client, link);
@@ -236,6 +259,9 @@ static size_t on_received(struct redis_link *link, struct slice bytes)
     if (client->replies_left == 0) {
         simulation_fail(link->simulation, "redis", "generated requests got too many replies");
     } else if (--client->replies_left == 0) {
+        if (client->round == ROUND_TRANSACTION && client->is_all_or_nothing) {
+            check_nothing_lost(client, slice_of(bytes.data, size));
+        }
         take_last_reply(client, &reply);
     }
     return size;
@@ -253,6 +279,7 @@ bool generated_client_applied(struct generated_client *client, struct slice entr
         return false;
     }
     check_counters(client);
+    client->has_level = client->has_level || command.budget.work_max != 0;
     if (command.operation == OPERATION_JOIN) {
         simulation_reached(client->link.simulation, REACHED_JOINED_PARTS);
     }

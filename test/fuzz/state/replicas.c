@@ -189,7 +189,10 @@ static struct reply propose(struct run *run, struct slice command)
     if (run->level < LEVEL_BUDGETS || !command_takes_budget(command)) {
         return apply_bytes(run, command);
     }
-    const struct entry_budget budget = choose_budget(run);
+    struct entry_budget budget = choose_budget(run);
+    if (run->level >= LEVEL_WORK) {
+        budget.work_max = WORK_TRANSACTION_MAX;
+    }
     struct buf entry = {0};
     command_encode_with_budget(command, &budget, &entry);
     const struct reply reply = apply_bytes(run, buf_slice(&entry));

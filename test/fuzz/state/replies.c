@@ -71,6 +71,9 @@ static bool check_one(struct run *run, const struct command *command, const stru
     if (reply->has_loans) {
         run_reached(run, EVENT_ELEMENT_LOAN);
     }
+    if (reply->is_continued) {
+        return true; /* streamed.c checks what the client gets. */
+    }
     if (reply->is_loan) {
         struct loan loan;
         CHECK(loan_decode(reply->data, &loan) || command->operation == OPERATION_JOIN);
@@ -92,13 +95,13 @@ static bool exceeds_budget(const struct reply *reply)
 static bool has_replies(const struct command *command, const struct reply *reply)
 {
     return command->commands.size > 0 && command->session == 0 && reply->status == 0 &&
-           (command->options & OPTION_CONTINUED) == 0;
+           !reply->is_continued && (command->options & OPTION_CONTINUED) == 0;
 }
 
 bool check_reply(struct run *run, const struct command *command, const struct reply *reply,
                  size_t room)
 {
-    CHECK(reply->data.size <= room);
+    CHECK(reply->data.size <= room || command->budget.replies == REPLIES_STREAMED);
     const bool is_success = check_one(run, command, reply);
     const bool is_all_or_nothing = command->budget.weight_max != 0 &&
                                    command->operation == OPERATION_BATCH &&
@@ -118,6 +121,9 @@ bool check_reply(struct run *run, const struct command *command, const struct re
         CHECK(command_next(&commands, &one));
         CHECK(reply_decode(reader_sized(&replies), &its_reply) == 0);
         CHECK(!is_all_or_nothing || !exceeds_budget(&its_reply));
+        /* No transaction removes data that a limit kept it from returning. */
+        CHECK(!is_all_or_nothing || command->budget.work_max == 0 ||
+              its_reply.status != KV_ERR_REPLY_TOO_LARGE);
         has_written |= check_one(run, &one, &its_reply) && operation_is_write(one.operation);
     }
     CHECK(reader_finished(&replies));

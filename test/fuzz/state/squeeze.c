@@ -28,6 +28,17 @@ static void create_filler(struct run *run)
     }
 }
 
+void batch_add_overflow(struct run *run, struct batch *batch, size_t count)
+{
+    const struct command get = {
+        .operation = OPERATION_GET, .database = FILLER_DATABASE, .key = filler};
+    create_filler(run);
+    for (size_t size = 0; size <= REPLY_SIZE_MAX + count * 2 * EMPTY_REPLY_SIZE;
+         size += VALUE_SIZE_MAX) {
+        batch_add_command(batch, &get);
+    }
+}
+
 /* Returns the request after reads that leave only `room` bytes for the data of its replies. */
 static struct batch squeeze(const struct batch *request, size_t room)
 {

@@ -21,6 +21,8 @@
     X(VALUE_TOO_LARGE, "a value that would grow too large")                                        \
     X(ENDED_EARLY, "a pipeline that ends early")                                                   \
     X(PAGE_FULL, "a page of keys that is continued")                                               \
+    X(CONTINUED, "a write whose reply is streamed")                                                \
+    X(STREAMED_READ, "a read whose reply is streamed")                                             \
     X(LOAN, "a reply with a loan")                                                                 \
     X(ELEMENT_LOAN, "a reply with a loan for an element")                                          \
     X(UPLOADED, "a value that is logged in parts")                                                 \
@@ -169,9 +171,13 @@ struct operation_strings {
 struct command generate_operation(struct run *run, struct operation_strings *strings);
 void operation_strings_done(struct operation_strings *strings);
 
-/* ---- squeeze.c, scripts.c, etcd.c ---- */
+/* ---- squeeze.c, streamed.c, scripts.c, etcd.c ---- */
+
+/* Adds reads whose replies are larger than the room for a transaction of `count` more commands. */
+void batch_add_overflow(struct run *run, struct batch *batch, size_t count);
 
 void step_squeezed(struct run *run);
+void step_streamed(struct run *run);
 void step_script(struct run *run);
 void step_etcd(struct run *run);
 

@@ -214,23 +214,15 @@ static const struct step {
     size_t weight;
     void (*execute)(struct run *run);
 } steps[] = {
-    {"request", 100, step_request},
-    {"squeezed", 70, step_squeezed},
-    {"consumer group", 8, step_consumer_group},
-    {"pipeline", 10, step_pipeline},
-    {"transaction", 12, step_transaction},
-    {"script", 8, step_script},
-    {"operation", 14, step_operation},
-    {"session", 8, step_session},
-    {"series", 1, step_series},
-    {"etcd", 10, step_etcd},
-    {"garbage", 4, step_garbage},
-    {"time", 3, step_time},
-    {"snapshot", 2, step_snapshot},
-    {"restart", 2, step_restart},
-    {"pack", 1, step_pack},
-    {"focus", 1, step_focus},
-    {"level", 2, step_level},
+    {"request", 100, step_request},  {"squeezed", 70, step_squeezed},
+    {"streamed", 25, step_streamed}, {"consumer group", 8, step_consumer_group},
+    {"pipeline", 10, step_pipeline}, {"transaction", 12, step_transaction},
+    {"script", 8, step_script},      {"operation", 14, step_operation},
+    {"session", 8, step_session},    {"series", 1, step_series},
+    {"etcd", 10, step_etcd},         {"garbage", 4, step_garbage},
+    {"time", 3, step_time},          {"snapshot", 2, step_snapshot},
+    {"restart", 2, step_restart},    {"pack", 1, step_pack},
+    {"focus", 1, step_focus},        {"level", 2, step_level},
 };
 
 static const struct step *choose_step(struct run *run)

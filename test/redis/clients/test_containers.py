@@ -213,8 +213,12 @@ def slow_readers(cache: Cache) -> None:
 
 def reads_larger_than_memory(cache: Cache) -> None:
     key = cache.store(1, b"v" * MB)[0]
-    reply = cache.ask("MGET", *[key] * 60)
-    expect(is_oom(reply) and b"read less" in reply, "the error", reply[:200])
+    redis = cache.connect()
+    redis.send(resp.encode("MGET", *[key] * 300))
+    value = b"$%d\r\n%s\r\n" % (MB, b"v" * MB)
+    with redis.socket.makefile("rb") as file:
+        expect_equal(file.readline(), b"*300\r\n", "the beginning of the reply")
+        expect(all(file.read(len(value)) == value for _ in range(300)), "the whole reply")
 
 
 def collections(cache: Cache) -> None:

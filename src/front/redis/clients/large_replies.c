@@ -14,6 +14,7 @@
 #include "commands/call.h"
 #include "front/front.h"
 #include "front/redis/connection.h"
+#include "front/redis/large/reply_stream.h"
 #include "peers/messages.h"
 #include "redis/translate.h"
 #include "scripts/script.h"
@@ -45,7 +46,6 @@ struct large_replies {
     struct list waiting; /* struct large_reply; the first one has the next turn */
     struct caller caller;
     size_t question_count;
-    size_t count; /* of struct large_reply */
 };
 
 static size_t gap_count(const struct large_reply *reply)
@@ -77,7 +77,7 @@ void large_replies_add(struct client_connection *connection, struct slice gaps)
     const bool is_new = redis->large_reply == NULL;
     if (is_new) {
         redis->large_reply = memory_new(1, sizeof *redis->large_reply);
-        front->redis->large_replies->count++;
+        front->redis->frozen_reply_count++;
     }
     struct large_reply *reply = redis->large_reply;
     size_t moved = 0;
@@ -112,10 +112,12 @@ void large_replies_drop(struct front *front, struct buf *gaps, size_t kept_size)
 size_t large_replies_memory(const struct client_connection *connection)
 {
     const struct memory_limit *limit = connection->front->limit;
-    return redis_of(connection)->large_reply == NULL
-               ? 0
-               : (limit->beside_state - limit->held) /
-                     connection->front->redis->large_replies->count;
+    const struct redis_connection *redis = redis_of(connection);
+    if (redis->large_reply == NULL && redis->reply_stream == NULL) {
+        return 0;
+    }
+    return reply_stream_memory(redis->reply_stream) +
+           (limit->beside_state - limit->held) / connection->front->redis->frozen_reply_count;
 }
 
 static void forget(struct client_connection *connection)
@@ -128,7 +130,7 @@ static void forget(struct client_connection *connection)
     list_remove(&reply->link);
     buf_done(&reply->gaps);
     free(reply);
-    connection->front->redis->large_replies->count--;
+    connection->front->redis->frozen_reply_count--;
     redis_of(connection)->large_reply = NULL;
 }
 

@@ -1,7 +1,7 @@
 """
-Writes whose replies have hardly any room left. A transaction is one log entry, whose reply has a
-limited size. So each write must find out whether its own reply still fits before it changes
-anything: later, the only way out would be to end every server that applies the entry.
+Writes whose replies have hardly any room left. Until an upgrade from feature level 8 is finished,
+the reply to a transaction has a limited size. So each write must find out whether its own reply
+still fits before it changes anything.
 """
 
 import os
@@ -12,7 +12,9 @@ TESTS = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..")
 sys.path[:0] = [os.path.join(TESTS, "redis"), os.path.join(TESTS, "lib")]
 
 import random_requests
+import released
 import resp
+from cluster import Environment
 from tap import case, expect, expect_equal, run
 
 ROUNDS = 200
@@ -52,6 +54,16 @@ class Writes:
         return [words for words, answer in zip(requests, answers[1:]) if answer == b"QUEUED"]
 
 
+def start_at_level_8(env: Environment) -> str:
+    """Returns the address of a server that has been upgraded from the release with that level."""
+    cluster = env.cluster(size=1, binary=released.build("e33d4c93"))
+    server = cluster.wait_leader()
+    server.terminate()
+    server.binary = env.binary
+    server.start()
+    return cluster.wait_leader().client_address
+
+
 def execute_with_room(one, tight, room):
     """Returns the replies to writes at the end of a transaction that leaves them so many bytes."""
     before = [["SET", "small", 1]] + [["GET", "large"]] * LARGE + [["GET", "rest"]]
@@ -65,7 +77,7 @@ def execute_with_room(one, tight, room):
 
 @case()
 def a_write_whose_reply_does_not_fit_is_refused(env):
-    address = env.cluster(size=1).wait_leader().client_address
+    address = start_at_level_8(env)
     refused = executed = 0
     with resp.Connection(address) as one:
         writes = Writes(one)
@@ -80,7 +92,7 @@ def a_write_whose_reply_does_not_fit_is_refused(env):
 
 @case()
 def an_xautoclaim_that_finds_nothing_needs_room_too(env):
-    with resp.Connection(env.cluster(size=1).wait_leader().client_address) as one:
+    with resp.Connection(start_at_level_8(env)) as one:
         one.ask("SET", "large", b"x" * VALUE_SIZE_MAX)
         one.ask("XGROUP", "CREATE", "stream", "group", 0, "MKSTREAM")
         claim = ["XAUTOCLAIM", "stream", "group", "consumer", 0, 0]
@@ -93,7 +105,7 @@ def an_xautoclaim_with_the_longest_ids_fits_or_is_refused(env):
     digits = 10 ** 19
     first, second = (b"%d-%d" % (digits, digits + number) for number in range(2))
     claim = ["XAUTOCLAIM", "stream", "group", "consumer", 0, 0, "COUNT", 1]
-    with resp.Connection(env.cluster(size=1).wait_leader().client_address) as one:
+    with resp.Connection(start_at_level_8(env)) as one:
         one.ask("SET", "large", b"x" * VALUE_SIZE_MAX)
         for room, next_id in (100, None), (101, b"%d-0" % digits), (107, second):
             one.pipeline([["DEL", "stream"], ["XADD", "stream", first, "a", 1],

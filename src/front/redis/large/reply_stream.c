@@ -1,0 +1,265 @@
+#include "front/redis/large/reply_stream.h"
+
+#include "base/memory.h"
+#include "base/pause.h"
+#include "commands/executor/continuation.h"
+#include "front/front.h"
+#include "front/redis/connection.h"
+#include "io/fiber.h"
+
+#include <stdlib.h>
+
+enum {
+    TURN_BUDGET = LIMIT(1000 * 1000, 20 * 1000), /* of all streams: a millisecond or two */
+    UNSENT_SIZE_MAX = LIMIT(256 * 1024, 4096),   /* for each client */
+    STACK_SIZE = 512 * 1024,
+};
+
+struct reply_stream {
+    struct list link; /* in redis_server.reply_streams; the first one has the next turn */
+    struct client_connection *connection; /* NULL: the stream is cancelled, and only cleans up */
+    struct continuation *continuation;
+    /* For each request: struct reply_form │ RESP version u8 │ notes │ the ready replies that
+     * precede its own. The last two have their size in front. */
+    struct buf requests;
+    size_t at;       /* where the stream belongs in the connection's send buffer */
+    uint64_t now_ms; /* cluster time when the request was executed */
+
+    struct fiber *fiber; /* NULL: not started */
+    struct pauser pauser;
+    struct reply_outlet outlet;
+    struct buf out;
+    bool is_computing; /* The fiber has paused in the middle of a chunk. */
+};
+
+struct reply_stream *reply_stream_new(struct client_connection *connection,
+                                      struct continuation *continuation)
+{
+    struct reply_stream *stream = memory_new(1, sizeof *stream);
+    list_init(&stream->link);
+    stream->connection = connection;
+    stream->continuation = continuation;
+    stream->now_ms = view_time_ms(connection->front->node);
+    connection->front->redis->frozen_reply_count++;
+    return stream;
+}
+
+static void free_stream(struct front *front, struct reply_stream *stream)
+{
+    front->redis->frozen_reply_count--;
+    list_remove(&stream->link);
+    continuation_free(stream->continuation, &front->loans->garbage);
+    fiber_free(stream->fiber);
+    buf_done(&stream->requests);
+    buf_done(&stream->out);
+    free(stream);
+}
+
+void reply_stream_add(struct reply_stream *stream, const struct reply_form *form,
+                      struct slice notes, const struct resp_writer *writer)
+{
+    struct buf *out = writer->out;
+    if (stream->requests.size == 0) {
+        stream->at = out->size;
+    }
+    buf_append(&stream->requests, form, sizeof *form);
+    buf_put_u8(&stream->requests, (uint8_t)writer->version);
+    buf_put_sized(&stream->requests, notes);
+    (void)buf_reserve(out, 1); /* An empty buffer has no address. */
+    buf_put_sized(&stream->requests, slice_of(out->data + stream->at, out->size - stream->at));
+    out->size = stream->at;
+}
+
+void reply_stream_start(struct reply_stream *stream, bool is_silent)
+{
+    struct client_connection *connection = stream->connection;
+    if (is_silent || stream->requests.size == 0) {
+        free_stream(connection->front, stream);
+        return;
+    }
+    CHECK(!connection->out.is_holding);
+    (void)send_buffer_hold(&connection->out, stream->at);
+    redis_of(connection)->reply_stream = stream;
+    list_push(&connection->front->redis->reply_streams, &stream->link);
+    node_wake(connection->front->node);
+}
+
+size_t reply_stream_memory(const struct reply_stream *stream)
+{
+    return stream == NULL ? 0
+                          : stream->requests.capacity + stream->out.capacity +
+                                continuation_memory(stream->continuation);
+}
+
+/* ---- on the fiber ---- */
+
+static void on_pause(struct pauser *pauser)
+{
+    struct reply_stream *stream = CONTAINER_OF(pauser, struct reply_stream, pauser);
+    stream->is_computing = true;
+    fiber_pause(stream->fiber);
+}
+
+static bool on_flush(struct reply_outlet *outlet)
+{
+    struct reply_stream *stream = CONTAINER_OF(outlet, struct reply_stream, outlet);
+    fiber_pause(stream->fiber);
+    return stream->connection != NULL;
+}
+
+static void render_all(void *context)
+{
+    struct reply_stream *stream = context;
+    struct store_replies replies = {.continuation = stream->continuation};
+    struct reader requests = reader_of(buf_slice(&stream->requests));
+    while (requests.left > 0 && stream->connection != NULL && stream->outlet.status == 0) {
+        struct reply_form form;
+        memcpy(&form, reader_bytes(&requests, sizeof form).data, sizeof form);
+        const struct resp_writer writer = {.out = &stream->out, .version = reader_u8(&requests)};
+        const struct rendering_context rendering = {
+            .now_ms = stream->now_ms,
+            .map = continuation_map(stream->continuation),
+            .notes = reader_sized(&requests),
+            .loans = continuation_loans(stream->continuation),
+            .outlet = &stream->outlet,
+        };
+        buf_append_slice(&stream->out, reader_sized(&requests));
+        if (form.row != NULL) {
+            redis_render(&form, &replies, &rendering, &writer);
+        }
+        for (uint32_t i = 0; form.row == NULL && i < form.count; i++) {
+            (void)store_replies_next(&replies);
+        }
+        if (stream->out.size >= OUTLET_CHUNK_SIZE) {
+            (void)on_flush(&stream->outlet);
+        }
+    }
+}
+
+/* ---- outside the fiber ---- */
+
+/* The fiber still has to return, so that its command frees what it has allocated. */
+static void cancel(struct client_connection *connection)
+{
+    struct reply_stream *stream = redis_of(connection)->reply_stream;
+    if (stream != NULL) {
+        continuation_cancel(stream->continuation);
+        stream->connection = NULL;
+        redis_of(connection)->reply_stream = NULL;
+        node_wake(connection->front->node);
+    }
+}
+
+static void send_output(struct reply_stream *stream)
+{
+    struct client_connection *connection = stream->connection;
+    if (connection != NULL) {
+        buf_append_slice(send_buffer_begin_ahead(&connection->out), buf_slice(&stream->out));
+        send_buffer_end_ahead(&connection->out);
+        connection_mark_dirty(connection);
+    }
+    buf_clear(&stream->out);
+    stream->pauser.busy_ms = 0; /* For the watchdog, a command that makes progress is not stuck. */
+}
+
+static void finish(struct front *front, struct reply_stream *stream)
+{
+    struct client_connection *connection = stream->connection;
+    const int status = stream->outlet.status;
+    free_stream(front, stream);
+    if (connection == NULL) {
+        return;
+    }
+    redis_of(connection)->reply_stream = NULL;
+    if (status == 0) {
+        send_buffer_pass(&connection->out, SIZE_MAX);
+    } else {
+        TRACE(front->trace, TRACE_WARN,
+              "closing a connection because its large reply cannot be completed: %s",
+              kvapp_err_sentence(status));
+        connection_abort(connection);
+    }
+}
+
+/* Runs a stream until it has a chunk, has used up the budget, or ends. */
+static void run(struct front *front, struct reply_stream *stream, int64_t *budget)
+{
+    const bool is_new = stream->fiber == NULL;
+    if (is_new) {
+        stream->fiber = fiber_new_sized(STACK_SIZE);
+        stream->pauser = (struct pauser){.pause = on_pause, .allocations = INT64_MAX};
+        stream->outlet.flush = on_flush;
+    }
+    if (stream->connection != NULL) {
+        redis_of(stream->connection)->active_us = io_now_us(front->io);
+        stream->connection->active_us = io_now_us(front->io);
+    }
+    if (stream->connection != NULL && !stream->is_computing) {
+        continuation_limit_scratch(stream->continuation,
+                                   (REPLY_COPIES - 1) * client_memory_reply_room(front->memory));
+    }
+    stream->pauser.budget = *budget;
+    stream->is_computing = false;
+    pause_begin(&stream->pauser);
+    const bool has_ended =
+        is_new ? fiber_start(stream->fiber, render_all, stream) : fiber_resume(stream->fiber);
+    pause_end();
+    *budget = stream->pauser.budget - (int64_t)stream->out.size / PAUSE_COPIED_BYTES;
+    if (!stream->is_computing) {
+        send_output(stream);
+        list_remove(&stream->link);
+        list_push(&front->redis->reply_streams, &stream->link);
+    }
+    if (has_ended) {
+        finish(front, stream);
+    }
+}
+
+static bool can_run(struct reply_stream *stream)
+{
+    struct client_connection *connection = stream->connection;
+    if (connection != NULL && (connection->stream == NULL || connection->closing)) {
+        cancel(connection);
+    }
+    return stream->connection == NULL || send_buffer_size_ahead(&connection->out) < UNSENT_SIZE_MAX;
+}
+
+/*
+ * The streams take turns, chunk by chunk. One that is still computing its next chunk stays first,
+ * so only one at a time allocates scratch memory, and the next one sees how much is left.
+ */
+static void step(struct front *front)
+{
+    struct list *streams = &front->redis->reply_streams;
+    if (list_empty(streams)) {
+        return;
+    }
+    struct list waiting;
+    list_init(&waiting);
+    for (int64_t budget = TURN_BUDGET; budget > 0 && !list_empty(streams);) {
+        struct reply_stream *stream = CONTAINER_OF(streams->next, struct reply_stream, link);
+        if (can_run(stream)) {
+            run(front, stream, &budget);
+            node_wake(front->node);
+        } else {
+            list_remove(&stream->link);
+            list_push(&waiting, &stream->link);
+        }
+    }
+    list_move(streams, &waiting);
+}
+
+static void init(struct front *front)
+{
+    list_init(&front->redis->reply_streams);
+}
+
+static void done(struct front *front)
+{
+    while (!list_empty(&front->redis->reply_streams)) {
+        step(front);
+    }
+}
+
+const struct redis_feature reply_streams_feature = {
+    .init = init, .step = step, .done = done, .closed = cancel};

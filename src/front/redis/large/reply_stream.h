@@ -1,0 +1,32 @@
+/*
+ * Sends the replies of a continuation (commands/executor/continuation.h). They are rendered on a
+ * fiber, which pauses whenever the client has enough to read or the turn has done enough work. The
+ * connection executes no further request until the stream has ended.
+ *
+ *     reply_stream_new ──► for each request: reply_stream_add ──► reply_stream_start
+ */
+#ifndef FRONT_REDIS_REPLY_STREAM_H
+#define FRONT_REDIS_REPLY_STREAM_H
+
+#include "redis/translate.h"
+
+struct client_connection;
+struct continuation;
+struct reply_stream;
+
+/* Takes over the continuation. */
+struct reply_stream *reply_stream_new(struct client_connection *connection,
+                                      struct continuation *continuation);
+
+/* Defers the reply to a request, which belongs at the writer's present position. If the form has no
+ * row, the replies to its commands are skipped. */
+void reply_stream_add(struct reply_stream *stream, const struct reply_form *form,
+                      struct slice notes, const struct resp_writer *writer);
+
+/* Call it before send_buffer_end. The stream frees itself. With `is_silent` it sends nothing. */
+void reply_stream_start(struct reply_stream *stream, bool is_silent);
+
+/* Returns the size of the stream's buffers. Takes NULL. */
+size_t reply_stream_memory(const struct reply_stream *stream);
+
+#endif
