@@ -21,6 +21,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 enum { RECOVER_DONE = 0, RECOVER_FAILED = 1, RECOVER_USAGE = 2 };
 
@@ -216,19 +217,57 @@ static int recover(const char *path, const struct options *options, const struct
 
 /* ---- without --yes ---- */
 
-static void print_plan(const struct recover_candidate *best, size_t count)
+/* Prints a space and the word, in single quotes if a POSIX shell needs them. */
+static void print_word(const char *word)
 {
-    if (count > 1) {
+    static const char plain[] =
+        "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789+,-./:=@_";
+    const char *quote = word[0] != '\0' && word[strspn(word, plain)] == '\0' ? "" : "'";
+    printf(" %s", quote);
+    for (const char *at = word; *at != '\0'; at++) {
+        printf("%c%s", *at, *at == '\'' ? "\\''" : "");
+    }
+    printf("%s", quote);
+}
+
+/* Prints the command that does what was previewed, so it has all of the preview's options. */
+static void print_command(const char *path, const struct options *options)
+{
+    static const enum option_id repeated[] = {OPTION_BIND, OPTION_SKIP};
+    printf("kvapp recover --yes");
+    for (size_t i = 0; i < sizeof repeated / sizeof repeated[0]; i++) {
+        if (options_given(options, repeated[i])) {
+            printf(" --%s", option_table[repeated[i]].name);
+            print_word(options_string(options, repeated[i]));
+        }
+    }
+    if (options_given(options, OPTION_WATCHDOG)) {
+        printf(" --watchdog %" PRIu64 "ms", options_number(options, OPTION_WATCHDOG));
+    }
+    printf("%s", path[0] == '-' ? " --" : "");
+    print_word(path);
+}
+
+static void print_plan(const struct recover_candidate *best, const struct options *options)
+{
+    if (options->argument_count > 1) {
         printf("\nGo on with %s: of those that can be used its log is the most recent, by the "
                "term\nof its last entry, then by its index. Look at every directory that is left "
                "before you choose.\n",
                best->path);
     }
-    printf("\n\"kvapp recover --yes %s\" would make a new cluster of server %" PRIu64
-           " alone, with all\nof its entries, and keep the old files in %s/before-recovery. Do "
-           "this only when a majority\nof the members is lost for ever: if they come back, they "
-           "and the new cluster know nothing of\neach other.\n",
-           best->path, best->identity.node_id, best->path);
+    printf("\n    ");
+    print_command(best->path, options);
+    printf("\n\nThis command would make a new cluster of server %" PRIu64
+           " alone, with all of its entries%s.\n"
+           "It keeps the old files in %s/before-recovery.\n"
+           "Run it only if a majority of the members is permanently lost: if they come back, they\n"
+           "and the new cluster know nothing of each other.\n",
+           best->identity.node_id,
+           options_given(options, OPTION_SKIP)
+               ? "\nexcept those of --skip, whose writes are lost (\"kvapp inspect\" shows them)"
+               : "",
+           best->path);
 }
 
 /* Whether all usable directories belong to the cluster of `best`. */
@@ -244,8 +283,9 @@ static bool are_of_one_cluster(const struct recover_candidate *candidates, size_
     return true;
 }
 
-static int report(const struct options *options)
+static int report(const struct options *options, const struct log_replay *replay)
 {
+    char error[OPTIONS_ERROR_SIZE];
     size_t count = options->argument_count;
     struct recover_candidate *candidates = memory_new(count, sizeof *candidates);
     bool all_usable = true;
@@ -258,13 +298,11 @@ static int report(const struct options *options)
     int exit_status = all_usable ? RECOVER_DONE : RECOVER_FAILED;
     if (best != NULL && !are_of_one_cluster(candidates, count, best)) {
         exit_status = refuse("the directories belong to different clusters", RECOVER_FAILED);
+    } else if (best != NULL && !log_replay_check_skipped(replay, best->snapshot + 1,
+                                                         best->last_index, error, sizeof error)) {
+        exit_status = refuse(error, RECOVER_FAILED);
     } else if (best != NULL) {
-        print_plan(best, count);
-        if (options_given(options, OPTION_SKIP)) {
-            printf("With --skip %s, the writes of these entries would be lost: \"kvapp inspect\" "
-                   "shows them.\n",
-                   options_string(options, OPTION_SKIP));
-        }
+        print_plan(best, options);
     }
     free(candidates);
     return exit_status;
@@ -282,7 +320,7 @@ int recover_main(const struct options *options)
         return refuse(error, RECOVER_USAGE);
     }
     if (options_number(options, OPTION_YES) == 0) {
-        return report(options);
+        return report(options, &replay);
     }
     if (options->argument_count != 1) {
         return refuse("with --yes, name only the directory to continue with", RECOVER_USAGE);

@@ -7,6 +7,7 @@ import glob
 import os
 import random
 import re
+import shlex
 import shutil
 import signal
 import subprocess
@@ -582,6 +583,28 @@ def the_last_server_becomes_a_cluster_of_its_own(env):
     done = env.run("recover", "--yes", survivor.data)
     expect_equal(done.returncode, 1, "a second time")
     expect(b"before-recovery" in done.stderr, "it says why", done.stderr)
+
+
+@case()
+def the_command_that_a_preview_suggests_has_its_options(env: Environment) -> None:
+    cluster = env.cluster(size=1)
+    server = cluster.servers[0]
+    written = fill(cluster, 1, 10)
+    with cluster.client() as client:
+        client.put(next(iter(written)), b"a mistake")
+        mistake = server.status().applied
+    server.terminate()
+    path = os.path.join(env.folder, "Bob's data")
+    os.rename(server.data, path)
+    refused = env.run("recover", "--skip", "999", path)
+    expect(refused.returncode == 1 and b"--yes" not in refused.stdout, "no such entry", refused)
+    options = ["--bind", server.address, "--skip", str(mistake), "--watchdog", "90000ms", path]
+    preview = env.run("recover", *options).stdout.decode()
+    suggested = shlex.split(re.findall(r"kvapp (recover --yes.*)", preview)[0])
+    expect_equal(suggested, ["recover", "--yes", *options], "the suggested command")
+    expect_equal(env.run(*suggested).returncode, 0, "exit status")
+    os.rename(path, server.data)
+    check_alone(server, written)
 
 
 def recover_first(env, cluster, written):
