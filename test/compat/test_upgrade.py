@@ -21,6 +21,7 @@ import native
 import resp
 from surface import check_holds, use_client
 from cluster import Environment, check_all_there, die_with_parent, environment_of, fill, members
+from migrating import Migrate, Redis, expect_same
 from regular_backups import RegularBackups
 from tap import Skip, case, expect, expect_equal, run, wait_until
 
@@ -485,6 +486,20 @@ def an_upload_and_a_lease_outlast_the_upgrade(env, release):
     revoked = etcd.post(cluster.servers[2], "lease/revoke", {"ID": lease})
     expect_equal(revoked["header"]["revision"], "3", "the revision that deletes the lease's key")
     cluster.wait_equal()
+
+
+@case_for_each(timeout=90, since="e33d4c93")
+def a_migration_outlasts_the_upgrade(env: Environment, release: str) -> None:
+    old = of_version(env, old_binary(env, release))
+    cluster, redis = old.cluster(size=1), Redis(env)
+    follower = Migrate(old, cluster, redis.url).wait_for("caught up")
+    redis.send(("RPUSH", "list", "before"))
+    exchange(cluster, cluster.servers[0], env.binary, [])
+    expect_equal(finish(env, cluster).returncode, 0, "exit status of upgrade finish")
+    redis.send(("RPUSH", "list", "after"))
+    Migrate(env, cluster, redis.url, "--cut-over").expect_exit(0, "--roll-back is possible")
+    follower.expect_exit(0)
+    expect_same(redis, cluster)
 
 
 @case(timeout=90)

@@ -14,7 +14,8 @@ sys.path[:0] = [os.path.join(HERE, "..", "lib")]
 import resp
 from certificates import Authority
 from cluster import HOST, Environment, environment_of
-from migrating import Migrate, Redis, contents, expect_same, info, links, wait_committed
+from migrating import (
+    SERVER, Migrate, Process, Redis, contents, expect_same, info, links, wait_committed)
 from tap import case, expect, expect_equal, run, wait_until
 
 LIBRARY = "#!lua name={0}\nredis.register_function('{0}', function() return 7 end)"
@@ -104,12 +105,11 @@ def it_resumes_after_failures_and_no_write_is_lost_in_either_direction(env: Envi
     migrate.stop_quietly()
     migrate = Migrate(env, cluster, redis.url).wait_for("resuming")
     # Kill the server that migrate uses: the leader, unless there has been an election since.
-    link = redis.info("slave0")
-    next(server for server in cluster.servers
-         if "port=%s," % server.client_address.split(":")[1] in link).kill()
-    migrate.wait_for("resuming", 2)
+    cluster.wait_leader().kill()
+    load.advance()
+    wait_committed(redis, cluster)
     redis.ask("CLIENT", "KILL", "TYPE", "replica")
-    migrate.wait_for("resuming", 3)
+    migrate.wait_for("resuming", 2)
     for _ in range(50):
         first, last = resp.ask(cluster.running[0].client_address, "MGET", "{t}a", "{t}b")
         expect_equal(first, last, "the two halves of a transaction")
@@ -389,7 +389,8 @@ def a_takeover_that_arrives_after_the_abort_leaves_one_side_writable(env: Enviro
     resp.ask(address, "ACL", "SETUSER", "default", "-psync")  # Redis will abort its FAILOVER.
     follower = Migrate(env, cluster, redis.url).wait_for("caught up")
     redis.send(("ACL", "SETUSER", "default", "-psync"))  # The link's position will stay as it is.
-    cut_over = Migrate(env, cluster, redis.url, "--cut-over")
+    redis.send(("ACL", "SETUSER", "operator", "on", ">secret", "+@all"))
+    cut_over = Migrate(env, cluster, f"redis://operator:secret@{redis.address}", "--cut-over")
     follower.expect_exit(1, "NOPERM")
     replid, offset = links(cluster)[0][b"position"].split()[:2]
     expect_equal(resp.ask(address, "KV.SOURCE", "TAKEOVER", "a" * 40, replid, offset), b"OK")
@@ -431,6 +432,42 @@ def a_cut_over_does_not_start_until_the_source_can_log_in(env: Environment) -> N
     expect(b"failover" not in redis.ask("INFO", "commandstats"), "FAILOVER was sent")
     redis.send(("CONFIG", "SET", "masterauth", "secret"))
     Migrate(env, cluster, redis.url, "--cut-over", **login).expect_exit(0, "--roll-back")
+
+
+def start_sentinel(env: Environment, primary: Redis) -> Process:
+    path = os.path.join(env.folder, "sentinel.conf")
+    with open(path, "w", encoding="ascii") as file:
+        file.write(f"bind {HOST}\nport {env.ports.take()}\n"
+                   f"sentinel monitor shop {HOST} {primary.port} 1\n"
+                   "sentinel down-after-milliseconds shop 2000\n")
+    return Process(env, ["redis-server", path, "--sentinel"], SERVER)
+
+
+@case(timeout=60)
+def sentinel_never_finds_the_cluster_and_promotes_a_redis(env: Environment) -> None:
+    cluster, redis = env.cluster(size=1), Redis(env)
+    replica = Redis(env, "--replicaof", HOST, str(redis.port))
+    Migrate(env, cluster, redis.url).wait_for("caught up")
+    wait_until(lambda: replica.info("master_link_status") == "up", 30, "the replica's full sync")
+    sentinel = start_sentinel(env, redis)
+    wait_until(lambda: replica.info("pubsub_channels") == "1", 30, "Sentinel finds the replica")
+    Migrate(env, cluster, redis.url, "--cut-over").expect_exit(1, "Stop all Sentinels")
+    redis.stop_quietly()
+    wait_until(lambda: "+switch-master" in sentinel.output(), 30, "Sentinel's failover")
+    replica.send(("SET", "order", 1))
+    expect(cluster.servers[0].client_address not in sentinel.output(), "Sentinel knows kvapp")
+
+
+@case()
+def a_cut_over_needs_psync_but_no_full_sync(env: Environment) -> None:
+    cluster, redis = env.cluster(size=1), Redis(env)
+    Migrate(env, cluster, redis.url).wait_for("caught up")
+    Migrate(env, cluster, redis.url, "--cut-over", "--psync-command", "xsync").expect_exit(
+        1, "xsync", "Nothing has changed")
+    redis.send(("SET", "a", 1))
+    Migrate(env, cluster, redis.url, "--cut-over").expect_exit(0, "--roll-back is possible")
+    expect_equal(redis.info("sync_full"), "1", "full syncs")
+    expect_same(redis, cluster)
 
 
 def redis_cluster(env: Environment) -> list[Redis]:

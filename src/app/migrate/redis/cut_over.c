@@ -1,6 +1,6 @@
 /*
- * --cut-over. The follower has announced a kvapp server as its address, so Redis's FAILOVER pauses
- * writes, waits for the follower's ACK, and becomes a replica of that server, which removes the
+ * --cut-over. A stand-in announces a kvapp server as its address, so Redis's FAILOVER pauses
+ * writes, waits for the stand-in's ACK, and becomes a replica of that server, which removes the
  * link.
  *
  * Without FAILOVER, the cut-over is one-way: block the source's writes, drain, remove the links.
@@ -9,6 +9,7 @@
 
 #include "app/migrate/redis/mirror.h"
 #include "app/migrate/redis/position.h"
+#include "app/migrate/redis/stand_in.h"
 #include "app/migrate/redis/trial_login.h"
 #include "base/memory.h"
 #include "cli/interrupt.h"
@@ -166,31 +167,15 @@ static bool cut_over_one_way(struct source *source)
 
 /* ---- with FAILOVER ---- */
 
-/* Finds the follower among the replicas in "slaveN:ip=HOST,port=PORT,...". */
-static const char *find_announced(const struct source *source, struct slice info)
-{
-    const struct address_list *servers = &source->migration->target.servers;
-    for (size_t i = 0; i < servers->count; i++) {
-        char host[ADDRESS_SIZE_MAX];
-        char line[ADDRESS_SIZE_MAX + 64];
-        const char *port;
-        address_host_and_port(servers->at[i].address, host, &port);
-        (void)snprintf(line, sizeof line, ":ip=%s,port=%s,state=online", host, port);
-        if (info.size > 0 && memmem(info.data, info.size, line, strlen(line)) != NULL) {
-            return servers->at[i].address;
-        }
-    }
-    return NULL;
-}
-
 /* Redis's own timeout only covers the wait for the ACK. It would try to connect forever. */
-static bool await_failover(struct source *source, bool *ret_is_replica)
+static bool await_failover(struct source *source, struct feed *stand_in, bool *ret_is_replica)
 {
     struct shard *shard = &source->shards[0];
     struct io *io = source->migration->io;
     const uint64_t until_us = io_clock_us(io) + shard->channel.timeout_ms * 2000ULL;
     struct response info;
     do {
+        stand_in_acknowledge(stand_in, source);
         if (!shard_demand(shard, WORDS("INFO", "replication"), &info)) {
             return false;
         }
@@ -215,10 +200,10 @@ static bool settle_links(struct source *source)
             (source_load_links(source) && source->link_count == 0));
 }
 
-static bool conclude_failover(struct source *source, const char *server)
+static bool conclude_failover(struct source *source, struct feed *stand_in)
 {
     bool is_replica = false;
-    if (!await_failover(source, &is_replica) || !settle_links(source)) {
+    if (!await_failover(source, stand_in, &is_replica) || !settle_links(source)) {
         return migrate_fail("the outcome is unknown; INFO replication at the source and "
                             "KV.FOLLOWING at the cluster show who accepts writes");
     }
@@ -227,7 +212,7 @@ static bool conclude_failover(struct source *source, const char *server)
             "FAILOVER did not succeed; the source's log says why. The source must be able to "
             "connect to %s: check its masteruser, masterauth and tls-replication, or add "
             "--one-way.",
-            server);
+            stand_in->stands_in_for);
     }
     if (!is_replica) {
         struct block block = {0};
@@ -238,6 +223,30 @@ static bool conclude_failover(struct source *source, const char *server)
     }
     announce(source, "The source is now its read-only replica, so --roll-back is possible.");
     return true;
+}
+
+static bool fail_over(struct source *source, struct feed *stand_in)
+{
+    struct shard *shard = &source->shards[0];
+    struct response reply;
+    char host[ADDRESS_SIZE_MAX];
+    char timeout[24];
+    const char *port;
+    address_host_and_port(stand_in->stands_in_for, host, &port);
+    (void)snprintf(timeout, sizeof timeout, "%u", shard->channel.timeout_ms);
+    if (!shard_call(shard, WORDS("FAILOVER", "TO", host, port, "TIMEOUT", timeout), &reply)) {
+        return false;
+    }
+    if (response_is_error(&reply, "ERR unknown command")) {
+        migrate_say("The source has no FAILOVER, so the cut-over is one-way.");
+        return cut_over_one_way(source);
+    }
+    if (reply.type == '-') {
+        return migrate_fail("FAILOVER failed: %.*s\nNothing has changed. --one-way works without "
+                            "FAILOVER.",
+                            SHOWN(reply.text));
+    }
+    return conclude_failover(source, stand_in);
 }
 
 bool source_cut_over(struct source *source)
@@ -256,31 +265,17 @@ bool source_cut_over(struct source *source)
         options_number(source->migration->options, OPTION_ONE_WAY) != 0) {
         return cut_over_one_way(source);
     }
-    const char *server = find_announced(source, reply.text);
-    if (server == NULL) {
-        return migrate_fail("the source has no replica with an address of the cluster; check that "
-                            "`kvapp migrate` is running with the same --cluster");
-    }
+    char server[ADDRESS_SIZE_MAX];
+    memcpy(server, source->migration->target.channel.address, sizeof server);
     if (!source_can_log_in(source, server)) {
         return migrate_fail("the cut-over was not started, and the source still accepts writes. "
                             "Fix its login, or add --one-way.");
     }
-    char host[ADDRESS_SIZE_MAX];
-    char timeout[24];
-    const char *port;
-    address_host_and_port(server, host, &port);
-    (void)snprintf(timeout, sizeof timeout, "%u", shard->channel.timeout_ms);
-    if (!shard_call(shard, WORDS("FAILOVER", "TO", host, port, "TIMEOUT", timeout), &reply)) {
+    struct feed stand_in;
+    if (!stand_in_connect(&stand_in, source, server)) {
         return false;
     }
-    if (response_is_error(&reply, "ERR unknown command")) {
-        migrate_say("The source has no FAILOVER, so the cut-over is one-way.");
-        return cut_over_one_way(source);
-    }
-    if (reply.type == '-') {
-        return migrate_fail("FAILOVER failed: %.*s\nNothing has changed. --one-way works without "
-                            "FAILOVER.",
-                            SHOWN(reply.text));
-    }
-    return conclude_failover(source, server);
+    const bool succeeded = fail_over(source, &stand_in);
+    feed_done(&stand_in);
+    return succeeded;
 }

@@ -52,7 +52,9 @@ void feed_done(struct feed *feed)
 {
     io_timer_cancel(feed->channel.io, &feed->timer);
     channel_close(&feed->channel);
-    spool_close(&feed->spool);
+    if (feed->stands_in_for == NULL) {
+        spool_close(&feed->spool);
+    }
 }
 
 /* ---- the temporary file ---- */
@@ -78,7 +80,7 @@ static void find_rdb_end(struct feed *feed, struct slice bytes)
 static void on_bytes(struct channel *channel, struct slice bytes)
 {
     struct feed *feed = CONTAINER_OF(channel, struct feed, channel);
-    if (feed->spool_error != 0) {
+    if (feed->spool_error != 0 || feed->stands_in_for != NULL) {
         return;
     }
     if (lseek(feed->spool.file, (off_t)feed->written, SEEK_SET) < 0 ||
@@ -173,18 +175,34 @@ static bool read_line(struct feed *feed, struct slice *ret_line)
     return false;
 }
 
-/* Errors are ignored: Redis does not know `version`, which Valkey needs for field expiries. */
-static bool introduce(struct feed *feed, const char *announced)
+/* Announces no address, so the source lists port 0, to which neither Sentinel nor a client can
+ * connect. Errors are ignored: Redis does not know `version`, which Valkey needs for field
+ * expiries. */
+static bool introduce(struct feed *feed)
 {
+    struct response reply;
+    return channel_call(&feed->channel, WORDS("REPLCONF", "capa", "eof", "capa", "psync2"),
+                        &reply) &&
+           channel_call(&feed->channel, WORDS("REPLCONF", "version", "9.0.0"), &reply);
+}
+
+/* Announces the address, and skips to the end of the stream. INFO comes last, so that its offset is
+ * still in the backlog when PSYNC arrives. */
+static bool stand_in(struct feed *feed)
+{
+    struct channel *channel = &feed->channel;
     char host[ADDRESS_SIZE_MAX];
     const char *port;
     struct response reply;
-    address_host_and_port(announced, host, &port);
-    return channel_call(&feed->channel, WORDS("REPLCONF", "listening-port", port), &reply) &&
-           channel_call(&feed->channel, WORDS("REPLCONF", "ip-address", host), &reply) &&
-           channel_call(&feed->channel, WORDS("REPLCONF", "capa", "eof", "capa", "psync2"),
-                        &reply) &&
-           channel_call(&feed->channel, WORDS("REPLCONF", "version", "9.0.0"), &reply);
+    address_host_and_port(feed->stands_in_for, host, &port);
+    if (!channel_call(channel, WORDS("REPLCONF", "listening-port", port, "ip-address", host),
+                      &reply) ||
+        !channel_demand(channel, WORDS("INFO", "replication"), &reply)) {
+        return false;
+    }
+    feed->received.offset = response_info_number(reply.text, "master_repl_offset");
+    return position_set_id(&feed->received, info_field(reply.text, "master_replid")) ||
+           channel_fail(channel, "INFO has no master_replid");
 }
 
 static void start_spooling(struct feed *feed)
@@ -234,12 +252,13 @@ static enum feed_start begin_copy(struct feed *feed, struct position start)
     return FEED_COPIES;
 }
 
-enum feed_start feed_connect(struct feed *feed, const char *address, const char *announced)
+enum feed_start feed_connect(struct feed *feed, const char *address)
 {
     struct channel *channel = &feed->channel;
     channel_close(channel);
     channel->on_bytes = NULL;
-    if (!channel_open(channel, address) || !introduce(feed, announced)) {
+    if (!channel_open(channel, address) || !introduce(feed) ||
+        (feed->stands_in_for != NULL && !stand_in(feed))) {
         return channel->is_refused ? FEED_REFUSED : FEED_UNAVAILABLE;
     }
     const bool resumes = feed->received.id[0] != '\0' && !feed->awaits_rdb;

@@ -17,10 +17,11 @@ enum { FEED_MARK_SIZE = 40 };
 
 struct feed {
     struct channel channel;
-    const char *psync;        /* the command's name */
-    bool declines_copy;       /* feed_connect returns FEED_DECLINED instead of FEED_COPIES. */
-    struct position received; /* Its database is not used. */
-    struct position start;    /* of the stream after the RDB file */
+    const char *psync;         /* the command's name */
+    bool declines_copy;        /* feed_connect returns FEED_DECLINED instead of FEED_COPIES. */
+    const char *stands_in_for; /* NULL, or the address to announce: stand_in.h */
+    struct position received;  /* Its database is not used. */
+    struct position start;     /* of the stream after the RDB file */
     uint64_t acknowledged;
     struct io_timer timer;
 
@@ -36,15 +37,15 @@ struct feed {
     uint8_t tail[FEED_MARK_SIZE]; /* the last bytes that have arrived */
 };
 
-/* The caller has prepared the channel and opened the spool. */
+/* The caller has prepared the channel and opened the spool, which a stand-in does not have. */
 void feed_init(struct feed *feed);
 void feed_done(struct feed *feed);
 
 enum feed_start { FEED_CONTINUES, FEED_COPIES, FEED_DECLINED, FEED_UNAVAILABLE, FEED_REFUSED };
 
-/* Connects, and asks for the stream after `received`. The source lists this replica under the
- * address `announced`. The last three results come with `channel.error`. */
-enum feed_start feed_connect(struct feed *feed, const char *address, const char *announced);
+/* Connects, and asks for the stream after `received`.
+ * The last three results come with `channel.error`. */
+enum feed_start feed_connect(struct feed *feed, const char *address);
 
 /* Append up to 1 MiB that have arrived, without waiting. They return false if there was nothing. */
 bool feed_read_rdb(struct feed *feed, struct buf *out);

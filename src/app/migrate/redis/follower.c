@@ -106,18 +106,16 @@ static bool resume(struct follower *follower)
     return applier_submit(&follower->applier, text);
 }
 
-/* Returns whether the stream flows. FAILOVER makes the source connect to the address that its
- * replica has announced, so the follower announces the server that it uses. */
+/* Returns whether the stream flows. */
 static bool connect_source(struct follower *follower)
 {
     struct applier *applier = &follower->applier;
     struct feed *feed = &follower->feed;
     applier->phase = connecting;
-    memcpy(follower->announced, applier->target->channel.address, sizeof follower->announced);
     /* A restarted kvapp server may lack a part of the stream that the others still have. */
     feed->declines_copy =
         follower->is_kvapp && follower->declined_count + 1 < follower->migration->url.servers.count;
-    switch (feed_connect(feed, follower->address, follower->announced)) {
+    switch (feed_connect(feed, follower->address)) {
     case FEED_CONTINUES:
         follower->declined_count = 0;
         return resume(follower);
@@ -141,13 +139,10 @@ static bool connect_source(struct follower *follower)
 static void follow_stream(struct follower *follower)
 {
     struct feed *feed = &follower->feed;
-    const struct channel *target = &follower->applier.target->channel;
     follower->applier.phase = following;
     while (follower_poll(follower) && channel_is_up(&feed->channel)) {
         if (feed_read_stream(feed, &follower->input.bytes)) {
             (void)follower_apply_stream(follower);
-        } else if (!follower->is_one_of_many && strcmp(follower->announced, target->address) != 0) {
-            return;
         } else {
             (void)channel_wait(&feed->channel, 0);
         }

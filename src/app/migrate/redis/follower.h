@@ -32,7 +32,6 @@ struct follower {
     struct stream_input input;
     uint64_t key_count;  /* of the current full sync */
     uint64_t copy_count; /* transactions of all full syncs, for their positions */
-    char announced[ADDRESS_SIZE_MAX];
     bool has_caught_up;
     bool is_quiet;
     uint64_t reported_us;

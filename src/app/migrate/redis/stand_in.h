@@ -1,0 +1,20 @@
+/*
+ * FAILOVER TO needs a replica with the address of a kvapp server. The follower must not be that
+ * replica, because Sentinel would find the server and could promote it. So --cut-over connects a
+ * second replica, the stand-in, which ends with the command. It discards the stream, and
+ * acknowledges the offset that the follower has committed.
+ */
+#ifndef APP_MIGRATE_REDIS_STAND_IN_H
+#define APP_MIGRATE_REDIS_STAND_IN_H
+
+#include "app/migrate/redis/feed.h"
+#include "app/migrate/redis/source.h"
+
+/* Connects to the source's only primary as the replica `server`. Prints why it fails. After a
+ * success, the caller must call feed_done. */
+bool stand_in_connect(struct feed *feed, struct source *source, const char *server);
+
+/* Asks the cluster for its position, and acknowledges it. */
+void stand_in_acknowledge(struct feed *feed, struct source *source);
+
+#endif
