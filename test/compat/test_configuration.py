@@ -124,7 +124,7 @@ def no_request_ends_the_rollback_while_the_level_is_held(env: Any, release: str)
     writes = lacks_level_8 * [("KV.CONFIGURE", "maxmemory-samples", "9")] + is_automatic * [
         ("SET", "page", "x" * 1_100_000), ("CONFIG", "SET", "maxmemory-policy", "allkeys-lru"),
         ("EVAL", "return redis.call('SET', KEYS[1], string.rep('x', 1100000))", 1, "page")]
-    writes += [("SET", "", 1), ("RENAME", "key", "k" * 4097), ("BLPOP", "", 1),
+    writes += [("RPUSH", "", 1), ("BLPOP", "", 1), ("COPY", "key", "k" * 4097),
                ("SORT", "none", "STORE", ""), ("SADD", "set", "m" * 1_100_000)]
     for words in writes:
         reply = ask(server, *words)

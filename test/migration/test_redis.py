@@ -32,6 +32,7 @@ def write_all_types(redis: Redis, prefix: str) -> None:
         ("ZADD", ".z", *range(12)), ("ZPOPMIN", ".z", 2), ("ZPOPMAX", ".z"),
         ("XADD", ".x", "MAXLEN", "~", 5, "LIMIT", 9, "*", "LIMIT", 2),
         ("XGROUP", "CREATE", ".x", "g", 0), ("XREADGROUP", "GROUP", "g", "c", "STREAMS", ".x", ">"),
+        ("RPUSH", "", "empty"), ("ZADD", "." + "k" * 60_000, 1, "m" * 1_500_000),
         ("SET", ".large", "x" * 3_000_000),
         ("RPUSH", ".jobs", *["j" * 500_000] * 12), ("LPOP", ".jobs", 11),
         ("FUNCTION", "LOAD", LIBRARY.format(prefix)),

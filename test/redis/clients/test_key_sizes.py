@@ -106,9 +106,17 @@ def large_members_work_as_in_redis(env: Environment) -> None:
 def a_member_may_have_32_mib(env: Environment) -> None:
     cluster = env.cluster(binary=release_of(env))
     cluster.wait_leader()
+    requests = """ZADD z 1 JOB; ZSCAN z 0; SAVE; COPY z y; EVAL POLL 1 y; COPY z y; BZPOPMIN y 0;
+        MULTI; ZRANGE z 0 -1; ZSCAN z 0; ZPOPMIN z; EXEC; DBSIZE"""
     with redis_server(env) as theirs, connect(cluster.followers()[0]) as ours:
-        compare(ours, theirs, parse("ZADD z 1 JOB; ZSCAN z 0; SAVE; EVAL POLL 1 z; DBSIZE",
-                                    JOB=b"j" * (32 * MIB)))
+        compare(ours, theirs, parse(requests, JOB=b"j" * (32 * MIB)))
+
+
+@case(timeout=60)
+def consumers_get_a_stream_entry_of_many_small_fields(env: Environment) -> None:
+    compare_in_cluster(env, parse("XADD x 1" + " field V" * 1200 + """; XGROUP CREATE x g 0;
+        XREADGROUP GROUP g c BLOCK 0 STREAMS x >; XCLAIM x g d 0 1; XAUTOCLAIM x g e 0 0;
+        XREAD BLOCK 0 STREAMS x 0""", V=bytes(4000)))
 
 
 @case(timeout=60)
