@@ -13,6 +13,7 @@
 #include "base/limits.h"
 #include "base/number.h"
 #include "commands/call.h"
+#include "commands/dump/load.h"
 #include "commands/plain_command.h"
 #include "tree/item.h"
 
@@ -244,6 +245,10 @@ bool translate_call(struct translation *translation)
     if (translation->row->elements.first != 0 && context->references.size > 0) {
         call.value = context->references;
         call.options = OPTION_LARGE;
+        if (call.number == LOAD_NUMBER &&
+            load_may_upload_members(reader_of(arguments), context->level)) {
+            call.options |= OPTION_LARGE_MEMBERS;
+        }
     } else if (translation->row->elements.are_returned && context->level >= LEVEL_LARGE_ELEMENTS) {
         call.options = OPTION_LARGE;
     }

@@ -1,6 +1,7 @@
 #include "commands/dump/load.h"
 
 #include "base/number.h"
+#include "commands/call.h"
 #include "commands/large/large_elements.h"
 #include "commands/list/list_commands.h"
 #include "values/hash_fields.h"
@@ -73,6 +74,19 @@ bool load_is_string(struct reader arguments)
     (void)reader_sized(&arguments); /* the key */
     (void)reader_sized(&arguments); /* the mode */
     return slice_is_word(reader_sized(&arguments), value_type_name(TYPE_STRING));
+}
+
+bool load_may_upload_members(struct reader arguments, uint32_t level)
+{
+    enum value_type type;
+    bool has_expiries;
+    (void)reader_sized(&arguments); /* the key */
+    (void)reader_sized(&arguments); /* the mode */
+    if (!parse_value_type(reader_sized(&arguments), &type, &has_expiries)) {
+        return false;
+    }
+    return type == TYPE_SET || type == TYPE_SORTED_SET ||
+           ((type == TYPE_HASH || type == TYPE_STREAM) && level >= LEVEL_LARGE_MEMBERS);
 }
 
 /* ---- checking the elements ---- */

@@ -27,6 +27,10 @@ void execute_load(struct store *store, struct reader *arguments, struct reply *r
 /* Whether a call with these arguments creates a string. */
 bool load_is_string(struct reader arguments);
 
+/* Whether a call with these arguments, some of which refer to uploads, gets OPTION_LARGE_MEMBERS at
+ * this feature level. In a hash or stream, an upload may be just a large value. */
+bool load_may_upload_members(struct reader arguments, uint32_t level);
+
 /* Whether a call with these arguments has the mode MORE. */
 bool load_is_continuation(struct reader arguments);
 
