@@ -112,8 +112,9 @@ struct client_connection {
     /* The user: src/front/users/login.c. */
     const struct account *limits; /* NULL: the user may do everything, so nothing is checked */
     struct account *account;
-    const char *user;      /* its name; NULL: not known yet */
-    bool has_logged_in;    /* with a password or certificate that was checked */
+    struct list account_link; /* in account->connections, or in accounts.outdated */
+    const char *user;         /* its name; NULL: not known yet */
+    bool has_logged_in;       /* with a password or certificate that was checked */
     bool must_log_in;      /* The client can do nothing else, and the server keeps little for it. */
     uint64_t login_due_ms; /* all but Redis: when a login may be answered; 0: none waits */
     struct unconfirmed_login *unconfirmed; /* a login that is checked again; or NULL */

@@ -4,6 +4,7 @@
 #include "base/number.h"
 #include "commands/admin/users.h"
 #include "redis/command_table.h"
+#include "tree/elements_diff.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -16,6 +17,7 @@ static struct account *account_new(const struct accounts *accounts,
     const struct access_commands *commands = &accounts->commands;
     struct account *account = memory_new(1, sizeof *account);
     account->references = 1;
+    list_init(&account->connections);
     account->name = memory_new(stored->name.size + 1, 1);
     memcpy(account->name, stored->name.data, stored->name.size);
     account->user = user_from_text(stored->rules);
@@ -77,50 +79,54 @@ struct account *accounts_default(const struct accounts *accounts)
     return accounts_find(accounts, slice_of_string(user_default_name));
 }
 
-/* Appends an account. Takes that of `before` if its rules are the same. */
-static void add(struct accounts *accounts, const struct accounts *before,
-                const struct stored_user *stored)
+/* Adds, replaces or removes the account with this name, according to accounts->stored. */
+static void read_user(struct accounts *accounts, struct slice name)
 {
-    struct account *same = accounts_find(before, stored->name);
-    const bool is_same = same != NULL && same->create == stored->create &&
-                         same->modify == stored->modify &&
-                         !(accounts->is_stale && same == accounts_default(before));
-    accounts->all = memory_grow(accounts->all, (accounts->count + 1) * sizeof(struct account *));
-    accounts->all[accounts->count++] = is_same ? account_ref(same) : account_new(accounts, stored);
+    struct stored_user stored;
+    struct account *before = accounts_find(accounts, name);
+    const bool exists = user_find(&accounts->stored, name, &stored);
+    const size_t place = place_of(accounts, name);
+    if (before == NULL) {
+        CHECK(exists);
+        accounts->all =
+            memory_grow(accounts->all, (accounts->count + 1) * sizeof(struct account *));
+        memmove(accounts->all + place + 1, accounts->all + place,
+                (accounts->count++ - place) * sizeof(struct account *));
+        accounts->all[place] = account_new(accounts, &stored);
+        return;
+    }
+    if (!exists) {
+        memmove(accounts->all + place, accounts->all + place + 1,
+                (--accounts->count - place) * sizeof(struct account *));
+    } else if (before->create != stored.create || before->modify != stored.modify ||
+               (accounts->is_stale && before == accounts_default(accounts))) {
+        accounts->all[place] = account_new(accounts, &stored);
+    } else {
+        return; /* A loaded snapshot has the same rules at another address. */
+    }
+    list_move(&accounts->outdated, &before->connections);
+    account_unref(before);
 }
 
-static void free_all(struct accounts *accounts)
+static void release(const struct items *frozen)
 {
-    for (size_t i = 0; i < accounts->count; i++) {
-        account_unref(accounts->all[i]);
-    }
-    free(accounts->all);
+    struct elements_garbage garbage = {0};
+    size_t nodes = SIZE_MAX;
+    elements_drop(frozen->elements.root, &garbage);
+    (void)elements_free_step(&garbage, &nodes);
 }
 
-/* Reads all users; without a state there is only `default`. */
-static void read_users(struct accounts *accounts, const struct map *map)
+static void read_changed_users(struct accounts *accounts, const struct map *map)
 {
-    const struct stored_user unchanged = {
-        .name = slice_of_string(user_default_name),
-        .rules = slice_of_string(user_default_rules),
-    };
-    struct accounts before = {.all = accounts->all, .count = accounts->count};
-    accounts->all = NULL;
-    accounts->count = 0;
-    struct stored_user stored = {.name = {0}};
-    bool has_default = false;
-    while (map != NULL && user_next(map, stored.name, &stored)) {
-        const int order = slice_compare(stored.name, unchanged.name);
-        if (order > 0 && !has_default) {
-            add(accounts, &before, &unchanged);
-        }
-        has_default = has_default || order >= 0;
-        add(accounts, &before, &stored);
+    const struct items before = accounts->stored;
+    struct elements_diff diff;
+    accounts->stored = users_freeze(map);
+    elements_diff_begin(&diff, &before.elements, &accounts->stored.elements);
+    while (elements_diff_next(&diff)) {
+        read_user(accounts,
+                  diff.after.has_element ? diff.after.element.key : diff.before.element.key);
     }
-    if (!has_default) {
-        add(accounts, &before, &unchanged);
-    }
-    free_all(&before);
+    release(&before);
 }
 
 void accounts_init(struct accounts *accounts, const struct redis_index *index)
@@ -130,12 +136,18 @@ void accounts_init(struct accounts *accounts, const struct redis_index *index)
         access_commands_add(&accounts->commands, row);
     }
     access_commands_add_redis(&accounts->commands);
-    read_users(accounts, NULL);
+    accounts->stored = items_new();
+    list_init(&accounts->outdated);
+    read_user(accounts, slice_of_string(user_default_name));
 }
 
 void accounts_done(struct accounts *accounts)
 {
-    free_all(accounts);
+    for (size_t i = 0; i < accounts->count; i++) {
+        account_unref(accounts->all[i]);
+    }
+    free(accounts->all);
+    release(&accounts->stored);
 }
 
 bool accounts_update(struct accounts *accounts, const struct map *map)
@@ -144,7 +156,12 @@ bool accounts_update(struct accounts *accounts, const struct map *map)
     if (digest == accounts->digest && !accounts->is_stale) {
         return false;
     }
-    read_users(accounts, map);
+    if (digest != accounts->digest) {
+        read_changed_users(accounts, map);
+    }
+    if (accounts->is_stale) {
+        read_user(accounts, slice_of_string(user_default_name));
+    }
     accounts->digest = digest;
     accounts->is_stale = false;
     return true;

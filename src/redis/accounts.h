@@ -1,6 +1,6 @@
 /*
  * The users as this server knows them: those of the state, with what their rules mean for its
- * commands. The state has them as text, and they are read again when one has changed.
+ * commands. The state has them as text, and only those that have changed are read again.
  *
  * Connections keep a reference to their account. It stays the same until its rules change; then the
  * connection gets the new one (login.c).
@@ -9,8 +9,10 @@
 #define REDIS_ACCOUNTS_H
 
 #include "access/check.h"
+#include "base/list.h"
 #include "redis/resp_decode.h"
 #include "redis/resp_write.h"
+#include "tree/items.h"
 
 struct redis_index;
 
@@ -21,8 +23,9 @@ struct account {
     char *name; /* with a zero byte */
     struct user *user;
     bool is_unlimited; /* The user may do everything. */
-    uint64_t create;   /* revisions of the stored rules; 0 for a `default` that is not stored */
+    uint64_t create;   /* revision that created the user; 0 for a `default` that is not stored */
     uint64_t modify;
+    struct list connections; /* those that use this account, while it is current */
 };
 
 /* An account never changes: new rules make a new one. The last reference frees it. */
@@ -33,9 +36,11 @@ struct accounts {
     struct access_commands commands;
     struct account **all; /* by name; there always is `default` */
     size_t count;
-    uint64_t digest; /* of the users in the state from which they were made */
-    bool is_certain; /* That state was not older than the server's start. */
-    bool is_known;   /* The same, or it had all that this server had applied before its start. */
+    struct items stored;  /* a frozen copy of the users from which they were made */
+    struct list outdated; /* connections whose account was replaced or deleted */
+    uint64_t digest;      /* of the users in the state from which they were made */
+    bool is_certain;      /* That state was not older than the server's start. */
+    bool is_known; /* The same, or it had all that this server had applied before its start. */
     /* Replaces `nopass` of `default` until the cluster has the password of this server's options:
      * "#" and a hash; empty: nothing does. */
     char interim_password[1 + PASSWORD_HASH_SIZE + 1];

@@ -6,6 +6,39 @@
 
 enum { USERS_MAX = 10000 };
 
+static struct stored_user user_of(const struct item *item)
+{
+    return (struct stored_user){
+        .name = item->key,
+        .rules = item->value,
+        .create = item->facts.create,
+        .modify = item->facts.modify,
+    };
+}
+
+struct items users_freeze(const struct map *map)
+{
+    const struct items users =
+        map->database_count > USERS_DATABASE ? map->databases[USERS_DATABASE].items : items_new();
+    elements_share(users.elements.root);
+    return users;
+}
+
+bool user_find(const struct items *users, struct slice name, struct stored_user *ret_user)
+{
+    struct item room;
+    const struct item *item = items_get(users, name, &room);
+    if (item != NULL) {
+        *ret_user = user_of(item);
+    } else if (slice_equal(name, slice_of_string(user_default_name))) {
+        *ret_user =
+            (struct stored_user){.name = name, .rules = slice_of_string(user_default_rules)};
+    } else {
+        return false;
+    }
+    return true;
+}
+
 bool user_next(const struct map *map, struct slice after, struct stored_user *ret_user)
 {
     if (map->database_count <= USERS_DATABASE) {
@@ -20,12 +53,7 @@ bool user_next(const struct map *map, struct slice after, struct stored_user *re
         item = items_next(users, &place, &room);
     }
     if (item != NULL) {
-        *ret_user = (struct stored_user){
-            .name = item->key,
-            .rules = item->value,
-            .create = item->facts.create,
-            .modify = item->facts.modify,
-        };
+        *ret_user = user_of(item);
     }
     return item != NULL;
 }

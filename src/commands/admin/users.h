@@ -8,6 +8,7 @@
 #define COMMANDS_ADMIN_USERS_H
 
 #include "base/bytes.h"
+#include "tree/items.h"
 
 struct map;
 struct store;
@@ -25,6 +26,12 @@ struct stored_user {
 /* Returns the first user whose name comes after `after`, or false. The user `default` is stored
  * only if somebody has changed it. */
 bool user_next(const struct map *map, struct slice after, struct stored_user *ret_user);
+
+/* Returns the users as they are now. The caller owns a reference to the root. */
+struct items users_freeze(const struct map *map);
+
+/* Finds a user in such a copy. The user `default` always exists. */
+bool user_find(const struct items *users, struct slice name, struct stored_user *ret_user);
 
 /* Whether clients are served that do not log in: the user `default` is on and needs no password. */
 bool users_need_no_password(const struct map *map);

@@ -71,6 +71,11 @@ static void forget_unconfirmed(struct client_connection *connection)
 static void set_account(struct client_connection *connection, struct account *account)
 {
     struct account *before = connection->account;
+    if (before == NULL) {
+        list_init(&connection->account_link);
+    }
+    list_remove(&connection->account_link);
+    list_push(&account->connections, &connection->account_link);
     connection->account = account_ref(account);
     connection->user = account->name;
     account_unref(before);
@@ -101,6 +106,9 @@ void login_reset(struct client_connection *connection)
 void login_close(struct client_connection *connection)
 {
     forget_unconfirmed(connection);
+    if (connection->account != NULL) {
+        list_remove(&connection->account_link);
+    }
     account_unref(connection->account);
     connection->account = NULL;
     connection->user = NULL;
@@ -146,6 +154,9 @@ static bool check_login_again(struct client_connection *connection)
 /* Gives a connection the present rules of its user. */
 static void renew(struct client_connection *connection, bool were_known)
 {
+    if (connection->account == NULL || connection->stream == NULL || connection->closing) {
+        return;
+    }
     const bool is_reset = !were_known && connection->unconfirmed == NULL;
     if (is_reset) {
         login_reset(connection); /* Only known users can tell whether a certificate names one. */
@@ -175,10 +186,15 @@ static void renew_all(struct front *front, bool were_known)
 {
     const struct list *clients = &front->clients->connections;
     for (const struct list *at = clients->next; at != clients; at = at->next) {
-        struct client_connection *client = CONTAINER_OF(at, struct client_connection, link);
-        if (client->account != NULL && client->stream != NULL && !client->closing) {
-            renew(client, were_known);
-        }
+        renew(CONTAINER_OF(at, struct client_connection, link), were_known);
+    }
+}
+
+static void renew_outdated(struct accounts *accounts)
+{
+    while (!list_empty(&accounts->outdated)) {
+        renew(CONTAINER_OF(list_pop(&accounts->outdated), struct client_connection, account_link),
+              true);
     }
 }
 
@@ -294,9 +310,12 @@ void login_update(struct front *front)
         (discovery->has_same_users && discovery->same_digest == users->accounts.digest);
     users->accounts.is_known =
         users->accounts.is_certain || view_freshness(front->node).is_replayed;
-    if (has_changed || was_certain != users->accounts.is_certain ||
+    /* Until the users are certain, a deferred login may be waiting for any of them. */
+    if ((has_changed && !was_certain) || was_certain != users->accounts.is_certain ||
         was_known != users->accounts.is_known) {
         renew_all(front, was_known);
+    } else if (has_changed) {
+        renew_outdated(&users->accounts);
     }
     if (view_freshness(front->node).fresh_ms != UINT64_MAX) {
         users->discovery.confirmed_ms = view_freshness(front->node).fresh_ms;
