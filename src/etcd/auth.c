@@ -1,6 +1,7 @@
 #include "etcd/auth.h"
 
 #include "base/mutation.h"
+#include "base/pause.h"
 #include "base/protobuf.h"
 #include "etcd/layout.h"
 #include "etcd/messages.h"
@@ -76,6 +77,7 @@ bool auth_has_role(struct slice user, struct slice role)
 {
     struct reader roles = reader_of(user);
     for (struct slice name; next_repeated(&roles, AUTH_LISTED, &name);) {
+        pause_point(PAUSE_COMPARE);
         if (slice_equal(name, role)) {
             return true;
         }
@@ -93,6 +95,7 @@ static bool find_permission(const struct items *auth, struct slice user, uint64_
         (void)auth_find(auth, AUTH_ROLE, name, &role);
         struct reader permissions = reader_of(role);
         for (struct slice one; next_repeated(&permissions, AUTH_LISTED, &one);) {
+            pause_point(PAUSE_COMPARE);
             const uint64_t given = protobuf_number(one, PERMISSION_TYPE);
             const struct span span = {protobuf_bytes(one, PERMISSION_KEY),
                                       protobuf_bytes(one, PERMISSION_RANGE_END)};

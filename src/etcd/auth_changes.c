@@ -166,13 +166,28 @@ static enum etcd_error add_role(struct edit *edit)
     return store(edit, AUTH_ROLE, edit->name);
 }
 
+/* Appends the names of the users that have the role, as fields AUTH_LISTED. Users sort last. */
+static void put_holders(const struct items *auth, struct slice role, struct buf *out)
+{
+    const uint8_t letter = AUTH_USER;
+    struct elements_place place;
+    struct item room;
+    items_seek(auth, slice_of(&letter, 1), &place);
+    for (const struct item *item; (item = items_next(auth, &place, &room)) != NULL;) {
+        if (auth_has_role(item->value, role)) {
+            protobuf_put_message(out, AUTH_LISTED,
+                                 slice_of(item->key.data + 1, item->key.size - 1));
+        }
+    }
+}
+
 static enum etcd_error delete_role(struct edit *edit)
 {
     if (is_needed_root(edit)) {
         return ETCD_ERR_AUTH_MANAGEMENT;
     }
     struct buf names = {0};
-    auth_put_names(auth_items(edit->map), AUTH_USER, &names);
+    put_holders(auth_items(edit->map), edit->name, &names);
     struct reader reader = reader_of(buf_slice(&names));
     for (struct slice name, user; next_repeated(&reader, AUTH_LISTED, &name);) {
         if (auth_find(auth_items(edit->map), AUTH_USER, name, &user) &&

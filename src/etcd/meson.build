@@ -2,7 +2,7 @@ etcd_sources = files(
     'auth.c', 'auth_changes.c',
     'calls.c', 'compact.c', 'describe.c', 'errors.c', 'import.c', 'keyspace.c', 'layout.c', 'leases.c',
     'listing.c', 'messages.c', 'range.c', 'request.c', 'selection.c', 'txn.c', 'txn_writes.c', 'versions.c',
-    'view.c', 'writer.c',
+    'range_changes.c', 'view.c', 'writer.c',
 )
 etcd_lib = static_library(
     'etcd',

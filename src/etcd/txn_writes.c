@@ -69,6 +69,7 @@ void txn_writes_add(struct txn_writes *writes, struct span span, bool is_put)
  * the same work. */
 static int compare_writes(const void *left, const void *right)
 {
+    pause_point(PAUSE_COMPARE);
     const struct write *a = left;
     const struct write *b = right;
     const int order = slice_compare(a->span.key, b->span.key);

@@ -8,6 +8,7 @@ from typing import Any
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
+from cluster import Environment
 from rpc import Client, error_of, prefix
 from tap import case, expect, expect_equal, release_of, run, wait_until
 
@@ -128,6 +129,24 @@ def a_watch_is_refused_canceled_or_compacted_as_in_etcd(env):
     expect_equal(watch(client, {1: b"a", START: revisions[1]}).receive().number(COMPACTED),
                  revisions[2], "the compacted revision")
     expect_equal(keys_of(watch(client, {1: b"a", START: revisions[2]}).receive()), [b"a"])
+
+
+@case(timeout=120)
+def resumed_watches_skip_the_history_of_other_keys(env: Environment) -> None:
+    server = env.cluster(1).servers[0]
+    client = Client(server)
+    keys = [b"agents/%03d/state" % number for number in range(600)]
+    names = [b"other/%d" % (number % 1000) for number in range(30_000)] + keys
+    began = server.cpu_seconds()
+    for first in range(0, len(names), 100):
+        client.call("KV/Txn", {2: [{2: {1: name}} for name in names[first:first + 100]]})
+    written = server.cpu_seconds()
+    stream = client.stream("Watch/Watch")
+    for number, key in enumerate(keys):
+        stream.send({1: {**(prefix(key[:11]) if number % 2 else {1: key}), START: 2}})
+    expect_equal(sorted(keys_until(stream, len(keys))), keys, "the events")
+    resumed = server.cpu_seconds()
+    expect(resumed - written < 2 * (written - began), "CPU times:", began, written, resumed)
 
 
 @case(timeout=60)

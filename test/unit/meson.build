@@ -45,7 +45,7 @@ unit_tests = {
         'tests': ['executor', 'geo', 'kv_command', 'kv_pure', 'kv_reply', 'large_elements'],
         'dependencies': kv,
     },
-    'etcd': {'tests': ['etcd_keyspace', 'etcd_model', 'etcd_sizes'], 'dependencies': kv},
+    'etcd': {'tests': ['etcd_keyspace', 'etcd_model', 'etcd_range_changes', 'etcd_sizes'], 'dependencies': kv},
     'kv': {
         'tests': [
             'kv', 'kv_batch', 'kv_call', 'kv_collections', 'kv_compare', 'kv_databases', 'kv_expiry',

@@ -7,6 +7,7 @@
 
 #include "base/mutation.h"
 #include "base/protobuf.h"
+#include "etcd/range_changes.h"
 
 enum {
     PIECE_SIZE = 1024 * 1024, /* A piece ends with the event that reaches this size. */
@@ -28,9 +29,17 @@ static bool is_wanted(const struct watch *watch, const struct etcd_change *chang
            etcd_range_has(watch->range.key, watch->range.end, change->key);
 }
 
-/* Appends events from the change `sub` of watch->next on, and up to the revision `last`. */
+static bool next_change(struct etcd_changes *all, struct range_changes *found,
+                        struct etcd_change *ret_change)
+{
+    return found != NULL ? range_changes_next(found, ret_change)
+                         : etcd_changes_next(all, ret_change);
+}
+
+/* Appends events from the change `sub` of watch->next on, and up to the revision `last`. Takes the
+ * changes from `found`, or if that is NULL, reads those of all keys. */
 static struct piece read_piece(struct watch *watch, const struct map *map, uint64_t sub,
-                               int64_t last, struct buf *out)
+                               int64_t last, struct range_changes *found, struct buf *out)
 {
     struct etcd_watches *watches = watch->stream->watches;
     struct piece piece = {.whole = watch->next - 1, .whole_size = out->size};
@@ -38,7 +47,7 @@ static struct piece read_piece(struct watch *watch, const struct map *map, uint6
     struct etcd_change change;
     etcd_changes_begin(&changes, map, watch->next, sub);
     watches->work_left -= MESSAGE_WORK;
-    for (int count = 0; etcd_changes_next(&changes, &change) && change.revision <= last; count++) {
+    for (int count = 0; next_change(&changes, found, &change) && change.revision <= last; count++) {
         if (change.revision - 1 > piece.whole) {
             piece.whole = change.revision - 1;
             piece.whole_size = out->size;
@@ -53,6 +62,22 @@ static struct piece read_piece(struct watch *watch, const struct map *map, uint6
         watches->work_left--;
     }
     return (struct piece){.whole = last, .whole_size = out->size};
+}
+
+/* Reads the watch's next piece. Skips the changes of other keys if that saves work. */
+static struct piece find_piece(struct watch *watch, const struct map *map, int64_t last,
+                               struct buf *out)
+{
+    struct range_changes search = {
+        .key = watch->range.key, .end = watch->range.end, .first = watch->next, .last = last};
+    const bool is_found = !watch->reads_all_changes && range_changes_find(&search, map);
+    const struct piece piece = is_found ? read_piece(watch, map, 0, search.last, &search, out)
+                                        : read_piece(watch, map, 0, last, NULL, out);
+    watch->reads_all_changes =
+        (watch->reads_all_changes || search.was_slower) && piece.whole < last;
+    watch->stream->watches->work_left -= (int64_t)search.work;
+    range_changes_done(&search);
+    return piece;
 }
 
 /* The watch has sent all events up to this revision. The next watch of its stream has its turn. */
@@ -73,7 +98,7 @@ static void continue_long_revision(struct watch_stream *stream, const struct map
     struct etcd_call *call = stream->lasting.call;
     const int64_t revision = watch->next;
     const size_t head_size = fields->size;
-    const struct piece piece = read_piece(watch, map, state->sub, revision, fields);
+    const struct piece piece = read_piece(watch, map, state->sub, revision, NULL, fields);
     const struct slice events = slice_of(fields->data + head_size, fields->size - head_size);
     bool is_sent = piece.whole == revision;
     state->sub = piece.more;
@@ -104,6 +129,9 @@ static void continue_long_revision(struct watch_stream *stream, const struct map
 bool watch_send_events(struct watch_stream *stream, const struct map *map)
 {
     struct watch *watch = CONTAINER_OF(stream->behind.next, struct watch, behind_link);
+    if (!watch_check_rights(watch)) {
+        return true;
+    }
     const int64_t told = stream->watches->told;
     const int64_t compacted = etcd_compacted(map);
     struct buf *fields = &etcd_services_of(stream->watches->front)->piece;
@@ -128,7 +156,7 @@ bool watch_send_events(struct watch_stream *stream, const struct map *map)
     }
     const size_t head_size = fields->size;
     const struct piece piece =
-        read_piece(watch, map, 0, watch->last < told ? watch->last : told, fields);
+        find_piece(watch, map, watch->last < told ? watch->last : told, fields);
     if (piece.whole < watch->next) {
         stream->long_revision = (struct long_revision){.watch = watch, .compacted = compacted};
         return true;

@@ -2,6 +2,7 @@
 
 #include "base/hash.h"
 #include "base/memory.h"
+#include "base/mutation.h"
 #include "base/protobuf.h"
 #include "front/etcd/rights.h"
 #include "front/front.h"
@@ -106,6 +107,7 @@ static struct watch *watch_new(struct watch_stream *stream, struct slice request
     watch->range.end = slice_of(watch->range_bytes + key.size, end.size);
     watch->range.on_change = on_change;
     watch->stream = stream;
+    watch->rights_version = stream->watches->rights_version;
     watch->start = (int64_t)protobuf_number(request, CREATE_START_REVISION);
     watch->wants_progress = protobuf_number(request, CREATE_PROGRESS_NOTIFY) != 0;
     watch->with_prev_kv = protobuf_number(request, CREATE_PREV_KV) != 0;
@@ -144,6 +146,50 @@ void watch_cancel(struct watch *watch, int64_t revision, int64_t compacted)
     protobuf_put_number(fields, WATCH_COMPACT_REVISION, (uint64_t)compacted);
     etcd_send(watch->stream->lasting.call, revision, buf_slice(fields));
     watch_free(watch);
+}
+
+/* ---- permissions ---- */
+
+/* After UNAVAILABLE, clients log in again and recreate their watches, so they keep those that are
+ * still allowed. */
+bool watch_check_rights(struct watch *watch)
+{
+    struct etcd_watches *watches = watch->stream->watches;
+    struct etcd_call *call = watch->stream->lasting.call;
+    if (watch->rights_version == watches->rights_version || MUTATION(watch_keeps_permission)) {
+        return true;
+    }
+    watch->rights_version = watches->rights_version;
+    watches->work_left -= REQUEST_WORK;
+    const enum etcd_error error = etcd_rights_to_read(call, watch->range.key, watch->range.end);
+    if (error != ETCD_OK) {
+        etcd_call_finish(call, CALL_UNAVAILABLE, etcd_error_text(error));
+    }
+    return error == ETCD_OK;
+}
+
+void watch_stream_recheck(struct watch_stream *stream)
+{
+    stream->unchecked = stream->by_id.count;
+    mark_ready(stream);
+}
+
+/* Checks a limited number of watches, so that the turn has work left for events. */
+static void continue_recheck(struct watch_stream *stream)
+{
+    enum { STEP_WATCHES = 256 };
+    for (int count = 0;
+         stream->unchecked > 0 && !list_empty(&stream->all) && !stream->lasting.call->is_over;
+         count++) {
+        if (count == STEP_WATCHES) {
+            mark_ready(stream);
+            return;
+        }
+        struct list *link = list_pop(&stream->all);
+        list_push(&stream->all, link);
+        stream->unchecked--;
+        (void)watch_check_rights(CONTAINER_OF(link, struct watch, link));
+    }
 }
 
 /* ---- requests ---- */
@@ -312,6 +358,7 @@ void watch_stream_notify_progress(struct watch_stream *stream)
 void watch_stream_step(struct watch_stream *stream, const struct map *map)
 {
     struct etcd_call *call = stream->lasting.call;
+    continue_recheck(stream);
     if (stream->long_revision.watch == NULL && stream->requests.size > 0 && !call->is_over) {
         take_requests(stream, map);
     }

@@ -26,9 +26,11 @@ struct watch {
     struct list link;        /* in stream->all */
     struct list behind_link; /* in stream->behind, while `next` is not 0 */
     int64_t id;
-    int64_t start; /* The client wants no earlier revision. */
-    int64_t next;  /* the first revision that may have events to send; 0: none has */
-    int64_t last;  /* the last such revision */
+    int64_t start;           /* The client wants no earlier revision. */
+    int64_t next;            /* the first revision that may have events to send; 0: none has */
+    int64_t last;            /* the last such revision */
+    uint64_t rights_version; /* of the users for which the watch was last checked */
+    bool reads_all_changes;  /* Searching its range does not pay off until it has caught up. */
     bool omits_puts;
     bool omits_deletes;
     bool with_prev_kv;
@@ -58,6 +60,7 @@ struct watch_stream {
     int64_t next_id;
     struct long_revision long_revision;
     bool owes_progress;
+    size_t unchecked; /* how many watches at the front of `all` need watch_check_rights */
 
     /* Requests wait here, each with its size. A new watch must begin behind all that was
      * acknowledged before its request, so it waits until the state is known to have that. */
@@ -70,6 +73,10 @@ struct watch_stream {
 
 void watch_stream_step(struct watch_stream *stream, const struct map *map);
 void watch_stream_notify_progress(struct watch_stream *stream);
+/* Makes the stream check the permissions of all its watches in its next steps. */
+void watch_stream_recheck(struct watch_stream *stream);
+/* Ends the stream and returns false if its client has lost the permission for the watch. */
+bool watch_check_rights(struct watch *watch);
 /* Tells the client that the watch has ended, and frees it. `compacted` is 0 if that is not why. */
 void watch_cancel(struct watch *watch, int64_t revision, int64_t compacted);
 

@@ -1,7 +1,7 @@
 #include "front/etcd/watch/watches.h"
 
 #include "base/memory.h"
-#include "base/mutation.h"
+#include "etcd/range_changes.h"
 #include "front/etcd/rights.h"
 #include "front/etcd/watch/stream.h"
 #include "front/front.h"
@@ -11,6 +11,7 @@
 enum {
     TURN_WORK = 8192, /* takes a millisecond or two */
     BYTES_PER_WORK = 256,
+    RECHECK_INTERVAL_MS = 500,
     EVENTS_KEPT = 256,
     KEPT_EVENT_SIZE_MAX = 16 * 1024,
 };
@@ -63,7 +64,7 @@ void etcd_watches_put_event(struct etcd_watches *watches, const struct etcd_chan
         buf_append_slice(out, buf_slice(&event->bytes));
     } else {
         etcd_change_put_event(changes, change, with_prev_kv, out);
-        if (out->size - begin <= KEPT_EVENT_SIZE_MAX) {
+        if (change->sub != ETCD_SUB_UNKNOWN && out->size - begin <= KEPT_EVENT_SIZE_MAX) {
             *event = (struct encoded_event){change->revision, change->sub, changes->compacted,
                                             event->bytes};
             buf_clear(&event->bytes);
@@ -115,26 +116,19 @@ static void notify_progress(struct etcd_watches *watches)
     }
 }
 
-/* Ends each stream with a watch that its client may not have any more. After this status, clients
- * log in again and create their watches anew, so they keep those that are allowed. */
+/* After a change of users, each watch is checked before it sends an event. Idle watches are checked
+ * at intervals, or each of many changes would visit all watches. */
 static void check_rights(struct etcd_watches *watches)
 {
-    const uint64_t version = etcd_rights_version(watches->front);
-    if (version == watches->rights_version || MUTATION(watch_keeps_permission)) {
+    watches->rights_version = etcd_rights_version(watches->front);
+    if (watches->rights_version == watches->rechecked_version ||
+        front_now_ms(watches->front) < watches->recheck_ms) {
         return;
     }
-    watches->rights_version = version;
+    watches->rechecked_version = watches->rights_version;
+    watches->recheck_ms = front_now_ms(watches->front) + RECHECK_INTERVAL_MS;
     for (struct list *at = watches->streams.next; at != &watches->streams; at = at->next) {
-        const struct watch_stream *stream = CONTAINER_OF(at, struct watch_stream, link);
-        struct etcd_call *call = stream->lasting.call;
-        for (struct list *one = stream->all.next; one != &stream->all && !call->is_over;
-             one = one->next) {
-            const struct indexed_range *range = &CONTAINER_OF(one, struct watch, link)->range;
-            const enum etcd_error error = etcd_rights_to_read(call, range->key, range->end);
-            if (error != ETCD_OK) {
-                etcd_call_finish(call, CALL_UNAVAILABLE, etcd_error_text(error));
-            }
-        }
+        watch_stream_recheck(CONTAINER_OF(at, struct watch_stream, link));
     }
 }
 

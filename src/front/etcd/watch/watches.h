@@ -25,7 +25,9 @@ struct etcd_watches {
     struct list ready;            /* those that have something to do */
     size_t bytes;                 /* the memory of all watches */
     uint64_t progress_ms;         /* when notifications of progress are due; UINT64_MAX: never */
-    uint64_t rights_version;      /* of the users for which all watches are allowed */
+    uint64_t rights_version;      /* of the current users */
+    uint64_t rechecked_version;   /* of the users when all watches were last rechecked, */
+    uint64_t recheck_ms;          /* and the earliest time for the next recheck */
     int64_t work_left;            /* in this turn, in changes that may be looked at */
     struct encoded_event *events; /* the events that were sent last; NULL: none so far */
 };
