@@ -1,5 +1,5 @@
 # Made from deploy/chart by ./dev manifests. docs/KUBERNETES.md explains both.
-# Checksum of the chart: 1e48d2ecb14947fd7b22053bbc9c6dc9ffef77fecef366791555a4c9cf045b44
+# Checksum of the chart: 69185077df87ec001f995b2abbaecc3ee87bf93830afb980f5bcf3080e2e8630
 ---
 # Source: kvapp/templates/servers.yaml
 apiVersion: policy/v1

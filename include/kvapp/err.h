@@ -55,7 +55,8 @@ extern "C" {
     X(NOT_FLOAT, -36, "key-value", "the value is not a number")                                    \
     X(OVERFLOW, -37, "key-value", "the result is out of range")                                    \
     X(REPLY_TOO_LARGE, -38, "key-value", "the reply would be too large")                           \
-    X(TOO_MUCH_WORK, -39, "key-value", "the batch is too much work at once: split it")             \
+    X(TOO_MUCH_WORK, -39, "key-value",                                                             \
+      "too much work: split the request, or raise --command-time-limit")                           \
     X(WRONG_TYPE, -40, "key-value", "the key has another type of value")                           \
     X(RESULT_GONE, -41, "key-value",                                                               \
       "the write was applied, but its result is not stored any more")                              \

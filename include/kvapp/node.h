@@ -252,8 +252,9 @@ struct kvapp_node_options {
      * most 64; or KVAPP_NETWORK_THREADS_AUTO [0: the node's own thread does that]. They block all
      * signals, call none of your functions, and end with the node. */
     uint32_t network_threads;
-    /* With `handle_signals`: the process aborts when one command has used this much CPU time, or a
-     * sixth of it without a pause, so that the command can be quarantined [60000; 0: never]. */
+    /* With `handle_signals`: the process aborts when one command has used this much more CPU time
+     * than its work explains, or a sixth of it without a pause, so that the command can be
+     * quarantined [60000; 0: never]. */
     uint64_t watchdog_ms;
     /* More host names for which the HTTP port and etcd's gateway answer, separated by commas.
      * "*.example.com" matches all names in that domain, and "*" every name [NULL: only the names in
@@ -281,6 +282,9 @@ struct kvapp_node_options {
     enum kvapp_browse http_browse; /* who may read keys on the web page [KVAPP_BROWSE_AUTO] */
     /* Bytes of recent writes that are kept so that Redis replicas can resume [16 MiB]. */
     uint64_t repl_backlog_size;
+    /* A command or transaction fails without any effect if its estimated CPU time exceeds this
+     * limit. For writes, the leader's value applies [60000; 0: no limit]. */
+    uint32_t command_time_limit_ms;
 };
 
 /* ---- changing options while the node runs ---- */
@@ -318,8 +322,8 @@ struct kvapp_settings {
  * Changes options of a running node. It uses these fields and ignores all others: log_level,
  * memory_max, priority, clients_max, client_timeout_ms, redis_writes, redis_mode, redis_role,
  * slowlog_us, slowlog_entries, tracking_keys, latency_monitor_ms, snapshot_entries, snapshot_bytes,
- * snapshot_rate, cluster_settings, hold_feature_level, repl_backlog_size, all fields whose names
- * begin with tls, and network_delay_ms and client_delay_ms of `timing`.
+ * snapshot_rate, cluster_settings, hold_feature_level, repl_backlog_size, command_time_limit_ms,
+ * all fields whose names begin with tls, and network_delay_ms and client_delay_ms of `timing`.
  *
  * A change of `tls` applies to new connections. KVAPP_TLS_REQUIRE also makes the node connect to
  * the other servers again, with TLS; it is refused unless TLS was allowed before.

@@ -107,7 +107,8 @@ static const char *on_tick(struct io_guard *guard, uint32_t ms, bool is_blocked)
         return NULL;
     }
     replay->entry_ms += ms;
-    if (replay->limit_ms != 0 && replay->entry_ms >= replay->limit_ms) {
+    if (replay->limit_ms != 0 &&
+        replay->entry_ms >= replay->limit_ms + kv_explained_ms(replay->kv)) {
         fail(replay, CRASH_TIMEOUT);
     }
     if (io_resident_bytes() > replay->memory_max) {
@@ -179,6 +180,7 @@ void log_replay_apply(struct log_replay *replay, struct kv *kv, const struct ent
                                      .budget = INT64_MAX,
                                      .allocations = INT64_MAX};
     replay->entry_ms = 0;
+    replay->kv = kv;
     pause_begin(&replay->pauser);
     replay->entry = entry;
     kv_apply(kv, entry->index, entry->time_ms, command, &reply);

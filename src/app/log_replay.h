@@ -23,6 +23,7 @@ struct log_replay {
     uint64_t skipped_commands; /* how many commands --skip has removed */
 
     struct io_guard guard;
+    const struct kv *kv;                /* to which the entry is applied */
     struct pauser pauser;               /* catches failed allocations */
     uint64_t limit_ms;                  /* of one entry; 0: none */
     uint64_t memory_max;                /* resident bytes */

@@ -53,7 +53,7 @@ bool collection_fits(struct store *store, const struct collection *collection, s
 void note_expired_fields(struct store *store, const struct collection *hash)
 {
     if (hash->expired_ms != 0) {
-        work_budget_note(&store->work, elements_count(&hash->elements) * WORK_ELEMENT_READ);
+        note_work(store, elements_count(&hash->elements) * WORK_ELEMENT_READ);
     }
 }
 
@@ -63,7 +63,7 @@ void set_field_expiry(struct store *store, struct collection *hash, const struct
     if (field->expires_ms == expires_ms) {
         return; /* A request may name a large field many times. */
     }
-    work_budget_note(&store->work, field->value.size);
+    note_work(store, field->value.size);
     (void)hash_put(hash, name, element_value_keep(store, field_value(field)), expires_ms);
 }
 
@@ -204,6 +204,7 @@ uint64_t *choose_ranks(uint64_t random, uint64_t count, uint64_t from)
     prng_init(&prng, random);
     for (uint64_t have = 0; have < wanted;) {
         for (uint64_t i = have; i < wanted; i++) {
+            pause_point(5);
             drawn[i] = prng_between(&prng, 0, from - 1);
         }
         have = sort_unique(drawn, wanted);
@@ -215,6 +216,7 @@ uint64_t *choose_ranks(uint64_t random, uint64_t count, uint64_t from)
     uint64_t absent = 0;
     uint64_t kept = 0;
     for (uint64_t rank = 0; rank < from; rank++) {
+        pause_point(1);
         if (absent < wanted && drawn[absent] == rank) {
             absent++;
         } else {
@@ -245,6 +247,7 @@ void put_element_at(struct store *store, const struct elements *elements, uint64
 {
     struct elements_place place;
     struct element element;
+    note_new_work(store, 3 * WORK_ELEMENT_READ);
     elements_seek(elements, rank, &place);
     CHECK(elements_next(elements, &place, &element));
     put(store, &element);
@@ -312,6 +315,7 @@ void put_random_of_key(struct store *store, struct reader *arguments, enum value
     const bool is_copy = collection.expired_ms != 0;
     note_expired_fields(store, &collection);
     if (is_copy) {
+        note_new_work(store, elements_count(&collection.elements) * WORK_ELEMENT);
         collection = hash_without_expired(&collection);
     }
     const uint64_t size = elements_count(&collection.elements);

@@ -63,8 +63,7 @@ static struct slice fill_page(struct store *store, const struct command *command
     for (uint64_t looked = 0; elements_next(elements, &place, &element); looked++) {
         double score = 0;
         element = is_small_sorted_set ? member_of(&element, &score) : element;
-        if (!work_budget_spend(&store->work, WORK_ELEMENT_READ + glob_steps(glob, element.key))) {
-            reply->status = KV_ERR_TOO_MUCH_WORK;
+        if (!spend_work(store, WORK_ELEMENT_READ + glob_steps(glob, element.key), reply)) {
             break;
         }
         const bool matches = glob_fits(glob, element.key) &&

@@ -35,7 +35,9 @@ void key_expire(struct store *store, const struct command *command, struct reply
     uint64_t after_ms = expiry_time_ms(store, &command->expiry, item);
     bool changes = before_ms != EXPIRES_NEVER || after_ms != EXPIRES_NEVER;
     if (changes && expiry_options_allow(command->options, before_ms, after_ms) &&
-        spend_work(store, item_copy_size(item), reply)) {
+        spend_work(store,
+                   work_estimate(store, item_edit_work(store, item, 0), item_copy_size(item)),
+                   reply)) {
         if (map_is_past(&store->map, after_ms)) {
             map_delete(&store->map, item);
         } else {

@@ -82,7 +82,11 @@ static bool copy_value(struct store *store, const struct command *command, bool 
         const struct item *given_back = command->operation == OPERATION_RENAME ? item : target;
         const size_t before = given_back == NULL ? 0 : item_copy_size(given_back);
         const uint64_t freed = given_back == NULL ? 0 : item_weight(given_back);
-        if (!spend_work(store, value_rewrite_work(before, item_copy_size(item)), reply) ||
+        const uint64_t hashing =
+            given_back == item ? item_edit_work(store, item, 0) : item_copy_size(item) / 8;
+        const uint64_t work =
+            work_estimate(store, hashing, value_rewrite_work(before, item_copy_size(item)));
+        if (!spend_work(store, work, reply) ||
             (item_weight(item) > freed && !growth_fits(store, item_weight(item) - freed, reply))) {
             return false;
         }

@@ -22,7 +22,7 @@ commands_sources = files(
     'string/bitmap.c', 'string/hyperloglog.c', 'string/hyperloglog_commands.c',
     'string/string_compare.c', 'string/string_lcs.c', 'string/string_numbers.c',
     'string/string_parts.c', 'large/argument_sizes.c', 'large/uploads.c', 'large/loans.c', 'large/large_elements.c',
-    'string/growth.c',
+    'executor/work.c', 'string/growth.c', 'string/string_edit.c',
 )
 commands_lib = static_library(
     'commands',

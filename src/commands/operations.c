@@ -138,6 +138,9 @@ void operation_read(struct store *store, const struct command *command, struct r
     subject_set_command(command);
     operation_rows[command->operation].execute(store, command, reply);
     subject_set_command(NULL);
+    if (reply->data.size > WORK_FREE_SIZE && command->operation != OPERATION_READ_CALL) {
+        note_new_work(store, 2 * (uint64_t)reply->data.size);
+    }
     if (reply->status == 0 && reply->data.size > store->room) {
         reply->status = KV_ERR_REPLY_TOO_LARGE;
     }
@@ -275,10 +278,13 @@ uint64_t value_rewrite_work(size_t before, size_t after)
     return after + growth * WORK_NEW_BYTE;
 }
 
-uint64_t blocks_write_work(const struct string_value *before, size_t places, size_t size)
+uint64_t blocks_write_work(const struct store *store, const struct string_value *before,
+                           size_t places, size_t size)
 {
     const size_t moved = string_value_has_blocks(before) ? 0 : before->size;
-    return (uint64_t)places * STRING_BLOCK_SIZE + value_rewrite_work(0, moved + size);
+    const uint64_t work =
+        (uint64_t)places * STRING_BLOCK_SIZE + value_rewrite_work(0, moved + size);
+    return work_estimate(store, work / 4, work);
 }
 
 uint64_t string_read_size(const struct string_value *string, size_t size)
@@ -313,15 +319,6 @@ uint64_t expiry_time_ms(const struct store *store, const struct expiry *expiry,
     case EXPIRY_NEVER:
     default:
         return EXPIRES_NEVER;
-    }
-}
-
-void copy_extended(struct store *store, struct slice value, size_t size)
-{
-    buf_clear(&store->value);
-    buf_append_slice(&store->value, value);
-    if (size > value.size) {
-        memset(buf_extend(&store->value, size - value.size), 0, size - value.size);
     }
 }
 

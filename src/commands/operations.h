@@ -11,6 +11,7 @@
 
 #include "commands/command.h"
 #include "commands/executor/executor.h"
+#include "commands/executor/work.h"
 #include "commands/large/loans.h"
 #include "commands/store.h"
 
@@ -213,7 +214,8 @@ uint64_t value_rewrite_work(size_t before, size_t after);
 
 /* Returns the work of writing `size` bytes at so many places of a string that is in blocks
  * afterwards. */
-uint64_t blocks_write_work(const struct string_value *before, size_t places, size_t size);
+uint64_t blocks_write_work(const struct store *store, const struct string_value *before,
+                           size_t places, size_t size);
 
 /* Returns how many bytes a command looks at that reads `size` bytes of a string and skips its gaps.
  * A small string counts as a whole, as it does in the logs of released versions. */
@@ -230,9 +232,6 @@ uint64_t item_expiry_ms(const struct item *item);
  * it may be NULL. */
 uint64_t expiry_time_ms(const struct store *store, const struct expiry *expiry,
                         const struct item *item);
-
-/* Copies a value to store->value, and adds zeros up to this size. */
-void copy_extended(struct store *store, struct slice value, size_t size);
 
 /* Replaces the key's value by store->value. `item` is the old one, whose expiry stays, or NULL. */
 void put_new_value(struct store *store, struct slice key, struct item_place *place,

@@ -159,8 +159,7 @@ void range_match(struct store *store, const struct command *command, struct repl
     for (uint64_t looked = 0; (item = range_next(&store->map, &range, &place, &room)) != NULL;
          looked++) {
         struct slice key = item->key;
-        if (!work_budget_spend(&store->work, WORK_KEY + glob_steps(glob, key))) {
-            reply->status = KV_ERR_TOO_MUCH_WORK;
+        if (!spend_work(store, WORK_KEY + glob_steps(glob, key), reply)) {
             break;
         }
         bool matches = has_wanted_type(store, command, item) && glob_fits(glob, key);

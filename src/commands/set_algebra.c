@@ -7,6 +7,7 @@
  */
 #include "commands/set_algebra.h"
 
+#include "base/amounts.h"
 #include "base/assert.h"
 #include "base/memory.h"
 #include "commands/arguments.h"
@@ -25,6 +26,8 @@ struct set_cursor {
 };
 
 struct set_algebra {
+    struct store *store;
+    struct reply *reply; /* Its status is set if an intersection runs out of work. */
     enum set_operation operation;
     struct set_cursor *sets; /* no empty ones, since these do not change the result */
     size_t count;            /* 0: the result is empty */
@@ -111,11 +114,13 @@ static bool next_of_intersection(struct set_algebra *algebra, struct slice *ret_
     if (!cursor_step(&algebra->sets[0])) {
         return false;
     }
+    note_new_work(algebra->store, WORK_ELEMENT_READ / 4);
     struct slice member = algebra->sets[0].member;
     size_t agreeing = 1;
     for (size_t i = 1; agreeing < algebra->count; i++) {
         struct set_cursor *set = &algebra->sets[i % algebra->count];
-        if (!cursor_reach(set, member)) {
+        const uint64_t work = work_estimate(algebra->store, WORK_ELEMENT_READ + member.size / 8, 0);
+        if (!spend_work(algebra->store, work, algebra->reply) || !cursor_reach(set, member)) {
             return false;
         }
         agreeing = slice_equal(set->member, member) ? agreeing + 1 : 1;
@@ -217,6 +222,24 @@ static uint64_t work_of(const struct set_algebra *algebra)
     return work;
 }
 
+/* An intersection often ends early, so it spends its work step by step instead. */
+static uint64_t merging_work(const struct set_algebra *algebra)
+{
+    if (algebra->operation == SET_INTERSECTION) {
+        return 0;
+    }
+    const uint64_t first = elements_count(&algebra->sets[0].elements);
+    uint64_t work = work_of(algebra) / WORK_ELEMENT_READ * merge_work(algebra->count);
+    for (size_t i = 0; i < algebra->count; i++) {
+        const struct elements *set = &algebra->sets[i].elements;
+        const uint64_t count = elements_count(set);
+        work +=
+            element_bytes_work(set, algebra->operation == SET_UNION ? count : least(count, first)) /
+            2;
+    }
+    return work;
+}
+
 /* Leaves out sets that share the elements of the one before them, as copies of a key do. They do
  * not change the result, as long as the first set of a difference stays. */
 static void drop_repeated(struct set_algebra *algebra)
@@ -237,7 +260,7 @@ static void drop_repeated(struct set_algebra *algebra)
 static bool begin(struct store *store, enum set_operation operation, struct reader keys,
                   struct reply *reply, struct set_algebra *ret_algebra)
 {
-    struct set_algebra algebra = {.operation = operation};
+    struct set_algebra algebra = {.store = store, .reply = reply, .operation = operation};
     algebra.sets = memory_new(reader_count_sized(keys), sizeof algebra.sets[0]);
     if (!open_sets(store, &algebra, keys)) {
         end(&algebra);
@@ -247,11 +270,15 @@ static bool begin(struct store *store, enum set_operation operation, struct read
         if (operation == SET_INTERSECTION) {
             move_smallest_to_front(&algebra);
         }
-        if (!spend_work(store, work_of(&algebra), reply)) {
+        if (!spend_work(store, work_estimate(store, merging_work(&algebra), work_of(&algebra)),
+                        reply)) {
             end(&algebra);
             return false;
         }
-        drop_repeated(&algebra); /* They count as work, as they did before. */
+        /* Only some servers may share the elements, so the work must not depend on that. */
+        if (operation != SET_INTERSECTION || !executor_has_work_limit(store)) {
+            drop_repeated(&algebra);
+        }
         build_heap(&algebra, operation == SET_UNION ? 0 : 1);
     }
     *ret_algebra = algebra;
@@ -307,7 +334,7 @@ static bool collect(struct store *store, struct set_algebra *algebra, struct col
 {
     struct slice member;
     while (next_member(algebra, &member)) {
-        if (!spend_work(store, WORK_ELEMENT, reply)) {
+        if (!spend_work(store, WORK_ELEMENT + work_estimate(store, member.size, 0), reply)) {
             return false;
         }
         append_member(set, member);
@@ -315,7 +342,7 @@ static bool collect(struct store *store, struct set_algebra *algebra, struct col
             return false;
         }
     }
-    return true;
+    return reply->status == 0;
 }
 
 void store_combined_sets(struct store *store, enum set_operation operation,

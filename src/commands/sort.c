@@ -12,6 +12,7 @@
  */
 #include "base/amounts.h"
 #include "base/number.h"
+#include "base/pause.h"
 #include "base/sorter.h"
 #include "commands/admin/follow.h"
 #include "commands/arguments.h"
@@ -234,6 +235,7 @@ static int compare_texts(const void *a, const void *b, void *context)
     const struct sort_entry *right = b;
     const struct slice left_text = text_of(options, left);
     const struct slice right_text = text_of(options, right);
+    pause_point(least(left_text.size, right_text.size) / 32);
     int order = (left_text.data != NULL) - (right_text.data != NULL);
     if (options->has_large && options->by.data == NULL) {
         order = element_value_compare(element_of(options, left), element_of(options, right),
@@ -346,7 +348,8 @@ static void choose(const struct sort_options *options, uint64_t size, struct cho
 /* Sorting or moving an element is counted like adding it. */
 static bool spend_element(struct store *store, const struct element *element, struct reply *reply)
 {
-    return spend_work(store, WORK_ELEMENT + element->key.size, reply);
+    return spend_work(
+        store, work_estimate(store, WORK_ELEMENT / 2, WORK_ELEMENT) + element->key.size, reply);
 }
 
 static void begin_walk(const struct sort_options *options, const struct collection *source,

@@ -71,6 +71,7 @@ static inline void store_free_buffers(struct store *store)
         buf_done(&store->map.written[i].keys);
     }
     buf_done(&store->map.events);
+    buf_done(&store->map.unsettled_keys);
     changes_done(&store->map.changes);
     buf_done(&store->page);
     buf_done(&store->value);

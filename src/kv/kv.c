@@ -25,6 +25,7 @@
 #include "commands/executor/fork_notes.h"
 #include "commands/operations.h"
 #include "kv/state.h"
+#include "values/item_digest.h"
 
 #include <stdlib.h>
 
@@ -119,6 +120,7 @@ static void apply_to_map(struct kv *kv, const struct command *command, struct re
     kv->store.reads_may_lend = (command->options & OPTION_LARGE) != 0;
     kv->store.work = (struct work_budget){0};
     kv->store.budget = command->budget;
+    kv->store.map.defers_digests = true;
     if ((command->options & OPTIONS_OF_SERIES) != 0) {
         series_execute(kv, command, reply);
     } else if (command->operation == OPERATION_JOIN) {
@@ -127,6 +129,10 @@ static void apply_to_map(struct kv *kv, const struct command *command, struct re
         executor_run(&kv->store, command, reply);
     }
     kv->store.budget = (struct entry_budget){0};
+    kv->store.map.defers_digests = false;
+    if (kv->store.map.unsettled_keys.size > 0) {
+        item_digests_settle(&kv->store.map);
+    }
 }
 
 static void apply_write(struct kv *kv, const struct command *command, struct reply *reply)
@@ -243,6 +249,7 @@ void kv_apply(struct kv *kv, uint64_t index, uint64_t time_ms, struct slice comm
         effects_end_entry(&kv->store);
     }
     kv->applied_work = kv->store.work.spent;
+    kv->total_work += kv->applied_work;
     *ret_reply = reply;
 }
 
@@ -369,6 +376,8 @@ void kv_query_lending(struct kv *kv, const struct command *command, size_t reply
             break;
         }
     }
+    kv->store.budget.work_max = 0;
+    kv->total_work += kv->store.work.spent;
     kv->store.scratch_max = 0;
     kv->store.lacks_scratch = false;
     kv->store.budget.replies = REPLIES_BOUNDED;
@@ -383,6 +392,11 @@ void kv_stream_reply(struct kv *kv)
 void kv_limit_scratch(struct kv *kv, size_t size)
 {
     kv->store.scratch_max = size;
+}
+
+void kv_limit_time(struct kv *kv, uint32_t limit_ms)
+{
+    kv->store.budget.work_max = work_of_time_limit(limit_ms);
 }
 
 void kv_limit_reply(struct kv *kv, size_t size)
@@ -405,6 +419,17 @@ void kv_skip_entries(struct kv *kv, uint64_t count)
 uint64_t kv_applied_work(const struct kv *kv)
 {
     return kv->applied_work;
+}
+
+uint64_t kv_total_work(const struct kv *kv)
+{
+    return kv->total_work;
+}
+
+uint64_t kv_explained_ms(const struct kv *kv)
+{
+    enum { SLOWDOWN_MAX = 8 };
+    return kv->store.work.spent / WORK_PER_MS * SLOWDOWN_MAX;
 }
 
 const struct map_counts *kv_last_counts(const struct kv *kv)

@@ -118,6 +118,16 @@ void kv_stream_reply(struct kv *kv);
 /* Call it directly before a query: limits the memory that it uses beside its reply (scratch_fits).
  */
 void kv_limit_scratch(struct kv *kv, size_t size);
+
+/* Limits the estimated CPU time of the next query; 0: no limit. */
+void kv_limit_time(struct kv *kv, uint32_t limit_ms);
+
+/* Returns the work of all entries and queries so far. */
+uint64_t kv_total_work(const struct kv *kv);
+
+/* Returns the CPU time that the work of the present call may have taken so far, even on a slow
+ * machine. A watchdog adds this to its limit. It may be called in a signal handler. */
+uint64_t kv_explained_ms(const struct kv *kv);
 /* While a query has paused: lets its reply grow by so many bytes at most. A larger one ends the
  * query with KV_ERR_REPLY_TOO_LARGE. */
 void kv_limit_reply(struct kv *kv, size_t size);

@@ -34,6 +34,7 @@ struct kv {
     struct sessions sessions;
     struct buf series;     /* batches that wait for the end of their series, each with its size */
     uint64_t series_index; /* the entry of the last of them */
+    uint64_t total_work;   /* of all entries and queries */
     uint64_t applied_work; /* what the last entry has spent of its work budget */
     bool has_new_changes;  /* The last entry has added to the stream of changes. */
     uint64_t forked_index; /* of a fork: the last entry that the store had applied */

@@ -107,6 +107,7 @@ static void apply(void *context)
 static void query(void *context)
 {
     struct state_machine *machine = context;
+    kv_limit_time(machine->kv, machine->shared->options->command_time_limit_ms);
     kv_query_lending(machine->kv, &machine->command, machine->reply_size_max, machine->may_lend,
                      &machine->reply);
 }

@@ -83,6 +83,7 @@ int kvapp_node_change_options(struct kvapp_node *node, const struct kvapp_node_o
         node->front->clients->count_max = options->clients_max;
     }
     node->options.client_timeout_ms = options->client_timeout_ms;
+    node->options.command_time_limit_ms = options->command_time_limit_ms;
     node->options.redis_writes = options->redis_writes;
     node->options.redis_mode = options->redis_mode;
     node->options.redis_role = options->redis_role;

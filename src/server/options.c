@@ -64,6 +64,7 @@ void kvapp_node_options_init(struct kvapp_node_options *ret_options)
         .slowlog_entries = 128,
         .tracking_keys = 1000 * 1000,
         .etcd_progress_interval_ms = 10 * 60 * 1000,
+        .command_time_limit_ms = 60 * 1000,
         .watchdog_ms = 60 * 1000,
         .etcd_history_ms = 60 * 60 * 1000,
         .etcd_history_percent = 10,

@@ -206,6 +206,7 @@ bool elements_next_leaf(struct elements_place *place)
         place->slots[depth] = 0;
         node = inner_of(node)->children[0];
     }
+    pause_point(leaf_of(node)->size / PAUSE_COPIED_BYTES); /* One element may be very long. */
     enter_leaf(place, depth, node);
     return true;
 }

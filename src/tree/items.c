@@ -94,6 +94,7 @@ const struct item *items_first_to_expire(const struct items *items, struct item 
 /* Returns a new outside value. It has no references yet. */
 static struct outside_value *outside_new(struct slice value)
 {
+    pause_point(value.size / PAUSE_COPIED_BYTES);
     struct outside_value *outside = tree_memory_new(sizeof *outside + value.size);
     outside->references = 0;
     outside->size = (uint32_t)value.size;
@@ -267,6 +268,21 @@ const struct item *items_own_value(struct items *items, struct item_place *place
         outside_drop(shared, item_has_trees(item), garbage);
     }
     return item;
+}
+
+void items_grow_string(struct items *items, struct item_place *place, size_t size)
+{
+    struct item *item = &place->item;
+    const size_t before = item->value.size;
+    CHECK(item->type == TYPE_STRING && item->outside->references == 1 && size > before);
+    subtract(items, item);
+    item->outside = tree_memory_grow(item->outside, sizeof *item->outside + before,
+                                     sizeof *item->outside + size);
+    item->outside->size = (uint32_t)size;
+    item->value = slice_of(item->outside->bytes, size);
+    memset(item->outside->bytes + before, 0, size - before);
+    add(items, item);
+    overwrite(items, place, item);
 }
 
 void items_set_trees(struct items *items, struct item_place *place, const struct item *changed)

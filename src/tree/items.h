@@ -105,6 +105,9 @@ void items_remove(struct items *items, struct item_place *place, struct elements
 const struct item *items_own_value(struct items *items, struct item_place *place,
                                    struct elements_garbage *garbage);
 
+/* Appends zeros to a string of at least DIGEST_VALUE_SIZE_MIN bytes, after items_own_value. */
+void items_grow_string(struct items *items, struct item_place *place, size_t size);
+
 /* Stores `changed` in place of its item, whose value is not shared (items_own_value): it may have
  * other trees, facts and another digest. Does not drop the references to the old roots, because the
  * caller has taken them over. */

@@ -21,6 +21,15 @@ void *tree_memory_new(size_t size)
     return memory;
 }
 
+void *tree_memory_grow(void *memory, size_t size, size_t new_size)
+{
+    memory = memory_grow(memory, new_size);
+    if (counter_in_use != NULL) {
+        *counter_in_use += allocation_footprint(new_size) - allocation_footprint(size);
+    }
+    return memory;
+}
+
 void tree_memory_free(void *memory, size_t size)
 {
     if (counter_in_use != NULL) {

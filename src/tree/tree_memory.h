@@ -14,6 +14,7 @@ void tree_memory_count(uint64_t *counter);
 
 /* `size` is the same when the memory is allocated and freed. */
 void *tree_memory_new(size_t size);
+void *tree_memory_grow(void *memory, size_t size, size_t new_size);
 void tree_memory_free(void *memory, size_t size);
 
 #endif

@@ -5,6 +5,7 @@
 #include "base/limits.h"
 #include "values/collection.h"
 #include "values/hash_fields.h"
+#include "values/item_digest.h"
 #include "values/usage.h"
 
 enum {
@@ -13,40 +14,11 @@ enum {
     CLEAR_NODES_MAX = 64,
 };
 
-/* The seeds differ, so that an item and a session with the same bytes have different digests. */
-static const uint64_t seed_item = 0x6974656d00000000;
 static const uint64_t seed_database = 0x6461746100000000;
-
-/*
- * Each hash is the seed of the next one. So the digest depends on where the key ends. A collection
- * counts with the digest of its elements, whatever form it is stored in.
- */
-static uint64_t digest_of_parts(struct slice key, struct slice value, unsigned type,
-                                const struct item_facts *facts, bool recompute)
-{
-    uint8_t bytes[32];
-    put_u64(bytes, facts->create);
-    put_u64(bytes + 8, facts->modify);
-    put_u64(bytes + 16, facts->version);
-    put_u64(bytes + 24, facts->expires_ms);
-    uint8_t content[16];
-    if (type != TYPE_STRING) {
-        put_u64(content, type & ITEM_TYPE);
-        put_u64(content + 8, recompute ? collection_digest_recompute(type, value)
-                                       : collection_digest(type, value));
-        value = slice_of(content, sizeof content);
-    }
-    return hash_chain(bytes, key, value, seed_item);
-}
-
-static uint64_t compute_digest(const struct item *item, bool recompute)
-{
-    return digest_of_parts(item->key, item->value, item->type, &item->facts, recompute);
-}
 
 static uint64_t digest_of(const struct item *item)
 {
-    return item->digest != 0 ? item->digest : compute_digest(item, false);
+    return item->digest != 0 ? item->digest : item_digest_compute(item, false);
 }
 
 /* Computes the sum of the digests of all items again, from all bytes of their values. */
@@ -57,7 +29,7 @@ static uint64_t recompute_items_digest(const struct database *database)
     struct item room;
     items_seek(&database->items, slice_of(NULL, 0), &place);
     for (const struct item *item; (item = items_next(&database->items, &place, &room)) != NULL;) {
-        digest += compute_digest(item, true);
+        digest += item_digest_compute(item, true);
     }
     return digest;
 }
@@ -261,7 +233,8 @@ static inline void count_item(struct database *database, unsigned type, int chan
 /* Sets the item's digest and stores the item. */
 static void store(struct map *map, struct item_place *place, struct item *item)
 {
-    item->digest = compute_digest(item, false);
+    item->digest = item->outside != NULL ? item_digest_defer(map, place, item)
+                                         : item_digest_compute(item, false);
     map->database->items_digest += item->digest;
     count_item(map->database, item->type, 1);
     note_use(map, item);
@@ -369,27 +342,30 @@ void map_update_trees(struct map *map, struct item_place *place, const struct it
     if (map->keeps_old_root && item_weight(&item) > item_weight(&place->item)) {
         map->allocated += item_weight(&item) - item_weight(&place->item);
     }
-    item.digest = compute_digest(&item, false);
+    item.digest = item_digest_compute(&item, false);
     map->database->items_digest += item.digest;
     items_set_trees(&map->database->items, place, &item);
 }
 
-void map_change_byte(struct map *map, struct item_place *place, size_t at, uint8_t byte)
+uint8_t *map_edit_string(struct map *map, struct item_place *place, size_t size)
 {
-    struct item item = *items_own_value(&map->database->items, place, &map->garbage);
-    CHECK(item.type == TYPE_STRING && at < item.value.size);
+    const struct item *item = items_own_value(&map->database->items, place, &map->garbage);
+    CHECK(item_is_long_string(item));
+    if (size > item->value.size) {
+        if (map->keeps_old_root && item->facts.modify == map->applied) {
+            map->allocated += size - item->value.size; /* count_allocated will see no growth. */
+        }
+        items_grow_string(&map->database->items, place, size);
+    }
+    return item->outside->bytes;
+}
+
+void map_put_edited(struct map *map, struct item_place *place, struct slice key)
+{
     if (map->keeps_old_root) {
-        count_allocated(map, place, &item);
+        count_allocated(map, place, &place->item);
     }
-    map->database->items_digest -= digest_of(&item);
-    ((uint8_t *)(uintptr_t)item.value.data)[at] = byte;
-    item.facts.modify = map->applied;
-    item.facts.version++;
-    note_change(map, MAP_UPDATED, item.key); /* Storing the item moves its key. */
-    if (map->notify != 0) {
-        event_written(map, item.type, item.key, false);
-    }
-    store(map, place, &item);
+    map_put_copy(map, place, key, &place->item, place->item.facts.expires_ms);
 }
 
 void map_delete(struct map *map, const struct item *item)
@@ -454,7 +430,7 @@ void map_load(struct map *map, struct items_loader *loader, struct slice key, st
 {
     struct item item = {
         .key = key, .value = value, .facts = *facts, .fields_ms = fields_ms, .type = (uint8_t)type};
-    item.digest = compute_digest(&item, false);
+    item.digest = item_digest_compute(&item, false);
     map->database->items_digest += item.digest;
     count_item(map->database, type, 1);
     items_load(&map->database->items, loader, &item);
@@ -567,7 +543,7 @@ static void check_database(const struct database *database)
     for (const struct item *item; (item = items_next(&database->items, &place, &room)) != NULL;) {
         count_item(&counted, item->type, 1);
         collection_check(item);
-        CHECK(digest_of(item) == compute_digest(item, true));
+        CHECK(digest_of(item) == item_digest_compute(item, true));
     }
     CHECK(counted.collections == database->collections);
     CHECK(counted.large_strings == database->large_strings);

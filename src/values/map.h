@@ -86,8 +86,10 @@ struct map {
      * Overwriting a value then frees nothing, and `allocated` is the weight of what was written. */
     bool keeps_old_root;
     uint64_t allocated;
-    struct usage *usage; /* when keys were used, which is no part of the state; or NULL */
-    bool notes_usage;    /* Writes are noted there. Those of a fork are not. */
+    bool defers_digests;       /* The caller will settle them: item_digest.h. */
+    struct buf unsettled_keys; /* each with its size */
+    struct usage *usage;       /* when keys were used, which is no part of the state; or NULL */
+    bool notes_usage;          /* Writes are noted there. Those of a fork are not. */
 
     /* What has happened to keys in the last entry. */
     uint32_t notify;          /* the events that are noted: bits of enum event_class */
@@ -224,9 +226,11 @@ void map_delete_at(struct map *map, struct item_place *place);
 void map_update_trees(struct map *map, struct item_place *place, const struct item_trees *trees,
                       uint64_t fields_ms);
 
-/* Changes one byte of the string at the place, as a write to the key. The value is only copied if a
- * frozen tree has it too. */
-void map_change_byte(struct map *map, struct item_place *place, size_t at, uint8_t byte);
+/* Returns the bytes of the long string at the place (item_digest.h), extended with zeros to `size`.
+ * They are only copied if they are shared. If the string grows or the caller changes it,
+ * map_put_edited must be the next write to the map. */
+uint8_t *map_edit_string(struct map *map, struct item_place *place, size_t size);
+void map_put_edited(struct map *map, struct item_place *place, struct slice key);
 
 /* Deletes the key of a stored item. */
 void map_delete(struct map *map, const struct item *item);

@@ -1,6 +1,6 @@
 values_sources = files(
     'changes.c', 'element_value.c',
-    'collection.c', 'events.c', 'hash_fields.c', 'links.c', 'map.c', 'savepoint.c', 'scan_cursor.c', 'settings.c', 'sorted_set.c',
+    'collection.c', 'events.c', 'hash_fields.c', 'links.c', 'item_digest.c', 'map.c', 'savepoint.c', 'scan_cursor.c', 'settings.c', 'sorted_set.c',
     'stream.c', 'stream_check.c', 'stream_entries.c', 'stream_groups.c',
     'stream_producers.c', 'string_value.c',
     'usage.c', 'victims.c',

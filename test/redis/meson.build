@@ -14,6 +14,7 @@ foreach file : [
     'clients/test_large_strings.py', 'clients/test_newer.py', 'clients/test_pipelines.py',
     'clients/test_large_replies.py',
     'clients/test_reclaim.py', 'clients/test_scaling.py', 'clients/test_sentinel.py',
+    'clients/test_work.py',
     'test_admin.py', 'test_connections.py', 'test_databases.py', 'test_differential.py',
     'test_events.py', 'test_functions.py', 'test_pubsub.py', 'test_redis.py', 'test_restarts.py',
     'test_scripts.py', 'test_server.py', 'test_tracking.py', 'test_users.py', 'test_waits.py',

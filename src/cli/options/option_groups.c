@@ -11,7 +11,7 @@ static const struct {
                        "requirepass-file etcd-port help version"},
     {"Cluster and network",
      "node-id listen replace-lost priority hold-feature-level client-port-offset clients-max "
-     "client-timeout reads network-threads io"},
+     "client-timeout command-time-limit reads network-threads io"},
     {"Security", "tls* requirepass audit* enable-debug-command"},
     {"Memory and cache", "memory-* maxmemory-* lfu-*"},
     {"Redis clients", "redis-* repl* notify-* changes-* tracking-*"},

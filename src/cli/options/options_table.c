@@ -240,6 +240,17 @@ const struct option option_table[OPTION_COUNT] = {
                 "The number of threads that handle I/O and TLS for client connections. auto uses "
                 "half of the available CPU cores, at most 8, and none with one or two cores.",
         },
+    [OPTION_COMMAND_TIME_LIMIT] =
+        {
+            OF_SERVER(OPTION_MS),
+            NAMES(COMMAND_TIME_LIMIT, "command-time-limit", "MS"),
+            FIELD(command_time_limit_ms),
+            .at_run_time = true,
+            .max = MS_MAX,
+            .initial = "60000",
+            .help = "A command or transaction fails without any effect if its estimated CPU time "
+                    "exceeds this limit. For writes, the leader's value applies. 0: no limit.",
+        },
     [OPTION_WATCHDOG] =
         {
             .type = OPTION_MS,
@@ -248,8 +259,9 @@ const struct option option_table[OPTION_COUNT] = {
             FIELD(watchdog_ms),
             RANGE(0, YEAR_MS),
             .initial = "60000",
-            .help = "The server aborts when one command has used this much CPU time, or a sixth of "
-                    "it without a pause, so that the command is quarantined. 0: never.",
+            .help = "The server aborts when one command has used this much more CPU time than its "
+                    "work explains, or a sixth of it without a pause, so that the command is "
+                    "quarantined. 0: never.",
             .other_owners = OWNER_VERIFY | OWNER_RECOVER,
             .other_help = "An entry that uses this much CPU time is treated as an infinite loop. "
                           "0: no limit.",

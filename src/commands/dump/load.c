@@ -398,6 +398,8 @@ void execute_load(struct store *store, struct reader *arguments, struct reply *r
     struct load load;
     struct item room;
     (void)reply;
+    /* Small elements take longer than this, and large ones less. */
+    note_new_work(store, 16 * (uint64_t)arguments->left);
     if (!parse(store, arguments, &load)) {
         return;
     }

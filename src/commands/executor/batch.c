@@ -21,6 +21,7 @@
  * was executed, the status is KV_ERR_CONDITION. From LEVEL_BUDGETS on, the discarded replies still
  * use up the room, because only the room limits the work and growth of commands like XREADGROUP.
  */
+#include "base/amounts.h"
 #include "base/limits.h"
 #include "commands/executor/continuation.h"
 #include "commands/executor/fork_notes.h"
@@ -119,6 +120,9 @@ static uint64_t shared_work(const struct store *store, const struct command *bat
     if (is_alone || (executor_has_work_limit(store) && (batch->options & OPTION_PARTLY) == 0)) {
         return executor_single_work(store);
     }
+    if (executor_has_work_limit(store)) {
+        return least(store->budget.work_max, WORK_SHARED_MAX);
+    }
     const bool is_transaction =
         batch->operation == OPERATION_BATCH && (batch->options & OPTION_PARTLY) == 0;
     return is_transaction ? WORK_TRANSACTION_MAX : WORK_SHARED_MAX;
@@ -170,13 +174,21 @@ static bool fails_batch(const struct store *store, const struct reply *one)
     return store->notes == NULL && (reply_lacks_memory(one) || (is_limit && store->can_undo));
 }
 
+/* Whether noted work stops this command. A pipeline must not end within a request such as MSET. */
+static bool may_refuse(const struct run *run, const struct command *command)
+{
+    return command_is_call(command->operation) ||
+           (executor_has_work_limit(run->store) && run->store->notes == NULL &&
+            !run->may_end_early && command->operation != OPERATION_GUARD);
+}
+
 /* `bytes` has the command as it is encoded in the batch. */
 static inline void execute(const struct run *run, const struct command *command, struct slice bytes,
                            struct reply *reply)
 {
     struct store *store = run->store;
     store->work.own = own_work(store, command);
-    if (store->work.noted > run->noted_max && command_is_call(command->operation)) {
+    if (store->work.noted > run->noted_max && may_refuse(run, command)) {
         reply->status = KV_ERR_TOO_MUCH_WORK;
         return;
     }
@@ -215,7 +227,7 @@ static struct reply execute_all(struct run *run)
                 return one;
             }
             if (one.status == KV_ERR_REPLY_TOO_LARGE && command_is_call(command.operation)) {
-                work_budget_note(&store->work, store->room * WORK_REPLY_BYTE);
+                note_work(store, store->room * WORK_REPLY_BYTE);
             }
         }
         if (replies != NULL) {
@@ -258,6 +270,9 @@ static struct run begin(struct store *store, const struct command *batch)
     run.mode = run.may_end_early ? REPLIES_BOUNDED : store->budget.replies;
     store->work.noted = 0;
     store->work.shared = shared_work(store, batch, run.is_alone);
+    if (!run.is_alone && !run.may_end_early) {
+        note_new_work(store, run.left * WORK_COMMAND);
+    }
     if (batch->operation != OPERATION_BATCH || run.may_end_early) {
         return run;
     }

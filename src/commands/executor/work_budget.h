@@ -8,8 +8,8 @@
  *     shared    for all commands of the entry: executor.h says how much that is
  *
  * Work is counted from sizes, never measured as time, so all servers reject the same commands. A
- * unit takes up to half a nanosecond. It is a byte of a value that is written again, a cell of an
- * LCS, or a step of matching a key with a pattern.
+ * unit stands for half a nanosecond of CPU time; test/redis/clients/test_work.py calibrates that.
+ * Entries of released feature levels keep the estimates of their release: work.h.
  */
 #ifndef COMMANDS_WORK_BUDGET_H
 #define COMMANDS_WORK_BUDGET_H
@@ -23,6 +23,7 @@ enum {
     /* the shared budget of a pipeline, which takes 20 to 100 ms */
     WORK_SHARED_MAX = LIMIT(128 * 1024 * 1024, 64 * 1024),
     WORK_OWN_MAX = 4 * 1024,
+    WORK_PER_MS = LIMIT(2 * 1000 * 1000, 8),
     WORK_KEY = 100,          /* the work of looking at a key */
     WORK_KEY_DELETED = 1024, /* the work of deleting a key of a range */
     WORK_ELEMENT = 1024,     /* the work of adding or removing an element of a collection */
@@ -31,26 +32,25 @@ enum {
         3, /* added for each byte that a value grows: its memory may be used for the first time */
 };
 
-/* The shared budget of a transaction, which takes 1 to 3 s. */
+/* Below LEVEL_WORK: the shared budget of a transaction. */
 static const uint64_t WORK_TRANSACTION_MAX = LIMIT(UINT64_C(1) << 32, 256 * 1024);
 
-/* A single command may visit all data, so it gets more for each byte of the state, up to 16 times
+/* Below LEVEL_WORK, a single command gets more for each byte of the state, up to 16 times
  * the work of a transaction. */
 enum { WORK_PER_STORED_BYTE = LIMIT(256, 1), WORK_SINGLE_FACTOR = 16 };
+
+/* Converts a time limit to work. A limit of 0 means none. */
+static inline uint64_t work_of_time_limit(uint32_t limit_ms)
+{
+    return (uint64_t)(limit_ms == 0 ? UINT32_MAX : limit_ms) * WORK_PER_MS;
+}
 
 struct work_budget {
     uint64_t own;
     uint64_t shared;
     uint64_t spent; /* work that was spent from `own` and `shared` together */
-    uint64_t noted; /* work_budget_note */
+    uint64_t noted; /* note_work */
 };
-
-/* Counts work that a command has done without asking first, since released versions did not limit
- * it. The command finishes, but a batch that has noted too much executes no further call. */
-static inline void work_budget_note(struct work_budget *work, uint64_t units)
-{
-    work->noted += units;
-}
 
 /* Spends work from the budget. Returns false, and spends nothing, if the budget is too small. */
 static inline bool work_budget_spend(struct work_budget *work, uint64_t units)

@@ -3,6 +3,7 @@
  * sorted sets, whose scores stand for them. search.c has the commands that search an area.
  */
 #include "base/number.h"
+#include "base/pause.h"
 #include "commands/call.h"
 #include "commands/geo/geo_commands.h"
 #include "commands/sorted_set/sorted_set_reply.h"
@@ -11,6 +12,7 @@
 
 bool parse_point(struct store *store, struct reader *arguments, struct geo_point *ret_point)
 {
+    pause_point(4 * PAUSE_COMPARE);
     struct geo_point point;
     if (!number_parse_double(reader_sized(arguments), &point.longitude) ||
         !number_parse_double(reader_sized(arguments), &point.latitude)) {

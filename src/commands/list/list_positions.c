@@ -1,4 +1,5 @@
 /* The commands that look into a list: by position, or for equal elements. */
+#include "base/amounts.h"
 #include "base/limits.h"
 #include "commands/arguments.h"
 #include "commands/list/list_commands.h"
@@ -136,6 +137,9 @@ void execute_ltrim(struct store *store, struct reader *arguments, struct reply *
     if (!spend_work(store, copying < removing ? copying : removing, reply)) {
         return;
     }
+    const uint64_t touched = copying < removing ? end - first : count - (end - first);
+    note_new_work(store,
+                  least(element_bytes_work(&list.elements, touched), touched * VALUE_SIZE_MAX / 4));
     if (copying < removing) {
         copy_range(store, &list, first, end - first);
     } else {
@@ -155,7 +159,8 @@ struct search {
     struct elements_walk walk;
     enum list_end from;
     struct element_value wanted;
-    uint64_t rank;     /* of the element that was looked at last */
+    uint64_t rank; /* of the element that was looked at last */
+    uint64_t looked_bytes;
     uint64_t left_max; /* so many elements may still be looked at */
 };
 
@@ -166,6 +171,7 @@ static void search_begin(struct store *store, const struct collection *list, enu
     ret_search->from = from;
     ret_search->wanted = element_argument(store, wanted);
     ret_search->rank = from == LEFT ? UINT64_MAX : elements_count(&list->elements);
+    ret_search->looked_bytes = 0;
     ret_search->left_max = UINT64_MAX;
 }
 
@@ -199,11 +205,13 @@ static bool search_next(struct store *store, struct search *search, struct reply
     struct element element;
     while (search->left_max > 0 && search_look(search, &element)) {
         search->left_max--;
-        /* The bytes count since a change at this place may need their hash. */
+        search->looked_bytes += element.key.size;
         const size_t size = element.is_large && may_be_wanted(search, &element)
                                 ? element_value_size(search->wanted)
                                 : element.key.size;
-        if (!spend_work(store, WORK_ELEMENT_READ + size, reply)) {
+        const bool is_compared = element.is_large || size == search->wanted.bytes.size;
+        const uint64_t work = WORK_ELEMENT_READ / 4 + (is_compared ? size / 8 : 0);
+        if (!spend_work(store, work_estimate(store, work, WORK_ELEMENT_READ + size), reply)) {
             return false;
         }
         if (is_wanted(search, &element)) {
@@ -211,6 +219,14 @@ static bool search_next(struct store *store, struct search *search, struct reply
         }
     }
     return false;
+}
+
+/* A change at this rank hashes the elements from there to the nearer end, for the list's digest. */
+static void note_rehash(struct store *store, const struct search *search, uint64_t rank)
+{
+    const uint64_t count = least(rank, elements_count(search->walk.elements) - rank);
+    const uint64_t average_size = search->looked_bytes / (UINT64_MAX - search->left_max);
+    note_new_work(store, count * (WORK_ELEMENT_READ + average_size) / 4);
 }
 
 void execute_linsert(struct store *store, struct reader *arguments, struct reply *reply)
@@ -229,6 +245,7 @@ void execute_linsert(struct store *store, struct reader *arguments, struct reply
     }
     search_begin(store, &list, LEFT, reader_sized(arguments), &search);
     if (search_next(store, &search, reply)) {
+        note_rehash(store, &search, search.rank);
         insert_at(&list, search.rank + is_after, element_argument(store, reader_sized(arguments)));
         reply_put_integer(&store->page, (int64_t)elements_count(&list.elements));
         collection_close(&store->map, &list);
@@ -295,6 +312,7 @@ void execute_lrem(struct store *store, struct reader *arguments, struct reply *r
         }
     }
     if (count > 0 && reply->status == 0 && spend_work(store, count * WORK_ELEMENT, reply)) {
+        note_rehash(store, &search, get_u64(ranks.data));
         remove_found(&list, &search, &ranks, count);
         collection_close(&store->map, &list);
     }

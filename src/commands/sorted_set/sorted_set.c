@@ -9,6 +9,7 @@
 #include "values/collection.h"
 
 #include "base/number.h"
+#include "base/pause.h"
 
 #include <math.h>
 
@@ -52,6 +53,7 @@ static unsigned take_options(struct reader *arguments)
 
 static bool parse_score(struct store *store, struct slice argument, double *ret_score)
 {
+    pause_point(PAUSE_COMPARE);
     return number_parse_double(argument, ret_score) ||
            fail(store, "ERR value is not a valid float");
 }

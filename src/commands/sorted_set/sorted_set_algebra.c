@@ -110,18 +110,6 @@ static bool parse_options(struct store *store, struct algebra *algebra, struct r
     return true;
 }
 
-/* Returns the work of finding the result. To read a member and to search it in another set are both
- * counted like adding it. */
-static uint64_t work_of(const struct combination *combination)
-{
-    const bool is_union = combination->operation == SET_UNION;
-    uint64_t count = combination->sets[0].count;
-    for (size_t i = 1; i < combination->count && is_union; i++) {
-        count += combination->sets[i].count;
-    }
-    return (is_union ? count : count * combination->count) * WORK_ELEMENT;
-}
-
 /* Reads the number of keys, the keys and the options. Returns false after an error, or if the work
  * budget is too small. The caller frees the combination in any case. */
 static bool begin(struct store *store, struct algebra *algebra, struct reader *arguments,
@@ -144,12 +132,7 @@ static bool begin(struct store *store, struct algebra *algebra, struct reader *a
     if (!parse_options(store, algebra, arguments)) {
         return false;
     }
-    combination_sort(combination);
-    if (!spend_work(store, work_of(combination), reply)) {
-        return false;
-    }
-    combination_begin(combination);
-    return true;
+    return combination_begin(store, combination, reply);
 }
 
 /* ---- results ---- */
@@ -174,9 +157,12 @@ static void store_result(struct store *store, struct slice destination,
     bool fits = true;
     for (; fits && combination_next(combination, &member); count++) {
         sorted_set_add(&result, member.member, member.score);
-        fits = collection_fits(store, &result, reply);
+        fits = collection_fits(store, &result, reply) &&
+               spend_work(store, work_estimate(store, WORK_ELEMENT + 2 * member.member.size, 0),
+                          reply);
     }
-    if (fits && spend_work(store, count * WORK_ELEMENT, reply)) {
+    if (reply->status == 0 &&
+        spend_work(store, work_estimate(store, 0, count * WORK_ELEMENT), reply)) {
         store_sorted_set(store, destination, &result);
     } else {
         collection_discard(&store->map, &result);
@@ -246,6 +232,7 @@ static void put_result(struct store *store, struct algebra *algebra, struct repl
     sorter_init(&sorter, sizeof(struct sorted_member), compare_scores, NULL, SIZE_MAX);
     if (sort_result(store, &algebra->combination, extra_size, &sorter)) {
         const struct sorted_member *member;
+        note_new_work(store, sorter.count * merge_work(sorter.count));
         (void)reply_put_many(&store->page, algebra->with_scores ? VALUE_PAIRS : VALUE_ARRAY,
                              sorter.count);
         while (!reply_is_too_large(store) && (member = sorter_next(&sorter)) != NULL) {

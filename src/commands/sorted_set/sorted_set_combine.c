@@ -7,7 +7,7 @@
  * takes two bytes for each of them.
  *
  * An intersection or difference reads only one set from the beginning to the end, and searches its
- * members in the others.
+ * members in the others. A difference merges its sets instead if that is less work.
  *
  * A sum of scores depends on the order of additions, and all servers, also those of other versions,
  * must get the same one. As in Redis, the smallest set comes first.
@@ -16,10 +16,13 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/pause.h"
 #include "commands/arguments.h"
 
 #include <math.h>
 #include <stdlib.h>
+
+enum { WORK_SEARCH = 4 * WORK_ELEMENT_READ };
 
 /* ---- the sets ---- */
 
@@ -52,6 +55,7 @@ bool combination_add(struct store *store, struct combination *combination, struc
 
 static int compare_sets(const void *a, const void *b)
 {
+    pause_point(PAUSE_COMPARE);
     const struct combined_set *left = a;
     const struct combined_set *right = b;
     if (left->count != right->count) {
@@ -205,7 +209,7 @@ static bool read_next(struct combined_set *set, struct slice *ret_member)
     return exists;
 }
 
-static void begin_union(struct combination *combination)
+static void begin_merge(struct combination *combination)
 {
     order_small_sets(combination);
     member_heap_init(&combination->heap, combination->count);
@@ -254,6 +258,26 @@ static bool next_of_union(struct combination *combination, struct scored_member 
 
 /* ---- intersections and differences ---- */
 
+static bool next_of_merged_difference(struct combination *combination,
+                                      struct scored_member *ret_member)
+{
+    const struct member_heap *heap = &combination->heap;
+    while (heap->count > 0) {
+        const struct slice member = heap->first[0].member;
+        bool is_only_in_first = heap->first[0].source == 0;
+        const double score = take_first(combination);
+        while (heap->count > 0 && slice_equal(heap->first[0].member, member)) {
+            is_only_in_first = false;
+            (void)take_first(combination);
+        }
+        if (is_only_in_first) {
+            *ret_member = (struct scored_member){.score = score, .member = member};
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Whether the other sets let a member of the first one belong to the result. Computes its score. */
 static bool belongs(const struct combination *combination, struct scored_member *member)
 {
@@ -264,7 +288,10 @@ static bool belongs(const struct combination *combination, struct scored_member 
     for (size_t i = 1; i < combination->count; i++) {
         const struct combined_set *set = &combination->sets[i];
         double score = 0;
-        if (find_score(set, member->member, &score) != intersects) {
+        const uint64_t work =
+            work_estimate(combination->store, WORK_SEARCH + member->member.size / 4, 0);
+        if (!spend_work(combination->store, work, combination->reply) ||
+            find_score(set, member->member, &score) != intersects) {
             return false;
         }
         if (intersects) {
@@ -280,7 +307,9 @@ static bool next_of_first(struct combination *combination, struct scored_member 
 {
     const struct combined_set *first = &combination->sets[0];
     struct element element;
-    while (elements_next(&first->elements, &combination->first_next, &element)) {
+    while (combination->reply->status == 0 &&
+           elements_next(&first->elements, &combination->first_next, &element)) {
+        note_new_work(combination->store, WORK_ELEMENT_READ / 4);
         struct scored_member member = decode(first, &element);
         if (belongs(combination, &member)) {
             *ret_member = member;
@@ -292,27 +321,54 @@ static bool next_of_first(struct combination *combination, struct scored_member 
 
 /* ---- all operations ---- */
 
-void combination_sort(struct combination *combination)
+/* Released feature levels count reading a member and searching for it like adding it. */
+static bool spend_in_advance(struct combination *combination)
 {
+    const struct combined_set *first = &combination->sets[0];
+    const bool is_union = combination->operation == SET_UNION;
+    uint64_t members = 0;
+    uint64_t merging = 0;
+    for (size_t i = 0; i < combination->count; i++) {
+        const struct combined_set *set = &combination->sets[i];
+        members += set->count;
+        merging += set->count * merge_work(combination->count) +
+                   element_bytes_work(&set->elements, set->count) / 2;
+    }
+    const uint64_t searches = first->count * combination->count;
+    combination->merges =
+        is_union || (combination->operation == SET_DIFFERENCE && first->count > RUN_SIZE_MAX &&
+                     merging < searches * WORK_SEARCH);
+    const uint64_t work = work_estimate(combination->store, combination->merges ? merging : 0,
+                                        (is_union ? members : searches) * WORK_ELEMENT);
+    return spend_work(combination->store, work, combination->reply);
+}
+
+bool combination_begin(struct store *store, struct combination *combination, struct reply *reply)
+{
+    combination->store = store;
+    combination->reply = reply;
     if (combination->operation != SET_DIFFERENCE) {
         qsort(combination->sets, combination->count, sizeof combination->sets[0], compare_sets);
     }
-}
-
-void combination_begin(struct combination *combination)
-{
-    if (combination->operation == SET_UNION) {
-        begin_union(combination);
+    if (!spend_in_advance(combination)) {
+        return false;
+    }
+    combination->is_behind_score = combination->sets[0].is_small;
+    if (combination->merges) {
+        begin_merge(combination);
     } else {
         elements_seek(&combination->sets[0].elements, 0, &combination->first_next);
-        combination->is_behind_score = combination->sets[0].is_small;
     }
+    return true;
 }
 
 bool combination_next(struct combination *combination, struct scored_member *ret_member)
 {
-    return (combination->operation == SET_UNION ? next_of_union : next_of_first)(combination,
-                                                                                 ret_member);
+    if (!combination->merges) {
+        return next_of_first(combination, ret_member);
+    }
+    return combination->operation == SET_UNION ? next_of_union(combination, ret_member)
+                                               : next_of_merged_difference(combination, ret_member);
 }
 
 void combination_done(struct combination *combination)

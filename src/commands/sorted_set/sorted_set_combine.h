@@ -23,14 +23,17 @@ struct combined_set {
     uint32_t number;       /* its place among the arguments */
     bool has_scores;       /* It is a sorted set. */
     bool is_small;         /* and its elements are in the order of their scores. */
-    uint16_t next;         /* for a union: how many members of a small sorted set were read */
+    uint16_t next;         /* for a merge: how many members of a small sorted set were read */
     const uint16_t *order; /* and where these are, in their order */
-    struct elements_place *place; /* for a union: of the next member of any other set */
+    struct elements_place *place; /* for a merge: of the next member of any other set */
     double score;                 /* for a union: of the member that was read last */
 };
 
 /* A zeroed struct, with an operation and an aggregate, has no sets yet. */
 struct combination {
+    struct store *store;
+    struct reply *reply; /* Its status is set if the searches run out of work. */
+    bool merges; /* All sets are read in order; otherwise the first one, and the others searched. */
     enum set_operation operation;
     enum aggregate aggregate;
     struct combined_set *sets;
@@ -49,11 +52,9 @@ void combination_init(struct combination *combination, size_t count_max);
  * then says. */
 bool combination_add(struct store *store, struct combination *combination, struct slice key);
 
-/* Brings the sets into the order in which their scores are combined, when the weights are known. */
-void combination_sort(struct combination *combination);
-
-/* Prepares reading. There is at least one set. */
-void combination_begin(struct combination *combination);
+/* Prepares reading, once the weights are known. There is at least one set. Returns false, with the
+ * status set, if the work budget is too small. */
+bool combination_begin(struct store *store, struct combination *combination, struct reply *reply);
 
 /* Returns the next member, or false behind the last one. They are in order of their bytes if there
  * are many. */

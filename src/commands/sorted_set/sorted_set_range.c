@@ -326,6 +326,7 @@ static void execute_zrangestore(struct store *store, struct reader *arguments, s
     for (uint64_t rank = ranks.first; rank < ranks.end; rank++) {
         CHECK(elements_next(&set.elements, &place, &element));
         const struct scored_member member = sorted_set_decode(&element);
+        note_new_work(store, 2 * member.member.size);
         sorted_set_add(&result, member.member, member.score);
         if (!collection_fits(store, &result, reply)) {
             collection_discard(&store->map, &result);

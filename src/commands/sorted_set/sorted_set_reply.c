@@ -11,6 +11,7 @@ void put_member_and_score(struct store *store, const struct element *element)
 {
     const struct scored_member member = sorted_set_decode(element);
     reply_put_bytes(&store->page, member.member);
+    note_new_work(store, WORK_ELEMENT / 2); /* for formatting the score */
     reply_put_double(&store->page, member.score);
 }
 
@@ -41,6 +42,7 @@ bool remove_rank_range(struct store *store, struct collection *set, const struct
         return false;
     }
     if (count > 0) {
+        note_new_work(store, 2 * element_bytes_work(&set->elements, count));
         sorted_set_remove_range(set, range->first, count);
         collection_close(&store->map, set);
     }

@@ -4,6 +4,7 @@
 #include "commands/stream/stream_commands.h"
 
 #include "base/number.h"
+#include "base/pause.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -35,6 +36,7 @@ static bool parse_part(const char *text, uint64_t *ret_number)
 static bool parse_text(struct slice text, uint64_t missing, struct stream_id *ret_id,
                        bool *ret_has_sequence)
 {
+    pause_point(PAUSE_COMPARE);
     char room[ID_TEXT_SIZE_MAX + 1];
     struct stream_id id = {.sequence = missing};
     if (text.size == 0 || text.size > ID_TEXT_SIZE_MAX) {
@@ -279,6 +281,7 @@ void put_entry_with(struct store *store, const struct stream *stream,
                     const struct stream_entry *entry, size_t more)
 {
     struct stream_entry rest = *entry;
+    note_new_work(store, WORK_ELEMENT + entry->field_count * 2 * WORK_ELEMENT_READ);
     (void)reply_put_many(&store->page, VALUE_ARRAY, 2 + more);
     put_id(store, entry->id);
     (void)reply_put_many(&store->page, VALUE_ARRAY, 2 * entry->field_count);

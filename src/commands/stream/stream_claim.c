@@ -8,6 +8,7 @@
 #include "base/limits.h"
 #include "base/memory.h"
 #include "base/number.h"
+#include "base/pause.h"
 #include "commands/executor/executor.h"
 #include "commands/executor/fork_notes.h"
 
@@ -344,7 +345,7 @@ static struct stream_id claim_from(struct store *store, struct claims *claims,
     while (attempts > 0 && count > 0 &&
            next_pending(&claims->stream, &claims->group, &range, &pending)) {
         attempts--;
-        work_budget_note(&store->work, WORK_ELEMENT);
+        note_work(store, work_estimate(store, 4 * WORK_ELEMENT, WORK_ELEMENT));
         const bool has_changed = claim_idle(store, claims, &pending);
         if (claims->is_full) {
             return pending.id;
@@ -448,6 +449,7 @@ struct record_range claim_looked_at(const struct stream *stream, const struct st
 
 static int compare_deliveries(const void *left, const void *right)
 {
+    pause_point(PAUSE_COMPARE);
     const struct stream_pending *one = left;
     const struct stream_pending *other = right;
     if (one->delivered_ms != other->delivered_ms) {

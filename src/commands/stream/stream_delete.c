@@ -221,6 +221,7 @@ void execute_xdel(struct store *store, struct reader *arguments, struct reply *r
         return;
     }
     while (stream.exists && arguments->left > 0) {
+        note_new_work(store, WORK_ELEMENT);
         count += delete_entry(store, &stream, next_id(arguments));
     }
     if (count > 0) {

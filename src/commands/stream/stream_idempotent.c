@@ -76,7 +76,7 @@ static void add_to_digest(struct store *store, struct slice name, struct slice a
 {
     const struct string_value value =
         element_value_string(large_argument_value(store, argument, VALUE_SIZE_MAX));
-    work_budget_note(&store->work, (name.size + value.size) / 4);
+    note_work(store, (name.size + value.size) / 4);
     for (size_t at = 0; at < MESSAGE_DIGEST_SIZE; at += sizeof(uint64_t)) {
         struct pieces pieces = {.string = value};
         const uint64_t seed = hash_bytes_seeded(name.data, name.size, at);

@@ -297,7 +297,7 @@ static void put_pending(struct store *store, const struct stream *stream,
            stream_id_compare(pending.id, filter->to) <= 0) {
         const uint64_t idle = idle_ms(read_time_ms(store), pending.delivered_ms);
         if (idle < filter->min_idle_ms) {
-            work_budget_note(&store->work, WORK_ELEMENT_READ);
+            note_work(store, WORK_ELEMENT_READ);
             continue;
         }
         (void)reply_put_many(&store->page, VALUE_ARRAY, 4);
@@ -339,7 +339,7 @@ static void put_summary(struct store *store, const struct stream *stream,
     const size_t at = reply_open(store, VALUE_ARRAY);
     while (!reply_is_too_large(store) && next_consumer(&consumers, &name, &consumer)) {
         const uint64_t own = pending_of(stream, group, consumer.number, STREAM_ID_ZERO).count;
-        work_budget_note(&store->work, WORK_ELEMENT);
+        note_work(store, WORK_ELEMENT);
         if (own > 0) {
             (void)reply_put_many(&store->page, VALUE_ARRAY, 2);
             reply_put_bytes(&store->page, name);

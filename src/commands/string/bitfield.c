@@ -4,8 +4,10 @@
  */
 #include "base/limits.h"
 #include "base/number.h"
+#include "base/pause.h"
 #include "commands/arguments.h"
 #include "commands/string/bitmap.h"
+#include "commands/string/string_edit.h"
 
 /* ---- requests ---- */
 
@@ -82,6 +84,7 @@ static bool parse_overflow(struct store *store, struct slice word,
 static bool next_request(struct store *store, struct reader *arguments,
                          struct field_request *request)
 {
+    pause_point(4 * PAUSE_COMPARE);
     while (arguments->left > 0) {
         static const char *const verbs[] = {"get", "set", "incrby", "overflow"};
         static const size_t counts[] = {2, 3, 3, 1};
@@ -156,9 +159,9 @@ static __int128 read_field(const struct string_value *value, const struct field_
     return is_negative ? (__int128)bits - ((__int128)1 << request->width) : (__int128)bits;
 }
 
-/* The value is an owned string in blocks, or has the bytes of store->value. */
-static void write_field(struct store *store, struct string_value *value,
-                        const struct field_request *request, __int128 number)
+/* The value is an owned string in blocks, or has the bytes from string_edit_begin. */
+static void write_field(struct string_value *value, const struct field_request *request,
+                        __int128 number)
 {
     uint8_t bytes[FIELD_BYTES_MAX] = {0};
     const size_t size = field_bytes(request);
@@ -172,7 +175,7 @@ static void write_field(struct store *store, struct string_value *value,
     if (string_value_has_blocks(value)) {
         string_value_write(value, request->offset / 8, slice_of(bytes, size));
     } else {
-        memcpy(store->value.data + request->offset / 8, bytes, size);
+        memcpy((uint8_t *)(uintptr_t)value->bytes + request->offset / 8, bytes, size);
     }
 }
 
@@ -208,23 +211,23 @@ static bool change_field(struct store *store, struct string_value *value,
         reply_put_null(&store->page);
         return false;
     }
-    write_field(store, value, request, after);
+    write_field(value, request, after);
     reply_put_integer(&store->page, (int64_t)(request->verb == FIELD_SET ? before : after));
     return before != after;
 }
 
 /* ---- commands ---- */
 
-/* Replaces a value by a copy of at least this size, for write_field. Returns false, with the status
+/* Makes the value writable with at least this size, for write_field. Returns false, with the status
  * set, if that is too much work for so many parts. */
-static bool copy_value(struct store *store, struct string_value *value, size_t size, size_t count,
-                       struct reply *reply)
+static bool begin_change(struct store *store, struct item_place *place, const struct item *item,
+                         struct string_value *value, size_t size, size_t count, struct reply *reply)
 {
     size = size > value->size ? size : value->size;
     const bool is_large = size > VALUE_SIZE_MAX;
     if (!spend_work(store,
-                    is_large ? blocks_write_work(value, 1 + count, 0)
-                             : value_rewrite_work(value->size, size),
+                    is_large ? blocks_write_work(store, value, 1 + count, 0)
+                             : string_edit_work(store, item, size, count),
                     reply)) {
         return false;
     }
@@ -232,16 +235,15 @@ static bool copy_value(struct store *store, struct string_value *value, size_t s
         *value = string_value_copy(value);
         string_value_write(value, size, slice_of(NULL, 0));
     } else {
-        copy_extended(store, slice_of(value->bytes, value->size), size);
-        *value = string_value_of_bytes(buf_slice(&store->value));
+        *value = string_value_of_bytes(slice_of(string_edit_begin(store, place, item, size), size));
     }
     return true;
 }
 
-/* Stores such a copy if it has changed. `item` has the old value, or is NULL. */
-static void end_copy(struct store *store, struct slice key, struct item_place *place,
-                     const struct item *item, struct string_value *value, bool has_changed,
-                     struct reply *reply)
+/* Stores that value if it has changed. `item` has the old value, or is NULL. */
+static void end_change(struct store *store, struct slice key, struct item_place *place,
+                       const struct item *item, struct string_value *value, bool has_changed,
+                       struct reply *reply)
 {
     enum { PATH_NODES = 8 }; /* what a write to one block has copied, at most */
     if (!has_changed) {
@@ -252,7 +254,7 @@ static void end_copy(struct store *store, struct slice key, struct item_place *p
                            item == NULL ? 0 : item->facts.expires_ms);
         map_count_shared(&store->map, string_value_weight(&before));
     } else {
-        put_new_value(store, key, place, item, reply);
+        string_edit_end(store, key, place, item, reply);
     }
     (void)map_lazy_free_step(&store->map, PATH_NODES);
 }
@@ -282,7 +284,7 @@ static void execute_fields(struct store *store, struct reader *arguments, bool m
     }
     struct string_value value = string_value_of(item);
     bool changes = size > value.size;
-    if (size > 0 && !copy_value(store, &value, size, count, reply)) {
+    if (size > 0 && !begin_change(store, &place, item, &value, size, count, reply)) {
         return;
     }
     struct field_request request = {0};
@@ -299,7 +301,7 @@ static void execute_fields(struct store *store, struct reader *arguments, bool m
         }
     }
     if (size > 0) {
-        end_copy(store, key, &place, item, &value, changes && fits, reply);
+        end_change(store, key, &place, item, &value, changes && fits, reply);
     }
 }
 

@@ -3,10 +3,12 @@
  * the end of a value are 0.
  */
 #include "commands/string/bitmap.h"
+#include "base/amounts.h"
 #include "base/limits.h"
 #include "base/number.h"
 #include "commands/arguments.h"
 #include "commands/command_row.h"
+#include "commands/string/string_edit.h"
 
 /* ---- one bit ---- */
 
@@ -100,19 +102,16 @@ static void execute_setbit(struct store *store, struct reader *arguments, struct
     const bool is_large = size > VALUE_SIZE_MAX;
     const bool changes = grows || byte != old_byte;
     if (changes && !spend_work(store,
-                               is_large ? blocks_write_work(&before, 1, 1)
-                                        : value_rewrite_work(before.size, size),
+                               is_large ? blocks_write_work(store, &before, 1, 1)
+                                        : string_edit_work(store, item, size, 1),
                                reply)) {
         return;
     }
     if (changes && is_large) {
         (void)string_value_write_key(&store->map, key, bit.byte, slice_of(&byte, 1));
-    } else if (grows) {
-        copy_extended(store, slice_of(before.bytes, before.size), size);
-        store->value.data[bit.byte] = byte;
-        put_new_value(store, key, &place, item, reply);
     } else if (changes) {
-        map_change_byte(&store->map, &place, bit.byte, byte);
+        string_edit_begin(store, &place, item, size)[bit.byte] = byte;
+        string_edit_end(store, key, &place, item, reply);
     }
     reply_put_integer(&store->page, had_bit);
 }
@@ -217,7 +216,10 @@ static uint64_t find_in_piece(struct slice value, const struct bit_range *range,
     const uint8_t without = wanted ? 0 : 0xff;
     uint64_t at = range->first;
     while (at < range->end) {
-        if (at % 8 == 0 && value.data[at / 8] == without) {
+        if (at % 8 == 0 && at + 64 <= range->end &&
+            get_u64(value.data + at / 8) == (wanted ? 0 : UINT64_MAX)) {
+            at += 64;
+        } else if (at % 8 == 0 && value.data[at / 8] == without) {
             at += 8;
         } else if (has_bit(value, bit_at(at)) == wanted) {
             return at;
@@ -267,6 +269,14 @@ static uint64_t find_bit(const struct string_value *string, struct bit_range ran
     return range.end;
 }
 
+/* Returns how many bytes must be read for this many bits. */
+static uint64_t bytes_to_read(const struct store *store, const struct string_value *string,
+                              uint64_t bits)
+{
+    const uint64_t most = string_read_size(string, bits / 8);
+    return work_estimate(store, least(bits / 8, most), most);
+}
+
 static void execute_bitcount(struct store *store, struct reader *arguments, struct reply *reply)
 {
     const struct slice key = reader_sized(arguments);
@@ -287,7 +297,7 @@ static void execute_bitcount(struct store *store, struct reader *arguments, stru
     const struct bit_range range = range_of(&request, string.size);
     const bool is_empty =
         range.end == 0 || (request.start < 0 && request.end < 0 && request.start > request.end);
-    if (spend_work(store, string_read_size(&string, (range.end - range.first) / 8) / 2, reply)) {
+    if (spend_work(store, bytes_to_read(store, &string, range.end - range.first) / 2, reply)) {
         reply_put_integer(&store->page, is_empty ? 0 : (int64_t)count_bits(&string, range));
     }
 }
@@ -316,10 +326,16 @@ static void execute_bitpos(struct store *store, struct reader *arguments, struct
     }
     const struct string_value string = string_value_of(item);
     const struct bit_range range = range_of(&request, string.size);
-    if (!spend_work(store, string_read_size(&string, (range.end - range.first) / 8), reply)) {
+    if (!spend_work(store,
+                    work_estimate(store, 0, bytes_to_read(store, &string, range.end - range.first)),
+                    reply)) {
         return;
     }
     const uint64_t found = find_bit(&string, range, bit == 1);
+    const uint64_t work = bytes_to_read(store, &string, found - range.first) / 4;
+    if (!spend_work(store, work_estimate(store, work, 0), reply)) {
+        return;
+    }
     /* Without an end, the zeros behind the value count, too. */
     const bool is_found = range.end != 0 && (found < range.end || (bit == 0 && !request.has_end));
     reply_put_integer(&store->page, is_found ? (int64_t)found : -1);
@@ -384,7 +400,7 @@ static const struct command_row rows[] = {
      .flags = ROW_WRITES | ROW_DENYOOM,
      .group = "bitmap",
      .since = "2.2.0",
-     .complexity = "O(N), N bytes of the value, or O(1) above 1 MiB",
+     .complexity = "O(1)",
      .summary = "Sets or clears a bit of a value, and returns the old bit",
      .syntax = "key offset value:integer",
      .execute = execute_setbit},

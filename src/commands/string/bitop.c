@@ -3,6 +3,7 @@
 
 #include "base/limits.h"
 #include "base/memory.h"
+#include "base/pause.h"
 #include "commands/arguments.h"
 
 #include <stdlib.h>
@@ -103,6 +104,7 @@ static void combine_with_first(const struct sources *sources, size_t from, size_
     memset(any, 0, words * 8);
     memset(several, 0, words * 8);
     for (size_t source = 1; source < sources->count; source++) {
+        pause_point(words);
         string_value_read(&sources->strings[source], from, words * 8, (uint8_t *)other);
         for (size_t i = 0; i < words; i++) {
             several[i] |= any[i] & other[i];
@@ -132,6 +134,7 @@ static struct slice combine(const struct sources *sources, size_t from,
         return slice_of(result, size);
     }
     for (size_t source = 1; source < sources->count; source++) {
+        pause_point(words);
         string_value_read(&sources->strings[source], from, words * 8, (uint8_t *)other);
         for (size_t i = 0; i < words; i++) {
             result[i] = operation == BITS_AND  ? result[i] & other[i]
@@ -183,12 +186,15 @@ static void store_large(struct store *store, const struct sources *sources,
     string_value_store(&store->map, &place, destination, &result, 0);
 }
 
-/* Released versions and forks count gaps like stored bytes, although BITOP skips them. */
+/* Entries without a budget and forks without a work limit count gaps like stored bytes, although
+ * BITOP skips them. */
 static uint64_t bitop_work(const struct store *store, const struct sources *sources)
 {
     uint64_t size = sources->size;
     uint64_t gaps_work = 0;
-    if (executor_has_budget(store) && store->notes == NULL && sources->operation != BITS_NOT) {
+    const bool skips_gaps =
+        executor_has_work_limit(store) || (executor_has_budget(store) && store->notes == NULL);
+    if (skips_gaps && sources->operation != BITS_NOT) {
         uint64_t stored = 0;
         for (size_t i = 0; i < sources->count; i++) {
             stored += string_read_size(&sources->strings[i], sources->strings[i].size);
@@ -196,7 +202,8 @@ static uint64_t bitop_work(const struct store *store, const struct sources *sour
         gaps_work = size / STRING_BLOCK_SIZE * WORK_ELEMENT_READ * sources->count;
         size = stored < size ? stored : size;
     }
-    return value_rewrite_work(0, size) + size * sources->count + gaps_work;
+    const uint64_t work = value_rewrite_work(0, size) + size * sources->count;
+    return work_estimate(store, work / 6, work) + gaps_work;
 }
 
 void execute_bitop(struct store *store, struct reader *arguments, struct reply *reply)

@@ -1,6 +1,7 @@
 /* PFADD, PFCOUNT and PFMERGE. Unlike in Redis, PFCOUNT writes nothing: the count that a counter
  * caches stays marked as outdated. */
 #include "base/memory.h"
+#include "base/pause.h"
 #include "commands/arguments.h"
 #include "commands/command_row.h"
 #include "commands/string/hyperloglog.h"
@@ -45,6 +46,7 @@ static void execute_pfadd(struct store *store, struct reader *arguments, struct 
     bool changes = item == NULL;
     begin_change(store, item);
     while (arguments->left > 0) {
+        pause_point(PAUSE_COMPARE);
         const uint64_t work =
             store->value.size < HYPERLOGLOG_SPARSE_SIZE_MAX ? store->value.size : 0;
         const enum hyperloglog_change change =
@@ -59,7 +61,8 @@ static void execute_pfadd(struct store *store, struct reader *arguments, struct 
         changes = changes || change == HYPERLOGLOG_CHANGED;
     }
     if (changes) {
-        if (!spend_work(store, value_rewrite_work(before, store->value.size), reply)) {
+        const uint64_t rewrite = value_rewrite_work(before, store->value.size);
+        if (!spend_work(store, work_estimate(store, rewrite / 4, rewrite), reply)) {
             return;
         }
         hyperloglog_forget_cached(&store->value);

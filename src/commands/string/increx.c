@@ -198,7 +198,7 @@ static bool put_floats(struct store *store, struct extended value, struct extend
 static bool parse_float(struct store *store, struct slice text, const char *name,
                         struct extended *ret_number)
 {
-    work_budget_note(&store->work, float_parse_work(text));
+    note_work(store, float_parse_work(text));
     return extended_parse(text, ret_number) ||
            fail_with(store, "ERR %s is not a valid float", name);
 }

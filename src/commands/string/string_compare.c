@@ -38,6 +38,7 @@ static bool format_digest(struct store *store, const struct item *item, struct r
     if (is_large && !spend_work(store, all.string.size / 2, reply)) {
         return false;
     }
+    note_new_work(store, item->value.size / 8);
     const uint64_t hash = is_large ? hash_pieces(next_piece, &all, 0)
                                    : hash_bytes(item->value.data, item->value.size);
     (void)snprintf(ret_text, DIGEST_DIGITS + 1, "%016" PRIx64, hash);

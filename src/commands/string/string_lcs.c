@@ -47,8 +47,8 @@ void string_lcs(struct store *store, const struct command *command, struct reply
         reply->status = KV_ERR_REPLY_TOO_LARGE;
         return;
     }
-    if (!work_budget_spend(&store->work, cells)) {
-        reply->status = KV_ERR_TOO_MUCH_WORK;
+    const uint64_t work = cells / 12 + 16 * (values[0].size + values[1].size);
+    if (!spend_work(store, work_estimate(store, work, cells), reply)) {
         return;
     }
     bool with_matches = (command->options & OPTION_MATCHES) != 0;

@@ -5,6 +5,7 @@
 #include "base/limits.h"
 #include "commands/arguments.h"
 #include "commands/rendering.h"
+#include "commands/string/string_edit.h"
 
 /* ---- operations ---- */
 
@@ -80,8 +81,8 @@ static void overlay(struct store *store, const struct command *command, struct r
     const size_t size = offset + bytes.size > before.size ? offset + bytes.size : before.size;
     const bool is_large = size > VALUE_SIZE_MAX;
     if (!spend_work(store,
-                    is_large ? blocks_write_work(&before, 1, bytes.size)
-                             : value_rewrite_work(before.size, size),
+                    is_large ? blocks_write_work(store, &before, 1, bytes.size)
+                             : string_edit_work(store, item, size, bytes.size),
                     reply)) {
         return;
     }
@@ -89,11 +90,11 @@ static void overlay(struct store *store, const struct command *command, struct r
         (void)string_value_write_key(&store->map, command->key, offset, bytes);
         reply->revision = store->map.applied;
     } else {
-        copy_extended(store, slice_of(before.bytes, before.size), size);
+        uint8_t *edited = string_edit_begin(store, &place, item, size);
         if (bytes.size > 0) {
-            memcpy(store->value.data + offset, bytes.data, bytes.size);
+            memcpy(edited + offset, bytes.data, bytes.size);
         }
-        put_new_value(store, command->key, &place, item, reply);
+        string_edit_end(store, command->key, &place, item, reply);
     }
     reply->count = size;
 }

@@ -151,6 +151,10 @@ static void write_state(const struct kvapp_node *node, struct buf *out)
     metric_counter(out, "kvapp_reads_out_of_memory_total",
                    "Reads that were refused because there was no memory for their reply.",
                    node->reads.starved.refused);
+    metric_counter(out, "kvapp_work_units_total",
+                   "Estimated CPU time of commands, as --command-time-limit counts it. A second is "
+                   "two billion units.",
+                   kv_total_work(node->machine.kv));
     metric_gauge(out, "kvapp_keys", "Stored keys.", kv_key_count(node->machine.kv));
     metric_gauge(out, "kvapp_etcd_keys", "Keys in the etcd keyspace, which kvapp_keys omits.",
                  kv_database_counts(node->machine.kv, ETCD_KEYS_DATABASE).stored);

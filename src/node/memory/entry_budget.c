@@ -29,7 +29,7 @@ struct entry_budget entry_budget_for(const struct kvapp_node *node, struct slice
     }
     struct entry_budget budget = entry_budget_choose(node);
     if (node->level.used >= LEVEL_WORK) {
-        budget.work_max = WORK_TRANSACTION_MAX * WORK_SINGLE_FACTOR;
+        budget.work_max = work_of_time_limit(node->options.command_time_limit_ms);
     }
     /* Deleting etcd's keys takes memory before it frees any, so it may use more of the reserve. */
     const uint64_t for_deletes = DELETE_SHARES * memory_limit_share(&node->memory, UINT32_MAX);

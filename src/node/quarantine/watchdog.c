@@ -153,10 +153,13 @@ static const char *on_tick(struct io_guard *guard, uint32_t ms, bool is_blocked)
     const struct crash_record *record = quarantine->record;
     const bool has_finished_before =
         record->running_index != 0 && record->running_index <= record->finished_index;
+    /* Work that is counted ends at --command-time-limit, with an error instead of a crash. */
+    const uint64_t explained_ms =
+        is_in_machine(quarantine) ? kv_explained_ms(quarantine->machine->kv) : 0;
     const char *reason = NULL;
     if (limit_ms != 0 && watchdog->turn_ms >= limit_ms / WATCHDOG_TURN_SHARE) {
         reason = "a command has blocked the server for a sixth of --watchdog";
-    } else if (limit_ms != 0 && call_ms >= limit_ms && !has_finished_before) {
+    } else if (limit_ms != 0 && call_ms >= limit_ms + explained_ms && !has_finished_before) {
         reason = "a command has run for longer than --watchdog";
     }
     watchdog->has_fired = reason != NULL;

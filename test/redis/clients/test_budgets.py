@@ -172,6 +172,7 @@ def a_request_with_too_much_work_has_no_effect(env: Environment) -> None:
 @case(timeout=60)
 def a_transaction_of_commands_that_search_in_vain_is_limited(env: Environment) -> None:
     with connect(env.cluster(size=1, binary=release_of(env)).wait_leader()) as one:
+        one.ask("CONFIG", "SET", "command-time-limit", 2000)
         one.ask("EVAL", "for i = 1, 20000 do redis.call('XADD', 'jobs', '*', 'f', 'v') end", 0)
         one.ask("XGROUP", "CREATE", "jobs", "g", 0)
         one.ask("XREADGROUP", "GROUP", "g", "one", "STREAMS", "jobs", ">")
@@ -187,6 +188,7 @@ def a_long_consumer_name_in_many_streams_stays_within_the_limits(env: Environmen
     keys = [f"jobs:{number}" for number in range(3000)]
     with connect(cluster.wait_leader()) as one:
         one.pipeline([["XGROUP", "CREATE", key, "g", 0, "MKSTREAM"] for key in keys])
+        one.ask("CONFIG", "SET", "command-time-limit", 2000)
         streams = ["STREAMS", *keys, *[0] * len(keys)]
         expect_refused(one.ask("XREADGROUP", "GROUP", "g", b"c" * 500_000, *streams),
                        b"too much work", "1.5 GB of names")

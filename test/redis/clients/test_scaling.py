@@ -180,6 +180,30 @@ def long_rules_and_patterns_are_refused_in_linear_time(scenario: Scenario, count
         expect(isinstance(reply, resp.Error), "an error:", request[:2], reply)
 
 
+@linear_case(500)
+def changing_users_takes_linear_time(scenario: Scenario, count: int) -> None:
+    clients = scenario.connect(count)
+    with scenario.measure("ACL SETUSER"):
+        for number, client in enumerate(clients):
+            scenario.operator.ask("ACL", "SETUSER", f"user{number}", "on", "nopass", "+@all")
+            expect_equal(client.ask("AUTH", f"user{number}", "any"), b"OK")
+    with scenario.measure("ACL DELUSER"):
+        for number in range(count):
+            scenario.operator.ask("ACL", "DELUSER", f"user{number}")
+        scenario.wait_for("connected_clients", 1)
+
+
+@linear_case(500)
+def editing_a_long_string_takes_linear_time(scenario: Scenario, count: int) -> None:
+    operator = scenario.operator
+    operator.ask("SET", "string", b"\0" * 300 * count)
+    edits = [edit for at in range(count) for edit in (
+        ("SETBIT", "string", 80 * at, 1), ("BITFIELD", "string", "INCRBY", "u8", 80 * at, 1),
+        ("SETRANGE", "string", 10 * at, "abc"), ("EXPIRE", "string", 1000 + at))]
+    with scenario.measure("EXEC"):
+        expect_equal(len(operator.pipeline([("MULTI",), *edits, ("EXEC",)])[-1]), len(edits))
+
+
 def written_bytes(server: Server) -> int:
     """The kernel does not count what is written through io_uring."""
     with open("/proc/%d/io" % server.process.pid, encoding="ascii") as file:
