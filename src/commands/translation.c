@@ -12,6 +12,7 @@
 #include "base/assert.h"
 #include "base/limits.h"
 #include "base/number.h"
+#include "base/prefault.h"
 #include "commands/call.h"
 #include "commands/dump/load.h"
 #include "commands/plain_command.h"
@@ -80,6 +81,7 @@ bool translation_add(struct translation *translation, const struct command *comm
     }
     struct buf *commands = translation->commands;
     const size_t database_at = commands->size + sizeof(uint32_t) + DATABASE_OFFSET;
+    buf_prefault(commands, command->arguments.size);
     command_encode_into_batch(command, commands);
     if (command->database != ALL_DATABASES) {
         commands->data[database_at] = translation->context->database;
@@ -227,6 +229,7 @@ bool translate_call(struct translation *translation)
     struct buf *notes = translation->notes;
     const size_t notes_size = notes->size;
     for (size_t i = 1; i < translation->count; i++) {
+        buf_prefault(notes, translation->arguments[i].size);
         buf_put_sized(notes, translation->arguments[i]);
     }
     const struct slice arguments = slice_of(notes->data + notes_size, notes->size - notes_size);

@@ -1,6 +1,7 @@
 #include "tree/tree_memory.h"
 
 #include "base/memory.h"
+#include "base/prefault.h"
 #include "tree/item.h"
 
 #include <stdlib.h>
@@ -18,6 +19,7 @@ void *tree_memory_new(size_t size)
     if (counter_in_use != NULL) {
         *counter_in_use += allocation_footprint(size);
     }
+    prefault(memory, size); /* a leaf with a large member */
     return memory;
 }
 

@@ -2,6 +2,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/prefault.h"
 
 #include <endian.h>
 #include <math.h>
@@ -51,6 +52,7 @@ static void order_key_init(struct order_key *key, uint64_t order, struct slice m
     const size_t size = SCORE_SIZE + member.size;
     key->large = size <= sizeof key->room ? NULL : memory_new(1, size);
     uint8_t *at = key->large == NULL ? key->room : key->large;
+    prefault(at, size);
     order = htobe64(order);
     memcpy(at, &order, sizeof order);
     if (member.size > 0) {

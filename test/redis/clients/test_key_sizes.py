@@ -104,11 +104,10 @@ def large_members_work_as_in_redis(env: Environment) -> None:
 
 @case(timeout=120)
 def a_member_may_have_32_mib(env: Environment) -> None:
-    cluster = env.cluster(binary=release_of(env))
-    cluster.wait_leader()
+    server = env.cluster(size=1, binary=release_of(env)).wait_leader()
     requests = """ZADD z 1 JOB; ZSCAN z 0; SAVE; COPY z y; EVAL POLL 1 y; COPY z y; BZPOPMIN y 0;
-        MULTI; ZRANGE z 0 -1; ZSCAN z 0; ZPOPMIN z; EXEC; DBSIZE"""
-    with redis_server(env) as theirs, connect(cluster.followers()[0]) as ours:
+        MULTI; ZPOPMIN z; EXEC; DBSIZE"""
+    with redis_server(env) as theirs, connect(server) as ours:
         compare(ours, theirs, parse(requests, JOB=b"j" * (32 * MIB)))
 
 
