@@ -137,5 +137,18 @@ def edits_of_a_long_string_survive_a_rollback_a_copy_and_a_restart(env: Environm
                                                 b"\1" + value[1:] + b"123"], "wrong values")
 
 
+@case()
+def subtracting_many_small_sets_reads_each_set_once(env: Environment) -> None:
+    server = env.cluster(size=1, arguments=["--command-time-limit", "50"]).wait_settled()
+    with connect(server) as client:
+        client.ask("ZADD", "all", *(word for number in range(3000) for word in (-number, number)))
+        keys = [f"few{number}" for number in range(1000)]
+        client.pipeline([["ZADD", key, 1, 3 * number, 2, 3 * number + 1, 3, 0, 4, "other"]
+                         for number, key in enumerate(keys)])
+        expected = [b"%d" % word for number in range(2999, 0, -3) for word in (number, -number)]
+        expect_equal(client.ask("ZDIFF", 1001, "all", *keys, "WITHSCORES"), expected)
+        expect_equal(client.ask("ZDIFFSTORE", "rest", 1001, "all", *keys), 1000)
+
+
 if __name__ == "__main__":
     run()
