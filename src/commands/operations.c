@@ -10,6 +10,7 @@
 
 #include "base/limits.h"
 #include "base/pause.h"
+#include "commands/executor/drain.h"
 #include "commands/executor/fork_notes.h"
 #include "commands/large/uploads.h"
 #include "commands/reply_value.h"
@@ -155,7 +156,8 @@ bool result_fits(const struct store *store, struct reply *reply)
 {
     bool fits = store->page.size <= store->room;
     reply->status = fits ? 0 : KV_ERR_REPLY_TOO_LARGE;
-    return fits;
+    return fits &&
+           (store->drain == NULL || !store->drain->has_overflowed || !store->drain->is_reply_only);
 }
 
 bool condition_holds(const struct command *command, const struct item *item, struct reply *reply)

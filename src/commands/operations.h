@@ -196,7 +196,8 @@ bool return_previous_value(struct store *store, const struct command *command,
                            const struct item *item, struct reply *reply);
 
 /* Whether the reply has room for the result of a call, which is in store->page. Returns false with
- * the status set: the command must then change nothing. */
+ * the status set: the command must then change nothing. Also returns false, without an error, if
+ * only the reply is needed (is_reply_only in executor/drain.h). */
 bool result_fits(const struct store *store, struct reply *reply);
 
 /* Spends the command's work. Returns false, with the status set, if the work budget is too small:

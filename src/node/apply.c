@@ -106,6 +106,17 @@ static bool begin_entry(struct apply *apply, struct slice encoded, struct reply 
     return false;
 }
 
+bool apply_has_client(struct loans *loans)
+{
+    const struct kvapp_node *node = CONTAINER_OF(loans, struct kvapp_node, machine.loans);
+    const struct entry *entry = &node->apply.entry;
+    if (entry->kind == ENTRY_FORWARDED) {
+        return node->shared.callbacks->has_forwarded(node, entry->payload);
+    }
+    return !pending_writes_empty(&node->pending_writes) ||
+           !orphaned_writes_none(&node->orphaned_writes);
+}
+
 static bool must_begin_turn(struct slice command)
 {
     const struct command_row *row = internal_call_row(command_call_number(command));

@@ -8,6 +8,7 @@
 
 struct core;
 struct kvapp_node;
+struct loans;
 struct quarantine;
 struct shared;
 struct state_machine;
@@ -44,6 +45,8 @@ struct apply {
 };
 
 void apply_committed(struct kvapp_node *node);
+/* Whether a client of this server may be waiting for the entry that is being applied. */
+bool apply_has_client(struct loans *loans);
 /* Counts the keys that the last command has read or that have expired. `is_client` is whether a
  * client of this server sent the command. */
 void apply_count_keys(struct apply *apply, bool is_client);

@@ -42,6 +42,8 @@ struct node_callbacks {
     bool (*forward)(const struct request *request, struct slice command, const uint64_t *users);
     bool (*forward_admin)(const struct request *request, const struct admin_request *admin);
     void (*release_scripts)(struct kvapp_node *node); /* forward_release_scripts */
+    /* Whether this server has forwarded the request in an entry, and waits for its reply. */
+    bool (*has_forwarded)(const struct kvapp_node *node, struct slice payload);
     /* An entry of kind ENTRY_FORWARDED is applied: answers the client if it is connected to this
      * server. Returns who has made the request, or NULL if that is not known here. */
     const struct caller *(*on_forwarded_applied)(struct kvapp_node *node, struct slice payload,

@@ -320,6 +320,12 @@ static bool leader_answers(struct kvapp_node *node, const struct forwarded *forw
            forward_has_way(node);
 }
 
+bool forward_is_pending(const struct kvapp_node *node, struct slice payload)
+{
+    struct forwarded_command logged;
+    return forwarded_command_decode(payload, &logged) == 0 && find(node, logged.tag) != NULL;
+}
+
 const struct caller *forward_applied(struct kvapp_node *node, struct slice payload,
                                      const struct reply *reply)
 {

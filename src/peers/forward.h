@@ -86,6 +86,9 @@ static inline bool forward_send(const struct request *client, struct slice comma
 /* Takes a forwarded request, or a response. */
 int forward_frame(struct kvapp_node *node, uint64_t from, const struct frame *frame);
 
+/* See has_forwarded in node/callbacks.h. */
+bool forward_is_pending(const struct kvapp_node *node, struct slice payload);
+
 /* An entry of kind ENTRY_FORWARDED is applied: answers its client if it is one of this server. See
  * on_forwarded_applied in node/callbacks.h. */
 const struct caller *forward_applied(struct kvapp_node *node, struct slice payload,

@@ -188,6 +188,7 @@ static const struct node_callbacks callbacks = {
     .forward = forward_send_checked,
     .forward_admin = forward_admin,
     .release_scripts = forward_release_scripts,
+    .has_forwarded = forward_is_pending,
     .on_forwarded_applied = forward_applied,
     .measure_clients = measure_clients,
 };
@@ -279,6 +280,7 @@ static void init_node(struct kvapp_node *node, const struct node_config *config,
     memory_limit_init(&node->memory);
     snapshot_init(&node->snapshot);
     state_machine_init(&node->machine, &node->shared);
+    node->machine.loans.has_client = apply_has_client;
     quarantine_init(&node->quarantine);
     pending_writes_init(&node->pending_writes, PENDING_WRITES_MAX);
     node->server = memory_new(1, sizeof *node->server);

@@ -273,11 +273,13 @@ static struct run begin(struct store *store, const struct command *batch)
     if (!run.is_alone && !run.may_end_early) {
         note_new_work(store, run.left * WORK_COMMAND);
     }
-    if (batch->operation != OPERATION_BATCH || run.may_end_early) {
-        return run;
-    }
+    const bool is_logged = batch->operation == OPERATION_BATCH;
     if (run.mode == REPLIES_STREAMED) {
-        run.room += run.left * SMALL_REPLY_SIZE; /* That is cheaper than executing writes twice. */
+        /* A continuation executes writes twice, so a log entry keeps more of its replies. */
+        run.room = is_logged ? run.room + run.left * SMALL_REPLY_SIZE : run.room / 4;
+    }
+    if (!is_logged || run.may_end_early) {
+        return run;
     }
     if (executor_has_work_limit(store) && !store->can_undo && store->notes == NULL &&
         !run.is_alone) {

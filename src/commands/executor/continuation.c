@@ -12,6 +12,8 @@
 
 #include <stdlib.h>
 
+static const uint64_t NO_CONTINUATION = UINT64_MAX;
+
 struct continuation {
     struct store *store;
     struct loans loans;
@@ -64,8 +66,13 @@ static void free_frozen(struct store *store, struct elements_garbage *garbage)
 
 uint64_t continuation_begin(struct store *store, struct slice commands, bool is_logged)
 {
-    if (store->loans == NULL) {
-        return 0;
+    struct loans *loans = store->loans;
+    if (loans == NULL) {
+        return NO_CONTINUATION;
+    }
+    if (is_logged && loans->has_client != NULL && !loans->has_client(loans)) {
+        loans_end_from(loans, loans->first_number);
+        return NO_CONTINUATION;
     }
     struct continuation *continuation = memory_new(1, sizeof *continuation);
     continuation->store = freeze(store);
@@ -77,8 +84,8 @@ uint64_t continuation_begin(struct store *store, struct slice commands, bool is_
     store->replies = (struct buf){0};
     buf_append_slice(&continuation->commands, commands);
     continuation->commands_left = reader_of(buf_slice(&continuation->commands));
-    loans_split(store->loans, &continuation->loans);
-    return loans_add_continuation(store->loans, continuation);
+    loans_split(loans, &continuation->loans);
+    return loans_add_continuation(loans, continuation);
 }
 
 void continuation_refer(struct store *store, uint64_t number, struct reply *reply)
@@ -162,7 +169,9 @@ static void execute(struct continuation *continuation, struct reply *reply)
     if (command->operation == OPERATION_CALL && row_delivers_entries(call_row(command->number))) {
         continuation->before = freeze(store);
     }
-    continuation->drain = (struct drain){.kind = DRAIN_STREAM, .on_chunk = on_chunk};
+    continuation->drain = (struct drain){.kind = DRAIN_STREAM,
+                                         .on_chunk = on_chunk,
+                                         .is_reply_only = continuation->commands_left.left == 0};
     continuation->measured = (struct drain){.kind = DRAIN_MEASURE, .on_chunk = on_measured_chunk};
     store->work = (struct work_budget){.shared = continuation->work_max};
     store->lacks_scratch = false;

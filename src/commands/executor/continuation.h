@@ -2,8 +2,8 @@
  * Replies of any size. When the reply to a request with REPLIES_STREAMED outgrows its room, the
  * executor freezes the state and sets the remaining commands aside as a *continuation*:
  *
- *     every server           command 1 │ command 2 │ freeze │ commands 3, 4: effects only
- *     the client's server    reply 1   │ reply 2      └─────► commands 3, 4 again, on the frozen
+ *     every server           command 1 │ command 2 │ commands 3, 4: effects only
+ *     the client's server    reply 1   │ reply 2   └─freeze─► commands 3, 4 again, on the frozen
  *                                                             state, as fast as the client reads
  *
  * Commands are deterministic, so the second execution returns what the first one would have. Its
@@ -28,7 +28,8 @@ struct value_sink;
 /* ---- for the executor ---- */
 
 /* Freezes the store for `commands`, which are encoded as in a batch. Takes over store->replies and
- * the loans of the request so far. Returns the continuation's number. */
+ * the loans of the request so far. Returns the continuation's number. Only the client's server
+ * does that, because writes to frozen trees take memory. */
 uint64_t continuation_begin(struct store *store, struct slice commands, bool is_logged);
 
 /* Makes `reply` refer to a continuation. */

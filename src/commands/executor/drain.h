@@ -26,6 +26,7 @@ struct drain {
     enum drain_kind kind;
     /* Is called before the page is emptied, and returns false to stop the command; or NULL. */
     bool (*on_chunk)(struct drain *drain);
+    bool is_reply_only;  /* No later command sees the changes, so a pop need not make them. */
     bool has_overflowed; /* The reply is larger than a chunk. */
     bool has_stopped;    /* The command was told to stop. */
     size_t kept_size;    /* DISCARD keeps the first chunk, which effects/verbatim.c may read. */

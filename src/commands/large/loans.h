@@ -46,6 +46,8 @@ struct loans {
     struct hash_table numbers;
     uint64_t aged_ms; /* when they last became a second older */
     struct elements_garbage garbage;
+    /* Whether this server may need the reply to the entry that is being applied. NULL: always. */
+    bool (*has_client)(struct loans *loans);
 };
 
 void loans_init(struct loans *loans);

@@ -143,6 +143,21 @@ def a_slow_client_gets_its_reply_despite_later_writes_and_a_failover(env: Enviro
 
 
 @case(timeout=60)
+def a_follower_that_is_catching_up_loses_nothing(env: Environment) -> None:
+    cluster = env.cluster(arguments=PATIENT)
+    leader, follower = cluster.wait_leader(), cluster.followers()[0]
+    with resp.Connection(follower.client_address, 30) as worker, \
+            resp.Connection(leader.client_address, 30) as producer:
+        follower.pause()
+        push(producer, 3000)
+        send(worker, [("LPOP", "list", 2999)])
+        follower.resume()
+        reply = receive(worker)
+        expect(reply == bulk_array(2999), "the elements", reply[:200])
+        expect_equal(producer.ask("LLEN", "list"), 1)
+
+
+@case(timeout=60)
 def clients_may_leave_and_the_server_may_stop_in_the_middle_of_a_reply(env: Environment) -> None:
     server = env.cluster(size=1).wait_leader()
     with resp.Connection(server.client_address, 30) as client:

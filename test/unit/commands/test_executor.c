@@ -114,6 +114,29 @@ static void a_pipeline_ends_before_the_command_that_does_not_fit(void **state)
     buf_done(&commands);
 }
 
+static void a_transaction_deletes_nothing_that_it_cannot_return(void **state)
+{
+    struct driver *driver = *state;
+    struct buf commands = {0};
+    struct entry_budget budget = allowing(driver, 100 * MB);
+    budget.work_max = UINT32_MAX;
+    add_bitmaps(&commands, 1);
+    assert_int_equal(apply(driver, batch_of(&commands, 0, budget)).status, 0);
+    buf_clear(&commands);
+    for (int i = 0; i < 7; i++) {
+        const struct command one = {.operation = i < 6 ? OPERATION_GET : OPERATION_DELETE,
+                                    .key = text("bitmap:0")};
+        command_encode_into_batch(&one, &commands);
+    }
+    assert_int_equal(apply(driver, batch_of(&commands, 0, budget)).status, KV_ERR_REPLY_TOO_LARGE);
+    assert_int_equal(kv_key_count(driver->kv), 1);
+
+    budget.replies = REPLIES_STREAMED;
+    assert_true(apply(driver, batch_of(&commands, 0, budget)).is_continued);
+    assert_int_equal(kv_key_count(driver->kv), 0);
+    buf_done(&commands);
+}
+
 static void entries_in_flight_share_one_budget(void **state)
 {
     struct driver *driver = *state;
@@ -392,6 +415,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(a_refused_transaction_leaves_no_keys_events_or_changes),
         TEST(a_pipeline_ends_before_the_command_that_does_not_fit),
+        TEST(a_transaction_deletes_nothing_that_it_cannot_return),
         TEST(entries_in_flight_share_one_budget),
         TEST(values_that_a_transaction_overwrites_count_once),
         TEST(a_followed_put_needs_no_room_for_the_old_value),
