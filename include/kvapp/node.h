@@ -171,7 +171,7 @@ struct kvapp_node_options {
     enum kvapp_redis_mode redis_mode;       /* [both] */
     enum kvapp_redis_role redis_role;       /* [actual] */
     enum kvapp_debug_command debug_command; /* [no] */
-    uint32_t clients_max; /* how many clients may be connected [10000, the most] */
+    uint32_t clients_max;                   /* how many clients may be connected [10000] */
     /* The node closes connections of Redis clients that send nothing for this long [0: never]. */
     uint64_t client_timeout_ms;
     /*

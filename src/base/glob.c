@@ -211,6 +211,16 @@ struct slice glob_prefix(struct slice pattern)
     return slice_of(pattern.data, size);
 }
 
+struct slice glob_take_literal(struct slice *pattern)
+{
+    const struct slice literal = glob_prefix(*pattern);
+    const struct slice rest = slice_of(pattern->data + literal.size, pattern->size - literal.size);
+    bool unused = false;
+    const size_t size = rest.size == 0 ? 0 : match_element(rest, 0, &unused);
+    *pattern = slice_of(rest.data + size, rest.size - size);
+    return literal;
+}
+
 bool glob_matches(struct slice pattern, struct slice text)
 {
     const struct slice prefix = glob_prefix(pattern);

@@ -27,6 +27,9 @@ bool glob_matches(struct slice pattern, struct slice text);
 /* Returns the beginning that all matching texts share: the pattern up to its first special byte. */
 struct slice glob_prefix(struct slice pattern);
 
+/* Returns glob_prefix, and advances the pattern past it and the special element that follows. */
+struct slice glob_take_literal(struct slice *pattern);
+
 /* A pattern that is matched with many texts. Borrows the pattern's bytes, and reads them only once
  * for each value of a byte in the texts. */
 struct glob;

@@ -34,6 +34,12 @@ static bool refuse(struct translation *translation, int err)
                                 "ERR the key is larger than %d bytes, which kvapp does not allow",
                                 KEY_SIZE_MAX);
     case KV_ERR_VALUE_TOO_LARGE:
+        if ((translation->row->flags & ROW_BLOCKING) != 0) {
+            return translation_fail(translation,
+                                    "ERR the request is larger than kvapp allows: the arguments of "
+                                    "a blocking command can have about %d bytes together",
+                                    COMMAND_SIZE_MAX);
+        }
         return translation_fail(
             translation,
             "ERR the value is larger than kvapp allows: %d bytes for a string or element, %d for a "

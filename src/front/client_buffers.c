@@ -8,7 +8,6 @@
 
 enum {
     CHECK_US = 10 * 1000,
-    STALLED_US = 3 * 1000 * 1000,
     PRESSED_US_MAX = 10 * 1000 * 1000,
     TLS_SEND_SIZE = 128 * 1024, /* bytes that TLS keeps encrypted beside the send buffer */
 };
@@ -20,7 +19,7 @@ size_t client_buffers_of(const struct client_connection *connection)
     const struct protocol *protocol = connection->protocol;
     const bool uses_tls = connection->stream != NULL && io_tls_is_on(connection->stream);
     return send_buffer_memory(&connection->out) + connection->caller.held.capacity +
-           connection->call_memory +
+           connection->call_memory + connection->ahead.size +
            (uses_tls ? least(send_buffer_size(&connection->out), TLS_SEND_SIZE) : 0) +
            (protocol != NULL && protocol->memory != NULL ? protocol->memory(connection) : 0);
 }
@@ -87,9 +86,8 @@ static void shrink(struct client_connection *connection)
     }
 }
 
-static void evict(const struct candidate *candidate)
+void client_buffers_evict(struct client_connection *connection)
 {
-    struct client_connection *connection = candidate->connection;
     struct front *front = connection->front;
     char address[ADDRESS_SIZE_MAX];
     char own[SIZE_TEXT];
@@ -98,7 +96,7 @@ static void evict(const struct candidate *candidate)
     TRACE(front->trace, TRACE_WARN,
           "closing the connection of %s, which holds %s of requests and unread replies: memory is "
           "short, and clients take %s; fix that client or add memory",
-          address, memory_size_text(candidate->size, own),
+          address, memory_size_text(client_buffers_of(connection), own),
           memory_size_text(front->memory->totals.buffers, all));
     connection->front->buffers.evicted++;
     connection_abort(connection);
@@ -136,7 +134,7 @@ static void reclaim(struct front *front, uint64_t now_us)
         const size_t size = client_buffers_of(connection);
         freed += before - size;
         const uint64_t idle_us = inactive_us(connection, now_us);
-        if (takes_any ? size > 0 : size > SMALL_CLIENT_SIZE && idle_us >= STALLED_US) {
+        if (takes_any ? size > 0 : size > SMALL_CLIENT_SIZE && idle_us >= CLIENT_STALLED_US) {
             const uint64_t rank = size * ((idle_us + CHECK_US) / CHECK_US);
             candidates[count] = (struct candidate){connection, size, rank, count};
             count++;
@@ -144,7 +142,7 @@ static void reclaim(struct front *front, uint64_t now_us)
     }
     qsort(candidates, count, sizeof *candidates, compare_candidates);
     for (size_t i = 0; i < count && freed < excess(memory, is_critical); i++) {
-        evict(&candidates[i]);
+        client_buffers_evict(candidates[i].connection);
         freed += candidates[i].size;
     }
     free(candidates);

@@ -22,6 +22,7 @@ enum {
     SMALL_CLIENT_SIZE = 64 * 1024,
     CONNECTION_COST = 4 * 1024,      /* its structs and its socket */
     TLS_CONNECTION_COST = 32 * 1024, /* with the session */
+    CLIENT_STALLED_US = 3 * 1000 * 1000,
 };
 
 struct client_buffers {
@@ -36,6 +37,9 @@ struct client_totals client_buffers_measure(const struct front *front);
 
 /* Whether the connection must let others go first, because it holds much and memory is short. */
 bool client_buffers_are_too_large(const struct client_connection *connection);
+
+/* Disconnects a client for lack of memory, and logs why. */
+void client_buffers_evict(struct client_connection *connection);
 
 /* Call it once a turn. */
 void client_buffers_step(struct kvapp_node *node);

@@ -2,9 +2,13 @@
 
 #include "base/memory.h"
 #include "front/front.h"
+#include "front/protocol_choice.h"
 #include "wire/frame_reader.h"
 
 #include <stdlib.h>
+
+/* Limits for one turn, so that heartbeats and other clients do not wait for long. */
+enum { TURN_FLUSHES_MAX = 1024, TURN_CHUNKS_MAX = 8 };
 
 static void free_if_unused(struct client_connection *connection)
 {
@@ -49,6 +53,7 @@ void connection_abort(struct client_connection *connection)
     connection->ended = true;
     waits_give_up(&connection->caller);
     send_buffer_clear(&connection->out);
+    read_ahead_clear(connection);
     backup_lost(connection);
     if (connection->protocol != NULL && connection->protocol->lost != NULL) {
         connection->protocol->lost(connection);
@@ -167,11 +172,16 @@ void connection_end(struct client_connection *connection)
         waits_give_up(&connection->caller);
         list_remove(&connection->stuck);
         pause_receiving(connection);
+        read_ahead_clear(connection);
+        if (send_buffer_size(&connection->out) > STRANGER_OUT_MAX || connection->out.is_holding) {
+            read_ahead_start(connection); /* Discard the rest, so that the client gets to read. */
+        }
     }
     connection_mark_dirty(connection);
 }
 
-static void take_bytes(struct client_connection *connection, struct slice bytes)
+/* Returns whether the protocol can handle more bytes now. */
+static bool take_bytes(struct client_connection *connection, struct slice bytes)
 {
     const enum memory_pressure pressure = client_memory_pressure(connection->front->memory);
     int result = connection->protocol->take(connection, bytes);
@@ -185,53 +195,7 @@ static void take_bytes(struct client_connection *connection, struct slice bytes)
     if (connection->paused && !connection->ended && list_empty(&connection->stuck)) {
         list_push(&connection->port->stuck, &connection->stuck);
     }
-}
-
-static void use_protocol(struct client_connection *connection, const struct protocol *protocol)
-{
-    connection->protocol = protocol;
-    protocol->open(connection);
-}
-
-static const struct protocol *protocol_by_byte(const struct port *port, uint8_t first)
-{
-    const struct protocol *const *protocol = port->protocols;
-    while (!(*protocol)->begins_with(first)) {
-        protocol++;
-    }
-    return *protocol;
-}
-
-/* Returns the only protocol whose preface the connection may be sending. */
-static const struct protocol *protocol_by_preface(const struct client_connection *connection)
-{
-    const struct port *port = connection->port;
-    const bool may_want_ticket = port->ticket != NULL && !connection->is_at_etcd_port &&
-                                 connection->first_byte == (uint8_t)port->ticket->preface[0];
-    return may_want_ticket ? port->ticket : port->grpc;
-}
-
-/* Chooses the protocol, unless the bytes so far are only the start of a preface. Returns the bytes
- * that have arrived before these. */
-static struct slice choose_protocol(struct client_connection *connection, struct slice bytes)
-{
-    const struct port *port = connection->port;
-    if (connection->preface_size == 0) {
-        connection->first_byte = bytes.data[0];
-    }
-    const struct protocol *prefaced = protocol_by_preface(connection);
-    const struct slice earlier = slice_of(prefaced->preface, connection->preface_size);
-    const struct slice missing = slice_of_string(prefaced->preface + earlier.size);
-    if (slice_has_prefix(bytes, missing)) {
-        use_protocol(connection, prefaced);
-    } else if (slice_has_prefix(missing, bytes)) {
-        connection->preface_size += (uint8_t)bytes.size;
-    } else if (connection->is_at_etcd_port) {
-        use_protocol(connection, port->gateway);
-    } else {
-        use_protocol(connection, protocol_by_byte(port, connection->first_byte));
-    }
-    return earlier;
+    return result != FRAME_READER_PAUSE && !connection->ended;
 }
 
 static void refuse(struct client_connection *connection, const char *sentence)
@@ -283,14 +247,14 @@ static bool begin(struct client_connection *connection, struct slice bytes)
     }
     struct slice earlier = {0};
     if (connection->protocol == NULL) {
-        earlier = choose_protocol(connection, bytes);
+        earlier = protocol_choose(connection, bytes);
     }
     if (connection->protocol == NULL) {
         return false;
     }
     connection->has_begun = true;
     if (connection->spare != NULL && !connection->protocol->has_probes) {
-        connection_abort(connection);
+        spare_reject(connection);
         return false;
     }
     if (is_plain && wants_tls) {
@@ -302,7 +266,7 @@ static bool begin(struct client_connection *connection, struct slice bytes)
         return false;
     }
     if (earlier.size > 0) {
-        take_bytes(connection, earlier);
+        (void)take_bytes(connection, earlier);
     }
     return !connection->ended;
 }
@@ -330,23 +294,39 @@ static void on_received(struct io_receive *receive, struct slice bytes, int64_t 
     }
     connection->port->counts.received_bytes += bytes.size;
     connection->active_us = io_now_us(connection->front->io);
-    if (bytes.size == 0) {
+    if (read_ahead_is_active(&connection->ahead)) {
+        read_ahead_push(connection, bytes);
+    } else if (bytes.size == 0) {
         connection->paused = true; /* At the end of the stream, io stops receiving by itself. */
+        connection->ahead.has_end = true;
         connection_end(connection);
-        return;
-    }
-    if (connection->has_begun || begin(connection, bytes)) {
-        take_bytes(connection, bytes);
+    } else if (connection->has_begun || begin(connection, bytes)) {
+        (void)take_bytes(connection, bytes);
     }
 }
 
 /* ---- at the end of a turn ---- */
+
+static void unclog(struct client_connection *connection)
+{
+    connection->awaits_send = false;
+    if (!list_empty(&connection->stuck)) {
+        list_remove(&connection->stuck);
+        list_push(&connection->port->stuck, &connection->stuck);
+    }
+    if (connection->protocol->sent != NULL) {
+        connection->protocol->sent(connection);
+    }
+}
 
 static void on_sent(struct send_buffer *out, int64_t error)
 {
     struct client_connection *connection = CONTAINER_OF(out, struct client_connection, out);
     connection->port->counts.sent_bytes += out->sent_bytes;
     out->sent_bytes = 0;
+    if (connection->awaits_send) {
+        unclog(connection);
+    }
     if (error != 0) {
         connection_abort(connection);
     } else if (send_buffer_size(out) > 0 || connection->caller.held.size > 0 || connection->ended ||
@@ -394,28 +374,51 @@ static void flush_all(struct port *port)
     struct list turn;
     list_init(&turn);
     list_move(&turn, &port->dirty);
-    for (struct list *at = list_pop(&turn); at != NULL; at = list_pop(&turn)) {
-        flush(CONTAINER_OF(at, struct client_connection, dirty));
+    for (size_t i = 0; i < TURN_FLUSHES_MAX && !list_empty(&turn); i++) {
+        flush(CONTAINER_OF(list_pop(&turn), struct client_connection, dirty));
+    }
+    if (!list_empty(&turn)) {
+        list_move(&turn, &port->dirty);
+        list_move(&port->dirty, &turn);
+        node_wake(port->front->node);
     }
 }
 
+/* Gives the protocol the bytes that were read ahead, and then receives again. */
 static void resume(struct client_connection *connection)
 {
-    list_remove(&connection->stuck);
-    connection->paused = false;
-    take_bytes(connection, slice_of(NULL, 0));
-    if (!connection->paused && !connection->ended) {
+    const struct read_ahead *ahead = &connection->ahead;
+    read_ahead_stop(connection);
+    bool takes_more = take_bytes(connection, slice_of(NULL, 0));
+    for (size_t i = 0; takes_more && ahead->size > 0 && i < TURN_CHUNKS_MAX; i++) {
+        struct read_ahead_chunk *chunk = read_ahead_pop(connection);
+        takes_more = take_bytes(connection, slice_of(chunk->bytes, chunk->size));
+        free(chunk);
+    }
+    if (!takes_more || ahead->size > 0) {
+        return;
+    }
+    if (ahead->has_end) {
+        connection_end(connection);
+    } else {
+        list_remove(&connection->stuck);
+        connection->paused = false;
         start_receiving(connection);
     }
+}
+
+static bool has_read_enough(const struct client_connection *connection)
+{
+    return send_buffer_size(&connection->out) <= out_max(connection) / 2 &&
+           !connection->out.is_holding;
 }
 
 static bool may_resume(struct client_connection *connection)
 {
     const struct protocol *protocol = connection->protocol;
     return (protocol->takes_more == NULL || protocol->takes_more(connection)) &&
-           connection->waiting <= CLIENT_WAITING_MAX / 2 &&
-           send_buffer_size(&connection->out) <= out_max(connection) / 2 &&
-           !connection->out.is_holding && unfinished_may_go_on(connection);
+           connection->waiting <= CLIENT_WAITING_MAX / 2 && has_read_enough(connection) &&
+           unfinished_may_go_on(connection);
 }
 
 static void resume_all(struct port *port)
@@ -428,6 +431,11 @@ static void resume_all(struct port *port)
     list_move(&turn, &port->stuck);
     for (struct list *at = list_pop(&turn); at != NULL; at = list_pop(&turn)) {
         struct client_connection *connection = CONTAINER_OF(at, struct client_connection, stuck);
+        if (connection->out.is_sending && !has_read_enough(connection)) {
+            connection->awaits_send = true;
+            list_push(&port->clogged, at);
+            continue;
+        }
         list_push(&port->stuck, at);
         const bool has_room =
             !node_is_busy(port->front->node) && port->front->memory->pressure != PRESSURE_CRITICAL;
@@ -443,6 +451,9 @@ void front_resume(struct kvapp_node *node)
     struct front *front = front_of(node);
     if (view_is_serving(front->node) && node_has_room(front->node)) {
         resume_all(front->clients);
+    }
+    if (!list_empty(&front->clients->clogged)) {
+        read_ahead_step(front->clients);
     }
 }
 
@@ -498,6 +509,7 @@ static void admit(struct port *port, struct io_stream *stream, int64_t error, bo
     list_init(&connection->link);
     list_init(&connection->dirty);
     list_init(&connection->stuck);
+    list_init(&connection->ahead.chunks);
     const uint64_t delay_ms = port->is_http ? 0 : front->config->timing.client_delay_ms;
     send_buffer_init(&connection->out, front->io, delay_ms * 1000, on_sent);
     connection->out.stream = stream;
@@ -511,7 +523,7 @@ static void admit(struct port *port, struct io_stream *stream, int64_t error, bo
         port->counts.accepted++;
     }
     if (port->is_http) {
-        use_protocol(connection, port->protocols[0]);
+        protocol_use(connection, port->protocols[0]);
     }
     if (view_is_serving(front->node) || port->is_http) {
         start_receiving(connection);
@@ -542,6 +554,7 @@ struct port *port_new(struct front *front)
     list_init(&port->spares.open);
     list_init(&port->dirty);
     list_init(&port->stuck);
+    list_init(&port->clogged);
     return port;
 }
 

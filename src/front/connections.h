@@ -12,6 +12,7 @@
 #ifndef FRONT_CONNECTIONS_H
 #define FRONT_CONNECTIONS_H
 
+#include "front/read_ahead.h"
 #include "front/spare.h"
 #include "front/unfinished.h"
 #include "io/io.h"
@@ -37,7 +38,9 @@ struct protocol {
      * first byte. */
     bool (*begins_with)(uint8_t byte);
     const char *preface;
-    bool has_probes; /* It serves health probes on spare connections (spare.h). */
+    bool has_probes;  /* It serves health probes on spare connections (spare.h). */
+    bool reads_ahead; /* Its clients may send everything before they read (read_ahead.h). */
+    const char *too_many_error; /* for a client beyond --clients-max; NULL: it gets no reply */
     /* Creates and frees connection->state. */
     void (*open)(struct client_connection *connection);
     void (*close)(struct client_connection *connection);
@@ -52,6 +55,8 @@ struct protocol {
                   const struct result *result);
     /* Appends what the protocol has held back, before the turn's replies are sent. May be NULL. */
     void (*flush)(struct client_connection *connection);
+    /* A send has completed while connection->awaits_send was set. May be NULL. */
+    void (*sent)(struct client_connection *connection);
     /* The rules of the connection's user may have changed, or certainly have. If the user is gone,
      * the connection has ended. May be NULL. */
     void (*user_changed)(struct client_connection *connection, bool has_new_rules, bool is_gone);
@@ -87,7 +92,7 @@ struct client_connection {
     struct caller caller;
     struct list link;  /* in port->connections */
     struct list dirty; /* in port->dirty while bytes wait to be sent */
-    struct list stuck; /* in port->stuck while backpressure keeps the server from reading */
+    struct list stuck; /* in port->stuck or port->clogged during backpressure */
     struct front *front;
     struct port *port;               /* at which the client connected */
     const struct protocol *protocol; /* NULL until the first byte has arrived, except for HTTP */
@@ -96,8 +101,10 @@ struct client_connection {
     struct io_receive receive;
     struct io_close close;
     struct send_buffer out;
+    struct read_ahead ahead;
     uint32_t waiting; /* requests without a reply; they keep the struct alive */
-    bool paused;      /* The server does not read from the connection now. */
+    bool paused;      /* The protocol gets no more bytes now. */
+    bool awaits_send; /* Turns skip the connection until its send completes. */
     bool ended; /* The client sends no more, or broke the protocol: close after the last reply. */
     bool closing;
     bool has_begun; /* The first bytes have arrived, and were decrypted if the client uses TLS. */
@@ -122,7 +129,7 @@ struct client_connection {
 };
 
 enum {
-    CLIENTS_MAX = 10000,
+    CLIENTS_MAX = 1000 * 1000,        /* the highest value of --clients-max */
     CLIENT_WAITING_MAX = 1024,        /* requests of one client without a reply */
     CLIENT_OUT_MAX = 4 * 1024 * 1024, /* bytes of replies that a client has not read yet */
     STRANGER_OUT_MAX = 16 * 1024,     /* the same for a client that has to log in */

@@ -116,7 +116,8 @@ bool front_is_drained(const struct kvapp_node *node)
 uint64_t front_next_us(const struct kvapp_node *node)
 {
     const struct front *front = front_of(node);
-    uint64_t next_us = UINT64_MAX;
+    uint64_t next_us =
+        list_empty(&front->clients->clogged) ? UINT64_MAX : front->clients->read_ahead_us;
     const struct list *dirty = &front->clients->dirty;
     for (const struct list *at = dirty->next; at != dirty; at = at->next) {
         uint64_t us = send_buffer_next_us(&CONTAINER_OF(at, struct client_connection, dirty)->out);

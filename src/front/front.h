@@ -42,6 +42,9 @@ struct port {
     struct spares spares; /* among the connections, and in `count` */
     struct list dirty;
     struct list stuck;
+    struct list clogged;    /* paused connections that cannot resume before their send completes */
+    uint64_t read_ahead_us; /* when read_ahead_step checks them again */
+    size_t read_ahead_size; /* bytes of the chunks of all connections */
     struct unfinished unfinished;
     struct front_counts counts;
     struct io_listeners listeners;

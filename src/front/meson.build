@@ -1,6 +1,7 @@
 front_lib = static_library(
     'front',
-    'activity.c', 'audit.c', 'client_buffers.c', 'connections.c', 'front.c', 'spare.c', 'unfinished.c',
+    'activity.c', 'audit.c', 'client_buffers.c', 'connections.c', 'front.c', 'read_ahead.c',
+    'protocol_choice.c', 'spare.c', 'unfinished.c',
     'http/http.c', 'http/http_activity.c',
     'http/http_cluster.c', 'http/http_host.c', 'http/http_pages.c', 'http/http_request.c',
     'http/history.c', 'http/http_status.c', 'http/metrics.c', 'http/panels.c', 'native/backup.c',
@@ -19,7 +20,7 @@ front_redis_lib = static_library(
     'front_redis',
     'redis/clients/client_kill.c',
     'redis/clients/blocked.c', 'redis/clients/cmd_client.c', 'redis/clients/cmd_tracking.c',
-    'redis/clients/key_touches.c',
+    'redis/clients/key_touches.c', 'redis/clients/watched_keys.c',
     'redis/clients/large_replies.c',
     'redis/clients/monitor.c', 'redis/clients/pause.c', 'redis/clients/tracked_prefixes.c',
     'redis/clients/tracking.c', 'redis/clients/tracking_reads.c', 'redis/cmd_acl.c',

@@ -74,6 +74,16 @@ void spare_note_probe(struct client_connection *connection)
     connection->spare->is_probe = true;
 }
 
+void spare_reject(struct client_connection *connection)
+{
+    const struct protocol *protocol = connection->protocol;
+    if (connection->spare->cause == SPARE_TOO_MANY && protocol->too_many_error != NULL) {
+        protocol->refuse(connection, protocol->too_many_error);
+    } else {
+        connection_abort(connection);
+    }
+}
+
 void spare_lost(struct client_connection *connection)
 {
     struct spare *spare = connection->spare;
@@ -85,7 +95,8 @@ void spare_lost(struct client_connection *connection)
     }
     port->counts.rejected++;
     if (spare->cause == SPARE_TOO_MANY) {
-        TRACE(port->front->trace, TRACE_WARN, "rejected a client: %zu are connected",
+        TRACE(port->front->trace, TRACE_WARN,
+              "rejected a client: %zu are connected; raise --clients-max and `ulimit -n`",
               port_client_count(port));
     } else {
         TRACE(port->front->trace, TRACE_WARN,

@@ -28,6 +28,8 @@ void spare_begin(struct client_connection *connection, enum spare_cause cause);
 void spare_heard(struct client_connection *connection);
 /* The client has sent a probe, so it does not count as rejected. */
 void spare_note_probe(struct client_connection *connection);
+/* The client's protocol has no probes. Ends the connection. */
+void spare_reject(struct client_connection *connection);
 /* The connection is being closed. Unless it was a probe, logs and counts the rejection. */
 void spare_lost(struct client_connection *connection);
 /* The connection is closed. */

@@ -70,13 +70,16 @@ static bool send_parts(struct send_buffer *buffer)
             insert = insert_at(&buffer->in_flight_inserts, buffer->sent_inserts);
         }
         if (insert.at > buffer->sent_own) {
+            const size_t size =
+                least(insert.at - buffer->sent_own, buffer->is_chunked ? CHUNK_SIZE_MAX : SIZE_MAX);
             parts[count++] = (struct iovec){
                 .iov_base = buffer->in_flight.data + buffer->sent_own,
-                .iov_len = insert.at - buffer->sent_own,
+                .iov_len = size,
             };
-            buffer->sent_own = insert.at;
+            buffer->sent_own += size;
         }
-        if (has_insert && !take_chunk(buffer, insert.shared.bytes, &parts[count++])) {
+        if (buffer->sent_own < insert.at ||
+            (has_insert && !take_chunk(buffer, insert.shared.bytes, &parts[count++]))) {
             break;
         }
     }
@@ -92,13 +95,18 @@ static bool send_parts(struct send_buffer *buffer)
 
 /* ---- the buffer ---- */
 
+static bool needs_chunks(const struct send_buffer *buffer)
+{
+    return buffer->in_flight.size > CHUNK_SIZE_MAX && buffer->is_chunked;
+}
+
 static void on_send_done(struct io_send *send, int64_t result)
 {
     struct send_buffer *buffer = CONTAINER_OF(send, struct send_buffer, send);
     CHECK(buffer->is_sending);
     buffer->is_sending = false;
     buffer->sent_bytes += result < 0 ? 0 : (uint64_t)result;
-    if (buffer->in_flight_inserts.size > 0) {
+    if (buffer->in_flight_inserts.size > 0 || needs_chunks(buffer)) {
         release_inserts(buffer, &buffer->in_flight_inserts, buffer->released_inserts,
                         buffer->sent_inserts);
         buffer->released_inserts = buffer->sent_inserts;
@@ -273,7 +281,7 @@ void send_buffer_flush(struct send_buffer *buffer)
     struct buf empty = buffer->in_flight;
     buffer->in_flight = buffer->ready;
     buffer->ready = empty;
-    if (buffer->ready_inserts.size > 0) {
+    if (buffer->ready_inserts.size > 0 || needs_chunks(buffer)) {
         buffer->in_flight_inserts = buffer->ready_inserts;
         buffer->ready_inserts = (struct buf){0};
         buffer->sent_own = 0;

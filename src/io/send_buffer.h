@@ -36,6 +36,7 @@ struct send_buffer {
     struct io_stream *stream; /* set by the owner; NULL: not connected */
     struct io_send send;
     uint64_t delay_us; /* the delay of every message; may change between two messages */
+    bool is_chunked;   /* set by the owner: the buffer's own bytes are sent in chunks, too */
     /* Called from io_run when a send has ended. `error` is 0 or a negative errno; after an error
      * the owner closes the connection. */
     void (*on_sent)(struct send_buffer *buffer, int64_t error);
@@ -50,7 +51,7 @@ struct send_buffer {
                                      `ready`, */
     struct buf in_flight_inserts; /* and between those in `in_flight` */
     size_t shared_size;           /* size of all these shared bytes */
-    size_t sent_own;              /* with in_flight_inserts: bytes of `in_flight`, */
+    size_t sent_own;              /* of a send in parts: bytes of `in_flight`, */
     size_t sent_inserts;          /* and bytes of in_flight_inserts, that the send has reached */
     size_t sent_shared;           /* bytes of the next insert that it has reached */
     size_t released_inserts;      /* bytes of in_flight_inserts that were sent and released */

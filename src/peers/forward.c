@@ -47,7 +47,7 @@
 #include <stdlib.h>
 
 enum {
-    SLOT_BITS = 14, /* of a tag: the lowest bits are the request's slot */
+    SLOT_BITS = 20, /* of a tag: the lowest bits are the request's slot */
     SLOTS_MAX = FORWARDED_MAX,
     SLOTS_MIN = 64,
     CHECK_MS = 100, /* how often deadlines are checked */

@@ -12,7 +12,7 @@ struct peers;
 
 enum {
     OUTBOUNDS_MAX = 2 * MEMBERS_MAX, /* including connections to former members */
-    FORWARDED_MAX = 1 << 14,         /* requests without a reply, at a time */
+    FORWARDED_MAX = 1 << 20,         /* requests without a reply, at a time */
 };
 
 /* What a front with messages of its own learns. */

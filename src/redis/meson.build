@@ -3,7 +3,7 @@ redis_lib = static_library(
     'accounts.c', 'acl_log.c', 'argument_spec.c', 'cmd_command.c', 'command_stats.c',
     'command_table.c', 'container_rows.c', 'refused_rows.c', 'resp_client.c', 'resp_decode.c',
     'resp_write.c', 'secrets.c', 'slowlog.c', 'subscriptions.c', 'syntax.c', 'tracked_keys.c',
-    'translate.c',
+    'pattern_index.c', 'translate.c',
     include_directories: inc,
     dependencies: [base, commands],
 )

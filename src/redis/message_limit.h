@@ -8,8 +8,8 @@
 
 enum {
     PUBLISHED_TEXT_MAX = LIMIT(64 * 1024 * 1024, 32 * 1024), /* bytes of a message */
-    /* bytes of a message with its channel. Only patterns match longer channel names. */
-    PUBLISHED_SIZE_MAX = PUBLISHED_TEXT_MAX + CHANNEL_NAME_MAX,
+    /* bytes of a message with its channel. Released servers accept no more from a peer. */
+    PUBLISHED_SIZE_MAX = PUBLISHED_TEXT_MAX + 4096,
 };
 
 static inline bool redis_publishes(const struct command_row *row)

@@ -1,6 +1,5 @@
 #include "redis/subscriptions.h"
 
-#include "base/glob.h"
 #include "base/hash.h"
 #include "base/memory.h"
 
@@ -9,6 +8,7 @@
 void subscriptions_init(struct subscriptions *subscriptions)
 {
     *subscriptions = (struct subscriptions){0};
+    pattern_index_init(&subscriptions->patterns);
     list_init(&subscriptions->told);
     list_init(&subscriptions->changes);
     for (size_t kind = 0; kind < CHANNEL_KINDS; kind++) {
@@ -23,6 +23,7 @@ void subscriptions_done(struct subscriptions *subscriptions)
     CHECK(subscriptions->channels.count == 0);
     hash_table_done(&subscriptions->channels);
     hash_table_done(&subscriptions->table);
+    pattern_index_done(&subscriptions->patterns);
 }
 
 /* ---- channels ---- */
@@ -58,9 +59,6 @@ static struct channel *add_channel(struct subscriptions *subscriptions, enum cha
     if (name.size > 0) {
         memcpy(channel->name, name.data, name.size);
     }
-    if (kind == CHANNEL_PATTERN) {
-        channel->prefix_size = (uint32_t)glob_prefix(channel_name(channel)).size;
-    }
     hash_table_insert(&subscriptions->channels, &channel->node, hash_of(kind, name));
     return channel;
 }
@@ -82,9 +80,16 @@ static void update_active(struct subscriptions *subscriptions, struct channel *c
     if (is_active && list_empty(&channel->active)) {
         list_push(&subscriptions->active[channel->kind], &channel->active);
         subscriptions->active_count[channel->kind]++;
+        if (channel->kind == CHANNEL_PATTERN) {
+            channel->indexed =
+                pattern_index_add(&subscriptions->patterns, channel_name(channel), channel);
+        }
     } else if (!is_active && !list_empty(&channel->active)) {
         list_remove(&channel->active);
         subscriptions->active_count[channel->kind]--;
+        if (channel->kind == CHANNEL_PATTERN) {
+            pattern_index_remove(&subscriptions->patterns, channel->indexed);
+        }
     }
 }
 
@@ -126,22 +131,6 @@ static struct subscription *find_subscription(const struct subscriptions *subscr
         }
     }
     return NULL;
-}
-
-bool subscriptions_have_room(const struct subscriptions *subscriptions,
-                             const struct subscriber *subscriber, const struct slice *names,
-                             size_t count)
-{
-    size_t own = count;
-    size_t size = subscriptions->names_size;
-    for (size_t kind = 0; kind < CHANNEL_KINDS; kind++) {
-        own += subscriber->counts[kind];
-    }
-    for (size_t i = 0; i < count; i++) {
-        size += names[i].size;
-    }
-    return own <= SUBSCRIPTIONS_CLIENT_MAX && size <= SUBSCRIPTION_NAMES_MAX &&
-           subscriptions->table.count + count <= SUBSCRIPTIONS_MAX;
 }
 
 void subscriptions_add(struct subscriptions *subscriptions, struct subscriber *subscriber,
@@ -231,21 +220,7 @@ void subscriptions_remove_all(struct subscriptions *subscriptions, struct subscr
 
 /* ---- messages ---- */
 
-static bool matches(const struct channel *pattern, struct slice name)
-{
-    const struct slice text = channel_name(pattern);
-    const struct slice prefix = slice_of(text.data, pattern->prefix_size);
-    if (!slice_has_prefix(name, prefix)) {
-        return false;
-    }
-    /* Most patterns end with their only star. */
-    if (text.size == prefix.size + 1 && text.data[prefix.size] == '*' && prefix.size > 0) {
-        return true;
-    }
-    return glob_matches(text, name);
-}
-
-const struct channel *subscriptions_match(const struct subscriptions *subscriptions,
+const struct channel *subscriptions_match(struct subscriptions *subscriptions,
                                           enum channel_kind kind, struct slice name,
                                           const struct channel *previous)
 {
@@ -255,19 +230,13 @@ const struct channel *subscriptions_match(const struct subscriptions *subscripti
             return channel;
         }
     }
-    if (kind != CHANNEL_PLAIN) {
+    if (kind != CHANNEL_PLAIN || subscriptions->patterns.count == 0) {
         return NULL;
     }
-    const struct list *patterns = &subscriptions->active[CHANNEL_PATTERN];
-    const bool is_in_patterns = previous != NULL && previous->kind == CHANNEL_PATTERN;
-    const struct list *at = is_in_patterns ? previous->active.next : patterns->next;
-    for (; at != patterns; at = at->next) {
-        const struct channel *pattern = CONTAINER_OF(at, struct channel, active);
-        if (matches(pattern, name)) {
-            return pattern;
-        }
+    if (previous == NULL || previous->kind != CHANNEL_PATTERN) {
+        pattern_index_search(&subscriptions->patterns, name);
     }
-    return NULL;
+    return pattern_index_next(&subscriptions->patterns);
 }
 
 uint64_t subscriptions_count(const struct subscriptions *subscriptions, enum channel_kind kind,
@@ -277,7 +246,7 @@ uint64_t subscriptions_count(const struct subscriptions *subscriptions, enum cha
     return channel == NULL ? 0 : channel->subscriber_count + channel->remote_count;
 }
 
-uint64_t subscriptions_receivers(const struct subscriptions *subscriptions, enum channel_kind kind,
+uint64_t subscriptions_receivers(struct subscriptions *subscriptions, enum channel_kind kind,
                                  struct slice name)
 {
     uint64_t count = 0;
@@ -288,7 +257,7 @@ uint64_t subscriptions_receivers(const struct subscriptions *subscriptions, enum
     return count;
 }
 
-bool subscriptions_have_remote(const struct subscriptions *subscriptions, enum channel_kind kind,
+bool subscriptions_have_remote(struct subscriptions *subscriptions, enum channel_kind kind,
                                struct slice name)
 {
     const struct channel *channel = NULL;

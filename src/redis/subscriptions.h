@@ -21,14 +21,10 @@
 
 #include "base/hash_table.h"
 #include "base/list.h"
+#include "redis/pattern_index.h"
 #include "wire/pubsub.h"
 
-enum {
-    SUBSCRIPTIONS_CLIENT_MAX = 100 * 1000,
-    SUBSCRIPTIONS_MAX = 1000 * 1000,    /* of all clients of this server */
-    SUBSCRIPTION_NAMES_MAX = 256 << 20, /* bytes of all names that they have subscribed to */
-    CHANNEL_NAME_MAX = 4096,            /* bytes of one such name */
-};
+enum { CHANNEL_NAME_MAX = 64 * 1024 }; /* bytes of a name to which a client subscribes */
 
 /* A place in the list of changes: a channel, or the cursor of a server. */
 struct change {
@@ -39,13 +35,13 @@ struct change {
 struct channel {
     struct hash_node node;
     struct change change;
-    struct list active;        /* in subscriptions.active while anybody has subscribed */
-    struct list subscriptions; /* struct subscription */
-    struct list remotes;       /* struct remote_channel */
-    uint32_t subscriber_count; /* clients of this server */
-    uint64_t remote_count;     /* clients of all other servers */
+    struct list active;              /* in subscriptions.active while anybody has subscribed */
+    struct list subscriptions;       /* struct subscription */
+    struct list remotes;             /* struct remote_channel */
+    uint32_t subscriber_count;       /* clients of this server */
+    uint64_t remote_count;           /* clients of all other servers */
+    struct indexed_pattern *indexed; /* of an active pattern */
     enum channel_kind kind;
-    uint32_t prefix_size; /* of a pattern: the beginning that all matching names share */
     uint32_t name_size;
     uint8_t name[];
 };
@@ -85,6 +81,7 @@ struct subscriptions {
     struct hash_table table; /* struct subscription */
     struct list active[CHANNEL_KINDS];
     size_t active_count[CHANNEL_KINDS];
+    struct pattern_index patterns; /* the active ones */
     struct list told;
     struct list changes;
     uint64_t version;  /* counts the changes */
@@ -107,11 +104,6 @@ void subscriber_init(struct subscriber *subscriber);
 /* Sets after_index of the subscriptions that are not confirmed yet. */
 void subscriber_confirm(struct subscriber *subscriber, uint64_t after_index);
 
-/* Whether the subscriber may have these subscriptions in addition. */
-bool subscriptions_have_room(const struct subscriptions *subscriptions,
-                             const struct subscriber *subscriber, const struct slice *names,
-                             size_t count);
-
 /* Does nothing if the client has already subscribed. */
 void subscriptions_add(struct subscriptions *subscriptions, struct subscriber *subscriber,
                        enum channel_kind kind, struct slice name);
@@ -128,10 +120,10 @@ void subscriptions_remove_all(struct subscriptions *subscriptions, struct subscr
 
 /*
  * Returns the channels and patterns to which a message goes, one after the other. `previous`: the
- * last one that was returned; NULL: none. Returns NULL at the end. Meanwhile nobody may subscribe
- * or unsubscribe.
+ * last one that was returned; NULL: none. Returns NULL at the end. Meanwhile nobody may subscribe,
+ * unsubscribe, or match another message.
  */
-const struct channel *subscriptions_match(const struct subscriptions *subscriptions,
+const struct channel *subscriptions_match(struct subscriptions *subscriptions,
                                           enum channel_kind kind, struct slice name,
                                           const struct channel *previous);
 
@@ -140,10 +132,10 @@ uint64_t subscriptions_count(const struct subscriptions *subscriptions, enum cha
                              struct slice name);
 
 /* Returns how many clients of all servers a message goes to now. */
-uint64_t subscriptions_receivers(const struct subscriptions *subscriptions, enum channel_kind kind,
+uint64_t subscriptions_receivers(struct subscriptions *subscriptions, enum channel_kind kind,
                                  struct slice name);
 /* Whether one of them is a client of another server. */
-bool subscriptions_have_remote(const struct subscriptions *subscriptions, enum channel_kind kind,
+bool subscriptions_have_remote(struct subscriptions *subscriptions, enum channel_kind kind,
                                struct slice name);
 
 /* ---- other servers ---- */

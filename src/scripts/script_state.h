@@ -35,9 +35,9 @@ struct script_state {
                  const struct resp_writer *writer);
     /* Notes that a script was not allowed to do something; may be NULL. */
     void (*on_refused)(struct script_state *state, const char *reason, struct slice object);
-    const struct accounts *accounts; /* NULL: scripts have no users */
-    struct account *account;         /* of the running script; NULL: it may do everything */
-    const struct subscriptions *subscriptions; /* NULL: nobody has subscribed to anything */
+    const struct accounts *accounts;     /* NULL: scripts have no users */
+    struct account *account;             /* of the running script; NULL: it may do everything */
+    struct subscriptions *subscriptions; /* NULL: nobody has subscribed to anything */
     /* Called every few milliseconds while scripts run, so that the server can send heartbeats and
      * answer reads. NULL: scripts do not pause. */
     void (*pause)(struct script_state *state);

@@ -120,8 +120,8 @@ static void limit_clients(struct kvapp_node *node)
     uint64_t all = io_descriptors_max();
     uint64_t kept = DESCRIPTORS_KEPT + io_threads_count(node->io) * IO_THREAD_DESCRIPTORS_MAX;
     uint64_t most = all < 2 * kept ? all / 2 : all - kept;
-    if (most < CLIENTS_MAX) {
-        node->front->clients->count_limit = most;
+    node->front->clients->count_limit = most < CLIENTS_MAX ? most : CLIENTS_MAX;
+    if (most < node->options.clients_max) {
         TRACE(&node->trace, TRACE_INFO,
               "at most %zu clients can connect: this process may open %" PRIu64
               " files (ulimit -n)",

@@ -111,7 +111,7 @@ static bool is_idle(const struct cluster *cluster, const struct kvapp_node *node
         node->load.has_dropped_state || node->peers->inbox.size != 0 ||
         request_queue_size(&node->proposer.writes) > 0 ||
         request_queue_size(&node->proposer.scripts) > 0 ||
-        !list_empty(&node->front->clients->stuck)) {
+        !list_empty(&node->front->clients->stuck) || !list_empty(&node->front->clients->clogged)) {
         return false;
     }
     for (size_t i = 0; i < node->peers->outbound_count; i++) {

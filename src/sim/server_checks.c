@@ -491,7 +491,7 @@ static void check_branches(struct simulation *simulation, const struct server *s
     if (kv_is_suspended(node->machine.kv) && !state_machine_lacks_memory(&node->machine)) {
         simulation_reached(simulation, REACHED_LONG_COMMAND);
     }
-    if (!list_empty(&node->front->clients->stuck)) {
+    if (!list_empty(&node->front->clients->stuck) || !list_empty(&node->front->clients->clogged)) {
         simulation_reached(simulation, REACHED_CLIENT_PAUSED);
     }
 }

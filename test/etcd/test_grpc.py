@@ -181,16 +181,18 @@ def probes_are_answered_when_no_more_clients_fit(env: Any) -> None:
         put = Connection(server, PREFACE + call(1, rpc.path_of("KV/Put"), rpc.encode({1: b"a"})))
         refused_stream = Frame(RESET, 0, 1, struct.pack(">I", 7))
         expect(refused_stream in put.frames(), "another call is refused")
-        for port, request in ((server.port + 1000, b"PING\r\n"),
-                              (server.etcd_port, b"POST /v3/kv/range HTTP/1.0\r\n\r\n")):
-            expect_equal(Connection(server, request, port).file.read(), b"", request)
+        too_many = b"-ERR max number of clients reached\r\n"
+        for port, request, reply in (
+                (server.port + 1000, b"PING\r\n", too_many),
+                (server.etcd_port, b"POST /v3/kv/range HTTP/1.0\r\n\r\n", b"")):
+            expect_equal(Connection(server, request, port).file.read(), reply, request)
         expect_equal([each.file.read() for each in silent], [b""] * 40, "silent clients")
         server.pause()  # It then accepts the probe and a burst of clients before it reads any.
         probe = Connection(server, PREFACE + call(1, CHECK))
         burst = [Connection(server, b"PING\r\n") for _ in range(100)]
         server.resume()
         expect(SERVING in [each.payload for each in probe.frames()], "a probe before a burst")
-        expect_equal([each.file.read() for each in burst], [b""] * 100, "the burst")
+        expect_equal([each.file.read() for each in burst], [too_many] * 100, "the burst")
         expect(b"connected_clients:1\r\n" in only.ask("INFO", "clients"), "probes are no clients")
 
 

@@ -372,6 +372,7 @@ def maxclients_limits_the_connections(env):
     with resp.Connection(server.client_address) as connection:
         expect_equal(connection.ask("CONFIG", "SET", "maxclients", 1), b"OK", "CONFIG SET")
         with resp.Connection(server.client_address) as other:
+            expect_equal(other.ask("PING"), b"ERR max number of clients reached", "the error")
             expect(other.is_closed(), "a second client is refused")
         expect_equal(connection.ask("CONFIG", "SET", "clients-max", 10), b"OK", "the option")
         expect_equal(resp.ask(server.client_address, "PING"), b"PONG", "now there is room")

@@ -408,16 +408,19 @@ def a_message_for_thousands_does_not_hold_up_others(env):
 
 
 @case(timeout=60)
-def too_many_subscriptions_are_refused(env):
+def a_client_can_have_many_subscriptions_and_long_names(env):
     server = connected(env, size=1).servers[0]
     with resp.Connection(server.client_address) as client:
         for begin in range(0, 100000, 10000):
             client.send(resp.encode("SUBSCRIBE", *range(begin, begin + 10000)))
             expect_equal([client.receive()[2] for _ in range(10000)][-1], begin + 10000, "number")
-        expect(b"too many subscriptions" in client.ask("SUBSCRIBE", "more"), "one more")
-        expect(b"at most 4096 bytes" in client.ask("SUBSCRIBE", "x" * 4097), "a long name")
+        name = b"x" * 65536
+        expect_equal(client.ask("SUBSCRIBE", name)[2], 100001, "the longest name")
+        expect_equal(resp.ask(server.client_address, "PUBLISH", name, "text"), 1, "receivers")
+        expect(client.receive() == [b"message", name, b"text"], "its message")
+        expect(b"at most 65536 bytes" in client.ask("SUBSCRIBE", name + b"x"), "a longer name")
         client.send(resp.encode("UNSUBSCRIBE"))
-        expect_equal([client.receive()[2] for _ in range(100000)][-1], 0, "number")
+        expect_equal([client.receive()[2] for _ in range(100001)][-1], 0, "number")
         expect_equal(client.ask("SUBSCRIBE", "more"), [b"subscribe", b"more", 1], "again")
 
 

@@ -2,6 +2,7 @@
 
 import os
 import random
+import re
 import socket
 import sys
 import time
@@ -92,14 +93,15 @@ def a_request_that_is_too_large_gets_an_error_and_the_connection_stays(env):
     value = b"x" * (3 * 1024 * 1024)
     for server in cluster.servers:
         with connect(server) as connection:
-            answers = connection.pipeline([("SET", "k", "1"), ("ECHO", value), ("INCR", "k"),
-                                           ("MULTI",), ("ECHO", value), ("EXEC",)])
+            expect(connection.ask("ECHO", value) == value, "ECHO is not an administrative command")
+            answers = connection.pipeline([("SET", "k", "1"), ("INFO", value), ("INCR", "k"),
+                                           ("MULTI",), ("INFO", value), ("EXEC",)])
             expect_equal([answers[n] for n in (0, 2, 3)], [b"OK", 2, b"OK"], "the others")
             for n in (1, 4):
                 error_of(answers[n], "ERR")
                 expect("larger than 2097152 bytes" in str(answers[n]), "why", answers[n])
             error_of(answers[5], "EXECABORT")
-            connection.send(resp.encode("CLIENT", "REPLY", "SKIP") + resp.encode("ECHO", value))
+            connection.send(resp.encode("CLIENT", "REPLY", "SKIP") + resp.encode("INFO", value))
             expect_equal(connection.ask("GET", "k"), b"2", "behind one that is not answered")
 
 
@@ -325,10 +327,12 @@ def a_transaction_with_a_wrong_fence_writes_nothing(env):
     with connect(env.cluster(size=1).wait_leader()) as owner:
         owner.ask("SET", "lock", "me")
         multi, put = [("MULTI",)], [("SET", "data", "1"), ("EXEC",)]
-        # Each key is valid, but together they are larger than a request may be.
-        many = ("WATCH", *[b"%04d" % number + bytes(4092) for number in range(600)])
+        answers = owner.pipeline([("WATCH", *["k"] * (2**20 + 1))] + multi + put)
+        expect_equal(answers[0], b"ERR at most 1048576 keys can be watched", "too many keys")
+        error_of(answers[-1], "EXECABORT")
         for wrong in (("KV.FENCE", "lock", "x"), ("KV.FENCE", "lock"),
-                      ("KV.FENCE", bytes(65537), "1"), ("KV.FENCE", bytes(3000000), "1"), many):
+                      ("KV.FENCE", bytes(65537), "1"), ("KV.FENCE", bytes(3000000), "1"),
+                      ("WATCH",)):
             for words in ([wrong] + multi + put, multi + [wrong] + put):
                 answers = owner.pipeline(words)
                 error_of(answers[words.index(wrong)], "ERR")
@@ -764,7 +768,7 @@ def inline_commands_can_be_typed_byte_by_byte(env):
 
 
 @case(timeout=60)
-def a_client_that_never_reads_needs_little_memory(env):
+def a_client_that_never_reads_needs_no_memory_for_its_replies(env):
     cluster = env.cluster()
     leader = cluster.wait_settled()
     ask(leader, "SET", "large", b"x" * 100000)
@@ -780,13 +784,14 @@ def a_client_that_never_reads_needs_little_memory(env):
     while time.monotonic() < until:
         for one in deaf:
             try:
-                sent += one.send(request)
+                sent += one.send(request) if sent < 60 * 2**20 else 0
             except BlockingIOError:
                 pass
             except OSError:
                 pass  # The server may close the connection, too.
         expect(ask(leader, "INCR", "n") > 0, "others are served")
-    grown = leader.resident_kib() - before
+    buffered = sum(map(int, re.findall(rb" qbuf=(\d+)", ask(leader, "CLIENT", "LIST"))))
+    grown = leader.resident_kib() - before - buffered // 1024
     # The replies have more than 2 x 200 MB.
     expect(grown < 100 * 1024, "memory grew by KiB", grown, sent)
     for one in deaf:

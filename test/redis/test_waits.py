@@ -238,6 +238,14 @@ def info_and_client_list_show_who_waits(env):
 
 
 @case(timeout=60)
+def a_blocking_command_can_have_a_megabyte_of_keys(env):
+    keys = [b"%0100d" % number for number in range(10000)]
+    with resp.Connection(env.cluster(size=1).wait_leader().client_address) as client:
+        expect_equal(client.ask("BLPOP", *keys, 0.1), None, "within the limit")
+        expect(b"arguments of a blocking command" in client.ask("BLPOP", *keys * 2, 0), "above it")
+
+
+@case()
 def wrong_arguments_are_an_error_at_once(env):
     cluster = env.cluster()
     for server in cluster.servers:

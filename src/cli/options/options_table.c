@@ -350,7 +350,7 @@ const struct option option_table[OPTION_COUNT] = {
             NAMES(CLIENTS_MAX, "clients-max", "N"),
             FIELD(clients_max),
             .at_run_time = true,
-            RANGE(1, 10000),
+            RANGE(1, 1000000),
             .initial = "10000",
             .help = "The maximum number of client connections. Further connections are closed "
                     "immediately.",

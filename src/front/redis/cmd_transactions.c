@@ -21,11 +21,10 @@
 #include "redis/message_limit.h"
 
 enum {
-    WATCHED_KEYS_MAX = 1024,
-    /* Limits for queued requests that the connection executes itself. Their replies may be long. */
-    QUEUED_BYTES_MAX = 1024 * 1024 + RESP_REQUEST_SIZE_MAX,
-    QUEUED_LOCAL_MAX = 64,
-    GUARD_SIZE_MAX = 32, /* bytes that a guard has more than its record in `watched` */
+    /* EXEC cannot pause between administrative commands, and holds all their replies. */
+    QUEUED_ADMIN_MAX = 1024,
+    ADMIN_REPLY_SIZE = 8 * 1024, /* an estimate */
+    QUEUED_SLACK = 1024 * 1024,  /* bytes of text that a queue may have beyond the request limit */
     GRANTED_AHEAD = 64 * 1024,
 };
 
@@ -44,7 +43,7 @@ static void end_transaction(struct redis_connection *redis)
         pubsub_update_mode(redis);
     }
     redis->lacks_room = false;
-    buf_done(&redis->transaction.watched);
+    watched_keys_clear(&redis->transaction.watched);
     redis->transaction = (struct redis_transaction){.queued = redis->transaction.queued};
 }
 
@@ -66,8 +65,7 @@ void transaction_put_aborted(struct slice error, const struct resp_writer *write
 /* Returns the most bytes that the commands of the transaction can have, with its guards. */
 static size_t commands_size(const struct redis_transaction *transaction)
 {
-    return pipeline_batch_commands_size(&transaction->queued) + transaction->watched.size +
-           (size_t)transaction->watched_count * GUARD_SIZE_MAX;
+    return pipeline_batch_commands_size(&transaction->queued) + transaction->watched.size;
 }
 
 /* Whether EXEC would find no memory to copy the queue. Each check grants a little more than that:
@@ -98,18 +96,20 @@ static bool check_queue(struct redis_connection *redis, const struct resp_writer
         resp_error(writer, TOO_LARGE "%zu bytes of keys and values on this server: split it",
                    transaction->size_max);
     } else if (pipeline_batch_count(queued) > LARGE_BATCH_COUNT_MAX ||
-               queued->command_count + transaction->watched_count > LARGE_BATCH_COUNT_MAX) {
+               queued->command_count + transaction->watched.count > LARGE_BATCH_COUNT_MAX) {
         resp_error(writer, TOO_LARGE "%d commands or keys, including watched keys: split it",
                    LARGE_BATCH_COUNT_MAX);
-    } else if (transaction->local_count > QUEUED_LOCAL_MAX) {
-        resp_error(writer, TOO_LARGE "%d commands that use no keys: split it", QUEUED_LOCAL_MAX);
+    } else if (transaction->admin_count > QUEUED_ADMIN_MAX) {
+        resp_error(writer, TOO_LARGE "%d administrative commands: split it", QUEUED_ADMIN_MAX);
     } else if (transaction->messages_size > transaction->size_max) {
         resp_error(writer, TOO_LARGE "%zu bytes of messages on this server: split it",
                    transaction->size_max);
-    } else if (queued->bytes.size >
-               QUEUED_BYTES_MAX + 2 * queued->commands.size + transaction->messages_size) {
-        resp_error(writer, TOO_LARGE "%d bytes of commands that use no keys: split it",
-                   QUEUED_BYTES_MAX);
+    } else if (queued->bytes.size + (size_t)transaction->admin_count * ADMIN_REPLY_SIZE >
+               transaction->size_max + QUEUED_SLACK + 2 * queued->commands.size +
+                   transaction->messages_size) {
+        resp_error(writer,
+                   TOO_LARGE "%zu bytes of commands that use no keys on this server: split it",
+                   transaction->size_max + QUEUED_SLACK);
     } else if (lacks_memory(redis)) {
         large_room_put_error(writer);
     } else {
@@ -140,25 +140,23 @@ static enum redis_taken enqueue(struct redis_connection *redis, const struct res
 
 /* ---- WATCH, KV.FENCE ---- */
 
-static bool is_watched(const struct redis_connection *redis, struct slice key)
+/* Checks whether the newest request may watch so many more keys. False: an error was appended. */
+static bool check_watched(const struct redis_connection *redis, size_t count,
+                          const struct resp_writer *writer)
 {
-    struct reader reader = reader_of(buf_slice(&redis->transaction.watched));
-    while (reader.left > 0) {
-        (void)reader_u64(&reader);
-        const uint8_t database = reader_u8(&reader);
-        if (slice_equal(reader_sized(&reader), key) && database == redis_database(redis)) {
-            return true;
-        }
+    const struct watched_keys *watched = &redis->transaction.watched;
+    const size_t size_max = least(redis->decoder.size_max, LARGE_COMMANDS_SIZE_MAX);
+    if (watched->count + count > LARGE_BATCH_COUNT_MAX) {
+        resp_error(writer, "ERR at most %d keys can be watched", LARGE_BATCH_COUNT_MAX);
+    } else if (watched->size + redis->request_text.size + count * WATCHED_KEY_COST > size_max) {
+        resp_error(writer,
+                   "ERR watched keys can take at most %zu bytes with this server's free memory: "
+                   "watch fewer keys",
+                   size_max);
+    } else {
+        return true;
     }
     return false;
-}
-
-static void watch(struct redis_connection *redis, struct slice key, uint64_t revision)
-{
-    buf_put_u64(&redis->transaction.watched, revision);
-    buf_put_u8(&redis->transaction.watched, redis_database(redis));
-    buf_put_sized(&redis->transaction.watched, key);
-    redis->transaction.watched_count++;
 }
 
 void watch_note_revisions(struct redis_connection *redis, const struct resp_request *request,
@@ -169,8 +167,10 @@ void watch_note_revisions(struct redis_connection *redis, const struct resp_requ
         redis->transaction.has_failed_watch |=
             reply.status != 0 && reply.status != KV_ERR_NOT_FOUND;
         /* If a key is watched twice, it must not have changed since the first time. */
-        if (!is_watched(redis, request->arguments[i])) {
-            watch(redis, request->arguments[i], reply.status == 0 ? reply.revision : 0);
+        if (!watched_keys_has(&redis->transaction.watched, redis->database,
+                              request->arguments[i])) {
+            watched_keys_add(&redis->transaction.watched, redis->database, request->arguments[i],
+                             reply.status == 0 ? reply.revision : 0);
         }
     }
     resp_status(writer, "OK");
@@ -187,9 +187,8 @@ static enum redis_taken take_watch(struct client_connection *connection,
         resp_error(writer, "ERR WATCH inside MULTI is not allowed");
         return REDIS_TAKEN;
     }
-    if (redis->transaction.watched_count + request->count - 1 > WATCHED_KEYS_MAX) {
+    if (!check_watched(redis, request->count - 1, writer)) {
         redis->transaction.has_failed_watch = true;
-        resp_error(writer, "ERR at most %d keys can be watched", WATCHED_KEYS_MAX);
         return REDIS_TAKEN;
     }
     if (batch->command_count > 0) {
@@ -224,10 +223,8 @@ static bool read_fence(const struct redis_connection *redis, const struct resp_r
         resp_error(writer, "ERR value is not an integer or out of range");
     } else if (key.size > KEY_SIZE_MAX) {
         resp_error(writer, "ERR a watched key can have at most %d bytes", KEY_SIZE_MAX);
-    } else if (redis->transaction.watched_count >= WATCHED_KEYS_MAX) {
-        resp_error(writer, "ERR at most %d keys can be watched", WATCHED_KEYS_MAX);
     } else {
-        return true;
+        return check_watched(redis, 1, writer);
     }
     return false;
 }
@@ -241,7 +238,8 @@ static enum redis_taken take_fence(struct redis_connection *redis,
         redis->transaction.has_failed_watch = true;
         return REDIS_TAKEN;
     }
-    watch(redis, request->arguments[1], revision);
+    watched_keys_add(&redis->transaction.watched, redis_database(redis), request->arguments[1],
+                     revision);
     resp_status(writer, "OK");
     /* In a transaction, OK becomes part of EXEC's reply. */
     return redis->mode == REDIS_MODE_MULTI ? enqueue(redis, writer) : REDIS_TAKEN;
@@ -254,8 +252,7 @@ static void cmd_unwatch(struct client_connection *connection, const struct resp_
     struct redis_connection *redis = redis_of(connection);
     /* Within a transaction there is nothing to do: EXEC has already forgotten the watched keys. */
     if (!redis->is_executing_local) {
-        buf_clear(&redis->transaction.watched);
-        redis->transaction.watched_count = 0;
+        watched_keys_clear(&redis->transaction.watched);
         redis->transaction.has_failed_watch = false;
     }
     resp_status(writer, "OK");
@@ -312,8 +309,7 @@ static enum redis_taken queue_request(struct client_connection *connection,
     if (!needs_store) {
         redis->request.kind = REPLY_LOCAL;
         redis->request.traits = (row->flags & ROW_PUBSUB) != 0 ? TRAIT_MESSAGE : 0;
-        /* PUBLISH has a short reply, and some clients send many in one transaction. */
-        redis->transaction.local_count += (row->flags & ROW_PUBSUB) == 0;
+        redis->transaction.admin_count += redis_is_administrative(row);
         note_queued_select(redis, row, request);
         redis->transaction.messages_size += redis_publishes(row) ? redis->request_text.size : 0;
     } else if (!redis->transaction.is_aborted) {
@@ -327,25 +323,6 @@ static enum redis_taken queue_request(struct client_connection *connection,
 }
 
 /* ---- EXEC ---- */
-
-/* Adds a guard for each watched key. A guard that fails skips all commands after it. */
-static void add_guards(const struct redis_connection *redis, struct buf *commands)
-{
-    struct reader reader = reader_of(buf_slice(&redis->transaction.watched));
-    for (uint32_t left = redis->transaction.watched_count; left > 0; left--) {
-        struct command guard = {
-            .operation = OPERATION_GUARD,
-            .has_expected = true,
-            .number = (int64_t)left - 1 +
-                      redis->transaction.queued.command_count, /* how many commands it can skip */
-        };
-        guard.expected_revision = reader_u64(&reader);
-        guard.database = reader_u8(&reader);
-        guard.key = reader_sized(&reader);
-        guard.number = guard.number == 0 ? 1 : guard.number; /* 0 is not valid. */
-        command_encode_into_batch(&guard, commands);
-    }
-}
 
 /* If a transaction has a script, all its commands run on a script state. Returns the first command
  * that it does not allow, or NULL. */
@@ -414,8 +391,8 @@ static enum redis_taken take_exec(struct client_connection *connection,
     struct redis_request *exec = &redis->request;
     exec->kind = REPLY_EXEC;
     exec->queued_count = (uint32_t)pipeline_batch_count(queued);
-    exec->form.number = redis->transaction.watched_count;
-    exec->form.count = redis->transaction.watched_count + queued->command_count;
+    exec->form.number = redis->transaction.watched.count;
+    exec->form.count = redis->transaction.watched.count + queued->command_count;
     exec->traits = queued->traits;
     if (exec->form.count > 1 && (queued->traits & (TRAIT_WRITES | TRAIT_SCRIPT)) != 0) {
         exec->traits |= TRAIT_ATOMIC;
@@ -426,7 +403,7 @@ static enum redis_taken take_exec(struct client_connection *connection,
     }
     struct buf *commands = pipeline_batch_out(batch);
     const size_t before = commands->size;
-    add_guards(redis, commands);
+    watched_keys_put_guards(&redis->transaction.watched, queued->command_count, commands);
     buf_append(commands, pipeline_batch_out(queued)->data + BATCH_HEADER_MAX,
                pipeline_batch_commands_size(queued));
     exec->commands_size = (uint32_t)(commands->size - before);
@@ -520,7 +497,7 @@ static bool watches(const struct redis_connection *redis)
 static void closed(struct client_connection *connection)
 {
     pipeline_batch_done(&transaction_of(connection)->queued);
-    buf_done(&transaction_of(connection)->watched);
+    watched_keys_clear(&transaction_of(connection)->watched);
 }
 
 const struct redis_feature transactions_feature = {

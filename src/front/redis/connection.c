@@ -212,6 +212,18 @@ static bool must_pause(const struct client_connection *connection)
            client_memory_pressure(connection->front->memory) == PRESSURE_CRITICAL;
 }
 
+/* A client that does not read its replies costs nothing per turn. */
+static void continue_later(struct client_connection *connection)
+{
+    if (connection->out.is_sending && connection_is_clogged(connection)) {
+        connection->awaits_send = true;
+        list_remove(&redis_of(connection)->ready);
+        list_push(&connection->front->redis->clogged, &redis_of(connection)->ready);
+    } else {
+        redis_mark_ready(connection);
+    }
+}
+
 /* Makes batches from the beginning of `bytes` until the store has one. Returns how many bytes it
  * used. */
 static size_t execute_bytes(struct client_connection *connection, struct slice bytes)
@@ -221,7 +233,7 @@ static size_t execute_bytes(struct client_connection *connection, struct slice b
     while (redis->wait == NULL &&
            (!pipeline_batch_is_empty(&redis->batch) || (!redis->is_ending && used < bytes.size))) {
         if (must_pause(connection)) {
-            redis_mark_ready(connection);
+            continue_later(connection);
             break;
         }
         used += redis_fill_batch(connection, slice_of(bytes.data + used, bytes.size - used));
@@ -379,7 +391,7 @@ static size_t memory(const struct client_connection *connection)
     const struct redis_uploads *uploads = redis->uploads;
     return redis->received.capacity + resp_decoder_memory(&redis->decoder) +
            pipeline_batch_memory(&redis->batch) +
-           pipeline_batch_memory(&redis->transaction.queued) + redis->transaction.watched.capacity +
+           pipeline_batch_memory(&redis->transaction.queued) + redis->transaction.watched.size +
            redis->name.capacity + redis->library.capacity + redis->library_version.capacity +
            (uploads == NULL ? 0 : uploads->part.capacity + uploads->head.capacity) +
            (redis->pubsub == NULL ? 0 : redis->pubsub->held.capacity) +
@@ -398,11 +410,14 @@ static void shrink(struct client_connection *connection)
 const struct protocol redis_protocol = {
     .name = "redis",
     .begins_with = begins_with,
+    .reads_ahead = true,
+    .too_many_error = "max number of clients reached", /* Libraries match the exact text. */
     .open = open_state,
     .close = close_state,
     .take = take,
     .refuse = refuse,
     .reply = on_result,
+    .sent = redis_mark_ready,
     .user_changed = login_redis_renew,
     .takes_more = takes_more,
     .is_done = is_done,
@@ -420,6 +435,7 @@ void redis_server_init(struct front *front)
     struct redis_server *server = memory_new(1, sizeof *server);
     list_init(&server->waiting);
     list_init(&server->ready);
+    list_init(&server->clogged);
     redis_index_init(&server->index, redis_front_rows);
     front->redis = server;
     login_init(front, &server->index);

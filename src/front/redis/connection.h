@@ -12,6 +12,7 @@
 #include "front/front.h"
 #include "front/redis/clients/pause.h"
 #include "front/redis/clients/tracking.h"
+#include "front/redis/clients/watched_keys.h"
 #include "front/redis/feature.h"
 #include "front/redis/pubsub/pubsub.h"
 #include "front/redis/sentinel.h"
@@ -60,10 +61,9 @@ struct sent_batch {
 struct redis_transaction {
     struct pipeline_batch queued;
     size_t messages_size; /* bytes of the queued PUBLISH and SPUBLISH requests */
-    uint32_t local_count; /* queued requests that the connection executes itself */
+    uint32_t admin_count; /* queued requests for which redis_is_administrative holds */
     uint8_t database;     /* that of the next queued request, which follows those in the queue */
-    struct buf watched;   /* records: revision u64, database u8, key (size u32, bytes) */
-    uint32_t watched_count;
+    struct watched_keys watched;
     size_t size_max;       /* of its commands: the highest limit on requests since MULTI */
     size_t granted;        /* transaction_memory for which there was room */
     bool is_aborted;       /* A queued request was wrong, so EXEC fails. */
@@ -176,6 +176,7 @@ struct redis_server {
     struct list waiting;         /* struct redis_connection, the longest wait first */
     uint64_t check_all_ms;       /* when to check the long waits again */
     struct list ready;           /* struct redis_connection, with received bytes to process */
+    struct list clogged;         /* the same, but their clients must first read replies */
     struct redis_index index;
     struct buf text;           /* scratch space: a reply that is ready at once */
     uint64_t connection_count; /* all connections so far; the newest one's id */
@@ -288,6 +289,10 @@ void redis_mark_ready(struct client_connection *connection);
 void redis_update_size(struct redis_connection *redis);
 
 /* ---- connection_requests.c ---- */
+
+/* Whether the connection executes the command itself, and it inspects or configures the server, as
+ * INFO and CONFIG do. Its time and its reply can be far larger than its request. */
+bool redis_is_administrative(const struct command_row *row);
 
 /* Fills the batch with requests from the beginning of `bytes`. Returns how many bytes it used. */
 size_t redis_fill_batch(struct client_connection *connection, struct slice bytes);

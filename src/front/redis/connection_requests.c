@@ -185,10 +185,18 @@ static bool must_wait(struct client_connection *connection, const struct command
            !pipeline_batch_is_empty(&redis_of(connection)->batch);
 }
 
-/* Apart from PUBLISH, other requests have no use for so many bytes. */
+bool redis_is_administrative(const struct command_row *row)
+{
+    if (redis_needs_store(row) || (row->flags & (ROW_FAST | ROW_PUBSUB)) != 0) {
+        return false;
+    }
+    return (row->flags & ROW_ADMIN) != 0 ||
+           (strcmp(row->group, "connection") != 0 && strcmp(row->group, "scripting") != 0);
+}
+
 static bool may_be_large(const struct command_row *row)
 {
-    return redis_needs_store(row) && (row->flags & (ROW_HAS_RULES | ROW_HAS_LIBRARY)) == 0;
+    return !redis_is_administrative(row) && (row->flags & (ROW_HAS_RULES | ROW_HAS_LIBRARY)) == 0;
 }
 
 /* Whether the request has crashed a server while it was translated or executed here, or while its
@@ -221,7 +229,10 @@ static enum redis_taken handle(struct client_connection *connection,
         }
     } else if (redis_of(connection)->request_text.size > RESP_REQUEST_SIZE_MAX &&
                !may_be_large(form->row)) {
-        resp_error(writer, "ERR the request is larger than %d bytes", RESP_REQUEST_SIZE_MAX);
+        resp_error(writer,
+                   "ERR the request is larger than %d bytes, which is the limit for administrative "
+                   "commands",
+                   RESP_REQUEST_SIZE_MAX);
         return REDIS_REJECTED;
     }
     if (is_quarantined(connection, &request)) {

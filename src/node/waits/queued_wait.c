@@ -186,6 +186,8 @@ void queued_wait_remove(struct wait_queue *queue, struct queued_wait *wait)
         struct waited_key *key = wait->keys[i].key;
         key->last = key->last == &wait->keys[i].link ? &key->waits : key->last;
         list_remove(&wait->keys[i].link);
+        key->count--;
+        key->older -= !wait->takes_offers;
         if (list_empty(&key->waits)) {
             remove_key(queue, key);
         } else {
@@ -228,6 +230,8 @@ static void link_key(struct key_link *link)
     }
     insert_before(&link->link, next);
     link->key->last = &link->link;
+    link->key->count++;
+    link->key->older += !link->wait->takes_offers;
 }
 
 struct queued_wait *queued_wait_new(struct wait_queue *queue, uint64_t from,

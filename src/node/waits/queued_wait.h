@@ -24,6 +24,8 @@ struct waited_key {
     struct list ready;    /* in wait_queue.ready */
     uint64_t cause; /* while the key is in wait_queue.ready: the first entry that may have given it
                        elements */
+    size_t count;   /* of `waits` */
+    size_t older;   /* waits of servers that take no offers */
     size_t parked;  /* waits whose commands are parked */
     uint8_t database;
     uint8_t type; /* of the value that has elements (enum value_type) */

@@ -14,6 +14,7 @@
 enum {
     LEADER_TIME_MS = 1000, /* how long a client whose time is up waits for a leader's answer */
     PAUSE_HEARTBEATS = 2,  /* between two reads of a wait that is paused */
+    TURN_SIZE_MAX = 4 * 1024 * 1024,
 };
 
 enum stream_wait_state {
@@ -28,6 +29,7 @@ enum stream_wait_state {
 struct waited_stream {
     struct hash_node node; /* in stream_waits.keys */
     struct list links;
+    uint64_t marked_turn; /* the last turn that has marked its waits as ready */
 };
 
 struct stream_link {
@@ -359,13 +361,14 @@ static void take_written(struct stream_waits *waits)
     while (reader.left > 0) {
         const uint8_t database = reader_u8(&reader);
         const struct slice key = reader_sized(&reader);
-        const struct waited_stream *stream = find_stream(waits, hash_of(database, key));
+        struct waited_stream *stream = find_stream(waits, hash_of(database, key));
         if (database == WRITTEN_ALL) {
             mark_all_ready(waits);
         }
-        if (stream == NULL) {
+        if (stream == NULL || stream->marked_turn == waits->turn) {
             continue;
         }
+        stream->marked_turn = waits->turn;
         for (struct list *at = stream->links.next; at != &stream->links; at = at->next) {
             const struct stream_link *link = CONTAINER_OF(at, struct stream_link, link);
             if (list_empty(&link->wait->ready)) {
@@ -410,6 +413,7 @@ static bool read_key(struct stream_waits *waits, struct stream_wait *wait, size_
     const bool has_answer = result.is_out_of_memory ||
                             (!waits_is_nothing(&result.reply) && !waits_is_error(&result.reply));
     if (has_answer) {
+        waits->turn_size += result.reply.data.size;
         request_note(&wait->request, STEP_OFFERED, waits->shared->config->id);
         finish(waits, wait, &result);
     }
@@ -484,6 +488,17 @@ static void end_abandoned(struct stream_waits *waits)
     }
 }
 
+/* Charges the turn for a wait. Returns false if the wait must be left to the next turn. */
+static bool fits_turn(struct stream_waits *waits, const struct stream_wait *wait)
+{
+    if (waits->turn_size >= TURN_SIZE_MAX) {
+        waits->shared->more_work = true;
+        return false;
+    }
+    waits->turn_size += TURN_SIZE_MAX / TURN_WAITS_MAX + wait->command.size;
+    return true;
+}
+
 void stream_waits_step(struct stream_waits *waits)
 {
     const bool is_used = !list_empty(&waits->all);
@@ -497,17 +512,22 @@ void stream_waits_step(struct stream_waits *waits)
     if (!is_used) {
         return;
     }
+    waits->turn++;
+    waits->turn_size = 0;
     pause_if_behind(waits);
     take_written(waits);
     end_abandoned(waits);
     /* Each client gets its own copy of new entries, so they wait while memory is short. */
     while (!list_empty(&waits->ready) &&
-           client_memory_pressure(&waits->caller.node->clients) == PRESSURE_NONE) {
+           client_memory_pressure(&waits->caller.node->clients) == PRESSURE_NONE &&
+           fits_turn(waits, CONTAINER_OF(waits->ready.next, struct stream_wait, ready))) {
         read_again(waits, CONTAINER_OF(list_pop(&waits->ready), struct stream_wait, ready));
     }
+    waits->turn_size = 0; /* Busy streams must not delay timeouts. */
     struct heap_node *first;
     while ((first = heap_top(&waits->deadlines)) != NULL &&
-           first->key <= shared_now_ms(waits->shared)) {
+           first->key <= shared_now_ms(waits->shared) &&
+           fits_turn(waits, CONTAINER_OF(first, struct stream_wait, deadline))) {
         go_on(waits, CONTAINER_OF(first, struct stream_wait, deadline));
     }
 }

@@ -21,6 +21,9 @@
 struct shared;
 struct state_machine;
 
+/* Each loop over blocked clients handles so many in one turn, so that heartbeats continue. */
+enum { TURN_WAITS_MAX = 1024 };
+
 struct stream_waits {
     struct shared *shared;
     struct state_machine *machine;
@@ -32,6 +35,8 @@ struct stream_waits {
     struct list all;         /* struct stream_wait */
     struct list ready;       /* the same: to be read again, or to be ended */
     const struct kv *kv;     /* the state machine at the last turn */
+    uint64_t turn;           /* counts the turns */
+    size_t turn_size;        /* bytes of the commands and replies that this turn has handled */
     bool is_behind;          /* This server was far behind at the last turn. */
     bool notes_written;      /* see kv_note_written */
 };

@@ -69,11 +69,16 @@ void waits_send_unsent(struct waits *waits)
     if (!list_empty(&waits->paused) && waits->retry_ms <= shared_now_ms(waits->shared)) {
         list_move(&waits->unsent, &waits->paused);
     }
-    while (is_reached && !list_empty(&waits->unsent)) {
+    for (size_t sent = 0; is_reached && !list_empty(&waits->unsent);) {
+        if (sent == TURN_WAITS_MAX) {
+            waits->shared->more_work = true;
+            break;
+        }
         struct own_wait *wait = CONTAINER_OF(waits->unsent.next, struct own_wait, link);
         list_remove(&wait->link);
         const bool is_early = wait->applied_index > kv_applied_index(waits->machine->kv);
         is_reached = is_early || send_command(waits, wait);
+        sent += !is_early;
         if (is_early || !is_reached) {
             list_push(&later, &wait->link);
         }

@@ -124,7 +124,8 @@ static void serve_key(struct wait_queue *queue, struct waited_key *key)
     uint64_t left = wait_element_count(kv_store(queue->machine->kv), key->database,
                                        slice_of(key->bytes, key->size), key->type, &is_other);
     for (struct list *at = key->waits.next;
-         at != &key->waits && (left > 0 || is_other || key->parked > 0); at = at->next) {
+         at != &key->waits && (left > 0 || (is_other && key->older > 0) || key->parked > 0);
+         at = at->next) {
         const struct key_link *link = CONTAINER_OF(at, struct key_link, link);
         struct queued_wait *wait = link->wait;
         if (wait->is_parked && wait->served_key == key && is_next) {
@@ -250,7 +251,7 @@ static bool has_element_for(struct wait_queue *queue, uint8_t database, unsigned
     uint64_t left =
         wait_element_count(kv_store(queue->machine->kv), database, bytes, type, &is_other);
     const struct waited_key *key = waited_key_find(queue, database, type, bytes);
-    if (is_other || key == NULL || wait != NULL) {
+    if (is_other || key == NULL || wait != NULL || left > key->count) {
         return is_other || left > 0; /* The client of a key with another type gets an error. */
     }
     for (const struct list *at = key->waits.next; at != &key->waits && left > 0; at = at->next) {

@@ -281,8 +281,13 @@ static void end_ended(struct waits *waits)
 static void end_late(struct waits *waits)
 {
     struct heap_node *first;
+    size_t count = 0;
     while ((first = heap_top(&waits->deadlines)) != NULL &&
            first->key <= shared_now_ms(waits->shared)) {
+        if (count++ == TURN_WAITS_MAX) {
+            waits->shared->more_work = true;
+            return;
+        }
         struct own_wait *wait = CONTAINER_OF(first, struct own_wait, deadline);
         if (wait->state == WAIT_SENT) {
             wait->is_timed_out = true; /* The answer will come, as to any write. */

@@ -183,13 +183,14 @@ def the_command_that_exceeds_a_limit_of_a_transaction_gets_the_error(env: Enviro
             expect_error(replies.pop(), "EXECABORT", "previous errors")
             expect_equal(set(replies[1:]), {b"QUEUED"}, "the replies to the other commands")
 
-        expect_at_fault([("PING",)] * 64, ("PING",), "64 commands that use no keys")
-        expect_at_fault([("ECHO", page * 3)], ("ECHO", page * 3), "bytes of commands")
         count = int(connection.ask("CONFIG", "GET", "client-query-buffer-limit")[1]) // len(page)
+        half = [("ECHO", page * (count // 2))]
+        expect_at_fault(half * 2, ("ECHO", page * (count * 3 // 4)), "bytes of commands")
         most = ("RPUSH", "list", *[page] * (count * 3 // 4))
         expect_at_fault([most], ("RPUSH", "list", *[page] * (count // 2)), "keys and values")
         expect_at_fault([], ("RPUSH", "list", *[page] * count * 2), "free memory")
         connection.ask("CONFIG", "SET", "maxmemory", "2gb")
+        expect_at_fault([("INFO",)] * 1024, ("INFO",), "1024 administrative commands")
         expect_at_fault([("MGET", *keys)], ("MGET", *keys), "1048576 commands or keys")
         expect_equal(connection.ask("DBSIZE"), 0, "keys")
 
@@ -238,7 +239,7 @@ def nothing_is_logged_for_a_request_that_will_be_refused(env):
         for words in (("SADD", "mine", name), ("HSET", "mine", name, "value"),
                       ("XADD", "mine", "*", name[1:], "a", ONE[1:], "b")):
             expect_error(connection.ask(*words), "ERR", "33554432 for a member, field name")
-        expect_error(connection.ask("ECHO", TWO), "ERR", "larger than 2097152")
+        expect_error(connection.ask("INFO", TWO), "ERR", "larger than 2097152")
         expect_equal(server.status().last_index, before, "the log")
         expect_equal(connection.ask("SET", "mine", TWO), b"OK", "its own key")
         connection.send(b"*3\r\n$3\r\nSET\r\n$4\r\nmine\r\n$536870913\r\n")

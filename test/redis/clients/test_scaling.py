@@ -15,7 +15,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 
 import resp
 from cluster import Environment, Server
-from tap import Skip, case, expect, expect_equal, run, wait_until
+from tap import Skip, case, expect, expect_equal, release_of, run, wait_until
 
 FACTOR = 6
 RATIO_MAX = 15
@@ -174,7 +174,7 @@ def long_rules_and_patterns_are_refused_in_linear_time(scenario: Scenario, count
     words = ["~%d*" % number for number in range(count)]
     for request in (("ACL", "SETUSER", "user", *words), ("CONFIG", "GET", *words),
                     ("COMMAND", "LIST", "FILTERBY", "PATTERN", "".join(words)),
-                    ("PUBSUB", "CHANNELS", "".join(words))):
+                    ("PUBSUB", "CHANNELS", "".join(words) * 3)):
         with scenario.measure(" ".join(request[:2])):
             reply = scenario.operator.ask(*request)
         expect(isinstance(reply, resp.Error), "an error:", request[:2], reply)
@@ -202,6 +202,79 @@ def editing_a_long_string_takes_linear_time(scenario: Scenario, count: int) -> N
         ("SETRANGE", "string", 10 * at, "abc"), ("EXPIRE", "string", 1000 + at))]
     with scenario.measure("EXEC"):
         expect_equal(len(operator.pipeline([("MULTI",), *edits, ("EXEC",)])[-1]), len(edits))
+
+
+@linear_case(5000)
+def watching_keys_takes_linear_time(scenario: Scenario, count: int) -> None:
+    with scenario.measure("WATCH and EXEC"):
+        replies = scenario.operator.pipeline(
+            [("WATCH", *range(count)), ("MULTI",), ("INCR", "n"), ("EXEC",)])
+    expect_equal(replies[-1], [1], "the transaction")
+
+
+@linear_case(1000)
+def publishing_to_many_patterns_takes_linear_time(scenario: Scenario, count: int) -> None:
+    operator, client = scenario.operator, scenario.connect(1)[0]
+    for form in ("user:%d:*", "*:%d:seen", "application:*:%d:[ab]*"):
+        with scenario.measure(form):
+            client.send(resp.encode("PSUBSCRIBE", *[form % number for number in range(count)]))
+            expect_equal({client.receive()[0] for _ in range(count)}, {b"psubscribe"})
+            channel = form.replace("[ab]", "a").replace("*", "x")
+            operator.pipeline([("PUBLISH", channel % number, "") for number in range(count)])
+            expect_equal([client.receive()[1].decode() for _ in range(count)],
+                         [form % number for number in range(count)], "the matching patterns")
+
+
+@linear_case(400)
+def waking_many_clients_takes_linear_time(scenario: Scenario, count: int) -> None:
+    operator, clients = scenario.operator, scenario.connect(count)
+    scenario.block(clients, "BLPOP", "other", "list", 0)
+    with scenario.measure("writes of another type"):
+        for _ in range(count // 4):
+            operator.ask("SET", "other", 1)
+    with scenario.measure("BLPOP"):
+        operator.ask("RPUSH", "list", *range(count))
+        expect_equal({int(client.receive()[1]) for client in clients}, set(range(count)))
+    scenario.block(clients, "XREAD", "COUNT", 1, "BLOCK", 0, "STREAMS", "a", "b", "$", "$")
+    with scenario.measure("XREAD"):
+        writes = [("XADD", key, "*", "field", 1) for key in "ab"] * 3 * count
+        operator.pipeline([("MULTI",), *writes, ("EXEC",)])
+        expect_equal({client.receive()[0][0] for client in clients}, {b"a"}, "the stream")
+
+
+@linear_case(2000)
+def tracking_many_prefixes_takes_linear_time(scenario: Scenario, count: int) -> None:
+    operator, client = scenario.operator, scenario.connect(1)[0]
+    keys = [b"user:%d:" % number for number in range(count)]
+    client.ask("HELLO", 3)
+    with scenario.measure("CLIENT TRACKING"):
+        prefixes = [word for key in keys for word in ("PREFIX", key)]
+        expect_equal(client.ask("CLIENT", "TRACKING", "ON", "BCAST", *prefixes), b"OK")
+    with scenario.measure("writes"):
+        operator.pipeline([("SET", key, 1) for key in keys])
+        expect_equal({client.receive()[1][0] for _ in keys}, set(keys), "invalidated keys")
+
+
+@linear_case(5000)
+def keyspace_events_of_one_command_take_linear_time(scenario: Scenario, count: int) -> None:
+    operator, client = scenario.operator, scenario.connect(1)[0]
+    operator.ask("CONFIG", "SET", "notify-keyspace-events", "KEA")
+    client.ask("SUBSCRIBE", "__keyevent@0__:set")
+    with scenario.measure("MSET"):
+        operator.ask("MSET", *[word for key in range(count) for word in (key, 1)])
+        expect_equal([int(client.receive()[2]) for _ in range(count)], list(range(count)))
+
+
+@case(timeout=120)
+def millions_of_invalidations_become_one_flush_per_client(env: Environment) -> None:
+    scenario = Scenario(env.cluster(size=1, binary=release_of(env)).wait_settled())
+    clients, keys = scenario.connect(100), range(20000)
+    for client in clients:
+        client.pipeline([("HELLO", 3), ("CLIENT", "TRACKING", "ON"), ("EXISTS", *keys)])
+    scenario.operator.ask("MSET", *[word for key in keys for word in (key, 1)])
+    for client in clients[0], clients[-1]:
+        expect(any(client.receive()[1] is None for _ in keys), "the client is told to flush")
+        expect_equal(client.ask("PING"), b"PONG", "nothing follows")
 
 
 def written_bytes(server: Server) -> int:

@@ -4,6 +4,7 @@
  */
 #include "redis/subscriptions.h"
 
+#include "base/glob.h"
 #include "base/memory.h"
 #include "base/prng.h"
 
@@ -71,7 +72,7 @@ static void a_hash_table_finds_what_is_in_it_while_it_grows(void **state)
 
 /* ---- subscriptions ---- */
 
-static uint64_t receivers(const struct subscriptions *subscriptions, const char *name)
+static uint64_t receivers(struct subscriptions *subscriptions, const char *name)
 {
     return subscriptions_receivers(subscriptions, CHANNEL_PLAIN, text(name));
 }
@@ -98,6 +99,50 @@ static void a_message_goes_to_the_channel_and_all_matching_patterns(void **state
     subscriptions_remove_all(&subscriptions, &client);
     assert_int_equal(receivers(&subscriptions, "ab"), 0);
     subscriptions_done(&subscriptions);
+}
+
+enum { RANDOM_SIZE_MAX = 14 };
+
+static struct slice random_text(struct prng *prng, const char *alphabet, char *room)
+{
+    const size_t size = prng_between(prng, 0, RANDOM_SIZE_MAX);
+    for (size_t i = 0; i < size; i++) {
+        room[i] = alphabet[prng_between(prng, 0, strlen(alphabet) - 1)];
+    }
+    return slice_of(room, size);
+}
+
+static void the_index_finds_the_same_patterns_as_a_scan(void **state)
+{
+    (void)state;
+    enum { COUNT = 200, ROUNDS = 2000 };
+    char rooms[COUNT + 1][RANDOM_SIZE_MAX];
+    struct slice texts[COUNT];
+    struct indexed_pattern *patterns[COUNT];
+    struct pattern_index index;
+    struct prng prng;
+    prng_init(&prng, 1);
+    pattern_index_init(&index);
+    for (size_t round = 0; round < ROUNDS; round++) {
+        const size_t at = round % COUNT;
+        if (round >= COUNT) {
+            pattern_index_remove(&index, patterns[at]);
+        }
+        texts[at] = random_text(&prng, "aaaaaabb***?[]^-\\", rooms[at]);
+        patterns[at] = pattern_index_add(&index, texts[at], &texts[at]);
+        const struct slice name = random_text(&prng, "aaaaaabb]*", rooms[COUNT]);
+        pattern_index_search(&index, name);
+        for (size_t i = round + 1 - index.count; i <= round; i++) {
+            if (glob_matches(texts[i % COUNT], name)) {
+                assert_ptr_equal(pattern_index_next(&index), &texts[i % COUNT]);
+            }
+        }
+        assert_null(pattern_index_next(&index));
+    }
+    for (size_t i = 0; i < COUNT; i++) {
+        pattern_index_remove(&index, patterns[i]);
+    }
+    pattern_index_done(&index);
 }
 
 /* A server that is told about changes, and what it should know. */
@@ -252,6 +297,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_hash_table_finds_what_is_in_it_while_it_grows),
         cmocka_unit_test(a_message_goes_to_the_channel_and_all_matching_patterns),
+        cmocka_unit_test(the_index_finds_the_same_patterns_as_a_scan),
         cmocka_unit_test(every_server_learns_every_change_at_its_own_pace),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

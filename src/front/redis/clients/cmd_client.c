@@ -14,7 +14,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-enum { NAME_SIZE_MAX = 256 };
+enum { NAME_SIZE_MAX = 4096 };
 
 static void set_buffer(struct buf *buf, struct slice value)
 {
@@ -118,7 +118,8 @@ void client_describe(const struct client_connection *connection, struct buf *out
               (front_now_ms(connection->front) - redis->opened_ms) / 1000, idle_s(redis),
               flags_of(redis, flags), redis->database, subscription_count(redis, CHANNEL_PLAIN),
               subscription_count(redis, CHANNEL_PATTERN), subscription_count(redis, CHANNEL_SHARD),
-              queued_count(redis), redis->received.size - redis->decoded_size);
+              queued_count(redis),
+              redis->received.size - redis->decoded_size + redis->connection->ahead.size);
     buf_print(out, "qbuf-free=%zu argv-mem=0 multi-mem=%zu rbs=0 rbp=0 obl=0 oll=0 omem=%zu ",
               redis->received.capacity - redis->received.size, queued_size, unsent);
     buf_print(out, "tot-mem=%zu events=r cmd=%s user=%s redir=%" PRId64 " resp=%u lib-name=",

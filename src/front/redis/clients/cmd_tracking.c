@@ -3,10 +3,13 @@
 #include "front/redis/execute.h"
 
 #include "base/limits.h"
+#include "base/memory.h"
 #include "base/number.h"
 
+#include <stdlib.h>
+
 enum {
-    PREFIXES_MAX = 1000,              /* of one client */
+    PREFIX_COST = 192,                /* bytes of memory beside its text */
     TEXTS_SIZE_MAX = 64 * 1024 * 1024 /* bytes of the prefixes of all clients */
 };
 
@@ -19,7 +22,7 @@ struct options {
     bool is_opt_out;
     bool is_no_loop;
     size_t prefix_count;
-    struct slice prefixes[PREFIXES_MAX];
+    struct slice *prefixes; /* zeroed, with room for all arguments */
 };
 
 static bool read_redirect(const struct client_connection *connection, struct slice text,
@@ -40,9 +43,8 @@ static bool read_redirect(const struct client_connection *connection, struct sli
 static bool read_prefix(struct slice text, struct options *options,
                         const struct resp_writer *writer)
 {
-    if (options->prefix_count == PREFIXES_MAX || text.size > KEY_SIZE_MAX) {
-        resp_error(writer, "ERR a client can have %d prefixes, each with %d bytes", PREFIXES_MAX,
-                   KEY_SIZE_MAX);
+    if (text.size > KEY_SIZE_MAX) {
+        resp_error(writer, "ERR a prefix can have at most %d bytes", KEY_SIZE_MAX);
         return false;
     }
     options->prefixes[options->prefix_count++] = text;
@@ -100,7 +102,8 @@ static bool check_prefixes(const struct tracking_client *client, const struct op
                            const struct resp_writer *writer)
 {
     const struct list *own = client == NULL ? NULL : &client->prefixes;
-    for (size_t i = 0; i < options->prefix_count; i++) {
+    const size_t i = tracked_prefixes_find_overlap(own, options->prefixes, options->prefix_count);
+    if (i < options->prefix_count) {
         const struct slice prefix = options->prefixes[i];
         for (const struct list *at = own == NULL ? NULL : own->next; at != own; at = at->next) {
             const struct slice other =
@@ -148,7 +151,8 @@ static bool check_options(const struct tracking_client *client, const struct opt
 static bool has_room(const struct client_connection *connection, const struct options *options,
                      const struct resp_writer *writer)
 {
-    size_t size = connection->front->redis->tracking.prefixes.text_size;
+    const struct tracked_prefixes *all = &connection->front->redis->tracking.prefixes;
+    size_t size = all->text_size + (all->table.count + options->prefix_count) * PREFIX_COST;
     for (size_t i = 0; i < options->prefix_count; i++) {
         size += options->prefixes[i].size;
     }
@@ -170,11 +174,9 @@ static void turn_on(struct redis_connection *redis, const struct options *option
     client->is_opt_in = options->is_opt_in;
     client->is_opt_out = options->is_opt_out;
     client->is_no_loop = options->is_no_loop;
-    for (size_t i = 0; i < options->prefix_count; i++) {
-        tracked_prefixes_add(prefixes, &client->prefixes, client, options->prefixes[i]);
-    }
-    if (options->is_broadcast && options->prefix_count == 0) {
-        tracked_prefixes_add(prefixes, &client->prefixes, client, slice_of(NULL, 0));
+    if (options->is_broadcast) { /* Without PREFIX, the client gets the empty prefix. */
+        tracked_prefixes_add(prefixes, &client->prefixes, client, options->prefixes,
+                             options->prefix_count == 0 ? 1 : options->prefix_count);
     }
 }
 
@@ -183,11 +185,10 @@ static void cmd_client_tracking(struct client_connection *connection,
                                 const struct resp_writer *writer)
 {
     struct redis_connection *redis = redis_of(connection);
-    struct options options;
-    memset(&options, 0, offsetof(struct options, prefixes));
+    struct options options = {.prefixes = memory_new(request->count, sizeof(struct slice))};
     const bool is_on = argument_is(request, 2, "on");
     if (!read_options(connection, request, &options, writer)) {
-        return;
+        goto out;
     }
     if (!is_on && !argument_is(request, 2, "off")) {
         resp_error(writer, "ERR syntax error");
@@ -199,6 +200,8 @@ static void cmd_client_tracking(struct client_connection *connection,
         turn_on(redis, &options);
         resp_status(writer, "OK");
     }
+out:
+    free(options.prefixes);
 }
 
 /* ---- CLIENT CACHING ---- */

@@ -1,5 +1,6 @@
 #include "front/redis/clients/tracked_prefixes.h"
 
+#include "base/amounts.h"
 #include "base/hash.h"
 #include "base/memory.h"
 
@@ -90,29 +91,73 @@ static struct tracked_prefix *new_prefix(struct tracked_prefixes *prefixes, stru
     return prefix;
 }
 
+static struct slice text_at(const struct list *of_client)
+{
+    return tracked_prefix_text(CONTAINER_OF(of_client, struct prefix_client, of_client)->prefix);
+}
+
+/* Compares slices, or structs that begin with one. */
+static int compare(const void *one, const void *other)
+{
+    return slice_compare(*(const struct slice *)one, *(const struct slice *)other);
+}
+
 void tracked_prefixes_add(struct tracked_prefixes *prefixes, struct list *own, void *owner,
-                          struct slice text)
+                          struct slice *texts, size_t count)
 {
     struct list *at = own->next;
-    int order = -1;
-    for (; at != own; at = at->next) {
-        const struct prefix_client *other = CONTAINER_OF(at, struct prefix_client, of_client);
-        order = slice_compare(tracked_prefix_text(other->prefix), text);
-        if (order >= 0) {
-            break;
+    qsort(texts, count, sizeof *texts, compare);
+    for (size_t i = 0; i < count; i++) {
+        while (at != own && slice_compare(text_at(at), texts[i]) < 0) {
+            at = at->next;
+        }
+        if (at != own && slice_equal(text_at(at), texts[i])) {
+            continue;
+        }
+        struct prefix_client *client = memory_new(1, sizeof *client);
+        struct tracked_prefix *prefix = find(prefixes, texts[i]);
+        client->owner = owner;
+        client->prefix = prefix != NULL ? prefix : new_prefix(prefixes, texts[i]);
+        list_init(&client->of_prefix);
+        list_init(&client->of_client);
+        list_push(&client->prefix->clients, &client->of_prefix);
+        list_push(at, &client->of_client); /* in front of the next larger one */
+    }
+}
+
+struct numbered_text {
+    struct slice text;
+    size_t index;
+};
+
+/* In sorted order, a text is directly followed by all texts that begin with it. */
+size_t tracked_prefixes_find_overlap(const struct list *own, const struct slice *texts,
+                                     size_t count)
+{
+    if (count == 0) {
+        return 0;
+    }
+    struct buf room = {0};
+    for (size_t i = 0; i < count; i++) {
+        const struct numbered_text added = {texts[i], i};
+        buf_append(&room, &added, sizeof added);
+    }
+    for (const struct list *at = own == NULL ? NULL : own->next; at != own; at = at->next) {
+        const struct numbered_text existing = {text_at(at), count};
+        buf_append(&room, &existing, sizeof existing);
+    }
+    struct numbered_text *all = (void *)room.data;
+    size_t first = count;
+    qsort(all, room.size / sizeof *all, sizeof *all, compare);
+    for (size_t i = 1, shortest = 0; i < room.size / sizeof *all; i++) {
+        if (slice_has_prefix(all[i].text, all[shortest].text)) {
+            first = least(first, least(all[i].index, all[shortest].index));
+        } else {
+            shortest = i;
         }
     }
-    if (at != own && order == 0) {
-        return;
-    }
-    struct prefix_client *client = memory_new(1, sizeof *client);
-    struct tracked_prefix *prefix = find(prefixes, text);
-    client->owner = owner;
-    client->prefix = prefix != NULL ? prefix : new_prefix(prefixes, text);
-    list_init(&client->of_prefix);
-    list_init(&client->of_client);
-    list_push(&client->prefix->clients, &client->of_prefix);
-    list_push(at, &client->of_client); /* in front of the next larger one */
+    buf_done(&room);
+    return first;
 }
 
 void tracked_prefixes_remove_all(struct tracked_prefixes *prefixes, struct list *own)
@@ -164,12 +209,6 @@ void tracked_prefix_note(struct tracked_prefixes *prefixes, struct tracked_prefi
     }
     buf_put_u64(&prefix->keys, writer);
     buf_put_sized(&prefix->keys, key);
-}
-
-static int compare(const void *one, const void *other)
-{
-    return slice_compare(((const struct written_key *)one)->key,
-                         ((const struct written_key *)other)->key);
 }
 
 size_t tracked_prefix_keys(const struct tracked_prefix *prefix, struct buf *room)

@@ -15,6 +15,8 @@ struct tracked_prefix {
     struct list clients; /* struct prefix_client */
     struct buf keys;     /* records: the id of the client that wrote the key u64 (0: another one,
                             or not known), and the key, sized */
+    uint64_t index;      /* the last entry that wrote such a key, */
+    uint64_t writer;     /* and its client, as in `keys` */
     uint32_t size;
     uint8_t text[];
 };
@@ -42,9 +44,15 @@ static inline struct slice tracked_prefix_text(const struct tracked_prefix *pref
 void tracked_prefixes_init(struct tracked_prefixes *prefixes);
 void tracked_prefixes_done(struct tracked_prefixes *prefixes);
 
-/* Adds a prefix to those of a client, whose list is `own`. Does nothing if it has the prefix. */
+/* Adds prefixes to those of a client, whose list is `own`. Skips those that it already has. Sorts
+ * `texts`. */
 void tracked_prefixes_add(struct tracked_prefixes *prefixes, struct list *own, void *owner,
-                          struct slice text);
+                          struct slice *texts, size_t count);
+
+/* Returns the index of the first text that overlaps another text or a prefix in `own`, or `count`
+ * if none does. `own` may be NULL. */
+size_t tracked_prefixes_find_overlap(const struct list *own, const struct slice *texts,
+                                     size_t count);
 
 /* Removes all prefixes of a client. */
 void tracked_prefixes_remove_all(struct tracked_prefixes *prefixes, struct list *own);

@@ -9,9 +9,13 @@
 
 enum {
     TABLE_SIZE_MAX = 1024 * 1024 * 1024, /* bytes; less on a server with little memory */
-    EVICTIONS_MAX = 10 * 1000, /* keys that leave the table in one turn, since it is full */
-    FREED_MAX = 1000,          /* keys that are freed in one turn */
-    KEPT_SIZE = 16 * 1024,     /* bytes that empty buffers may keep */
+    /* Work is measured in bytes that are copied. */
+    WORK_MAX = 384 * 1024 * 1024, /* per turn */
+    MESSAGE_WORK = 256,
+    KEY_WORK = 64, /* to check and encode a key for one client of a prefix */
+    EVICTION_WORK_MAX = 20 * 1000 * MESSAGE_WORK, /* per turn, for keys that leave a full table */
+    FREED_MAX = 1000,                             /* keys that are freed in one turn */
+    KEPT_SIZE = 16 * 1024,                        /* bytes that empty buffers may keep */
 };
 
 #define NO_INDEX UINT64_MAX /* no write */
@@ -93,6 +97,7 @@ void tracking_tell(struct tracking_client *client, struct slice keys)
 {
     struct tracking *tracking = tracking_of(client->redis->connection->front);
     struct redis_connection *to = client->redis;
+    tracking->work += MESSAGE_WORK + keys.size;
     if (client->redirect != 0) {
         to = redis_find_client(to->connection->front, client->redirect);
         if (to == NULL) {
@@ -163,6 +168,10 @@ static void invalidate(struct front *front, struct slice name, uint64_t index,
 {
     struct tracking *tracking = tracking_of(front);
     struct tracked_key *key = tracked_keys_find(&tracking->keys, name);
+    if (key != NULL && tracking->work > WORK_MAX) {
+        tell_all_to_forget(tracking);
+        return;
+    }
     uint64_t kept = 0;
     for (uint32_t i = 0; key != NULL && i < key->client_count; i++) {
         struct tracking_client *client = tracking_find_reader(front, key->clients[i]);
@@ -225,8 +234,11 @@ void tracking_written(struct front *front, uint64_t index, const struct caller *
         size_t place = 0;
         while (!is_all &&
                (prefix = tracked_prefixes_match(&tracking->prefixes, key, &place)) != NULL) {
-            tracked_prefix_note(&tracking->prefixes, prefix, key,
-                                find_writer(prefix, index, writer));
+            if (prefix->index != index) {
+                prefix->index = index;
+                prefix->writer = find_writer(prefix, index, writer);
+            }
+            tracked_prefix_note(&tracking->prefixes, prefix, key, prefix->writer);
         }
     }
     node_wake(front->node);
@@ -279,14 +291,24 @@ static void broadcast(struct tracking *tracking, struct tracked_prefix *prefix)
     struct buf array = {0};
     const size_t count = tracked_prefix_keys(prefix, &tracking->room);
     const struct written_key *keys = (const struct written_key *)tracking->room.data;
+    bool has_writers = false;
+    for (size_t i = 0; i < count; i++) {
+        has_writers = has_writers || keys[i].writer != 0;
+    }
     bool is_common = false; /* `array` is the same for every client that may hear of all keys. */
     for (const struct list *at = prefix->clients.next; at != &prefix->clients; at = at->next) {
         struct tracking_client *client = CONTAINER_OF(at, struct prefix_client, of_prefix)->owner;
-        const bool hears_all = !client->is_no_loop && client->redis->connection->limits == NULL;
+        if (tracking->work > WORK_MAX) {
+            tracking_tell(client, slice_of(NULL, 0));
+            continue;
+        }
+        const bool hears_all =
+            (!client->is_no_loop || !has_writers) && client->redis->connection->limits == NULL;
         size_t told = count;
         if (!is_common || !hears_all) {
             buf_clear(&array);
             told = put_keys(client, keys, count, &array);
+            tracking->work += count * KEY_WORK;
             is_common = hears_all;
         }
         if (told > 0) {
@@ -307,15 +329,14 @@ static void limit_table(struct front *front)
     const uint64_t keys_max =
         front->options->tracking_keys == 0 ? UINT64_MAX : front->options->tracking_keys;
     const uint64_t size_max = memory_limit_share(front->limit, TABLE_SIZE_MAX);
-    size_t left = EVICTIONS_MAX;
     while (tracking->keys.table.count > keys_max || tracking->keys.size > size_max) {
-        if (left == 0) {
+        if (tracking->work > EVICTION_WORK_MAX) {
             node_wake(front->node);
             break;
         }
         struct tracked_key *oldest = tracked_keys_oldest(&tracking->keys);
         invalidate(front, tracked_key_name(oldest), NO_INDEX, NULL);
-        left--;
+        tracking->work += MESSAGE_WORK;
     }
 }
 
@@ -387,6 +408,7 @@ static void step(struct front *front)
          at = list_pop(&tracking->prefixes.written)) {
         broadcast(tracking, CONTAINER_OF(at, struct tracked_prefix, written));
     }
+    tracking->work = 0;
     limit_table(front);
     buf_clear(&tracking->text);
     buf_shrink(&tracking->text, KEPT_SIZE);

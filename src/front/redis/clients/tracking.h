@@ -20,7 +20,8 @@
  * has the reply to a write without the message that its copy is outdated.
  *
  * A server that cannot hear of new writes or apply them for some seconds, or that has loaded a
- * snapshot, tells its clients to forget everything.
+ * snapshot, tells its clients to forget everything. So does a turn with more than a million
+ * invalidations: they must not be postponed, and sending them all would delay heartbeats.
  */
 #ifndef FRONT_REDIS_CLIENTS_TRACKING_H
 #define FRONT_REDIS_CLIENTS_TRACKING_H
@@ -70,6 +71,7 @@ struct tracking {
      * clients hear of it soon, it asks. */
     struct caller caller;
     bool is_asking;
+    uint64_t work;   /* of this turn: WORK_MAX in tracking.c */
     struct buf text; /* scratch space: a message */
     struct buf room; /* scratch space: struct written_key */
 };

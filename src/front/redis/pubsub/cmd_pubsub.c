@@ -110,10 +110,11 @@ static void confirm(struct client_connection *connection)
 /* The other servers store the channels, too, so the limit does not depend on free memory. */
 static bool has_memory(const struct front *front, const struct slice *names, size_t count)
 {
-    enum { SHARES = 8, SUBSCRIPTION_COST = 256 };
+    enum { SHARES = 8, SUBSCRIPTION_COST = 256, PATTERN_COST = 192 };
     const struct subscriptions *subscriptions = &front->redis->pubsub.subscriptions;
-    uint64_t size =
-        subscriptions->names_size + (subscriptions->table.count + count) * SUBSCRIPTION_COST;
+    uint64_t size = subscriptions->names_size +
+                    (subscriptions->table.count + count) * SUBSCRIPTION_COST +
+                    subscriptions->patterns.count * PATTERN_COST;
     for (size_t i = 0; i < count; i++) {
         size += names[i].size;
     }
@@ -135,13 +136,6 @@ static void subscribe(struct client_connection *connection, enum channel_kind ki
                        CHANNEL_NAME_MAX);
             return;
         }
-    }
-    if (!subscriptions_have_room(subscriptions, subscriber, names, count)) {
-        resp_error(writer,
-                   "ERR too many subscriptions: a client can have %d, and a server %d with %d MiB "
-                   "of names",
-                   SUBSCRIPTIONS_CLIENT_MAX, SUBSCRIPTIONS_MAX, SUBSCRIPTION_NAMES_MAX >> 20);
-        return;
     }
     if (!has_memory(connection->front, names, count)) {
         resp_error(writer,
@@ -374,9 +368,9 @@ static void put_channels(const struct client_connection *connection, enum channe
                    (int)request->arguments[1].size, (const char *)request->arguments[1].data);
         return;
     }
-    if (request->count == 3 && request->arguments[2].size > PATTERN_SIZE_MAX) {
+    if (request->count == 3 && request->arguments[2].size > CHANNEL_NAME_MAX) {
         resp_error(writer, "ERR the pattern is larger than %d bytes, which kvapp does not allow",
-                   PATTERN_SIZE_MAX);
+                   CHANNEL_NAME_MAX);
         return;
     }
     struct glob *glob = request->count == 3 ? glob_new(request->arguments[2]) : NULL;

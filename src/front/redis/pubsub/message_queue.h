@@ -18,6 +18,7 @@ enum message_source {
     FROM_SCRIPT,  /* or a PUBLISH of this server: for the subscribers of all servers */
     FROM_HERE,    /* for those of this server */
     FROM_LOG,     /* for those of this server that had subscribed before the message's entry */
+    FROM_EVENTS,  /* It holds the keyspace events of an entry: pubsub_events.c. */
     FROM_NOWHERE, /* for nobody: it only reports progress to its sender */
 };
 

@@ -13,12 +13,12 @@ static struct pubsub *pubsub_of(const struct front *front)
 
 /* ---- publishing ---- */
 
-/* Publishes to the clients of this server. */
-static uint64_t publish_here(struct front *front, const struct pubsub_message *message)
+uint64_t pubsub_publish_here(struct front *front, const struct pubsub_message *message)
 {
     const struct publication *publication = &message->publication;
     struct pubsub *pubsub = pubsub_of(front);
     const struct channel *receiver = NULL;
+    const uint64_t tried = pubsub->subscriptions.patterns.tried;
     uint64_t count = 0;
     while ((receiver = subscriptions_match(&pubsub->subscriptions, publication->kind,
                                            publication->channel, receiver)) != NULL) {
@@ -33,7 +33,7 @@ static uint64_t publish_here(struct front *front, const struct pubsub_message *m
             pubsub_deliver(front, receiver, message);
         }
     }
-    pubsub->work += 1 + pubsub->subscriptions.active_count[CHANNEL_PATTERN] / 16;
+    pubsub->work += 1 + pubsub->subscriptions.patterns.tried - tried;
     return count;
 }
 
@@ -43,7 +43,7 @@ static uint64_t publish_everywhere(struct front *front, const struct pubsub_mess
     for (const struct list *at = remotes->next; at != remotes; at = at->next) {
         CONTAINER_OF(at, struct pubsub_remote, link)->receivers = 0;
     }
-    uint64_t count = publish_here(front, message);
+    uint64_t count = pubsub_publish_here(front, message);
     for (const struct list *at = remotes->next; at != remotes; at = at->next) {
         const struct pubsub_remote *remote = CONTAINER_OF(at, struct pubsub_remote, link);
         if (remote->receivers > 0 && pubsub_peers_send(front, remote->id, message)) {
@@ -99,8 +99,12 @@ static void publish_queued(struct front *front)
         if (message.source == FROM_SCRIPT) {
             (void)publish_everywhere(front, &message);
             pubsub->queued_scripts--;
+        } else if (message.source == FROM_EVENTS) {
+            if (!pubsub_publish_event(front, &message.publication)) {
+                continue;
+            }
         } else if (message.source != FROM_NOWHERE) {
-            (void)publish_here(front, &message);
+            (void)pubsub_publish_here(front, &message);
         }
         note_progress(pubsub, message.sender, message.publication.position);
         message_queue_pop(&pubsub->queue);
@@ -113,7 +117,7 @@ static void publish_queued(struct front *front)
 uint64_t pubsub_publish(struct front *front, struct pubsub_message message)
 {
     publish_queued(front); /* A script before the request may have published something. */
-    if (pubsub_is_congested(front) && queue_has_room(front)) {
+    if (pubsub_is_busy(front) && queue_has_room(front)) {
         /* Only a request in a transaction or after a write gets here, since it cannot wait. */
         pubsub_queue_message(front, &message);
         return subscriptions_receivers(&pubsub_of(front)->subscriptions, message.publication.kind,

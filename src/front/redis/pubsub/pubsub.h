@@ -70,7 +70,8 @@ struct pubsub {
     uint64_t work;              /* handing messages to clients in this turn: WORK_MAX in pubsub.c */
     struct message_queue queue; /* messages of scripts and of other servers */
     size_t queued_scripts;      /* messages of scripts in the queue */
-    struct buf text;            /* scratch space: a message as clients get it */
+    size_t events_at; /* bytes of the queue's oldest FROM_EVENTS message that are published */
+    struct buf text;  /* scratch space: a message as clients get it */
     struct script_messages scripts;
     uint64_t applied_elsewhere; /* the highest applied index that another server has told */
     struct pubsub_peer peers[OUTBOUNDS_MAX];
@@ -86,7 +87,7 @@ void pubsub_done(struct front *front);
 /* Does what is due, once a turn. */
 void pubsub_step(struct front *front);
 
-/* Publishes a message, or queues it while other servers lag. Returns how many clients of all
+/* Publishes a message, or queues it while pubsub_is_busy. Returns how many clients of all
  * servers get it. */
 uint64_t pubsub_publish(struct front *front, struct pubsub_message message);
 
@@ -103,6 +104,14 @@ bool pubsub_is_busy(struct front *front);
 
 /* Whether a new message would have to wait behind earlier ones. */
 bool pubsub_is_congested(struct front *front);
+
+/* Publishes to the clients of this server. Returns their number. */
+uint64_t pubsub_publish_here(struct front *front, const struct pubsub_message *message);
+
+/* ---- pubsub_events.c ---- */
+
+/* Publishes the next event of the queue's oldest message. Returns true if that was its last. */
+bool pubsub_publish_event(struct front *front, const struct publication *events);
 
 /* ---- cmd_pubsub.c ---- */
 

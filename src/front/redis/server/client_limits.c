@@ -20,14 +20,19 @@ static bool is_idle(const struct client_connection *connection, uint64_t now_us)
     const struct redis_connection *redis = redis_of(connection);
     char letters[FEATURES_MAX];
     const uint64_t timeout_ms = connection->front->options->client_timeout_ms;
-    return timeout_ms != 0 && now_us - redis->active_us >= timeout_ms * 1000 &&
-           redis->wait == NULL && features_listened(redis, letters) == 0;
+    const uint64_t active_us =
+        connection->ahead.size > 0 && connection->active_us > redis->active_us
+            ? connection->active_us
+            : redis->active_us;
+    return timeout_ms != 0 && now_us - active_us >= timeout_ms * 1000 && redis->wait == NULL &&
+           features_listened(redis, letters) == 0;
 }
 
 static size_t buffers_size(const struct redis_connection *redis)
 {
     return send_buffer_size(&redis->connection->out) + redis->received.size +
-           redis->transaction.queued.commands.size + redis->transaction.queued.bytes.size;
+           redis->connection->ahead.size + redis->transaction.queued.commands.size +
+           redis->transaction.queued.bytes.size;
 }
 
 static void cut(struct client_connection *connection, const char *parameter)

@@ -1,0 +1,49 @@
+#include "front/protocol_choice.h"
+
+#include "front/front.h"
+
+void protocol_use(struct client_connection *connection, const struct protocol *protocol)
+{
+    connection->protocol = protocol;
+    connection->out.is_chunked = protocol->reads_ahead; /* to see whether the client reads */
+    protocol->open(connection);
+}
+
+static const struct protocol *protocol_by_byte(const struct port *port, uint8_t first)
+{
+    const struct protocol *const *protocol = port->protocols;
+    while (!(*protocol)->begins_with(first)) {
+        protocol++;
+    }
+    return *protocol;
+}
+
+/* Returns the only protocol whose preface the connection may be sending. */
+static const struct protocol *protocol_by_preface(const struct client_connection *connection)
+{
+    const struct port *port = connection->port;
+    const bool may_want_ticket = port->ticket != NULL && !connection->is_at_etcd_port &&
+                                 connection->first_byte == (uint8_t)port->ticket->preface[0];
+    return may_want_ticket ? port->ticket : port->grpc;
+}
+
+struct slice protocol_choose(struct client_connection *connection, struct slice bytes)
+{
+    const struct port *port = connection->port;
+    if (connection->preface_size == 0) {
+        connection->first_byte = bytes.data[0];
+    }
+    const struct protocol *prefaced = protocol_by_preface(connection);
+    const struct slice earlier = slice_of(prefaced->preface, connection->preface_size);
+    const struct slice missing = slice_of_string(prefaced->preface + earlier.size);
+    if (slice_has_prefix(bytes, missing)) {
+        protocol_use(connection, prefaced);
+    } else if (slice_has_prefix(missing, bytes)) {
+        connection->preface_size += (uint8_t)bytes.size;
+    } else if (connection->is_at_etcd_port) {
+        protocol_use(connection, port->gateway);
+    } else {
+        protocol_use(connection, protocol_by_byte(port, connection->first_byte));
+    }
+    return earlier;
+}
