@@ -1,5 +1,5 @@
 # Made from deploy/chart by ./dev manifests. docs/KUBERNETES.md explains both.
-# Checksum of the chart: 69185077df87ec001f995b2abbaecc3ee87bf93830afb980f5bcf3080e2e8630
+# Checksum of the chart: 2c3e8b91f24e444b06d89c99d9e612cad6b341af2a8e3a65aad96570fc60c53c
 ---
 # Source: kvapp/templates/servers.yaml
 apiVersion: policy/v1

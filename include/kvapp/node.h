@@ -285,6 +285,9 @@ struct kvapp_node_options {
     /* A command or transaction fails without any effect if its estimated CPU time exceeds this
      * limit. For writes, the leader's value applies [60000; 0: no limit]. */
     uint32_t command_time_limit_ms;
+    /* A script is stopped without any effect after this much CPU time. The leader's value applies
+     * [5000; 0: no limit]. */
+    uint32_t script_time_limit_ms;
 };
 
 /* ---- changing options while the node runs ---- */
@@ -323,7 +326,8 @@ struct kvapp_settings {
  * memory_max, priority, clients_max, client_timeout_ms, redis_writes, redis_mode, redis_role,
  * slowlog_us, slowlog_entries, tracking_keys, latency_monitor_ms, snapshot_entries, snapshot_bytes,
  * snapshot_rate, cluster_settings, hold_feature_level, repl_backlog_size, command_time_limit_ms,
- * all fields whose names begin with tls, and network_delay_ms and client_delay_ms of `timing`.
+ * script_time_limit_ms, all fields whose names begin with tls, and network_delay_ms and
+ * client_delay_ms of `timing`.
  *
  * A change of `tls` applies to new connections. KVAPP_TLS_REQUIRE also makes the node connect to
  * the other servers again, with TLS; it is refused unless TLS was allowed before.

@@ -4,6 +4,7 @@
 #include "base/number.h"
 #include "base/pause.h"
 #include "base/prng.h"
+#include "commands/executor/fork_notes.h"
 #include "commands/large/large_elements.h"
 #include "commands/plain_command.h"
 #include "commands/translation.h"
@@ -21,6 +22,12 @@ void put_error(struct store *store, const char *format, ...)
     buf_put_u8(&store->page, VALUE_ERROR);
     buf_put_sized(&store->page, buf_slice(&text));
     buf_done(&text);
+}
+
+bool fail_size(struct store *store, const char *action)
+{
+    fork_note_limit(store, KV_ERR_VALUE_TOO_LARGE);
+    return fail_with(store, "ERR kvapp does not %s of more than 1 MiB", action);
 }
 
 bool fits_type(struct store *store, bool fits)

@@ -19,6 +19,10 @@ static inline bool fail(struct store *store, const char *text)
     return false;
 }
 
+/* Fails because an older feature level cannot do `action` with a large value. That stops a script.
+ */
+bool fail_size(struct store *store, const char *action);
+
 /* Puts an error with values in its text. */
 void put_error(struct store *store, const char *format, ...) __attribute__((format(printf, 2, 3)));
 

@@ -2,6 +2,8 @@
  * FUNCTION: the commands that change and show libraries (functions.h). Those that may fail half way
  * begin with a savepoint, and roll back to it after an error.
  */
+#include "commands/executor/executor.h"
+#include "commands/executor/fork_notes.h"
 #include "commands/functions.h"
 
 #include "base/glob.h"
@@ -9,6 +11,22 @@
 #include "commands/call.h"
 #include "rdb/write.h"
 #include "values/savepoint.h"
+
+struct library_limits {
+    size_t text_size;
+    size_t record_size;
+    size_t total_size;
+    size_t count;
+};
+
+static const struct library_limits *limits_of(const struct store *store)
+{
+    static const struct library_limits current = {LIBRARY_TEXT_MAX, LIBRARY_SIZE_MAX,
+                                                  LIBRARIES_SIZE_MAX, LIBRARIES_MAX};
+    static const struct library_limits released = {LIMIT(128 * 1024, 1024), LIMIT(256 * 1024, 2048),
+                                                   LIMIT(1024 * 1024, 4096), LIMIT(1000, 6)};
+    return executor_has_work_limit(store) ? &current : &released;
+}
 
 /* ---- changing several libraries at once ---- */
 
@@ -92,7 +110,8 @@ static bool add_library(struct store *store, struct slice bytes, bool replaces)
         return fail(store, "ERR a library can only be loaded by Redis's protocol: redis-cli -x "
                            "FUNCTION LOAD < FILE");
     }
-    if (text.size > LIBRARY_TEXT_MAX || record.size > LIBRARY_SIZE_MAX) {
+    if (text.size > limits_of(store)->text_size || record.size > limits_of(store)->record_size) {
+        fork_note_limit(store, KV_ERR_VALUE_TOO_LARGE);
         return fail(store, "ERR the library is too large");
     }
     if (replaces) {
@@ -124,10 +143,12 @@ static bool fits_limits(struct store *store)
     for (; library_next(&store->map, name, &name, &record); count++) {
         size += record.size;
     }
-    if (count > LIBRARIES_MAX || size > LIBRARIES_SIZE_MAX) {
-        return fail_with(store,
-                         "ERR there can be %d libraries, with %d MiB of text together: delete one",
-                         LIBRARIES_MAX, LIBRARIES_SIZE_MAX / 1024 / 1024);
+    const struct library_limits *limits = limits_of(store);
+    if (count > limits->count || size > limits->total_size) {
+        fork_note_limit(store, KV_ERR_VALUE_TOO_LARGE);
+        return fail_with(
+            store, "ERR there can be %zu libraries, with %zu MiB of text together: delete one",
+            limits->count, limits->total_size / 1024 / 1024);
     }
     return true;
 }

@@ -22,11 +22,11 @@
 struct map;
 
 enum {
-    LIBRARY_TEXT_MAX = LIMIT(128 * 1024, 1024),    /* bytes */
-    LIBRARY_SIZE_MAX = LIMIT(256 * 1024, 2048),    /* bytes of a record */
-    LIBRARIES_SIZE_MAX = LIMIT(1024 * 1024, 4096), /* bytes of all records; fits one log entry */
-    LIBRARIES_MAX = LIMIT(1000, 6),                /* their number */
-    FUNCTION_NAME_SIZE_MAX = 256,                  /* bytes; the same for names of libraries */
+    LIBRARY_TEXT_MAX = LIMIT(1000 * 1024, 1280),        /* bytes */
+    LIBRARY_SIZE_MAX = LIMIT(1023 * 1024, 2560),        /* bytes of a record, which is one value */
+    LIBRARIES_SIZE_MAX = LIMIT(32 * 1024 * 1024, 4608), /* bytes of all records */
+    LIBRARIES_MAX = LIMIT(10000, 7),                    /* their number */
+    FUNCTION_NAME_SIZE_MAX = 256,                       /* bytes; the same for names of libraries */
 };
 
 /* A function's flags; those of scripts have the same names. */

@@ -11,7 +11,6 @@
 #include "base/limits.h"
 #include "base/pause.h"
 #include "commands/executor/drain.h"
-#include "commands/executor/fork_notes.h"
 #include "commands/large/uploads.h"
 #include "commands/reply_value.h"
 
@@ -179,12 +178,10 @@ static bool has_room(const struct store *store, size_t size, struct reply *reply
     return size <= store->room;
 }
 
-/* A script gets the whole string at once, so it cannot have every size. */
 static bool lend(struct store *store, const struct string_value *string, size_t from, size_t size,
                  enum loan_form form, struct reply *reply)
 {
-    const bool is_for_script = store->notes != NULL && store->notes->is_for_script;
-    if (!has_room(store, is_for_script && size > LOCAL_REPLY_SIZE_MAX ? size : LOAN_SIZE, reply)) {
+    if (!has_room(store, LOAN_SIZE, reply)) {
         return false;
     }
     struct loan loan = loans_add(store->loans, string, from, size);

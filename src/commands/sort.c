@@ -16,7 +16,6 @@
 #include "base/sorter.h"
 #include "commands/admin/follow.h"
 #include "commands/arguments.h"
-#include "commands/executor/executor.h"
 #include "commands/large/large_elements.h"
 #include "commands/list/list_commands.h"
 #include "values/hash_fields.h"
@@ -407,8 +406,9 @@ static bool sort_all(struct store *store, const struct collection *source,
         (void)sorter_next(&chosen->sorter);
     }
     return is_complete ||
-           fail(store, options->is_text ? "ERR kvapp does not sort by strings of more than 1 MiB"
-                                        : "ERR One or more scores can't be converted into double");
+           (options->is_text
+                ? fail_size(store, "sort by strings")
+                : fail(store, "ERR One or more scores can't be converted into double"));
 }
 
 static struct element_value next_chosen(const struct sort_options *options, struct chosen *chosen)
@@ -457,7 +457,7 @@ static bool add(struct store *store, struct collection *list, const struct strin
     }
     if (value != NULL && string_value_has_blocks(value)) {
         return list == NULL ? put_string_value(store, value, reply)
-                            : fail(store, "ERR kvapp does not store elements of more than 1 MiB");
+                            : fail_size(store, "store elements");
     }
     const struct slice bytes =
         value == NULL ? slice_of(NULL, 0) : slice_of(value->bytes, value->size);

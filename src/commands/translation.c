@@ -28,6 +28,7 @@ enum {
 /* Writes the error for a command that has not passed its check. */
 static bool refuse(struct translation *translation, int err)
 {
+    translation->exceeds_limit = true;
     switch (err) {
     case KV_ERR_KEY_TOO_LARGE:
         return translation_fail(translation,
@@ -80,6 +81,7 @@ bool translation_add(struct translation *translation, const struct command *comm
         return refuse(translation, err);
     }
     if (translation->form.count == LARGE_BATCH_COUNT_MAX) {
+        translation->exceeds_limit = true;
         return translation_fail(translation,
                                 "ERR the command takes more than %d steps, which kvapp does not "
                                 "allow",

@@ -45,6 +45,7 @@ struct translation {
     struct buf *notes;      /* to which `translate` may append what `render` needs */
     struct reply_form form; /* the result, besides `commands` and `notes` */
     struct buf error;       /* if the request is wrong: why, in the words of redis-server */
+    bool exceeds_limit;     /* The error is about a limit that Redis does not have. */
 };
 
 /* Translates a request into commands that command_check_large accepts. Returns false if the request

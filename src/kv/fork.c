@@ -2,8 +2,10 @@
 #include "commands/executor/fork_notes.h"
 #include "kv/state.h"
 
+#include "base/amounts.h"
 #include "base/memory.h"
 #include "commands/admin/follow.h"
+#include "commands/large/loans.h"
 #include "commands/operations.h"
 #include "commands/reply_value.h"
 
@@ -21,6 +23,7 @@ struct kv *kv_fork(const struct kv *kv)
     fork->sessions.clock_ms = kv->sessions.clock_ms;
     fork->sessions.digest = kv->sessions.digest;
     fork->store.notes = memory_new(1, sizeof *fork->store.notes);
+    fork->store.notes->room = REPLY_SIZE_MAX;
     return fork;
 }
 
@@ -57,6 +60,42 @@ bool kv_fork_effects_need_room(const struct kv *fork)
     return fork->store.notes->may_be_cut;
 }
 
+struct entry_budget kv_fork_effects_budget(const struct kv *fork)
+{
+    /* The fork has already enforced the limits. */
+    const struct entry_budget unlimited = {
+        .weight_max = UINT64_MAX / 4, .work_max = UINT64_MAX / 4, .replies = REPLIES_DISCARDED};
+    return executor_has_work_limit(&fork->store) ? unlimited : (struct entry_budget){0};
+}
+
+static void note_status(const struct store *store, int status)
+{
+    if (status == KV_ERR_OUTCOME_UNKNOWN) { /* The reply has overflowed after the change. */
+        fork_note_limit(store, KV_ERR_REPLY_TOO_LARGE);
+    } else if (status == KV_ERR_REPLY_TOO_LARGE || status == KV_ERR_TOO_MUCH_WORK ||
+               status == KV_ERR_KEY_TOO_LARGE || status == KV_ERR_KEY_EMPTY) {
+        fork_note_limit(store, status);
+    }
+}
+
+/* Notes the first limit that a command of the batch has exceeded. */
+static void note_limits(const struct store *store, const struct reply *batch)
+{
+    uint64_t lent_size = 0;
+    note_status(store, batch->status);
+    for (struct reader replies = reader_of(batch->data); replies.left > 0;) {
+        struct reply reply;
+        struct loan loan;
+        CHECK(reply_decode(reader_sized(&replies), &reply) == 0);
+        note_status(store, reply.status);
+        lent_size += reply.is_loan && loan_decode(reply.data, &loan) ? loan.size : 0;
+    }
+    /* A script gets the strings of loans all at once. */
+    if (store->notes->is_for_script && lent_size + store->lent_size > store->notes->room) {
+        fork_note_limit(store, KV_ERR_REPLY_TOO_LARGE);
+    }
+}
+
 static bool only_reads(struct slice commands)
 {
     for (struct reader reader = reader_of(commands); reader.left > 0;) {
@@ -73,23 +112,25 @@ void kv_fork_execute(struct kv *fork, struct slice commands, bool is_for_script,
     const struct command batch = {.operation = OPERATION_BATCH, .commands = commands};
     struct reply reply = {0};
     fork->store.map.counts = (struct map_counts){0};
-    /* A write must have the room that it will have when it is applied. */
-    const size_t limited = fork->store.notes->read_room;
-    const size_t read_room = limited != 0 ? limited : LOCAL_REPLY_SIZE_MAX;
-    const bool is_read = is_for_script && only_reads(commands);
-    fork->store.room = is_read ? read_room : REPLY_SIZE_MAX;
-    fork->store.scratch_max = is_read ? 2 * limited : 0;
+    /* Below LEVEL_WORK, a write must have the room that it will have when it is applied. */
+    const size_t room = fork->store.notes->room;
+    const bool is_read = only_reads(commands);
+    const bool may_exceed_frame = executor_has_work_limit(&fork->store) && room > REPLY_SIZE_MAX;
+    fork->store.room = is_read || may_exceed_frame ? room : REPLY_SIZE_MAX;
+    fork->store.scratch_max = is_read ? 2 * room : 0;
+    fork->store.lent_size = 0;
     fork->store.reads_may_lend = true;
     fork->store.work.spent = 0;
     fork->store.notes->is_for_script = is_for_script;
     batch_execute(&fork->store, &batch, &reply);
+    note_limits(&fork->store, &reply);
     fork->applied_work = fork->store.work.spent;
     *ret_reply = reply;
 }
 
-void kv_fork_limit_reads(struct kv *fork, size_t size)
+void kv_fork_limit_replies(struct kv *fork, size_t size)
 {
-    fork->store.notes->read_room = size < LOCAL_REPLY_SIZE_MAX ? size : 0;
+    fork->store.notes->room = least(size, FORK_REPLY_SIZE_MAX);
 }
 
 bool kv_fork_lacks_changes(const struct kv *fork)

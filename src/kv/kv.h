@@ -265,11 +265,12 @@ uint64_t kv_weight(const struct kv *kv);
 /* Takes constant time. The caller frees the fork with kv_free. */
 struct kv *kv_fork(const struct kv *kv);
 
-/* Gives a new fork a memory budget for all of its entries. */
+/* Gives a new fork a memory budget for all of its entries, and from LEVEL_WORK on a work limit for
+ * each kv_fork_execute. */
 void kv_fork_limit(struct kv *fork, const struct entry_budget *budget);
 
-/* Returns the reply to the write that has exceeded this budget since kv_fork_begin, or NULL. That
- * write may have had its effect, so the fork must be discarded. */
+/* Returns the reply to the first command since kv_fork_begin that has exceeded a limit that Redis
+ * does not have, or NULL. The fork must then be discarded with the effects of that request. */
 const struct reply *kv_fork_refusal(const struct kv *fork);
 
 /* Begins the entry behind the last one, with its time, and forgets the effects so far. */
@@ -277,8 +278,7 @@ void kv_fork_begin(struct kv *fork, uint64_t time_ms);
 
 /*
  * Executes reads, writes and guards, encoded as in a batch, and returns the reply to a batch. Its
- * data are valid until the next call. Commands that take more work than a batch may are rejected,
- * even a single one. kv_applied_work returns the work. `is_for_script`: a script
+ * data are valid until the next call. kv_applied_work returns the work. `is_for_script`: a script
  * calls the commands; false for the other commands of a transaction with scripts.
  */
 void kv_fork_execute(struct kv *fork, struct slice commands, bool is_for_script,
@@ -299,8 +299,15 @@ bool kv_fork_lacks_changes(const struct kv *fork);
  * OPTION_EFFECTS: XREADGROUP and its relatives take as many entries as fit. */
 bool kv_fork_effects_need_room(const struct kv *fork);
 
-/* Lowers the size that the replies to a script's reads may have. */
-void kv_fork_limit_reads(struct kv *fork, size_t size);
+/* Returns the budget with which these writes must be logged; zeros: none. */
+struct entry_budget kv_fork_effects_budget(const struct kv *fork);
+
+/* The size limit of a reply that is built on a fork, however much memory is free. */
+enum { FORK_REPLY_SIZE_MAX = LIMIT(1024 * 1024 * 1024, 32 * 1024) };
+
+/* Sets the size limit for the replies of the following calls of kv_fork_execute. Writes get at
+ * least REPLY_SIZE_MAX, and below LEVEL_WORK no more. */
+void kv_fork_limit_replies(struct kv *fork, size_t size);
 
 /* Returns the number of these writes. */
 uint64_t kv_fork_effects_count(const struct kv *fork);

@@ -35,7 +35,9 @@ enum {
     BATCH_STEPS_MAX = 500 * 1000, /* after that, the next scripts are for the next write batch */
     KEPT_SIZE = 64 * 1024,        /* bytes that empty buffers may keep */
     MEMORY_MIN = 4 * 1024 * 1024, /* bytes that a script may use however short memory is */
-    PARTS_PER_BATCH = 2,          /* of a script's changes */
+    JOIN_ROOM = 128 * 1024,       /* bytes of the log for the entry after the last part */
+    WORK_MARGIN = 4,     /* by which the estimate for a command may exceed the time limit */
+    PARTS_PER_BATCH = 2, /* of a script's changes */
 };
 
 struct script_runner {
@@ -45,7 +47,6 @@ struct script_runner {
     struct pauser pauser; /* lets a single command of a script pause */
     bool is_running;      /* A script has paused. */
     bool may_pause;       /* The script is still queued, so the next batch continues it. */
-    bool is_logging;      /* It has ended, and the parts of its changes are being logged. */
     struct script_state state;
     struct buf script;   /* the script that runs; its record in the queue may move */
     struct buf entries;  /* the commands that it logs, each with its size */
@@ -144,11 +145,9 @@ static void stage(struct script_runner *runner, struct request request)
 /* Lets the next write batch begin. Returns false if the script was cancelled meanwhile. */
 static bool pause_logging(struct script_runner *runner)
 {
-    runner->is_logging = true;
     if (!runner->state.is_cancelled) {
         fiber_pause(runner->fiber);
     }
-    runner->is_logging = false;
     return !runner->state.is_cancelled;
 }
 
@@ -164,7 +163,7 @@ static bool log_upload(struct script_runner *runner)
     for (size_t count = 1; goes_on && bytes.left > 0; count++) {
         const size_t offset = runner->state.upload.size - bytes.left;
         const size_t size = bytes.left < VALUE_SIZE_MAX ? bytes.left : VALUE_SIZE_MAX;
-        const bool has_room = disk_full_has_room(disk, size + SCRIPT_TEXT_MAX);
+        const bool has_room = disk_full_has_room(disk, size + JOIN_ROOM);
         if (has_room) {
             const struct command part =
                 upload_part(&runner->state.upload, offset, reader_bytes(&bytes, size));
@@ -218,6 +217,20 @@ static size_t changes_size_max(const struct script_runner *runner)
                  client_memory_request_limit(runner->node));
 }
 
+/* Frees the data of a fork with many changes, while the script can still pause. */
+static void free_large_fork(struct script_state *state)
+{
+    enum { LARGE_SIZE = LIMIT(8 * 1024 * 1024, 32 * 1024), NODES = 64, WORK = 50 * 1000 };
+    struct map *map = &kv_store(state->kv)->map;
+    if (map->allocated > LARGE_SIZE) {
+        state->is_spent = true;
+        map_drop(map);
+        while (!map_lazy_free_step(map, NODES)) {
+            pause_point(WORK);
+        }
+    }
+}
+
 /* Runs the first script of the queue and stages its entries, unless the disk is full. False: the
  * state must not be used for another script. */
 static bool run(struct script_runner *runner, struct request request)
@@ -234,7 +247,9 @@ static bool run(struct script_runner *runner, struct request request)
     }
     runner->state.is_full = memory_limit_is_reached(&node->memory);
     runner->state.is_exhausted = runner->state.is_full && memory_limit_is_exhausted(&node->memory);
-    runner->state.answer_must_fit_frame = !request.has_large_reply;
+    const size_t large_size =
+        node->level.used >= LEVEL_WORK ? FORK_REPLY_SIZE_MAX : LOCAL_REPLY_SIZE_MAX;
+    runner->state.answer_size_max = request.has_large_reply ? large_size : REPLY_SIZE_MAX;
     runner->state.upload_size_max = changes_size_max(runner);
     const uint64_t room = client_memory_request_room(&node->clients);
     runner->host.interpreter->memory_max = room > MEMORY_MIN ? room : MEMORY_MIN;
@@ -243,6 +258,7 @@ static bool run(struct script_runner *runner, struct request request)
     const bool is_usable =
         script_run(runner->host.interpreter, &runner->state, buf_slice(&runner->script),
                    (uint32_t)io_random(node->io), request.prepared, entries);
+    free_large_fork(&runner->state);
     runner->may_pause = false;
     if (!is_usable) {
         buf_clear(&runner->state.messages); /* The script was ended, or its changes discarded. */
@@ -250,6 +266,7 @@ static bool run(struct script_runner *runner, struct request request)
     /* The scripts of a batch share a memory budget, so one that exceeds it gets a batch of its own.
      */
     const struct reply *refusal = is_usable ? NULL : kv_fork_refusal(runner->state.kv);
+    refusal = refusal != NULL && reply_lacks_memory(refusal) ? refusal : NULL;
     if (refusal != NULL) {
         client_memory_note_undone(&node->clients);
     }
@@ -322,9 +339,16 @@ static void pause(struct script_state *state)
 /* Refusing or answering a request also runs on the fiber, and may pass a pause point. */
 static void pause_command(struct pauser *pauser)
 {
-    const struct script_runner *runner = CONTAINER_OF(pauser, struct script_runner, pauser);
+    struct script_runner *runner = CONTAINER_OF(pauser, struct script_runner, pauser);
     if (runner->may_pause) {
+        script_time_suspend(&runner->state);
+        const struct script_time *time = &runner->state.time;
+        if (time->used_us / 1000 < time->limit_ms + kv_explained_ms(runner->state.kv)) {
+            /* The watchdog must not abort a command that the time limit allows. */
+            pauser->busy_ms = least(pauser->busy_ms, runner->node->options.watchdog_ms / 2);
+        }
         fiber_pause(runner->fiber);
+        script_time_resume(&runner->state);
     }
 }
 
@@ -336,6 +360,7 @@ static bool continue_scripts(struct script_runner *runner, int64_t budget)
         runner->pauser = (struct pauser){.pause = pause_command, .allocations = INT64_MAX};
     }
     runner->pauser.budget = budget;
+    runner->state.time.limit_ms = runner->node->options.script_time_limit_ms;
     pause_begin(&runner->pauser);
     const bool has_ended = runner->is_running ? fiber_resume(runner->fiber)
                                               : fiber_start(runner->fiber, run_all, runner);
@@ -381,7 +406,10 @@ static void begin(struct script_runner *runner, uint64_t time_ms)
     script_state_begin(state, runner->host.index, node->machine.kv, time_ms);
     runner->host.begin(node, state);
     state->level = node->level.used;
-    const struct entry_budget budget = entry_budget_choose(node);
+    struct entry_budget budget = entry_budget_choose(node);
+    if (state->level >= LEVEL_WORK) {
+        budget.work_max = WORK_MARGIN * work_of_time_limit(node->options.script_time_limit_ms);
+    }
     kv_fork_limit(state->kv, &budget);
     kv_store(state->kv)->loans = &node->machine.loans;
     state->upload.id = io_random(node->io);
@@ -413,6 +441,10 @@ uint64_t script_runner_batch(struct kvapp_node *node, uint64_t first, uint64_t t
     } else {
         begin(runner, time_ms);
     }
+    if (runner->state.time.used_us > 1000 * 1000) {
+        /* The replies of a long transaction may have loans, which must not expire meanwhile. */
+        node->machine.loans.aged_ms = node->machine.turn_ms;
+    }
     const uint64_t count = runner->next_index - first;
     /* No entry will wake the node for a script that goes on, or for those after a rejected one. */
     node->shared.more_work = node->shared.more_work || runner->is_running || count == 0;
@@ -425,7 +457,7 @@ uint64_t script_runner_batch(struct kvapp_node *node, uint64_t first, uint64_t t
 static void kill(struct script_runner *runner, bool kills_function,
                  const struct resp_writer *writer)
 {
-    if (!runner->is_running || runner->is_logging) {
+    if (!runner->is_running || runner->state.has_ended) {
         resp_error(writer, "NOTBUSY No scripts in execution right now.");
         return;
     }
@@ -435,7 +467,7 @@ static void kill(struct script_runner *runner, bool kills_function,
                    is_function ? "FUNCTION" : "SCRIPT");
         return;
     }
-    runner->state.is_killed = true;
+    script_state_stop(&runner->state, STOP_KILLED);
     resp_status(writer, "OK");
 }
 

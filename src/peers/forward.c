@@ -32,13 +32,12 @@
  */
 #include "peers/forward.h"
 
-#include "node/node.h"
-#include "peers/peers.h"
-
 #include "base/memory.h"
 #include "base/mutation.h"
 #include "commands/call.h"
 #include "commands/operations.h"
+#include "node/node.h"
+#include "peers/peers.h"
 #include "scripts/script.h"
 #include "storage/entry.h"
 #include "wire/forward.h"
@@ -72,22 +71,6 @@ bool forwards_none(const struct kvapp_node *node)
 }
 
 /* ---- the server that the client is connected to ---- */
-
-/* Whether the leader has sent something lately. Otherwise this server may have been paused, and the
- * leader may have closed its connections meanwhile, which this server notices in the next turn. */
-static bool is_heard(const struct kvapp_node *node, uint64_t leader)
-{
-    const struct inbound *inbound = inbound_of(node->peers, leader, PEER_MESSAGES);
-    return inbound != NULL && io_now_us(node->io) - inbound->received_us <
-                                  1000 * (uint64_t)node->config.timing.election_min_ms;
-}
-
-bool forward_has_way(struct kvapp_node *node)
-{
-    return node->core.leader != 0 && node->core.leader != node->config.id &&
-           peers_send_buffer(node->peers, node->core.leader) != NULL &&
-           is_heard(node, node->core.leader);
-}
 
 /* Gives a request a free slot. NULL: too many forwarded requests have no response yet. */
 static struct forwarded *take_slot(const struct request *client, uint64_t to)
@@ -216,6 +199,7 @@ static bool is_traceable(const struct forwarded *forwarded)
 static void give_up_leader(const struct kvapp_node *node, struct forwarded *forwarded,
                            uint64_t deadline_ms)
 {
+    forwarded->is_given_up = true;
     if (is_traceable(forwarded)) {
         deadline_ms =
             leader_deadline_ms(&node->core, shared_now_ms(&node->shared)) - node->machine.busy_ms;
@@ -257,12 +241,15 @@ static int take_response(struct kvapp_node *node, uint64_t from, struct slice pa
     if (err != 0) {
         return err;
     }
+    if (response.tag == 0) {
+        forward_extend(node, from, state_machine_request_ms(&node->machine) + TIMEOUT_MS);
+    }
     struct forwarded *forwarded = find(node, response.tag);
     if (forwarded == NULL || forwarded->to != from) {
         return 0;
     }
     if (!forward_response_join(&response, &forwarded->parts)) {
-        return forwarded->parts.size > 2 * LOCAL_REPLY_SIZE_MAX ? KV_ERR_MALFORMED : 0;
+        return forwarded->parts.size > 2 * (size_t)FORK_REPLY_SIZE_MAX ? KV_ERR_MALFORMED : 0;
     }
     if (response.reply.status == KV_ERR_OUTCOME_UNKNOWN && is_traceable(forwarded)) {
         give_up_leader(node, forwarded, 0);

@@ -17,6 +17,7 @@ struct forwarded {
     uint64_t to;         /* the leader at that time */
     uint64_t term;       /* in which alone the leader may log it; 0: in any one */
     uint64_t skips;      /* node->apply.skips at that time */
+    bool is_given_up;    /* The leader is unlikely to respond. */
     bool is_applied;     /* The leader still has to answer. */
     bool has_loans;      /* `reply` is the leader's, and this server prefers its own. */
     uint64_t held_index; /* not 0: the leader has answered, and this entry is not applied here */
@@ -53,7 +54,8 @@ struct forwards {
     uint64_t next_count; /* for the upper bits of tags. It starts at random, so that no response to
                             a request of an earlier process fits. */
     uint64_t check_ms;   /* when to check deadlines next */
-    uint64_t term;       /* Requests for earlier terms have ended. */
+    uint64_t keepalive_ms; /* when forward_keep_alive may send next */
+    uint64_t term;         /* Requests for earlier terms have ended. */
     struct caller markers_caller;
     struct forward_marker markers[2]; /* for writes, and for scripts */
     /* The tags of the newest scripts whose replies this server has kept, as a ring. */
@@ -64,6 +66,13 @@ struct forwards {
 void forwards_start(struct kvapp_node *node, uint64_t random);
 void forwards_done(struct forwards *forwards);
 bool forwards_none(const struct kvapp_node *node);
+
+/* While responses are delayed by a script or a large response, sends a response with tag 0 once per
+ * second, so that forwarded requests do not time out. */
+void forward_keep_alive(struct kvapp_node *node);
+
+/* Takes a keepalive. A request whose response may be lost, or has arrived, keeps its deadline. */
+void forward_extend(struct kvapp_node *node, uint64_t from, uint64_t deadline_ms);
 
 /* Whether the leader is connected in both directions, so that it can take requests and respond. */
 bool forward_has_way(struct kvapp_node *node);

@@ -43,12 +43,18 @@ void forward_respond(struct caller *caller, const struct request *request,
         request_look_up(request, io_clock_us(node->io), request->timeline);
         response.steps = buf_slice(&request->timeline->steps);
     }
-    for (struct forward_response part; forward_response_split(&response, &part);) {
-        forward_response_encode(&part, send_buffer_begin(out));
+    if (response.reply.data.size > REPLY_SIZE_MAX) {
+        struct buf copy = {0};
+        if (request->prepared == NULL) {
+            buf_append_slice(&copy, response.reply.data);
+        }
+        response.sentence = slice_of(NULL, 0);
+        large_responses_add(&peers_outbound(node->peers, request->context)->large_responses,
+                            &response, request->prepared != NULL ? request->prepared : &copy);
+    } else {
+        forward_response_encode(&response, send_buffer_begin(out));
         send_buffer_end(out);
     }
-    forward_response_encode(&response, send_buffer_begin(out));
-    send_buffer_end(out);
     timeline_free(request->timeline);
 }
 

@@ -95,6 +95,7 @@ void outbound_close(struct outbound *outbound, const char *reason)
     outbound_note_end(outbound);
     io_timer_cancel(outbound->node->io, &outbound->retry);
     append_send_drop(outbound);
+    large_responses_clear(&outbound->large_responses);
     send_buffer_clear(&outbound->out);
     outbound->out.stream = NULL; /* Entries that are still read from the disk are not sent. */
     outbound->state = OUTBOUND_CLOSING;
@@ -338,6 +339,7 @@ void outbound_done(struct outbound *outbound)
 {
     io_timer_cancel(outbound->node->io, &outbound->retry);
     append_send_done(outbound);
+    large_responses_clear(&outbound->large_responses);
     frame_reader_done(&outbound->in);
     send_buffer_done(&outbound->out);
 }

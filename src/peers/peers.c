@@ -278,7 +278,8 @@ uint64_t peers_response_backlog(const struct peers *peers)
         memory_limit_share(&peers->node->memory, SEND_BUFFER_MAX) + APPEND_SIZE_MAX;
     uint64_t size = 0;
     for (size_t i = 0; i < peers->outbound_count; i++) {
-        size += minus(send_buffer_size(&peers->outbounds[i].out), usual);
+        size += minus(send_buffer_size(&peers->outbounds[i].out), usual) +
+                peers->outbounds[i].large_responses.size;
     }
     return size;
 }
@@ -324,6 +325,7 @@ static void flush_quietly(struct outbound *outbound)
 
 void peers_flush(struct peers *peers)
 {
+    forward_keep_alive(peers->node);
     if (peers->join.state == OUTBOUND_HANDSHAKE) {
         send_buffer_flush(&peers->join.out);
     }
@@ -334,6 +336,7 @@ void peers_flush(struct peers *peers)
             outbound_switch_to_tls(outbound);
         }
         if (outbound->id != 0 && outbound->state != OUTBOUND_CLOSING) {
+            large_responses_send(&outbound->large_responses, &outbound->out);
             flush_quietly(outbound);
         }
         if (outbound->id != 0 && snapshot_outbound->state != OUTBOUND_CLOSING) {

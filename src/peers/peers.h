@@ -11,6 +11,7 @@
 #include "io/send_buffer.h"
 #include "node/callbacks.h"
 #include "peers/forward.h"
+#include "peers/large_responses.h"
 #include "peers/messages.h"
 #include "peers/reports.h"
 #include "storage/snapshot.h"
@@ -58,6 +59,8 @@ struct outbound {
     char address[ADDRESS_SIZE_MAX];
     char member_address[ADDRESS_SIZE_MAX];   /* from the newest membership */
     char reported_address[ADDRESS_SIZE_MAX]; /* from the peer or --cluster, if different; or "" */
+
+    struct large_responses large_responses;
 
     /* What the peer said. */
     bool is_failure_logged;    /* Log no more failures until the connection is up again. */

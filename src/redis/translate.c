@@ -150,9 +150,6 @@ static bool copy_loan(struct resp_sink *resp, const struct loan *loan)
 {
     enum { PIECE_SIZE = 256 * 1024 };
     struct buf *out = resp->writer->out;
-    if (out->size - resp->begin > LOCAL_REPLY_SIZE_MAX) {
-        return false;
-    }
     struct loan_writer writer = loan_put_head(loan, out);
     while (writer.done < loan->size) {
         const size_t left = loan->size - writer.done;
@@ -313,8 +310,8 @@ void redis_error_of_command(int status, const struct resp_writer *writer)
 
 /* ---- a whole reply ---- */
 
-void redis_render(const struct reply_form *form, struct store_replies *replies,
-                  const struct rendering_context *context, const struct resp_writer *writer)
+int redis_render(const struct reply_form *form, struct store_replies *replies,
+                 const struct rendering_context *context, const struct resp_writer *writer)
 {
     struct resp_sink resp = {
         .sink = {.put = put_into_sink, .put_loan = put_loan, .put_values = put_values},
@@ -345,6 +342,7 @@ void redis_render(const struct reply_form *form, struct store_replies *replies,
             redis_error_of_command(rendering.status, writer);
         }
     }
+    return rendering.status;
 }
 
 void redis_render_ping(const struct resp_request *request, const struct resp_writer *writer)

@@ -21,9 +21,10 @@ struct reply_gap {
     struct loan loan;
 };
 
-/* Takes the store's replies to one request and appends one value. */
-void redis_render(const struct reply_form *form, struct store_replies *replies,
-                  const struct rendering_context *context, const struct resp_writer *writer);
+/* Takes the store's replies to one request and appends one value. Returns 0, or the status that it
+ * has rendered as an error. */
+int redis_render(const struct reply_form *form, struct store_replies *replies,
+                 const struct rendering_context *context, const struct resp_writer *writer);
 
 /* Appends the reply to PING, outside of subscriptions. */
 void redis_render_ping(const struct resp_request *request, const struct resp_writer *writer);

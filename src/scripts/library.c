@@ -4,10 +4,10 @@
 #include "rdb/crc64.h"
 #include "rdb/file.h"
 
-/* Meanwhile the server does nothing else. A step is one instruction: lua_interpreter.c. */
+/* Meanwhile the server does nothing else. For steps, see script_time.h. */
 enum {
-    LOAD_STEPS_MAX = 500 * 1000,         /* 5 to 50 ms */
-    RESTORE_STEPS_MAX = 2 * 1000 * 1000, /* of all libraries together */
+    LOAD_STEPS_MAX = 2 * 1000 * 1000,    /* ten million instructions: about 50 ms */
+    RESTORE_STEPS_MAX = 3 * 1000 * 1000, /* of all libraries together */
 };
 
 static bool fail(const struct resp_writer *writer, const char *text)
@@ -172,8 +172,9 @@ bool library_load_dump(struct lua_interpreter *interpreter, struct slice dump,
         return fail(writer, "DUMP payload version or checksum are wrong");
     }
     while (load_next(interpreter, &input, type, &steps_left, libraries, writer)) {
-        if (libraries->size > LIBRARIES_SIZE_MAX) {
-            return fail(writer, "the libraries are too large together");
+        if (libraries->size > VALUE_SIZE_MAX) { /* They must fit one log entry. */
+            return fail(writer,
+                        "the libraries are too large together: load them with FUNCTION LOAD");
         }
         if (input.window.size == 0) {
             return true;

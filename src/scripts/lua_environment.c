@@ -5,12 +5,33 @@
 #include "scripts/lua_internal.h"
 #include "scripts/script_header.h"
 
+#include "base/amounts.h"
+
 #include <lauxlib.h>
 #include <lua-bitop.h>
 #include <lua-cjson.h>
 #include <lualib.h>
 
 /* ---- functions of Lua that are replaced ---- */
+
+static const char *read_source(lua_State *lua, void *context, size_t *ret_size)
+{
+    enum { CHUNK_SIZE = 4096, BYTES_PER_STEP = 4 };
+    struct reader *rest = context;
+    *ret_size = least(rest->left, CHUNK_SIZE);
+    /* The parser's stack has no room for an error, so an ended run gets no more text instead. */
+    return run_continues(lua, *ret_size / BYTES_PER_STEP)
+               ? (const char *)reader_bytes(rest, *ret_size).data
+               : NULL;
+}
+
+int compile_text(lua_State *lua, struct slice text, const char *name)
+{
+    struct reader rest = reader_of(text);
+    const int err = lua_load(lua, read_source, &rest, name);
+    run_spend(lua, 0);
+    return err;
+}
 
 /* Lua does not check precompiled code, which could do anything, so it is refused. */
 int script_compile(lua_State *lua, struct slice text)
@@ -22,8 +43,8 @@ int script_compile(lua_State *lua, struct slice text)
     struct script_header header;
     (void)script_header_read(text, NULL, &header);
     /* The line break stays, so that line numbers are right. */
-    return luaL_loadbuffer(lua, (const char *)text.data + header.size, text.size - header.size,
-                           "@user_script");
+    return compile_text(lua, slice_of(text.data + header.size, text.size - header.size),
+                        "@user_script");
 }
 
 static int load_string(lua_State *lua)
@@ -57,7 +78,11 @@ static int protected_call(lua_State *lua)
  * count from the beginning of the run. */
 static int processor_time(lua_State *lua)
 {
-    lua_pushnumber(lua, (lua_Number)run_of(lua)->steps / STEPS_PER_US / 1e6);
+    const struct run *run = run_of(lua);
+    const bool is_measured = run->state != NULL && run->state->time.busy_us != NULL;
+    const uint64_t us =
+        is_measured ? script_time_used_us(&run->state->time) : run->steps / STEPS_PER_US;
+    lua_pushnumber(lua, (lua_Number)us / 1e6);
     return 1;
 }
 

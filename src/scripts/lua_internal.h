@@ -10,9 +10,9 @@
 #include <lua.h>
 
 enum {
-    HELD_MAX = 64 * 1024 * 1024, /* bytes that a run may hold, besides the largest reply it got */
-    STEPS_PER_US = 10,           /* processor time counts as steps, too */
-    COPIED_PER_STEP = 256,       /* bytes that are allocated or copied for one step */
+    /* bytes of a string or table, which Lua copies without a pause */
+    BLOCK_SIZE_MAX = 513 * 1024 * 1024,
+    COPIED_PER_STEP = 256, /* bytes that are allocated or copied for one step */
 };
 
 /* Lua leaves C functions by longjmp, so anything that must be freed is kept here. */
@@ -22,19 +22,16 @@ struct run {
     struct script_state *state;
     const struct resp_writer *writer;
     size_t answer_end;  /* the size that the writer's buffer may reach */
+    bool exceeds_size;  /* The answer, or the memory of a library, is too large. */
     struct prng random; /* for math.random */
     unsigned version;   /* of RESP, for the replies that the script gets: redis.setresp() */
     struct lua_memory memory;
-    uint64_t allocated;     /* bytes, also those that were freed */
-    size_t reply_memory;    /* the most bytes that the values of one reply have taken */
-    size_t argument_memory; /* bytes of the script's arguments, which it may hold besides */
-    size_t logged_memory;   /* bytes that its changes and messages need until they are logged */
-    bool takes_reply;       /* A reply is becoming Lua values, of which none is garbage. */
+    size_t logged_memory; /* bytes that its changes and messages need until they are logged */
+    bool takes_reply;     /* A reply is becoming Lua values, of which none is garbage. */
     uint64_t steps;
     uint64_t looked_steps; /* steps at the last look at the clock */
-    uint64_t steps_max;    /* 0: the usual limit of a script */
+    uint64_t steps_max;    /* of a run without a state; 0: no limit */
     struct buf *functions; /* what the library that is being loaded has registered; NULL: none is */
-    uint64_t began_us;     /* processor time at the first look at the clock; 0: none yet */
     size_t interval;       /* instructions between two calls of the hook */
     bool ended;            /* The run has reached a limit, so every further instruction fails. */
 };
@@ -53,22 +50,27 @@ struct run *run_of(lua_State *lua);
 
 /* Begins to count instructions, before the script is called. */
 void run_count_steps(lua_State *lua);
-uint64_t run_steps_max(const struct run *run);
 
 /* Adds to the steps of the run, which may pause. Beyond the limit it raises a Lua error and does
  * not return. */
 void run_spend(lua_State *lua, uint64_t steps);
 
+/* As run_spend, but returns false instead of raising an error. */
+bool run_continues(lua_State *lua, uint64_t steps);
+
+/* Returns how many bytes a run may use. */
+size_t run_memory_max(const struct lua_interpreter *interpreter);
+
 /* Returns how many bytes the answer of a run may have: `most`, or fewer if memory is short. */
 size_t run_answer_room(const struct lua_interpreter *interpreter, size_t most);
 
 /* Call these around a request of the script: they limit its reply to the memory that is left, and
- * end the run if the reply or the script's changes have not fitted. */
+ * end the run if the request has exceeded a limit. */
 void run_begin_request(struct run *run);
 void run_end_request(lua_State *lua);
 
-/* Ends the run, as when it has reached a limit. Does not return. */
-void run_end(lua_State *lua);
+/* Ends the run because of the limit that `text` explains. Does not return. */
+void run_exceed(lua_State *lua, const char *text);
 
 /* The lua_Alloc of a state, whose context is the run. A new state needs run_open_collector. */
 void *run_allocate(void *context, void *block, size_t old_size, size_t size);
@@ -83,7 +85,7 @@ bool run_holds_more(lua_State *lua, size_t size);
 /* Ends the run if the present function of C cannot allocate so many bytes. */
 void run_need(lua_State *lua, uint64_t size);
 
-/* Pushes interpreter->reply. The run may hold the values of its largest reply besides HELD_MAX. */
+/* Pushes interpreter->reply. */
 void run_push_reply(lua_State *lua);
 
 /* Scratch space, in which a function puts a string together. scratch_add returns bytes that the
@@ -101,6 +103,9 @@ int open_environment(lua_State *lua);
 /* Compiles a script, or code that a script has made. Returns 0 and pushes a function, or returns
  * an error of Lua and pushes its text. */
 int script_compile(lua_State *lua, struct slice text);
+
+/* As luaL_loadbuffer, but counts steps. */
+int compile_text(lua_State *lua, struct slice text, const char *name);
 
 /* Replaces the table on top of the stack by an empty one, through which scripts read it. */
 void protect_table(lua_State *lua);
@@ -145,7 +150,7 @@ void push_field(lua_State *lua, const char *name, struct slice text);
 void push_reply(lua_State *lua, struct reader *reply);
 
 /* Appends the value on top of the stack, which is `depth` tables deep in the reply. Returns false
- * if the reply is too large or too deeply nested. */
+ * if the reply is too large. */
 bool put_value(lua_State *lua, unsigned depth, const struct resp_writer *writer);
 
 /* Returns the field of the table on top of the stack if it is a string, else NULL. Ignores

@@ -3,6 +3,7 @@
  */
 #include "scripts/lua_internal.h"
 
+#include "base/amounts.h"
 #include "base/assert.h"
 #include "base/memory.h"
 #include "scripts/script_cache.h"
@@ -11,9 +12,11 @@
 #include <stdlib.h>
 
 enum {
-    IMAGES_SIZE_MAX = 8 * 1024 * 1024, /* beyond it, images of scripts are dropped */
-    MEMORY_KEPT = 4 * 1024 * 1024,     /* A run that used more than this frees the memory instead of
-                                          keeping it for the next run. */
+    /* The images of scripts may take a part of the free memory, within these bounds. */
+    IMAGES_PARTS = 16,
+    IMAGES_SIZE_MIN = 8 * 1024 * 1024,
+    IMAGES_SIZE_MAX = 256 * 1024 * 1024,
+    MEMORY_KEPT = 2 * 1024 * 1024, /* for the next run: of the arena, and of the buffers */
     ANSWER_BYTES_PER_STEP = 32,
 };
 
@@ -124,6 +127,7 @@ static int run_protected(lua_State *lua)
     } else if (err != 0) {
         resp_error(run->writer, "%s", lua_tostring(lua, -1));
     } else if (!run->ended && !put_value(lua, 0, run->writer)) {
+        run->exceeds_size = true;
         return luaL_error(lua, "too large");
     }
     return 0;
@@ -133,52 +137,36 @@ static int run_protected(lua_State *lua)
  * To open the libraries and to compile a script take longer than most runs. So the interpreter
  * keeps images of its memory, and each run begins with a copy: the first image has the libraries,
  * and each of the others also a compiled script. All pointers in them are right, as long as the
- * memory has its address.
+ * memory has its address. An image is: the bytes that Lua uses (u64) │ the used part of the arena.
  */
-struct image {
-    size_t text_size; /* of the script, which follows; 0: none */
-    size_t size;      /* of the memory, which comes next */
-    size_t used;      /* what Lua uses of it */
-};
-
-static void add_image(const struct run *run, struct slice text)
+static size_t image_size(const struct run *run)
 {
-    struct buf *images = &run->interpreter->image;
-    const struct image image = {
-        .text_size = text.size, .size = run->memory.top, .used = run->memory.used};
-    buf_append(images, &image, sizeof image);
-    buf_append_slice(images, text);
-    buf_append(images, run->interpreter->arena, image.size);
+    return sizeof(uint64_t) + run->memory.top;
 }
 
-/* Copies the image with this script, or else the first one. Returns whether it has the script. */
-static bool copy_image(struct run *run, struct slice text)
+static void save_image(const struct run *run, uint8_t *image)
 {
-    struct buf *images = &run->interpreter->image;
-    struct reader reader = reader_of(buf_slice(images));
-    struct slice memory = {0};
-    size_t used = 0;
-    size_t first_size = 0;
-    bool is_found = false;
-    while (reader.left > 0 && !is_found) {
-        struct image image;
-        memcpy(&image, reader_bytes(&reader, sizeof image).data, sizeof image);
-        const struct slice found = reader_bytes(&reader, image.text_size);
-        const struct slice bytes = reader_bytes(&reader, image.size);
-        is_found = text.size > 0 && slice_equal(found, text);
-        if (memory.size == 0 || is_found) {
-            memory = bytes;
-            used = image.used;
-        }
-        first_size = first_size == 0 ? images->size - reader.left : first_size;
+    put_u64(image, run->memory.used);
+    memcpy(image + sizeof(uint64_t), run->interpreter->arena, run->memory.top);
+}
+
+static void restore_image(struct run *run, struct slice image)
+{
+    const size_t top = image.size - sizeof(uint64_t);
+    memcpy(run->interpreter->arena, image.data + sizeof(uint64_t), top);
+    lua_memory_begin(&run->memory, run->interpreter->arena, top, get_u64(image.data));
+}
+
+/* Some applications generate a new script for each call. So in a large cache, a script only gets an
+ * empty entry at its first run. */
+static void cache_image(const struct run *run, bool has_run_before)
+{
+    struct lru_cache *images = &run->interpreter->images;
+    if (has_run_before || images->size < IMAGES_SIZE_MIN / 2) {
+        save_image(run, lru_cache_put(images, run->script->text, image_size(run)));
+    } else {
+        (void)lru_cache_put(images, run->script->text, 0);
     }
-    CHECK(memory.data != NULL); /* The first image is always there. */
-    memcpy(run->interpreter->arena, memory.data, memory.size);
-    lua_memory_begin(&run->memory, run->interpreter->arena, memory.size, used);
-    if (!is_found && images->size > IMAGES_SIZE_MAX) {
-        images->size = first_size; /* Scripts that are still in use will soon have images again. */
-    }
-    return is_found;
 }
 
 /* Leaves the script's function in the registry, or those of a library. If it does not compile,
@@ -210,22 +198,24 @@ lua_State *run_begin(struct run *run, bool is_run)
         CHECK(interpreter->lua != NULL);
         run_open_collector(interpreter->lua);
         CHECK(lua_cpcall(interpreter->lua, open_environment, NULL) == 0);
-        add_image(run, slice_of(NULL, 0));
+        save_image(run, buf_extend(&interpreter->image, image_size(run)));
     }
-    const struct slice text = is_run ? run->script->text : slice_of(NULL, 0);
-    const bool is_ready = copy_image(run, text);
+    const size_t share = least(run_memory_max(interpreter) / IMAGES_PARTS, IMAGES_SIZE_MAX);
+    lru_cache_trim(&interpreter->images, share > IMAGES_SIZE_MIN ? share : IMAGES_SIZE_MIN);
+    struct slice image = {0};
+    const bool has_run = is_run && lru_cache_find(&interpreter->images, run->script->text, &image);
+    restore_image(run, image.size > 0 ? image : buf_slice(&interpreter->image));
     lua_setallocf(interpreter->lua, run_allocate, run);
     run->memory.stays_inside = true;
-    if (is_run && !is_ready && lua_cpcall(interpreter->lua, prepare_protected, NULL) == 0 &&
-        text.size > 0) {
-        add_image(run, text);
+    if (is_run && image.size == 0 && lua_cpcall(interpreter->lua, prepare_protected, NULL) == 0 &&
+        !run->ended) {
+        cache_image(run, has_run);
     }
     run->steps = 0;
     run->looked_steps = 0;
     if (is_run) {
         run->memory.stays_inside = false;
         run->functions = NULL;
-        run->ended = false;
     }
     return interpreter->lua;
 }
@@ -234,11 +224,11 @@ void run_done(struct run *run)
 {
     struct lua_interpreter *interpreter = run->interpreter;
     /* The state needs no lua_close(): it has nothing but this memory. */
-    lua_memory_done(&run->memory);
-    if (run->memory.top + interpreter->scratch.capacity + interpreter->reply.capacity >
-        MEMORY_KEPT) {
-        lua_interpreter_done(interpreter);
-    }
+    lua_memory_done(&run->memory, MEMORY_KEPT);
+    buf_clear(&interpreter->scratch);
+    buf_clear(&interpreter->reply);
+    buf_shrink(&interpreter->scratch, MEMORY_KEPT / 2);
+    buf_shrink(&interpreter->reply, MEMORY_KEPT);
 }
 
 /* Calls a function in a new Lua state. Returns false if a limit ended it. */
@@ -254,6 +244,7 @@ void lua_interpreter_done(struct lua_interpreter *interpreter)
 {
     free(interpreter->arena);
     buf_done(&interpreter->image);
+    lru_cache_clear(&interpreter->images);
     buf_done(&interpreter->scratch);
     buf_done(&interpreter->arguments);
     buf_done(&interpreter->reply);
@@ -277,15 +268,10 @@ bool lua_interpreter_check(struct lua_interpreter *interpreter, struct slice tex
     return writer->out->size == before;
 }
 
-static size_t answer_size_max(const struct script_state *state)
-{
-    return state->answer_must_fit_frame ? REPLY_SIZE_MAX : LOCAL_REPLY_SIZE_MAX;
-}
-
 size_t lua_interpreter_answer_room(const struct lua_interpreter *interpreter,
                                    const struct script_state *state)
 {
-    return run_answer_room(interpreter, answer_size_max(state));
+    return run_answer_room(interpreter, state->answer_size_max);
 }
 
 bool lua_interpreter_run(struct lua_interpreter *interpreter, const struct lua_script *script,
@@ -299,37 +285,18 @@ bool lua_interpreter_run(struct lua_interpreter *interpreter, const struct lua_s
         .writer = writer,
         .answer_end = before + lua_interpreter_answer_room(interpreter, state),
     };
-    state->lacks_memory = false;
-    for (size_t i = 0; i < script->argument_count; i++) {
-        run.argument_memory += script->arguments[i].size;
-    }
     const bool done = run_alone(&run, run_protected) && writer->out->size <= run.answer_end;
     state->steps += run.steps + (writer->out->size - before) / ANSWER_BYTES_PER_STEP;
     if (done) {
         return true;
     }
-    const bool lacks_memory =
-        state->lacks_memory ||
-        (writer->out->size > run.answer_end && run.answer_end < before + answer_size_max(state));
+    if (run.exceeds_size && run.answer_end == before + state->answer_size_max) {
+        struct buf text = {0};
+        buf_print(&text, "its reply is larger than %zu MiB", state->answer_size_max / 1024 / 1024);
+        script_state_exceed(state, buf_slice(&text));
+        buf_done(&text);
+    }
     writer->out->size = before;
-    if (lacks_memory && !state->is_killed) {
-        resp_error(
-            writer,
-            "OOM the script was stopped and its changes were discarded: it needs more than "
-            "the %zu MiB of memory that the leader has free. Use less data in one script, or "
-            "add memory",
-            interpreter->memory_max / 1024 / 1024);
-        return false;
-    }
-    if (state->is_killed) {
-        resp_error(writer,
-                   "ERR Script killed by user with SCRIPT KILL... Its changes were discarded");
-        return false;
-    }
-    resp_error(writer,
-               "ERR the script was stopped and its changes were discarded: it took more than %d "
-               "steps, held more than %d MiB, or its reply is larger than %d MiB",
-               (int)run_steps_max(&run), HELD_MAX / 1024 / 1024,
-               (int)(answer_size_max(state) / 1024 / 1024));
+    script_state_put_stop(state, run_memory_max(interpreter), writer);
     return false;
 }

@@ -6,15 +6,17 @@
 #ifndef SCRIPTS_LUA_INTERPRETER_H
 #define SCRIPTS_LUA_INTERPRETER_H
 
+#include "scripts/lru_cache.h"
 #include "scripts/script_state.h"
 
 /* Memory that successive runs reuse. May be zero-initialised. */
 struct lua_interpreter {
     uint64_t (*busy_us)(void); /* processor time; NULL in the simulator: only instructions count */
-    uint64_t steps_max;        /* a lower limit for tests; 0: the usual one */
-    size_t memory_max;         /* bytes that a run may use with all its buffers; 0: no limit */
+    uint64_t steps_max;        /* the limit without busy_us; 0: the default */
+    size_t memory_max;         /* bytes that a run may use with all its buffers; 0: 512 MiB */
     uint8_t *arena;            /* see lua_memory.h */
     struct buf image;          /* of the arena with a new state; empty: there is none */
+    struct lru_cache images;   /* with a compiled script or a loaded library, by its text */
     struct lua_State *lua;     /* the state in the image */
     struct buf scratch;        /* a string that a library puts together */
     struct buf arguments; /* arguments (struct slice) of the request that the script is making */
@@ -54,7 +56,7 @@ size_t lua_interpreter_answer_room(const struct lua_interpreter *interpreter,
 
 /*
  * Runs a script on the state and appends its reply or its error. What the script changed before an
- * error remains, as in Redis. Returns false if a limit of time or memory ended the script. Then the
+ * error remains, as in Redis. Returns false if a limit ended the script. Then the
  * state must not be used any more.
  */
 bool lua_interpreter_run(struct lua_interpreter *interpreter, const struct lua_script *script,

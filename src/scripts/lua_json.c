@@ -5,11 +5,17 @@
  */
 #include "scripts/lua_internal.h"
 
+#include "base/pause.h"
+
 #include <lauxlib.h>
 
 enum {
     DEPTH_MAX = 1000, /* the library refuses deeper tables itself */
     BYTES_PER_STEP = 16,
+    /* The library's sizes are of type int, and it reserves ESCAPED_SIZE for each byte of a string.
+     */
+    STRING_MAX = 64 * 1024 * 1024,
+    SCANNED_PER_PAUSE = 4096,
     /* bytes of memory at most, also while Lua grows a table */
     NUMBER_SIZE = 32,
     ESCAPED_SIZE = 6, /* for each byte of a string: \\u001f */
@@ -18,23 +24,43 @@ enum {
     FIELD_SIZE = 144,  /* what a field of an object takes more */
 };
 
+static void count_scanned(size_t offset)
+{
+    if (offset % SCANNED_PER_PAUSE == SCANNED_PER_PAUSE - 1) {
+        pause_point(SCANNED_PER_PAUSE);
+    }
+}
+
 /* ---- encoding ---- */
+
+/* Returns the size of a value's text if it is a string, else 0. */
+static uint64_t escaped_size(lua_State *lua, int index)
+{
+    size_t size = 0;
+    const char *text = lua_type(lua, index) == LUA_TSTRING ? lua_tolstring(lua, index, &size) : "";
+    if (size > STRING_MAX) {
+        run_exceed(lua, "cjson cannot encode a string of more than 64 MiB");
+    }
+    uint64_t escaped = size;
+    for (size_t i = 0; i < size; i++) {
+        const uint8_t byte = (uint8_t)text[i];
+        escaped += byte < ' ' || byte == 0x7f ? ESCAPED_SIZE - 1
+                                              : byte == '"' || byte == '\\' || byte == '/';
+        count_scanned(i);
+    }
+    run_spend(lua, 1 + size / BYTES_PER_STEP);
+    return escaped;
+}
 
 /* Returns how much memory the text of the value on top of the stack needs. */
 static uint64_t text_size(lua_State *lua, unsigned depth)
 {
-    uint64_t size = NUMBER_SIZE;
-    run_spend(lua, 1);
-    if (lua_type(lua, -1) == LUA_TSTRING) {
-        size += ESCAPED_SIZE * (uint64_t)lua_objlen(lua, -1);
-        run_spend(lua, lua_objlen(lua, -1) / BYTES_PER_STEP);
-    } else if (lua_type(lua, -1) == LUA_TTABLE && depth < DEPTH_MAX) {
+    uint64_t size = NUMBER_SIZE + escaped_size(lua, -1);
+    if (lua_type(lua, -1) == LUA_TTABLE && depth < DEPTH_MAX) {
         luaL_checkstack(lua, 4, "too many tables");
         for (lua_pushnil(lua); lua_next(lua, -2) != 0; lua_pop(lua, 1)) {
             size += text_size(lua, depth + 1);
-            size += lua_type(lua, -2) == LUA_TSTRING
-                        ? ESCAPED_SIZE * (uint64_t)lua_objlen(lua, -2) + NUMBER_SIZE
-                        : NUMBER_SIZE;
+            size += NUMBER_SIZE + escaped_size(lua, -2);
         }
     }
     return size;
@@ -43,7 +69,11 @@ static uint64_t text_size(lua_State *lua, unsigned depth)
 static int encode(lua_State *lua)
 {
     if (lua_gettop(lua) == 1) {
-        run_need(lua, text_size(lua, 0));
+        const uint64_t size = text_size(lua, 0);
+        if (size > BLOCK_SIZE_MAX) {
+            run_exceed(lua, "the value is too large for cjson");
+        }
+        run_need(lua, 2 * size); /* in the library's buffer, and in Lua */
     }
     return call_original(lua);
 }
@@ -57,7 +87,15 @@ static int decode(lua_State *lua)
         const char *text = lua_tolstring(lua, 1, &size);
         uint64_t need = 2 * (uint64_t)size + TABLE_SIZE;
         run_spend(lua, size / BYTES_PER_STEP);
+        bool is_quoted = false;
+        bool is_escaped = false;
         for (size_t i = 0; i < size; i++) {
+            count_scanned(i);
+            is_quoted ^= text[i] == '"' && !is_escaped;
+            is_escaped = text[i] == '\\' && !is_escaped;
+            if (is_quoted) {
+                continue;
+            }
             need += text[i] == '{' || text[i] == '[' ? TABLE_SIZE + ELEMENT_SIZE : 0;
             need += text[i] == ',' ? ELEMENT_SIZE : 0;
             need += text[i] == ':' ? FIELD_SIZE : 0;

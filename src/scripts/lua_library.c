@@ -13,7 +13,7 @@
 #include <lauxlib.h>
 
 enum {
-    LOAD_MEMORY_MAX = 4 * 1024 * 1024, /* Each call begins with a copy of it. */
+    LOAD_MEMORY_MAX = 8 * 1024 * 1024, /* Each call begins with a copy of it. */
     KEY_TEXT_MAX = 32,                 /* bytes of the longest argument's name */
 };
 
@@ -213,8 +213,8 @@ int load_library(lua_State *lua)
     const struct slice text = run->script->text;
     const uint8_t *line_end = memchr(text.data, '\n', text.size);
     const size_t header_size = line_end == NULL ? text.size : (size_t)(line_end - text.data);
-    if (luaL_loadbuffer(lua, (const char *)text.data + header_size, text.size - header_size,
-                        "@user_function") != 0) {
+    if (compile_text(lua, slice_of(text.data + header_size, text.size - header_size),
+                     "@user_function") != 0) {
         lua_pushfstring(lua, "Error compiling function: %s", lua_tostring(lua, -1));
         return lua_error(lua);
     }
@@ -228,6 +228,7 @@ int load_library(lua_State *lua)
     const int err = lua_pcall(lua, 0, 0, 0);
     (void)lua_sethook(lua, NULL, 0, 0);
     if (err != 0) {
+        run->exceeds_size = err == LUA_ERRMEM;
         return fail_load(lua);
     }
     (void)run_holds_more(lua, LOAD_MEMORY_MAX); /* The garbage does not count. */
@@ -263,7 +264,7 @@ bool lua_interpreter_load(struct lua_interpreter *interpreter, struct slice text
     const int err = lua_cpcall(lua, load_library, NULL);
     if (run.ended) {
         resp_error(writer, "ERR Error registering functions: ERR FUNCTION LOAD timeout");
-    } else if (err == LUA_ERRMEM || run.memory.used > LOAD_MEMORY_MAX) {
+    } else if (err == LUA_ERRMEM || run.exceeds_size || run.memory.used > LOAD_MEMORY_MAX) {
         resp_error(writer,
                    "ERR Error registering functions: ERR the library takes more than %d "
                    "MiB of memory",

@@ -1,7 +1,7 @@
 /*
  * Some functions of Lua's libraries trust their callers. They run in C, where instructions are not
  * counted, and with certain arguments they overflow the stack or take minutes. The functions here
- * check the arguments first, count the cost as steps, and then call Lua's own function.
+ * check the arguments and count the cost as steps, so that a script can pause and be stopped.
  */
 #include "scripts/lua_internal.h"
 
@@ -54,6 +54,7 @@ static int repeat(lua_State *lua)
         uint8_t *bytes = scratch_add(lua, size);
         memcpy(bytes, text, done);
         for (; done < size; done *= 2) {
+            run_spend(lua, done / COPIED_PER_STEP);
             memcpy(bytes + done, bytes, done < size - done ? done : size - done);
         }
     }
@@ -70,6 +71,25 @@ static int visit_all(lua_State *lua)
     return call_original(lua);
 }
 
+static int call_counted(lua_State *lua)
+{
+    run_spend(lua, 1);
+    lua_pushvalue(lua, lua_upvalueindex(1));
+    lua_insert(lua, 1);
+    lua_call(lua, lua_gettop(lua) - 1, 1);
+    return 1;
+}
+
+/* foreach() and foreachi(). A callback that is written in C executes no instructions. */
+static int call_for_all(lua_State *lua)
+{
+    if (lua_iscfunction(lua, 2)) {
+        lua_settop(lua, 2);
+        lua_pushcclosure(lua, call_counted, 1);
+    }
+    return call_original(lua);
+}
+
 /* Compares for sort(): long strings can be equal up to their ends. */
 static int less(lua_State *lua)
 {
@@ -78,6 +98,7 @@ static int less(lua_State *lua)
         const size_t other = lua_objlen(lua, 2);
         run_spend(lua, (one < other ? one : other) / COMPARED_PER_STEP);
     }
+    run_spend(lua, 1);
     lua_pushboolean(lua, lua_lessthan(lua, 1, 2));
     return 1;
 }
@@ -87,28 +108,51 @@ static int sort(lua_State *lua)
     if (lua_istable(lua, 1) && lua_isnoneornil(lua, 2)) {
         lua_settop(lua, 1);
         lua_pushcfunction(lua, less);
+        return call_original(lua);
     }
-    return visit_all(lua);
+    return call_for_all(lua);
 }
 
-/* insert() and remove() move all values from the given place on by one. */
-static int move(lua_State *lua)
+/* Moves the gap in a table from one index to another, by shifting the values between them. */
+static void move_gap(lua_State *lua, int from, int to)
 {
-    /* converts as Lua's own function does: 2^31 becomes -2^31 */
-    const int from = (int)lua_tointeger(lua, 2);
-    const lua_Integer moved = (lua_Integer)lua_objlen(lua, 1) - from;
-    run_spend(lua, moved > 0 ? (uint64_t)moved / MOVES_PER_STEP : 0);
-    return call_original(lua);
+    const int direction = from < to ? 1 : -1;
+    for (int i = from; i != to; i += direction) {
+        lua_rawgeti(lua, 1, i + direction);
+        lua_rawseti(lua, 1, i);
+        if (i % MOVES_PER_STEP == 0) {
+            run_spend(lua, 1);
+        }
+    }
 }
 
 static int insert(lua_State *lua)
 {
-    return lua_gettop(lua) == 3 ? move(lua) : call_original(lua);
+    if (lua_gettop(lua) != 3 || !lua_istable(lua, 1)) {
+        return call_original(lua);
+    }
+    const int end = (int)(lua_objlen(lua, 1) + 1);
+    const int position = luaL_checkint(lua, 2);
+    if (position < end) {
+        move_gap(lua, end, position);
+    }
+    lua_rawseti(lua, 1, position);
+    return 0;
 }
 
 static int remove_one(lua_State *lua)
 {
-    return lua_gettop(lua) == 2 ? move(lua) : call_original(lua);
+    luaL_checktype(lua, 1, LUA_TTABLE);
+    const int last = (int)lua_objlen(lua, 1);
+    const int position = luaL_optint(lua, 2, last);
+    if (position < 1 || position > last) {
+        return 0;
+    }
+    lua_rawgeti(lua, 1, position);
+    move_gap(lua, position, last);
+    lua_pushnil(lua);
+    lua_rawseti(lua, 1, last);
+    return 1;
 }
 
 /* math.random. Lua's own function uses the numbers of the whole process. */
@@ -195,13 +239,20 @@ void bound_libraries(lua_State *lua)
         const char *name;
         lua_CFunction function;
     } rows[] = {
-        {"_G", "collectgarbage", collect},       {"_G", "loadstring", read_text},
-        {"_G", "tonumber", read_text},           {"_G", "unpack", unpack},
-        {LUA_STRLIBNAME, "rep", repeat},         {LUA_TABLIBNAME, "concat", visit_all},
-        {LUA_TABLIBNAME, "foreachi", visit_all}, {LUA_TABLIBNAME, "insert", insert},
-        {LUA_TABLIBNAME, "maxn", visit_all},     {LUA_TABLIBNAME, "remove", remove_one},
-        {LUA_TABLIBNAME, "sort", sort},          {LUA_MATHLIBNAME, "random", draw},
-        {LUA_MATHLIBNAME, "randomseed", seed},   {"bit", "tohex", to_hex},
+        {"_G", "collectgarbage", collect},
+        {LUA_TABLIBNAME, "foreach", call_for_all},
+        {"_G", "tonumber", read_text},
+        {"_G", "unpack", unpack},
+        {LUA_STRLIBNAME, "rep", repeat},
+        {LUA_TABLIBNAME, "concat", visit_all},
+        {LUA_TABLIBNAME, "foreachi", call_for_all},
+        {LUA_TABLIBNAME, "insert", insert},
+        {LUA_TABLIBNAME, "maxn", visit_all},
+        {LUA_TABLIBNAME, "remove", remove_one},
+        {LUA_TABLIBNAME, "sort", sort},
+        {LUA_MATHLIBNAME, "random", draw},
+        {LUA_MATHLIBNAME, "randomseed", seed},
+        {"bit", "tohex", to_hex},
     };
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
         replace_function(lua, rows[i].library, rows[i].name, rows[i].function);

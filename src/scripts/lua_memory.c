@@ -1,16 +1,22 @@
 #include "scripts/lua_memory.h"
 
+#include "base/amounts.h"
 #include "base/assert.h"
-#include "base/pause.h"
+#include "base/prefault.h"
 
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
 
 enum {
     ALIGNMENT = 16,
     SMALL_CLASSES = 8,  /* 16, 32, ... 128 bytes. From there on, each doubling has four sizes. */
     WORK_PER_FREE = 50, /* A million blocks take too long to free without a pause. */
+    FREED_BYTES = 16,   /* that one unit of work returns to the system */
     GARBAGE_MIN = 1024 * 1024,
+    DOUBLED_MAX = 16 * 1024 * 1024,
+    BLOCK_OVERHEAD = 32, /* the link, and the header and padding of malloc */
+    PAGE_SIZE_MAX = 64 * 1024,
 };
 
 STATIC_CHECK(sizeof(struct list) % sizeof(double) == 0, "a block behind its link is aligned");
@@ -72,6 +78,7 @@ static void *resize_outside(struct lua_memory *memory, void *block, size_t size)
     struct list *link = block == NULL ? NULL : (struct list *)block - 1;
     if (link != NULL) {
         list_remove(link);
+        memory->overhead -= BLOCK_OVERHEAD;
     }
     if (size == 0) {
         free(link);
@@ -82,6 +89,7 @@ static void *resize_outside(struct lua_memory *memory, void *block, size_t size)
     if (link != NULL) {
         list_init(link);
         list_push(&memory->outside, link);
+        memory->overhead += BLOCK_OVERHEAD;
     }
     return moved == NULL ? NULL : moved + 1;
 }
@@ -115,17 +123,21 @@ static void *resize(struct lua_memory *memory, void *block, size_t old_size, siz
 
 static size_t next_due(size_t used)
 {
-    return used + (used < GARBAGE_MIN ? GARBAGE_MIN : used > GARBAGE_MAX ? GARBAGE_MAX : used);
+    const size_t garbage = used > 2 * DOUBLED_MAX ? used / 2 : least(used, DOUBLED_MAX);
+    return used + (garbage < GARBAGE_MIN ? GARBAGE_MIN : garbage);
 }
 
 void *lua_memory_resize(struct lua_memory *memory, void *block, size_t old_size, size_t size)
 {
     if (size == 0) {
-        pause_point(WORK_PER_FREE);
+        pause_point(WORK_PER_FREE + old_size / FREED_BYTES);
     }
     void *resized = resize(memory, block, old_size, size);
     if (resized != NULL || size == 0) {
         memory->used = memory->used - old_size + size;
+    }
+    if (resized != NULL && size > old_size) {
+        prefault((uint8_t *)resized + old_size, size - old_size);
     }
     /* While Lua collects, the next time follows what is left. */
     if (size < old_size && next_due(memory->used) < memory->due) {
@@ -150,13 +162,21 @@ void lua_memory_begin(struct lua_memory *memory, uint8_t *arena, size_t top, siz
     list_init(&memory->outside);
 }
 
-void lua_memory_done(struct lua_memory *memory)
+void lua_memory_done(struct lua_memory *memory, size_t kept_size)
 {
+    const size_t count = memory->overhead / BLOCK_OVERHEAD;
+    const size_t work = count == 0 ? 0 : WORK_PER_FREE + memory->used / count / FREED_BYTES;
     struct list *next;
     for (struct list *link = memory->outside.next; link != &memory->outside; link = next) {
         next = link->next;
         free(link);
-        pause_point(WORK_PER_FREE);
+        pause_point(work);
+    }
+    if (memory->top > kept_size + 2 * PAGE_SIZE_MAX) {
+        /* The arena keeps its address, on which the images depend. */
+        const size_t from = kept_size + -((uintptr_t)memory->arena + kept_size) % PAGE_SIZE_MAX;
+        const size_t size = (memory->top - from) / PAGE_SIZE_MAX * PAGE_SIZE_MAX;
+        (void)madvise(memory->arena + from, size, MADV_DONTNEED);
     }
     list_init(&memory->outside);
 }

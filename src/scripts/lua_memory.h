@@ -5,8 +5,9 @@
  *
  * Most scripts are short. They take a few blocks of the arena, and never collect: the next run
  * copies an image over them. Lua collects once a run has allocated a MiB, and from then on each
- * time that its memory has doubled, or grown by 16 MiB. It always does a whole cycle at once. All
- * of this depends only on the sizes that Lua asks for, so a run is the same in the simulator.
+ * time that its memory has doubled, or above 32 MiB grown by half. It always does a whole cycle at
+ * once. All of this depends only on the sizes that Lua asks for, so a run is the same in the
+ * simulator.
  */
 #ifndef SCRIPTS_LUA_MEMORY_H
 #define SCRIPTS_LUA_MEMORY_H
@@ -18,7 +19,6 @@
 
 enum {
     ARENA_SIZE = 16 * 1024 * 1024,
-    GARBAGE_MAX = 16 * 1024 * 1024, /* bytes that are allocated between two collections */
     SIZE_CLASSES = 80,
 };
 
@@ -29,14 +29,16 @@ struct lua_memory {
     struct list outside;             /* the blocks from malloc */
     bool stays_inside;               /* It is to become an image, which has only the arena. */
     size_t used;                     /* bytes that Lua has asked for and not freed */
+    size_t overhead;                 /* bytes that the blocks from malloc take besides */
     size_t due;                      /* With more than this, it is time to collect. */
 };
 
 /* Begins with an image in the arena, which ends at `top` and in which Lua uses `used` bytes. */
 void lua_memory_begin(struct lua_memory *memory, uint8_t *arena, size_t top, size_t used);
 
-/* Frees the blocks outside of the arena. The Lua state must not be used afterwards. */
-void lua_memory_done(struct lua_memory *memory);
+/* Frees the blocks outside of the arena, and its pages after the first `kept_size` bytes. The Lua
+ * state must not be used afterwards. */
+void lua_memory_done(struct lua_memory *memory, size_t kept_size);
 
 /* Allocates, resizes or frees a block, as lua_Alloc does. Returns NULL if there is no memory. */
 void *lua_memory_resize(struct lua_memory *memory, void *block, size_t old_size, size_t size);

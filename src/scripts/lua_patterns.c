@@ -25,15 +25,6 @@ static struct slice check_string(lua_State *lua, int index)
     return slice_of(text, size);
 }
 
-static struct slice check_pattern(lua_State *lua, int index)
-{
-    const struct slice pattern = check_string(lua, index);
-    if (pattern.size > PATTERN_TEXT_MAX) {
-        (void)luaL_error(lua, "a pattern can have at most %d bytes", PATTERN_TEXT_MAX);
-    }
-    return pattern;
-}
-
 /* Both strings must stay on Lua's stack. Leaves the captures uninitialized, which are many bytes.
  */
 static void begin_search(struct lua_search *state, lua_State *lua, struct slice text,
@@ -50,7 +41,9 @@ static void begin_search(struct lua_search *state, lua_State *lua, struct slice 
 static bool find_next(struct lua_search *state, size_t from)
 {
     const bool is_found = pattern_find(&state->search, from);
-    if (state->search.error != NULL) {
+    if (state->search.error == pattern_too_complex) {
+        run_exceed(state->lua, pattern_too_complex);
+    } else if (state->search.error != NULL) {
         (void)luaL_error(state->lua, "%s", state->search.error);
     }
     spend(&state->search, COMPARISONS_PER_STEP + state->search.comparisons);
@@ -124,7 +117,7 @@ static int push_range(lua_State *lua, size_t from, size_t end)
 static int find(lua_State *lua)
 {
     const struct slice text = check_string(lua, 1);
-    const struct slice pattern = check_pattern(lua, 2);
+    const struct slice pattern = check_string(lua, 2);
     const size_t start = check_start(lua, text);
     if (lua_toboolean(lua, 4) || strpbrk((const char *)pattern.data, "$%(*+-.?[^") == NULL) {
         const uint8_t *found =
@@ -146,7 +139,7 @@ static int match(lua_State *lua)
 {
     struct lua_search state;
     const struct slice text = check_string(lua, 1);
-    begin_search(&state, lua, text, check_pattern(lua, 2), true);
+    begin_search(&state, lua, text, check_string(lua, 2), true);
     return find_next(&state, check_start(lua, text)) ? push_captures(&state, 1) : push_nil(lua);
 }
 
@@ -168,7 +161,7 @@ static int match_next(lua_State *lua)
 static int gmatch(lua_State *lua)
 {
     (void)check_string(lua, 1);
-    (void)check_pattern(lua, 2);
+    (void)check_string(lua, 2);
     lua_settop(lua, 2);
     lua_pushinteger(lua, 0);
     lua_pushcclosure(lua, match_next, 3);
@@ -225,7 +218,7 @@ static int gsub(lua_State *lua)
 {
     struct lua_search state;
     const struct slice text = check_string(lua, 1);
-    begin_search(&state, lua, text, check_pattern(lua, 2), true);
+    begin_search(&state, lua, text, check_string(lua, 2), true);
     const int most = luaL_optint(lua, 4, (lua_Integer)text.size + 1);
     const bool is_template = lua_isstring(lua, REPLACEMENT) != 0;
     luaL_argcheck(lua,

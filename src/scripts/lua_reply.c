@@ -13,12 +13,13 @@
 
 #include "base/assert.h"
 #include "base/number.h"
+#include "base/prefault.h"
 
 #include <lauxlib.h>
 
 enum {
-    STEPS_PER_VALUE = 2,  /* steps for each value in the reply */
-    REPLY_DEPTH_MAX = 64, /* levels of nested arrays in a reply */
+    STEPS_PER_VALUE = 2,    /* steps for each value in the reply */
+    REPLY_DEPTH_MAX = 1000, /* levels of nested arrays in a reply */
 };
 
 const char error_is_of_call[] = "ignore_error_stats_update";
@@ -82,7 +83,7 @@ static void push_elements(lua_State *lua, struct reader *reply, uint8_t kind, in
     const bool is_array = kind == '*';
     lua_createtable(lua, is_array ? count : 0, is_array ? 0 : count);
     for (int i = 1; i <= count; i++) {
-        run_spend(lua, 0); /* The allocator counts the steps. */
+        run_spend(lua, 1);
         push_reply(lua, reply);
         if (is_array) {
             lua_rawseti(lua, -2, i);
@@ -294,13 +295,21 @@ bool put_value(lua_State *lua, unsigned depth, const struct resp_writer *writer)
     run_spend(lua, STEPS_PER_VALUE);
     switch (lua_type(lua, -1)) {
     case LUA_TSTRING:
+        if (writer->out->size + lua_objlen(lua, -1) > run_of(lua)->answer_end) {
+            return false;
+        }
+        buf_prefault(writer->out, lua_objlen(lua, -1));
+        pause_point(lua_objlen(lua, -1) / PAUSE_COPIED_BYTES);
         resp_bulk(writer, top_string(lua));
         break;
     case LUA_TNUMBER:
         resp_integer(writer, integer_of(lua_tonumber(lua, -1)));
         break;
     case LUA_TTABLE:
-        if (depth == REPLY_DEPTH_MAX || !put_table(lua, depth, writer)) {
+        if (depth == REPLY_DEPTH_MAX) {
+            run_exceed(lua, "its reply has more than 1000 levels of nested tables");
+        }
+        if (!put_table(lua, depth, writer)) {
             return false;
         }
         break;

@@ -1,34 +1,27 @@
 /*
  * The limits of a run: its steps and its memory.
  *
- * Lua collects garbage only at certain points, and never because an allocation fails. So memory has
- * two limits. Between instructions, a run must not hold more than HELD_MAX after a collection.
- * Within an instruction it may have PASSING_MAX more, or the allocation fails: joining two strings
- * needs room for both, for a buffer, and for the result.
- *
- * A server with little free memory sets a third limit, lua_interpreter.memory_max. It covers Lua's
- * values with their garbage, the buffers of replies, the script's changes and its answer.
+ * The memory limit, lua_interpreter.memory_max, covers Lua's values, the buffers of replies, the
+ * script's changes and its answer. It also covers garbage, because Lua collects only at certain
+ * points, and never because an allocation fails.
  */
 #include "scripts/lua_internal.h"
 
 #include "base/amounts.h"
+#include "base/prefault.h"
 
 #include <lauxlib.h>
 
 enum {
-    PASSING_MAX = 2 * HELD_MAX + GARBAGE_MAX,
-    REPLY_MEMORY_MAX = 3 * LOCAL_REPLY_SIZE_MAX, /* of the Lua values that a reply becomes */
-    ANSWER_PARTS = 4,                            /* of memory_max, for the answer */
+    MEMORY_DEFAULT = 512 * 1024 * 1024,
+    ANSWER_PARTS = 4,  /* of memory_max, for the answer */
     READ_COPIES = 4,   /* a reply is in the page, in the batch's reply, in RESP, and in Lua */
     CHANGE_COPIES = 3, /* a change is in the fork, in the effects, and in the entries */
     NEVER_PERCENT = 1000 * 1000, /* a growth after which Lua would begin to collect by itself */
 
-    /* A step is a tenth of a microsecond: some instructions of the script, or other work that takes
-     * as long on a slow processor. The limit is 0.3 to 1 s, during which nothing else is written.
-     */
-    STEPS_MAX = 10 * 1000 * 1000,
     INSTRUCTIONS_PER_STEP = 5,
     INSTRUCTIONS_PER_HOOK = 1000, /* between two calls of count_steps() */
+    INSTRUCTIONS_PER_HOOK_MIN = 20,
     INSTRUCTIONS_TO_FIRST_HOOK = 100,
     STEPS_PER_LOOK = 20 * 1000, /* between two looks at the clock in a function of C */
     LARGE_MEMORY = 512 * 1024,
@@ -52,34 +45,23 @@ static void call_hook_after(struct run *run, size_t instructions)
     (void)lua_sethook(run->interpreter->lua, count_steps, LUA_MASKCOUNT, (int)instructions);
 }
 
-/* Instructions are counted alike in every run, but a single one can compare, join or search a whole
- * string or table. So this raises the steps to what the processor time corresponds to. It also lets
- * the server have a turn. */
+/* Checks the time limit, and may let the server have a turn. */
 static void look_at_clock(struct run *run)
 {
-    uint64_t (*const busy_us)(void) = run->interpreter->busy_us;
-    const uint64_t now_us = busy_us == NULL ? 0 : busy_us();
-    run->began_us = run->began_us == 0 ? now_us : run->began_us;
-    const uint64_t steps = (now_us - run->began_us) * STEPS_PER_US;
-    run->steps = steps > run->steps ? steps : run->steps;
     run->looked_steps = run->steps;
-    struct script_state *state = run->state; /* NULL while a client loads a library */
-    if (state == NULL || run->ended) {
-        return;
-    }
-    const uint64_t pause_steps = state->pause_steps;
-    run->ended = !script_state_pause(state, run->steps);
-    if (state->pause_steps != pause_steps && busy_us != NULL) {
-        run->began_us += busy_us() - now_us; /* The server has used this time. */
+    if (run->state != NULL) {
+        run->ended = run->ended || !script_time_check(run->state, run->steps);
+    } else { /* A client loads a script or library. */
+        run->ended = run->ended || (run->steps_max != 0 && run->steps > run->steps_max);
     }
 }
 
-uint64_t run_steps_max(const struct run *run)
+bool run_continues(lua_State *lua, uint64_t steps)
 {
-    if (run->steps_max != 0) {
-        return run->steps_max;
-    }
-    return run->interpreter->steps_max != 0 ? run->interpreter->steps_max : STEPS_MAX;
+    struct run *run = run_of(lua);
+    run->steps += steps;
+    look_at_clock(run);
+    return !run->ended;
 }
 
 /* After the limit every instruction raises an error, so a script that catches one stops soon. */
@@ -90,60 +72,61 @@ void run_spend(lua_State *lua, uint64_t steps)
     if (run->steps > run->looked_steps + STEPS_PER_LOOK) {
         look_at_clock(run);
     }
-    if (run->ended || run->steps > run_steps_max(run)) {
-        run->ended = true;
+    if (run->ended) {
         call_hook_after(run, 1);
         (void)luaL_error(lua, "ended");
     }
 }
 
-void run_end(lua_State *lua)
+static void run_end(lua_State *lua)
 {
     run_of(lua)->ended = true;
     run_spend(lua, 0);
 }
 
-/* ---- memory ---- */
-
-static size_t held_max(const struct run *run)
+void run_exceed(lua_State *lua, const char *text)
 {
-    return HELD_MAX + run->argument_memory +
-           (run->takes_reply ? REPLY_MEMORY_MAX : run->reply_memory);
+    if (run_of(lua)->state != NULL) {
+        script_state_exceed(run_of(lua)->state, slice_of_string(text));
+    }
+    run_end(lua);
 }
 
-/* Whether the run has more than it may hold, even if it has as much garbage as it can. */
-static bool holds_too_much(const struct run *run)
+/* ---- memory ---- */
+
+size_t run_memory_max(const struct lua_interpreter *interpreter)
 {
-    return run->memory.used > held_max(run) + GARBAGE_MAX;
+    return interpreter->memory_max != 0 ? interpreter->memory_max : MEMORY_DEFAULT;
 }
 
 size_t run_answer_room(const struct lua_interpreter *interpreter, size_t most)
 {
-    return interpreter->memory_max == 0 ? most
-                                        : least(most, interpreter->memory_max / ANSWER_PARTS);
+    return least(most, run_memory_max(interpreter) / ANSWER_PARTS);
 }
 
 /* Returns what is left of memory_max. */
 static size_t memory_left(const struct run *run)
 {
     const struct lua_interpreter *interpreter = run->interpreter;
-    if (interpreter->memory_max == 0) {
-        return SIZE_MAX;
-    }
+    const size_t memory_max = run_memory_max(interpreter);
     const size_t lua = run->memory.used > run->memory.top ? run->memory.used : run->memory.top;
-    return minus(interpreter->memory_max - interpreter->memory_max / ANSWER_PARTS,
-                 lua + run->logged_memory + interpreter->scratch.size +
+    return minus(memory_max - memory_max / ANSWER_PARTS,
+                 lua + run->memory.overhead + run->logged_memory + interpreter->scratch.size +
                      (READ_COPIES - 1) * interpreter->reply.size);
 }
 
-/* Ends a script at its next instruction unless `size` more bytes fit. */
-static bool fits_memory(struct run *run, uint64_t size)
+/* Ends a script at its next instruction unless a block can grow by `growth` bytes to `size`. */
+static bool fits_memory(struct run *run, uint64_t growth, uint64_t size)
 {
-    if (size <= memory_left(run)) {
+    if (size <= BLOCK_SIZE_MAX && growth <= memory_left(run)) {
         return true;
     }
     if (run->state != NULL) {
-        run->state->lacks_memory = true;
+        if (size > BLOCK_SIZE_MAX) {
+            script_state_exceed(run->state,
+                                slice_of_string("a string or table is larger than 512 MiB"));
+        }
+        script_state_stop(run->state, STOP_MEMORY);
         run->ended = true;
     }
     return false;
@@ -151,8 +134,7 @@ static bool fits_memory(struct run *run, uint64_t size)
 
 void run_begin_request(struct run *run)
 {
-    const size_t room = memory_left(run) / READ_COPIES + 1;
-    run->state->read_room = room < LOCAL_REPLY_SIZE_MAX ? room : 0;
+    run->state->reply_room = memory_left(run) / READ_COPIES + 1;
 }
 
 void run_end_request(lua_State *lua)
@@ -160,25 +142,16 @@ void run_end_request(lua_State *lua)
     struct run *run = run_of(lua);
     run->logged_memory =
         CHANGE_COPIES * (kv_fork_effects(run->state->kv).size + run->state->messages.size);
-    if (run->state->lacks_memory || !fits_memory(run, 1)) {
+    if (run->state->stop != STOP_NONE || !fits_memory(run, 1, 0)) {
         run_end(lua);
     }
 }
 
-static bool has_room(const struct run *run, uint64_t size)
-{
-    const size_t max = held_max(run) + (run->takes_reply ? GARBAGE_MAX : PASSING_MAX);
-    return run->memory.used <= max && size <= max - run->memory.used;
-}
-
-/* Does so if it is time. Both calls only set numbers, on which Lua acts when it is safe. */
+/* Does so if it is time. The call only sets a number, on which Lua acts when it is safe. */
 static void ask_for_collection(struct run *run)
 {
     if (lua_memory_take_due(&run->memory)) {
         (void)lua_gc(run->interpreter->lua, LUA_GCRESTART, 0);
-        if (holds_too_much(run)) {
-            call_hook_after(run, 1);
-        }
     }
 }
 
@@ -188,12 +161,11 @@ void *run_allocate(void *context, void *block, size_t old_size, size_t size)
     if (size <= old_size) {
         return lua_memory_resize(&run->memory, block, old_size, size);
     }
-    if (!has_room(run, size - old_size) || !fits_memory(run, size - old_size)) {
+    if (!fits_memory(run, size - old_size, size)) {
         return NULL;
     }
     void *resized = lua_memory_resize(&run->memory, block, old_size, size);
     run->steps += 1 + (size - old_size) / COPIED_PER_STEP;
-    run->allocated += size - old_size;
     if (!run->takes_reply) {
         ask_for_collection(run);
     }
@@ -211,7 +183,7 @@ void run_collect(lua_State *lua)
 {
     struct run *run = run_of(lua);
     run->steps += run->memory.used / COLLECTED_PER_STEP;
-    (void)lua_gc(lua, LUA_GCCOLLECT, 0);
+    (void)lua_gc(lua, LUA_GCSTEP, 0); /* a whole cycle, which can pause: lua_hooks.c */
 }
 
 /* One collection may not be enough: it only halves the buffer in which Lua joins strings. */
@@ -228,9 +200,12 @@ bool run_holds_more(lua_State *lua, size_t size)
 
 void run_need(lua_State *lua, uint64_t size)
 {
+    struct run *run = run_of(lua);
     /* The rest is for Lua's table of strings, which may have to grow. */
-    const size_t max = held_max(run_of(lua)) + PASSING_MAX - GARBAGE_MAX;
-    if (size > max || run_holds_more(lua, max - size)) {
+    if (size + run->memory.used / 2 > memory_left(run)) {
+        run_collect(lua);
+    }
+    if (!fits_memory(run, size + run->memory.used / 2, 0)) {
         run_end(lua);
     }
 }
@@ -239,14 +214,9 @@ void run_push_reply(lua_State *lua)
 {
     struct run *run = run_of(lua);
     struct reader reply = reader_of(buf_slice(&run->interpreter->reply));
-    const uint64_t before = run->allocated;
     run->takes_reply = true;
     push_reply(lua, &reply);
     run->takes_reply = false;
-    if (run->allocated - before > run->reply_memory) {
-        run->memory.due += run->allocated - before - run->reply_memory;
-        run->reply_memory = run->allocated - before;
-    }
     ask_for_collection(run);
 }
 
@@ -259,11 +229,11 @@ static void count_steps(lua_State *lua, lua_Debug *unused)
     struct run *run = run_of(lua);
     (void)unused;
     /* A script may have caught the error of a reply for which there was no room. */
-    run->ended = run->ended || run->takes_reply ||
-                 (holds_too_much(run) && run_holds_more(lua, held_max(run)));
+    run->ended = run->ended || run->takes_reply;
     look_at_clock(run);
     run_spend(lua, run->interval / INSTRUCTIONS_PER_STEP);
-    call_hook_after(run, 1 + INSTRUCTIONS_PER_HOOK / (run->memory.used / LARGE_MEMORY + 1));
+    call_hook_after(run, INSTRUCTIONS_PER_HOOK_MIN +
+                             INSTRUCTIONS_PER_HOOK / (run->memory.used / LARGE_MEMORY + 1));
 }
 
 void run_count_steps(lua_State *lua)
@@ -281,11 +251,12 @@ void scratch_begin(lua_State *lua)
 uint8_t *scratch_add(lua_State *lua, uint64_t size)
 {
     struct buf *scratch = &run_of(lua)->interpreter->scratch;
-    if (size > HELD_MAX - scratch->size || !fits_memory(run_of(lua), size)) {
+    if (!fits_memory(run_of(lua), size, scratch->size + size)) {
         run_end(lua);
     }
     run_spend(lua, size / COPIED_PER_STEP);
     uint8_t *bytes = buf_reserve(scratch, size);
+    prefault(bytes, size);
     scratch->size += size;
     return bytes;
 }

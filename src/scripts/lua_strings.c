@@ -4,51 +4,17 @@
  * n of them takes n² comparisons. Redis has changed the hash in its own copy of Lua.
  *
  * We use Debian's Lua. The linker puts find_string in the place of the function that makes strings
- * (--wrap in meson.build), which works with the static library only. Lua installs no header of what
- * this function needs, so the beginnings of three structs are declared here. Lua 5.1 has had its
- * last release, so they do not change any more.
+ * (--wrap in meson.build), which works with the static library only.
  */
-#include "base/assert.h"
 #include "base/hash.h"
 #include "base/pause.h"
+#include "scripts/lua_layout.h"
 
 #include <limits.h>
-#include <lua.h>
-
-STATIC_CHECK(LUA_VERSION_NUM == 501, "the structs are those of Lua 5.1");
 
 enum {
     WHITES = 3, /* the two bits that mark what the collector has not reached, in turns */
     SHORT_SIZE_MAX = 64,
-};
-
-/* Its bytes follow, and then a zero. */
-struct string {
-    struct string *next; /* in its chain */
-    uint8_t type;
-    uint8_t marks;
-    uint8_t keyword;
-    uint32_t hash;
-    size_t size;
-};
-
-struct global_state {
-    struct string **chains;
-    uint32_t string_count;
-    int chain_count; /* a power of two */
-    lua_Alloc allocate;
-    void *context;
-    uint8_t white;
-};
-
-struct thread {
-    void *next;
-    uint8_t type;
-    uint8_t marks;
-    uint8_t status;
-    void *top;
-    void *base;
-    struct global_state *global;
 };
 
 /* Raises a Lua error if there is no memory. */
@@ -132,6 +98,7 @@ static struct string *add_string(struct thread *lua, struct slice text, uint32_t
 struct string *find_string(struct thread *lua, const uint8_t *bytes, size_t size)
 {
     const struct slice text = slice_of(bytes, size);
+    pause_point(PAUSE_COMPARE + size / PAUSE_COPIED_BYTES);
     const uint32_t hash = hash_of(bytes, size);
     for (struct string *at = *chain_of(lua->global, hash); at != NULL; at = at->next) {
         if (at->hash == hash && slice_equal(slice_of(at + 1, at->size), text)) {

@@ -8,13 +8,15 @@
 
 enum { REPORTED_COMPARISONS = 4096 };
 
+const char pattern_too_complex[] = "a pattern can have at most 8192 repetitions";
+
 /* A repetition that can still take another length. */
 struct choice {
     size_t at;         /* where the repetition ends in the text */
     size_t shortest;   /* a greedy one may shrink until it ends there */
     uint32_t unclosed; /* the captures before it */
-    uint16_t item;     /* in the pattern: what is repeated, */
-    uint16_t suffix;   /* and the character that says how */
+    uint32_t item;     /* in the pattern: what is repeated, */
+    uint32_t suffix;   /* and the character that says how */
     uint8_t capture_count;
 };
 
@@ -140,12 +142,15 @@ static bool match_repeated(struct matcher *matcher)
         matcher->at++;
     }
     if (how == '-' || matcher->at > shortest) {
+        if (matcher->choice_count == PATTERN_CHOICES_MAX) {
+            return fail(matcher, pattern_too_complex);
+        }
         matcher->choices[matcher->choice_count++] = (struct choice){
             .at = matcher->at,
             .shortest = shortest,
             .unclosed = search->unclosed,
-            .item = (uint16_t)item,
-            .suffix = (uint16_t)suffix,
+            .item = (uint32_t)item,
+            .suffix = (uint32_t)suffix,
             .capture_count = (uint8_t)search->capture_count,
         };
     }
@@ -291,7 +296,7 @@ static bool match_rest(struct matcher *matcher)
 
 bool pattern_find(struct pattern_search *search, size_t from)
 {
-    struct choice choices[PATTERN_TEXT_MAX / 2]; /* A repetition takes at least two bytes. */
+    struct choice choices[PATTERN_CHOICES_MAX];
     const size_t last = search->is_anchored ? from : search->text.size;
     search->error = NULL;
     for (size_t at = from; at <= last && search->error == NULL; at++) {

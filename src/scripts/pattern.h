@@ -9,9 +9,12 @@
 #include "base/bytes.h"
 
 enum {
-    PATTERN_TEXT_MAX = 16 * 1024,
+    PATTERN_CHOICES_MAX = 8192, /* repetitions that one match can backtrack to */
     PATTERN_CAPTURES_MAX = 32,
 };
+
+/* The error of a search that exceeds PATTERN_CHOICES_MAX. */
+extern const char pattern_too_complex[];
 
 struct pattern_capture {
     size_t from;
@@ -21,7 +24,7 @@ struct pattern_capture {
 
 struct pattern_search {
     struct slice text;
-    const char *pattern; /* at most PATTERN_TEXT_MAX bytes, without the anchor "^" */
+    const char *pattern; /* without the anchor "^" */
     bool is_anchored;
     /* Called after some thousand comparisons of bytes, with their number. It need not return. */
     void (*spend)(struct pattern_search *search, uint64_t comparisons);

@@ -3,6 +3,7 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "base/number.h"
+#include "base/prefault.h"
 #include "commands/call.h"
 #include "commands/functions.h"
 #include "kv/kv.h"
@@ -12,10 +13,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-enum {
-    EFFECTS_MAX = 100 * 1000, /* writes of one script: servers apply them in 30 to 80 ms */
-    STEPS_PER_SCRIPT = 500,   /* the cost of a script that does nothing */
-};
+enum { STEPS_PER_SCRIPT = 500 }; /* the cost of a script that does nothing */
 
 /* ---- requests ---- */
 
@@ -174,7 +172,7 @@ bool script_check(struct lua_interpreter *interpreter, struct slice text,
 
 /* Appends the effects as one entry or a series, which older servers know too. Returns false if they
  * are too large for that. */
-static bool put_series(struct slice effects, struct buf *entries)
+static bool put_series(const struct kv *fork, struct slice effects, struct buf *entries)
 {
     struct reader batches = reader_of(effects);
     if (effects.size > SERIES_SIZE_MAX) {
@@ -182,6 +180,7 @@ static bool put_series(struct slice effects, struct buf *entries)
     }
     for (size_t count = 0; batches.left > 0; count++) {
         struct command batch = {.operation = OPERATION_BATCH, .commands = reader_sized(&batches)};
+        batch.budget = kv_fork_effects_budget(fork);
         batch.options =
             (batches.left > 0 ? OPTION_CONTINUED : 0) | (count > 0 ? OPTION_CONTINUES : 0);
         if (count == SERIES_COUNT_MAX ||
@@ -205,6 +204,8 @@ static void put_upload(struct script_state *state, struct slice effects, struct 
                                       .commands = reader_sized(&batches)};
         const uint32_t needed = command_level(&batch);
         level = needed > level ? needed : level;
+        buf_prefault(&state->upload_bytes, batch.commands.size);
+        pause_point(batch.commands.size);
         (batches.left > 0 ? command_encode_into_batch : command_encode)(&batch,
                                                                         &state->upload_bytes);
     }
@@ -212,7 +213,10 @@ static void put_upload(struct script_state *state, struct slice effects, struct 
     state->upload.size = (uint32_t)state->upload_bytes.size;
     state->upload.has_effects = state->level >= LEVEL_BUDGETS;
     upload_encode_join(&state->upload, count, level, &join);
-    buf_put_sized(entries, buf_slice(&join));
+    struct command command;
+    CHECK(command_decode(buf_slice(&join), &command) == 0);
+    command.budget = kv_fork_effects_budget(state->kv);
+    command_encode_into_batch(&command, entries);
     buf_done(&join);
     state->is_spent = true; /* The store will be many entries ahead of it. */
 }
@@ -227,15 +231,14 @@ static size_t effects_size_max(const struct script_state *state)
 
 enum effects_result { EFFECTS_LOGGED, EFFECTS_TOO_LARGE, EFFECTS_NEED_UPGRADE };
 
-/* Appends the entries with all effects. Every server applies them in one step, and does nothing
- * else meanwhile. */
+/* Appends the entries with all effects. Every server applies them in one step. */
 static enum effects_result put_effects(struct script_state *state, struct buf *entries)
 {
     const struct slice effects = kv_fork_effects(state->kv);
-    if (effects.size > effects_size_max(state) || kv_fork_effects_count(state->kv) > EFFECTS_MAX) {
+    if (effects.size > effects_size_max(state)) {
         return EFFECTS_TOO_LARGE;
     }
-    if (put_series(effects, entries)) {
+    if (put_series(state->kv, effects, entries)) {
         return EFFECTS_LOGGED;
     }
     if (state->level < LEVEL_BUDGETS && kv_fork_effects_need_room(state->kv)) {
@@ -337,7 +340,7 @@ bool script_answer(struct lua_interpreter *interpreter, struct script_state *sta
     state->running = slice_of(NULL, 0);
     state->steps += STEPS_PER_SCRIPT;
     free(strings);
-    return done && kv_fork_refusal(state->kv) == NULL;
+    return done;
 }
 
 bool script_is_function(struct slice request)
@@ -377,9 +380,11 @@ bool script_run(struct lua_interpreter *interpreter, struct script_state *state,
     const bool is_transaction = request.data[0] != SCRIPT_REQUEST;
     const size_t before = answer->size;
     script_state_next(state, seed);
+    script_time_begin(state, interpreter->busy_us, interpreter->steps_max);
     const bool done = is_transaction
                           ? script_transaction_run(interpreter, state, request, seed, answer)
                           : script_answer(interpreter, state, request, seed, answer);
+    state->has_ended = true;
     const enum effects_result result = done ? put_effects(state, entries) : EFFECTS_LOGGED;
     if (result == EFFECTS_LOGGED) {
         return done;
@@ -394,11 +399,10 @@ bool script_run(struct lua_interpreter *interpreter, struct script_state *state,
                    "ERR the script's changes were discarded: read fewer stream entries with "
                    "COUNT, or run `kvapp client upgrade finish`");
     } else {
-        resp_error(
-            &writer,
-            "ERR the script's changes were discarded: it has made more than %d, or they have "
-            "more than %zu MiB",
-            EFFECTS_MAX, effects_size_max(state) / 1024 / 1024);
+        resp_error(&writer,
+                   "ERR the script's changes were discarded: they have more than %zu MiB, the "
+                   "limit for a request with the memory that is free (client-query-buffer-limit)",
+                   effects_size_max(state) / 1024 / 1024);
     }
     return false;
 }

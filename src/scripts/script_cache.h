@@ -5,20 +5,17 @@
 #ifndef SCRIPTS_SCRIPT_CACHE_H
 #define SCRIPTS_SCRIPT_CACHE_H
 
-#include "base/bytes.h"
+#include "scripts/lru_cache.h"
 
 /* When the cache is full, the least recently used script is removed. */
 struct script_cache {
-    struct script_text *texts;
-    size_t count;
-    size_t size;   /* bytes of all scripts */
-    uint64_t uses; /* number of uses of all scripts so far */
+    struct lru_cache texts;
 };
 
 enum {
     SCRIPT_DIGEST_SIZE = 40, /* hexadecimal digits */
-    SCRIPT_CACHE_MAX = 1000,
-    SCRIPT_CACHE_SIZE_MAX = 8 * 1024 * 1024,
+    SCRIPT_CACHE_SIZE_MIN = 8 * 1024 * 1024,
+    SCRIPT_CACHE_SIZE_MAX = 128 * 1024 * 1024,
 };
 
 /* Computes a script's SHA-1 as text, with a zero byte at the end. */
@@ -26,9 +23,10 @@ void script_digest(struct slice text, char ret_digest[SCRIPT_DIGEST_SIZE + 1]);
 
 void script_cache_clear(struct script_cache *cache);
 
-/* Adds a copy of a script that is not cached yet. */
+/* Adds a copy of a script that is not cached yet. The cache may take `size_max` bytes, but at least
+ * SCRIPT_CACHE_SIZE_MIN. */
 void script_cache_add(struct script_cache *cache, struct slice text,
-                      const char digest[SCRIPT_DIGEST_SIZE + 1]);
+                      const char digest[SCRIPT_DIGEST_SIZE + 1], size_t size_max);
 
 /* Finds a script by its digest, in any case of letters. The text is borrowed until the next script
  * is added. */

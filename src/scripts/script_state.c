@@ -1,9 +1,9 @@
 #include "scripts/script_state.h"
 
-#include "base/amounts.h"
 #include "base/limits.h"
-#include "base/pause.h"
-#include "commands/large/loans.h"
+#include "base/prefault.h"
+#include "commands/call.h"
+#include "commands/executor/executor.h"
 #include "commands/store.h"
 #include "commands/stream/stream_commands.h"
 #include "kv/kv.h"
@@ -15,7 +15,6 @@ enum {
     WORK_PER_REQUEST = 512,   /* work of a request that does nothing */
     REPLY_BYTES_PER_WORK = 2, /* bytes of a reply that count as one unit of work, because replies
                                  are copied several times */
-    STEPS_PER_PAUSE = 100 * 1000, /* steps between two pauses: 2 to 10 ms */
 };
 
 void script_state_begin(struct script_state *state, const struct redis_index *index,
@@ -26,7 +25,8 @@ void script_state_begin(struct script_state *state, const struct redis_index *in
         .index = index,
         .kv = kv_fork(store),
         .now_ms = now_ms > time_ms ? now_ms : time_ms,
-        .pause_steps = STEPS_PER_PAUSE,
+        .answer_size_max = FORK_REPLY_SIZE_MAX,
+        .time.steps_end = UINT64_MAX,
     };
 }
 
@@ -34,6 +34,7 @@ void script_state_done(struct script_state *state)
 {
     kv_free(state->kv);
     account_unref(state->account);
+    buf_done(&state->limit_text);
     buf_done(&state->messages);
     buf_done(&state->upload_bytes);
     buf_done(&state->calls.records);
@@ -44,25 +45,90 @@ void script_state_next(struct script_state *state, uint64_t seed)
 {
     kv_fork_begin(state->kv, state->now_ms);
     prng_init(&state->random, seed);
-}
-
-bool script_state_pause(struct script_state *state, uint64_t steps)
-{
-    const uint64_t all = state->steps + steps;
-    const bool is_ending = state->is_cancelled || state->is_killed;
-    if (state->pause != NULL && !is_ending && all >= state->pause_steps) {
-        state->pause(state);
-        state->pause_steps = all + STEPS_PER_PAUSE;
-    }
-    return !state->is_cancelled && !state->is_killed;
+    state->stop = STOP_NONE;
+    state->has_ended = false;
 }
 
 void script_state_execute(struct script_state *state, struct slice commands, bool is_for_script,
                           struct reply *ret_reply)
 {
+    kv_fork_limit_replies(state->kv, state->reply_room);
     kv_fork_execute(state->kv, commands, is_for_script, ret_reply);
     state->work += WORK_PER_REQUEST + commands.size + kv_applied_work(state->kv) +
                    ret_reply->data.size / REPLY_BYTES_PER_WORK;
+}
+
+/* ---- limits ---- */
+
+void script_state_stop(struct script_state *state, enum script_stop stop)
+{
+    state->stop = state->stop == STOP_NONE ? stop : state->stop;
+}
+
+void script_state_exceed(struct script_state *state, struct slice text)
+{
+    if (state->stop == STOP_NONE) {
+        state->stop = STOP_LIMIT;
+        buf_clear(&state->limit_text);
+        buf_append_slice(&state->limit_text, text);
+    }
+}
+
+void script_state_put_stop(const struct script_state *state, size_t memory_max,
+                           const struct resp_writer *writer)
+{
+    static const char stopped[] = "the script was stopped and its changes were discarded";
+    if (state->stop == STOP_KILLED) {
+        resp_error(writer,
+                   "ERR Script killed by user with SCRIPT KILL... Its changes were discarded");
+    } else if (state->stop == STOP_TIME) {
+        resp_error(
+            writer,
+            "ERR %s: it took more than %u ms. Do less in one script, or raise --script-time-limit",
+            stopped, state->time.limit_ms);
+    } else if (state->stop == STOP_LIMIT) {
+        resp_error(writer, "ERR %s: %.*s", stopped, (int)state->limit_text.size,
+                   (const char *)state->limit_text.data);
+    } else {
+        resp_error(writer,
+                   "OOM %s: it needs more than the %zu MiB of memory that the leader has free. Use "
+                   "less data in one script, or add memory",
+                   stopped, memory_max / 1024 / 1024);
+    }
+}
+
+/* Stops the script with the error that the writer has from offset `begin` on. */
+static void stop_with_error(struct script_state *state, const struct resp_writer *writer,
+                            size_t begin)
+{
+    const size_t from = begin + strlen("-ERR ");
+    script_state_exceed(state, slice_of(writer->out->data + from, writer->out->size - from - 2));
+}
+
+/* Stops the script because the fork has refused its command. */
+static void stop_refused(struct script_state *state, const struct command_row *row,
+                         const struct reply *refusal)
+{
+    const bool is_too_large = refusal->status == KV_ERR_REPLY_TOO_LARGE;
+    const bool is_too_long = refusal->status == KV_ERR_TOO_MUCH_WORK;
+    const bool needs_upgrade = !executor_has_work_limit(kv_store(state->kv)) &&
+                               (!is_too_large || (row->flags & ROW_WRITES) != 0);
+    if (reply_lacks_memory(refusal) ||
+        (is_too_large && !needs_upgrade && state->reply_room < FORK_REPLY_SIZE_MAX)) {
+        script_state_stop(state, STOP_MEMORY);
+    } else if (is_too_long && !needs_upgrade) {
+        script_state_stop(state, STOP_TIME);
+    } else {
+        struct buf text = {0};
+        buf_print(&text, "%s in '%s'%s",
+                  is_too_large  ? "the reply would be too large"
+                  : is_too_long ? "too much work"
+                                : kvapp_err_sentence(refusal->status),
+                  row->name,
+                  needs_upgrade ? ". `kvapp client upgrade finish` raises the limit" : "");
+        script_state_exceed(state, buf_slice(&text));
+        buf_done(&text);
+    }
 }
 
 /* ---- the user ---- */
@@ -163,19 +229,6 @@ static bool check_message(const struct script_state *state, enum channel_kind ki
     return false;
 }
 
-/* As buf_put_sized, but the script can pause between chunks, so that heartbeats continue. */
-static void put_pausing(struct buf *out, struct slice bytes)
-{
-    enum { CHUNK_SIZE = 256 * 1024 };
-    buf_put_u32(out, (uint32_t)bytes.size);
-    (void)buf_reserve(out, bytes.size);
-    for (struct reader reader = reader_of(bytes); reader.left > 0;) {
-        const struct slice chunk = reader_bytes(&reader, least(reader.left, CHUNK_SIZE));
-        buf_append_slice(out, chunk);
-        pause_point(chunk.size / PAUSE_COPIED_BYTES);
-    }
-}
-
 /* Notes a message, and returns how many clients would get it now. */
 static void publish(struct script_state *state, const struct resp_request *request,
                     const struct command_row *row, const struct resp_writer *writer)
@@ -183,32 +236,49 @@ static void publish(struct script_state *state, const struct resp_request *reque
     const enum channel_kind kind = redis_id(row) == REDIS_PUBLISH ? CHANNEL_PLAIN : CHANNEL_SHARD;
     const struct slice channel = request->arguments[1];
     const struct slice message = request->arguments[2];
+    const size_t begin = writer->out->size;
     if (!message_limit_check(channel.size, message.size, writer) ||
         !check_message(state, kind, channel, channel.size + message.size, writer)) {
+        stop_with_error(state, writer, begin);
         return;
     }
     buf_put_u32(&state->messages, kind);
     buf_put_sized(&state->messages, channel);
-    put_pausing(&state->messages, message);
+    buf_prefault(&state->messages, message.size);
+    buf_put_sized(&state->messages, message);
     state->work += WORK_PER_REQUEST + channel.size + message.size;
     resp_integer(writer, state->subscriptions == NULL ? 0
                                                       : (int64_t)subscriptions_receivers(
                                                             state->subscriptions, kind, channel));
 }
 
-/* Whether the replies to a batch, with the strings of their loans, exceed `room`. */
-static bool exceeds(const struct reply *batch, size_t room)
+static void execute_translated(struct script_state *state, const struct translation *translation,
+                               const struct resp_writer *writer)
 {
-    size_t size = batch->data.size;
-    bool is_cut_off = batch->status == KV_ERR_REPLY_TOO_LARGE;
-    for (struct reader replies = reader_of(batch->data); replies.left > 0;) {
-        struct reply reply;
-        struct loan loan;
-        CHECK(reply_decode(reader_sized(&replies), &reply) == 0);
-        is_cut_off = is_cut_off || reply.status == KV_ERR_REPLY_TOO_LARGE;
-        size += reply.is_loan && loan_decode(reply.data, &loan) ? loan.size : 0;
+    struct reply reply;
+    script_state_execute(state, buf_slice(translation->commands), true, &reply);
+    const struct reply *refusal = kv_fork_refusal(state->kv);
+    if (refusal != NULL) {
+        stop_refused(state, translation->row, refusal);
+        redis_error_of_command(refusal->status, writer);
+        return;
     }
-    return is_cut_off || (size > room && size > batch->data.size);
+    struct store_replies replies = {.reader = reader_of(reply.data)};
+    const struct rendering_context rendering = {.now_ms = state->now_ms,
+                                                .map = kv_map(state->kv),
+                                                .notes = buf_slice(translation->notes),
+                                                .loans = kv_store(state->kv)->loans};
+    const size_t begin = writer->out->size;
+    const int status = redis_render(&translation->form, &replies, &rendering, writer);
+    /* From LEVEL_LARGE_STRINGS on, strings have the same limit as in Redis. */
+    if (status == KV_ERR_REPLY_TOO_LARGE ||
+        (status == KV_ERR_VALUE_TOO_LARGE && state->level < LEVEL_LARGE_STRINGS)) {
+        stop_with_error(state, writer, begin);
+    }
+    const size_t size = writer->out->size - begin;
+    if (size > reply.data.size + VALUE_SIZE_MAX) { /* It has the strings of loans. */
+        state->work += (size - reply.data.size) / REPLY_BYTES_PER_WORK;
+    }
 }
 
 /* Executes a request with commands of the store. */
@@ -226,28 +296,22 @@ static void execute(struct script_state *state, const struct command_row *row,
     };
     struct buf commands = {0};
     struct buf notes = {0};
-    struct reply_form form;
-    const bool is_valid = redis_translate(row, request, &context, writer, &commands, &notes, &form);
-    struct reply reply;
-    if (is_valid) {
-        kv_fork_limit_reads(state->kv, state->read_room);
-        script_state_execute(state, buf_slice(&commands), true, &reply);
-        state->lacks_memory = state->read_room != 0 && exceeds(&reply, state->read_room);
-    }
-    if (is_valid && state->lacks_memory) {
-        resp_error(writer, "OOM there is no memory for the reply");
-    } else if (is_valid) {
-        struct store_replies replies = {.reader = reader_of(reply.data)};
-        const struct rendering_context rendering = {.now_ms = state->now_ms,
-                                                    .map = kv_map(state->kv),
-                                                    .notes = buf_slice(&notes),
-                                                    .loans = kv_store(state->kv)->loans};
+    struct translation translation = {.row = row,
+                                      .arguments = request->arguments,
+                                      .count = request->count,
+                                      .context = &context,
+                                      .commands = &commands,
+                                      .notes = &notes};
+    if (command_translate(&translation)) {
+        execute_translated(state, &translation, writer);
+    } else {
         const size_t begin = writer->out->size;
-        redis_render(&form, &replies, &rendering, writer);
-        const size_t size = writer->out->size - begin;
-        if (size > reply.data.size + VALUE_SIZE_MAX) { /* It has the strings of loans. */
-            state->work += (size - reply.data.size) / REPLY_BYTES_PER_WORK;
+        resp_error(writer, "%.*s", (int)translation.error.size,
+                   (const char *)translation.error.data);
+        if (translation.exceeds_limit) {
+            stop_with_error(state, writer, begin);
         }
+        buf_done(&translation.error);
     }
     buf_done(&commands);
     buf_done(&notes);
@@ -299,6 +363,9 @@ static bool lacks_memory(struct script_state *state, const struct command_row *r
                            ? state->is_exhausted || (state->is_full && !state->may_fill)
                            : state->is_exhausted && row_delivers_entries(row);
     state->may_fill = state->may_fill || (!lacks && (row->flags & ROW_WRITES) != 0);
+    if (lacks && (state->may_fill || (row->flags & ROW_DENYOOM) == 0)) {
+        script_state_stop(state, STOP_MEMORY); /* Redis would have executed the command. */
+    }
     if (lacks) {
         resp_error(writer, "OOM command not allowed when used memory > 'maxmemory'.");
     }

@@ -19,6 +19,16 @@
 #include "redis/subscriptions.h"
 #include "redis/translate.h"
 #include "scripts/script_calls.h"
+#include "scripts/script_time.h"
+
+/* Why a script or transaction is stopped, so that it has no effect. */
+enum script_stop {
+    STOP_NONE,
+    STOP_KILLED, /* by SCRIPT KILL */
+    STOP_TIME,
+    STOP_MEMORY, /* It needs more memory than the server has free. */
+    STOP_LIMIT,  /* any other limit: see `limit_text` */
+};
 
 struct script_state {
     const struct redis_index *index;
@@ -28,7 +38,7 @@ struct script_state {
     uint64_t now_ms;    /* cluster time */
     uint32_t level;     /* the feature level that the cluster uses */
     uint8_t database;   /* the one that the script uses */
-    uint64_t steps;     /* steps (lua_interpreter.c) of all scripts and commands so far */
+    uint64_t steps;     /* steps (script_time.h) of all scripts and commands so far */
     struct prng random; /* for commands with ROW_USES_RANDOM */
     /* Answers INFO; NULL: scripts cannot use it. */
     void (*info)(struct script_state *state, const struct resp_request *request,
@@ -44,18 +54,19 @@ struct script_state {
     /* Whether clients wait for something that was written since the last call. Then the next script
      * of a pipeline must see what they have taken. NULL: nobody waits. */
     bool (*is_waited)(struct script_state *state);
-    uint64_t pause_steps; /* the number of steps at which it is called next */
+    struct script_time time;
     bool is_full;      /* Memory is short: a script may only call what needs more of it if it has */
     bool may_fill;     /* the flag allow-oom, or has written before. */
     bool is_exhausted; /* No script may use what is left. */
-    /* The next script's answer goes to a server that cannot take one of more than a frame. */
-    bool answer_must_fit_frame;
-    bool peers_take_parts; /* The other servers can receive a message of any size. */
+    size_t answer_size_max; /* bytes that the server of the next script's client can receive */
+    bool peers_take_parts;  /* The other servers can receive a message of any size. */
     /* The state has changes that are not logged, so no other script may use it. */
     bool is_spent;
     /* Set during a pause to end the script. Its result is not used. */
     bool is_cancelled;
-    bool is_killed;       /* The same by SCRIPT KILL: its client gets an error. */
+    bool has_ended; /* Only its changes remain to be logged, so it cannot be killed. */
+    enum script_stop stop;
+    struct buf limit_text;
     struct slice running; /* the request of the script that runs (script.h); empty: none */
     uint64_t begun_us;    /* when it began */
     uint64_t (*clock_us)(const struct script_state *state); /* measures calls; NULL: nobody does */
@@ -72,8 +83,7 @@ struct script_state {
     /* What scripts have published: records with the kind as u32, channel and message, both sized.
      * The owner of the state publishes it when the changes are committed. */
     struct buf messages;
-    size_t read_room;  /* bytes of the reply to the script's next read; 0: the usual limit */
-    bool lacks_memory; /* The script needs more memory than the server has free, and must end. */
+    size_t reply_room; /* bytes of the reply to the next command, for which there is memory */
 };
 
 enum {
@@ -87,9 +97,14 @@ void script_state_done(struct script_state *state);
 /* Begins the next script or transaction. `seed` is for commands that choose something at random. */
 void script_state_next(struct script_state *state, uint64_t seed);
 
-/* Pauses if it is time for that. `steps` are those of the running script, which state->steps does
- * not contain yet. Returns false if the script must end. */
-bool script_state_pause(struct script_state *state, uint64_t steps);
+/* These stop the running script or transaction, unless it is already stopped. `text` explains the
+ * limit. */
+void script_state_stop(struct script_state *state, enum script_stop stop);
+void script_state_exceed(struct script_state *state, struct slice text);
+
+/* Appends the error of a stopped script. `memory_max` is the memory that it could use. */
+void script_state_put_stop(const struct script_state *state, size_t memory_max,
+                           const struct resp_writer *writer);
 
 /* Whether a script, and a transaction with one, can use the command: not if it returns revisions,
  * since a large script's are known only when it is logged. */

@@ -1,14 +1,13 @@
 #include "scripts/script_transaction.h"
 
+#include "base/amounts.h"
 #include "base/assert.h"
 #include "base/limits.h"
+#include "base/prefault.h"
 #include "commands/call.h"
 #include "commands/operations.h"
 #include "kv/kv.h"
 #include "scripts/script.h"
-
-/* steps of all scripts and commands of a transaction: 0.3 to 1.5 s */
-enum { STEPS_MAX = 15 * 1000 * 1000 };
 
 /* What the requests of a pipeline may do together. */
 enum {
@@ -58,6 +57,17 @@ bool script_parts_next(struct script_parts *parts, struct slice *ret_part)
     }
     *ret_part = part;
     return part.size > 0;
+}
+
+static bool contains_script(struct slice request)
+{
+    struct script_parts parts = script_parts_of(request);
+    for (struct slice part; script_parts_next(&parts, &part);) {
+        if (script_is_request(part)) {
+            return true;
+        }
+    }
+    return false;
 }
 
 int script_transaction_check(struct slice request)
@@ -129,9 +139,9 @@ struct execution {
     struct script_state *state;
     uint32_t seed; /* random seed for the next script */
     struct buf *replies;
+    size_t room; /* for all replies of a transaction, as for the reply of a single script */
     /* Of the present request of a pipeline: */
     bool has_script;
-    bool is_cramped; /* A command has failed for a limit that it would not meet in the log. */
     bool lacks_upload;
 };
 
@@ -147,13 +157,15 @@ static bool execute(struct execution *execution, struct reader *parts)
             script_answer(execution->interpreter, state, part, execution->seed++, &answer);
         batch_add_reply(execution->replies, &(struct reply){.data = buf_slice(&answer)});
         buf_done(&answer);
-        execution->has_script = true;
         return done;
     }
     struct reply reply;
     state->work = 0;
+    /* A request without a script can get a large reply from the log, which needs less memory. */
+    state->reply_room = execution->has_script ? execution->room : REPLY_SIZE_MAX;
     script_state_execute(state, as_batch(part), false, &reply);
     state->steps += state->work / WORK_PER_STEP;
+    buf_prefault(execution->replies, reply.data.size);
     buf_append_slice(execution->replies, reply.data);
     if (!operation_is_write(part.data[0])) {
         state->reads.hits += kv_last_counts(state->kv)->hits;
@@ -161,8 +173,6 @@ static bool execute(struct execution *execution, struct reader *parts)
     }
     struct reader reader = reader_of(reply.data);
     CHECK(reply_decode(reader_sized(&reader), &reply) == 0);
-    execution->is_cramped |= reply.status == KV_ERR_REPLY_TOO_LARGE ||
-                             reply.status == KV_ERR_TOO_MUCH_WORK || reply_lacks_memory(&reply);
     execution->lacks_upload = reply.status == KV_ERR_UPLOAD_GONE;
     if (part.data[0] == OPERATION_GUARD && reply.status != 0) {
         struct command guard;
@@ -178,10 +188,6 @@ static bool run_transaction(struct execution *execution, struct slice request)
     struct script_state *state = execution->state;
     struct buf *replies = execution->replies;
     const size_t before = replies->size;
-    const uint64_t steps_max = state->steps + STEPS_MAX;
-    /* All replies together may be as large as that of a single script. */
-    const size_t room = lua_interpreter_answer_room(execution->interpreter, state);
-    const size_t replies_size_max = room > REPLY_SIZE_MAX ? room : REPLY_SIZE_MAX;
     struct reader parts = parts_of(request);
     struct buf stopped = {0};
     size_t number = 0;
@@ -195,10 +201,10 @@ static bool run_transaction(struct execution *execution, struct slice request)
         } else if (execution->lacks_upload) {
             status = KV_ERR_UPLOAD_GONE;
         } else if (kv_fork_refusal(state->kv) != NULL) {
-            status = KV_ERR_FULL;
-        } else if (!script_state_pause(state, 0) || state->steps > steps_max) {
+            status = kv_fork_refusal(state->kv)->status;
+        } else if (!script_time_check(state, 0)) {
             status = KV_ERR_TOO_MUCH_WORK;
-        } else if (replies->size - before > replies_size_max) {
+        } else if (replies->size - before > execution->room) {
             status = KV_ERR_REPLY_TOO_LARGE;
         }
     }
@@ -240,12 +246,15 @@ static bool run_pipeline(struct execution *execution, struct slice pipeline)
         const size_t calls = state->calls.records.size;
         const struct map_counts reads = state->reads;
         const uint64_t effects = kv_fork_effects_count(state->kv);
-        execution->has_script = false;
-        execution->is_cramped = false;
+        execution->has_script = contains_script(request);
+        if (before > begin) { /* A request that does more would run again anyway. */
+            state->time.steps_end = least(state->time.steps_end, steps + PIPELINE_STEPS);
+        }
         struct reader alone = reader_of(as_batch(request));
         const bool done =
             has_parts(request) ? run_transaction(execution, request) : execute(execution, &alone);
-        const bool is_for_log = !execution->has_script && (!done || execution->is_cramped);
+        const bool is_for_log =
+            !execution->has_script && (!done || kv_fork_refusal(state->kv) != NULL);
         if (before == begin && !done && !is_for_log) {
             return false;
         }
@@ -253,7 +262,8 @@ static bool run_pipeline(struct execution *execution, struct slice pipeline)
             !done || is_for_log || is_much(state, state->steps - steps, replies->size - begin);
         if (is_full && (before > begin || is_for_log)) {
             /* Its effects are dropped, so only a reply that says so may stay. */
-            replies->size = state->is_killed && !done && !is_for_log ? replies->size : before;
+            replies->size =
+                state->stop == STOP_KILLED && !done && !is_for_log ? replies->size : before;
             state->messages.size = messages;
             state->calls.records.size = calls;
             state->reads = reads;
@@ -268,8 +278,13 @@ static bool run_pipeline(struct execution *execution, struct slice pipeline)
 bool script_transaction_run(struct lua_interpreter *interpreter, struct script_state *state,
                             struct slice request, uint32_t seed, struct buf *replies)
 {
-    struct execution execution = {
-        .interpreter = interpreter, .state = state, .seed = seed, .replies = replies};
+    const size_t room = lua_interpreter_answer_room(interpreter, state);
+    struct execution execution = {.interpreter = interpreter,
+                                  .state = state,
+                                  .seed = seed,
+                                  .replies = replies,
+                                  .has_script = true,
+                                  .room = room > REPLY_SIZE_MAX ? room : REPLY_SIZE_MAX};
     return request.data[0] == SCRIPT_PIPELINE ? run_pipeline(&execution, request)
                                               : run_transaction(&execution, request);
 }

@@ -86,6 +86,7 @@ int kvapp_node_change_options(struct kvapp_node *node, const struct kvapp_node_o
     node->options.command_time_limit_ms = options->command_time_limit_ms;
     node->options.redis_writes = options->redis_writes;
     node->options.redis_mode = options->redis_mode;
+    node->options.script_time_limit_ms = options->script_time_limit_ms;
     node->options.redis_role = options->redis_role;
     node->options.slowlog_us = options->slowlog_us;
     node->options.slowlog_entries = options->slowlog_entries;

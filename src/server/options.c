@@ -61,6 +61,7 @@ void kvapp_node_options_init(struct kvapp_node_options *ret_options)
         .log_level = KVAPP_LOG_INFO,
         .slowlog_us = 10 * 1000,
         .clients_max = 10000,
+        .script_time_limit_ms = 5000,
         .slowlog_entries = 128,
         .tracking_keys = 1000 * 1000,
         .etcd_progress_interval_ms = 10 * 60 * 1000,

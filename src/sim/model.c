@@ -498,7 +498,7 @@ static struct model_reply batch(struct model *model, uint64_t index, const struc
         buf_put_sized(&model->replies, buf_slice(&bytes));
         buf_done(&bytes);
     }
-    if (batch->session == 0) {
+    if (batch->session == 0 && batch->budget.replies != REPLIES_DISCARDED) {
         all.data = buf_slice(&model->replies);
     }
     return all;

@@ -9,7 +9,7 @@
  * The flags are 1: is_traced, and 2: takes_stream. They are left out if both are unset.
  *
  * Data of more than REPLY_SIZE_MAX bytes come in several responses. Each but the last has exactly
- * that many bytes, and the status KV_ERR_REPLY_TOO_LARGE.
+ * that many bytes, and the status KV_ERR_REPLY_TOO_LARGE. A response with tag 0 is a keepalive.
  *
  * With the single byte FORWARD_REPLICAS in place of a command, the follower asks which entries the
  * leader's followers have. The reply has the last index of each as its data, in any order.

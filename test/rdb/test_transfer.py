@@ -343,7 +343,7 @@ def a_large_value_survives_its_leader_and_is_named_if_it_cannot_be_deleted(env):
 def libraries_that_are_refused_are_named_and_the_rest_is_imported(env):
     cluster = env.cluster(size=1)
     file = BEGIN + b"".join([
-        library_of(b"long", b"a", b"-" * 140000), library_of(b"huge", b"b", b"-" * 2000000),
+        library_of(b"long", b"a", b"-" * 1030000), library_of(b"huge", b"b", b"-" * 2000000),
         library_of(b"wrong", b"c", b"("), library_of(b"good", b"d"), library_of(b"twin", b"d"),
     ]) + strings(0, 3) + END
     done = transfer(env, cluster, "import", "-", stdin=file)

@@ -10,6 +10,7 @@ import resp
 from tap import case, expect, expect_equal, run, wait_until
 
 GET = "return redis.call('GET', KEYS[1])"
+SHORT_LIMIT = ["--script-time-limit", "500"]
 
 
 def expect_error(answer, code):
@@ -164,7 +165,7 @@ def a_script_can_pass_as_many_values_as_in_redis(env):
 @case(timeout=60)
 def pipelined_scripts_are_answered_in_order(env):
     """Many share a log entry; one that is stopped does not harm the others."""
-    cluster = env.cluster()
+    cluster = env.cluster(arguments=SHORT_LIMIT)
     cluster.wait_leader()
     add = ["EVAL", ADD, 1, "n"]
     requests = [*[add] * 100, ["EVAL", "while true do end", 0], add, ["INCR", "n"], ["PING"], add]
@@ -180,7 +181,7 @@ def pipelined_scripts_are_answered_in_order(env):
 @case(timeout=60)
 def other_clients_are_served_while_a_script_runs(env):
     """The server stops the script at its limit. Until then it goes on with everything else."""
-    cluster = env.cluster()
+    cluster = env.cluster(arguments=SHORT_LIMIT)
     leader = cluster.wait_leader()
     with resp.Connection(leader.client_address) as slow, \
             resp.Connection(leader.client_address) as other:
@@ -224,7 +225,7 @@ def transact(connection, *requests):
 
 @case(timeout=60)
 def a_transaction_whose_script_is_stopped_does_nothing(env):
-    address = env.cluster(size=1).wait_leader().client_address
+    address = env.cluster(size=1, arguments=SHORT_LIMIT).wait_leader().client_address
     with resp.Connection(address) as slow, resp.Connection(address) as other:
         for is_killed, reason in (True, b"Script killed by user"), (False, b"took more than"):
             slow.send(b"".join(resp.encode(*words) for words in (

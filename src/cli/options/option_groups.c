@@ -14,7 +14,7 @@ static const struct {
      "client-timeout command-time-limit reads network-threads io"},
     {"Security", "tls* requirepass audit* enable-debug-command"},
     {"Memory and cache", "memory-* maxmemory-* lfu-*"},
-    {"Redis clients", "redis-* repl* notify-* changes-* tracking-*"},
+    {"Redis clients", "redis-* script-* repl* notify-* changes-* tracking-*"},
     {"etcd clients", "etcd-*"},
     {"Web page, monitoring and logs", "http-* log-* slowlog-* latency-* verbose probe watchdog"},
     {"Storage", "segment-* snapshot-* cache-size"},

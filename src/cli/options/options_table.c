@@ -288,6 +288,18 @@ const struct option option_table[OPTION_COUNT] = {
                 "--reads lease. stale: any server, immediately, possibly with an old value. "
                 "default: the server's --reads mode.",
         },
+    [OPTION_SCRIPT_TIME_LIMIT] =
+        {
+            OF_SERVER(OPTION_MS),
+            NAMES(SCRIPT_TIME_LIMIT, "script-time-limit", "MS"),
+            FIELD(script_time_limit_ms),
+            .at_run_time = true,
+            .max = MS_MAX,
+            .initial = "5000",
+            .help = "A script, a function or a transaction that calls one is stopped without any "
+                    "effect after this much CPU time. Other writes wait meanwhile. The leader's "
+                    "value applies. 0: no limit.",
+        },
     [OPTION_REDIS_WRITES] =
         {
             OF_SERVER(OPTION_ENUM),

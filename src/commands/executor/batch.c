@@ -23,6 +23,7 @@
  */
 #include "base/amounts.h"
 #include "base/limits.h"
+#include "base/prefault.h"
 #include "commands/executor/continuation.h"
 #include "commands/executor/fork_notes.h"
 #include "commands/large/uploads.h"
@@ -56,6 +57,7 @@ void executor_one(struct store *store, const struct command *command, struct rep
 void batch_add_reply(struct buf *replies, const struct reply *reply)
 {
     buf_put_u32(replies, (uint32_t)(BATCH_EMPTY_REPLY_SIZE - 4 + reply->data.size));
+    buf_prefault(replies, reply->data.size);
     reply_encode(reply, replies);
 }
 

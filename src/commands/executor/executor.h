@@ -81,6 +81,13 @@ static inline bool executor_has_work_limit(const struct store *store)
     return store->budget.work_max != 0;
 }
 
+/* Whether the entry follows the rules of LEVEL_BUDGETS. A fork follows those of the entry with its
+ * effects, which has a budget only from LEVEL_WORK on. */
+static inline bool executor_logs_budget(const struct store *store)
+{
+    return store->notes == NULL ? executor_has_budget(store) : executor_has_work_limit(store);
+}
+
 /* Whether the reply says that the memory budget was exceeded. */
 static inline bool reply_lacks_memory(const struct reply *reply)
 {

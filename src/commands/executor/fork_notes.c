@@ -2,12 +2,13 @@
  * A fork executes commands as a batch does, and notes those that changed something. When its notes
  * are applied as batches, each command must find what it found here, and must not be rejected for
  * sharing a batch with others. So a new batch begins where a command would not fit into the last
- * one: its bytes, its reply, or its work.
+ * one: its bytes, its reply, or its work. The last two only matter below LEVEL_WORK.
  */
 #include "commands/executor/fork_notes.h"
 
 #include "base/limits.h"
 #include "base/memory.h"
+#include "base/prefault.h"
 #include "commands/command_row.h"
 #include "commands/reply_value.h"
 
@@ -24,6 +25,13 @@ void fork_notes_free(struct fork_notes *notes)
     if (notes != NULL) {
         buf_done(&notes->batches);
         free(notes);
+    }
+}
+
+void fork_note_limit(const struct store *store, int status)
+{
+    if (store->notes != NULL && store->notes->refusal.status == 0) {
+        store->notes->refusal.status = status;
     }
 }
 
@@ -51,6 +59,7 @@ void fork_note_change(struct store *store, const struct fork_mark *before, struc
         notes->replies_size = 0;
         buf_put_u32(&notes->batches, 0);
     }
+    buf_prefault(&notes->batches, command.size);
     buf_append_slice(&notes->batches, command);
     put_u32(notes->batches.data + notes->at,
             (uint32_t)(notes->batches.size - notes->at - sizeof(uint32_t)));

@@ -10,11 +10,11 @@
 
 struct fork_notes {
     bool is_for_script; /* A script calls the present command, so it cannot wait. */
-    size_t read_room;   /* bytes of the reply to a script's read; 0: LOCAL_REPLY_SIZE_MAX */
+    size_t room; /* bytes of the replies to one request, with what a script gets of its loans */
     struct buf batches; /* what kv_fork_effects returns */
     uint64_t all_count;
     bool may_be_cut;      /* A noted command may have done less because its reply was full. */
-    struct reply refusal; /* of the write that has exceeded the memory budget; status 0: none has */
+    struct reply refusal; /* of the command that has exceeded a limit; status 0: none has */
     /* the last batch */
     size_t at; /* where it begins, with its size */
     uint32_t count;
@@ -53,6 +53,9 @@ static inline void fork_note(struct store *store, const struct fork_mark *before
  * reply's size does not show that: the element that was left out may be much larger than the rest.
  */
 void fork_note_cut(const struct store *store);
+
+/* Notes that the present command exceeds a limit that Redis does not have: kv_fork_refusal. */
+void fork_note_limit(const struct store *store, int status);
 
 void fork_notes_free(struct fork_notes *notes); /* takes NULL */
 

@@ -195,8 +195,7 @@ bool can_lend_elements(const struct store *store, uint64_t size)
         (store->row != NULL && row_delivers_entries(store->row))) {
         return store->elements_may_lend;
     }
-    return store->lent_size + size <=
-           (notes->read_room != 0 ? notes->read_room : LOCAL_REPLY_SIZE_MAX);
+    return store->lent_size + size <= notes->room;
 }
 
 size_t room_for_large(const struct store *store, uint64_t size)

@@ -43,7 +43,7 @@ bool row_delivers_entries(const struct command_row *row)
 
 uint64_t one_more_delivery(const struct store *store, uint64_t deliveries)
 {
-    const bool saturates = executor_has_budget(store) && store->notes == NULL;
+    const bool saturates = executor_logs_budget(store);
     return deliveries + (deliveries != INT64_MAX || !saturates);
 }
 

@@ -186,15 +186,12 @@ static void store_large(struct store *store, const struct sources *sources,
     string_value_store(&store->map, &place, destination, &result, 0);
 }
 
-/* Entries without a budget and forks without a work limit count gaps like stored bytes, although
- * BITOP skips them. */
+/* Entries without a budget count gaps like stored bytes, although BITOP skips them. */
 static uint64_t bitop_work(const struct store *store, const struct sources *sources)
 {
     uint64_t size = sources->size;
     uint64_t gaps_work = 0;
-    const bool skips_gaps =
-        executor_has_work_limit(store) || (executor_has_budget(store) && store->notes == NULL);
-    if (skips_gaps && sources->operation != BITS_NOT) {
+    if (executor_logs_budget(store) && sources->operation != BITS_NOT) {
         uint64_t stored = 0;
         for (size_t i = 0; i < sources->count; i++) {
             stored += string_read_size(&sources->strings[i], sources->strings[i].size);

@@ -32,7 +32,8 @@ static bool cache_script(struct front *front, struct slice text,
         if (!script_check(&front->redis->compiler, text, writer)) {
             return false;
         }
-        script_cache_add(cache, text, ret_digest);
+        script_cache_add(cache, text, ret_digest,
+                         memory_limit_share(front->limit, SCRIPT_CACHE_SIZE_MAX));
     }
     return true;
 }

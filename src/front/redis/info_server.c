@@ -144,7 +144,7 @@ void info_memory(struct front *front, struct buf *out)
     buf_print(out,
               "number_of_cached_scripts:%zu\r\nnumber_of_functions:%" PRIu64
               "\r\nnumber_of_libraries:%" PRIu64 "\r\nmem_allocator:libc\r\n",
-              front->redis->script_cache.count,
+              front->redis->script_cache.texts.table.count,
               kv_database_counts(view_keys(front->node), FUNCTIONS_DATABASE).stored,
               kv_database_counts(view_keys(front->node), LIBRARIES_DATABASE).stored);
 }

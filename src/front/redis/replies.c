@@ -107,6 +107,19 @@ static void put_local(struct writing *writing, const struct redis_request *reque
     resp_decoder_done(&decoder);
 }
 
+/* On the leader, a large reply is moved from `prepared`, because a copy would delay heartbeats. */
+static void put_script_reply(struct buf *prepared, struct slice reply, struct buf *out)
+{
+    if (reply.size > REPLY_SIZE_MAX && out->size == 0 && prepared != NULL &&
+        prepared->data == reply.data) {
+        buf_done(out);
+        *out = *prepared;
+        *prepared = (struct buf){0};
+    } else {
+        buf_append_slice(out, reply);
+    }
+}
+
 /* Writes any reply except that to EXEC. */
 static void put_reply(struct writing *writing, const struct redis_request *request,
                       const struct resp_writer *writer)
@@ -138,7 +151,7 @@ static void put_reply(struct writing *writing, const struct redis_request *reque
     } else if (request->kind == REPLY_SCRIPT) {
         const struct reply reply = store_replies_next(&writing->replies);
         if (reply.status == 0) {
-            buf_append_slice(writer->out, reply.data);
+            put_script_reply(writing->answered.request->prepared, reply.data, writer->out);
         } else {
             redis_error_of_command(reply.status, writer);
         }

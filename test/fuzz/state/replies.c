@@ -95,7 +95,8 @@ static bool exceeds_budget(const struct reply *reply)
 static bool has_replies(const struct command *command, const struct reply *reply)
 {
     return command->commands.size > 0 && command->session == 0 && reply->status == 0 &&
-           !reply->is_continued && (command->options & OPTION_CONTINUED) == 0;
+           !reply->is_continued && (command->options & OPTION_CONTINUED) == 0 &&
+           command->budget.replies != REPLIES_DISCARDED;
 }
 
 bool check_reply(struct run *run, const struct command *command, const struct reply *reply,

@@ -1,6 +1,7 @@
 /*
  * Executes requests on a fork as a script does, and logs the fork's effects. Afterwards the store
- * must have the keys that the script has seen.
+ * must have the keys that the script has seen. A command that exceeds a limit must refuse the whole
+ * script.
  */
 #include "state.h"
 
@@ -96,11 +97,12 @@ static bool fits_series(struct slice effects)
     return fits;
 }
 
-static void log_series(struct run *run, struct slice effects)
+static void log_series(struct run *run, const struct entry_budget *budget, struct slice effects)
 {
     struct reader batches = reader_of(effects);
     for (size_t count = 0; batches.left > 0; count++) {
         struct command batch = {.operation = OPERATION_BATCH, .commands = reader_sized(&batches)};
+        batch.budget = *budget;
         batch.options =
             (batches.left > 0 ? OPTION_CONTINUED : 0) | (count > 0 ? OPTION_CONTINUES : 0);
         CHECK(apply_effects(run, &batch).status == 0);
@@ -111,7 +113,7 @@ static void log_series(struct run *run, struct slice effects)
 }
 
 /* Returns false if the effects are too large. */
-static bool log_joined(struct run *run, struct slice effects)
+static bool log_joined(struct run *run, const struct entry_budget *budget, struct slice effects)
 {
     struct buf bytes = {0};
     uint32_t count = 0;
@@ -126,7 +128,10 @@ static bool log_joined(struct run *run, struct slice effects)
         upload.has_effects = run->level >= LEVEL_BUDGETS;
         buf_clear(&bytes);
         upload_encode_join(&upload, count, run->level, &bytes);
-        CHECK(apply_bytes(run, buf_slice(&bytes)).status == 0);
+        struct command join;
+        CHECK(command_decode(buf_slice(&bytes), &join) == 0);
+        join.budget = *budget;
+        CHECK(apply_effects(run, &join).status == 0);
         run_reached(run, EVENT_SCRIPT_JOINED);
     }
     buf_done(&bytes);
@@ -137,15 +142,34 @@ static bool log_joined(struct run *run, struct slice effects)
 static bool log_effects(struct run *run, const struct kv *fork)
 {
     const struct slice effects = kv_fork_effects(fork);
+    const struct entry_budget budget = kv_fork_effects_budget(fork);
     if (fits_series(effects)) {
-        log_series(run, effects);
+        log_series(run, &budget, effects);
         return effects.size > 0;
     }
     return (run->level >= LEVEL_BUDGETS || !kv_fork_effects_need_room(fork)) &&
-           log_joined(run, effects);
+           log_joined(run, &budget, effects);
 }
 
 /* ---- a script ---- */
+
+static bool is_limit(const struct reply *reply)
+{
+    return reply->status == KV_ERR_REPLY_TOO_LARGE || reply->status == KV_ERR_TOO_MUCH_WORK ||
+           reply->status == KV_ERR_KEY_TOO_LARGE || reply_lacks_memory(reply);
+}
+
+/* Otherwise a later command could delete what a limit has kept this one from returning. */
+static void check_all_or_nothing(const struct kv *fork, const struct reply *batch)
+{
+    bool has_hit_limit = is_limit(batch);
+    for (struct reader replies = reader_of(batch->data); replies.left > 0;) {
+        struct reply reply;
+        CHECK(reply_decode(reader_sized(&replies), &reply) == 0);
+        has_hit_limit = has_hit_limit || is_limit(&reply);
+    }
+    CHECK(!has_hit_limit || kv_fork_refusal(fork) != NULL);
+}
 
 /* Returns the size of the reply. */
 static size_t call(struct run *run, struct kv *fork, enum origin origin)
@@ -156,9 +180,12 @@ static size_t call(struct run *run, struct kv *fork, enum origin origin)
     if (batch.count > 0) {
         const struct command command = batch_command(&batch, 0);
         const uint64_t before = map_digest(kv_map(fork));
+        kv_fork_limit_replies(fork, generate_one_in(&run->generator, 8) ? REPLY_SIZE_MAX
+                                                                        : LOCAL_REPLY_SIZE_MAX);
         kv_fork_execute(fork, command.commands, origin == FROM_SCRIPT, &reply);
         const bool may_change = check_reply(run, &command, &reply, LOCAL_REPLY_SIZE_MAX);
         CHECK(may_change || kv_fork_refusal(fork) != NULL || map_digest(kv_map(fork)) == before);
+        check_all_or_nothing(fork, &reply);
         batch_render(run, &batch, &command, &reply);
     }
     batch_done(&batch);
@@ -183,7 +210,9 @@ static size_t run_script(struct run *run, struct kv *fork)
 void step_script(struct run *run)
 {
     const uint64_t digest = kv_digest(run->leader);
-    const struct entry_budget budget = choose_budget(run);
+    struct entry_budget budget = choose_budget(run);
+    budget.work_max = run->level >= LEVEL_WORK ? WORK_TRANSACTION_MAX * WORK_SINGLE_FACTOR : 0;
+    budget.replies = REPLIES_BOUNDED;
     struct kv *fork = kv_fork(run->leader);
     kv_fork_limit(fork, &budget);
     kv_fork_begin(fork, run->time_ms);

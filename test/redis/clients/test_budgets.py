@@ -207,7 +207,7 @@ def a_script_with_large_writes_delivers_only_the_entries_that_it_saw(env: Enviro
         one.pipeline([["XADD", "jobs", "*", "job", b"j" * 100_000]] * 60)
         one.ask("XGROUP", "CREATE", "jobs", "g", 0)
         seen = one.ask("EVAL", script, 0)
-        expect(0 < seen < 60, "the reply has room for only some entries", seen)
+        expect_equal(seen, 60, "entries in a reply that exceeds a frame")
         expect_equal(one.ask("XPENDING", "jobs", "g")[0], seen, "pending entries")
 
 

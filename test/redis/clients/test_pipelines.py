@@ -49,7 +49,7 @@ def commands_scripts_and_transactions_in_turn_share_entries(env):
 
 @case(timeout=60)
 def a_request_that_fails_does_not_harm_its_neighbours(env):
-    cluster = env.cluster()
+    cluster = env.cluster(arguments=["--script-time-limit", "500"])
     cluster.wait_leader()
     script = ("EVAL", ADD, 1, "n")
     with resp.Connection(cluster.followers()[0].client_address) as connection:

@@ -112,16 +112,16 @@ static void a_library_cannot_do_much_while_it_is_loaded(void **state)
 {
     static const char *const cases[][2] = {
         {"while true do end", "-ERR Error registering functions: ERR FUNCTION LOAD timeout\r\n"},
-        {"local s = 'x' for i = 1, 22 do s = s .. s end"
+        {"local s = 'x' for i = 1, 23 do s = s .. s end"
          " redis.register_function('f', function() return s end)",
-         "-ERR Error registering functions: ERR the library takes more than 4 MiB of memory\r\n"},
+         "-ERR Error registering functions: ERR the library takes more than 8 MiB of memory\r\n"},
         {"redis.call('get', 'a')", "-ERR Error registering functions: ERR user_function:2: Script "
                                    "attempted to access nonexistent global variable 'call'\r\n"},
         {"local s = '' for i = 1, 2000 do s = s .. 'item ' .. i end"
          " server.register_function('f', function() return server.call('echo', s) end)",
          ""},
         {"return 1", "-ERR No functions registered\r\n"},
-        {"local s = ('x') for i = 1, 17 do s = s .. s end for i = 1, 3 do "
+        {"local s = ('x') for i = 1, 19 do s = s .. s end for i = 1, 3 do "
          "redis.register_function{function_name='f' .. i, callback=redis.log, description=s} end",
          "-ERR Error registering functions: ERR the descriptions of the functions are too long"
          "\r\n"},

@@ -12,6 +12,7 @@ struct world {
     struct driver driver;
     struct script_state state; /* shared by the scripts of one batch */
     bool in_round;
+    bool is_upgraded; /* to LEVEL_WORK */
     struct lua_interpreter interpreter;
     struct buf changes; /* the commands that the scripts log, each with its size */
     struct buf answer;
@@ -42,6 +43,12 @@ static void begin_round(struct world *world)
     script_state_begin(&world->state, all_rows(), world->driver.kv, world->driver.time_ms);
     buf_clear(&world->changes);
     world->in_round = true;
+    world->state.time.limit_ms = 50;
+    if (world->is_upgraded) {
+        world->state.level = LEVEL_WORK;
+        kv_fork_limit(world->state.kv,
+                      &(struct entry_budget){.weight_max = UINT32_MAX, .work_max = UINT32_MAX});
+    }
 }
 
 static void end_round(struct world *world)
@@ -485,7 +492,7 @@ static void an_endless_script_is_stopped_and_changes_nothing(void **state)
         "while true do redis.call('incr', 'a') end",
         "local t = {} t[1] = t return t",
         "local t = {} for i = 1, 40 do t = {t, t} end return t",
-        "return string.rep('x', 70000000)",
+        "return string.rep('x', 700000000)",
         "return setmetatable({}, {__index = function() while true do end end})['x']",
         "local s = ('x'):rep(1000000) for i = 1, 1024 do redis.call('set', i, s) end",
         "local s = ('x'):rep(4000000) while true do redis.sha1hex(s) end",
@@ -503,7 +510,7 @@ static void an_endless_script_is_stopped_and_changes_nothing(void **state)
         "[256] = 1, [512] = 1, [1024] = 1, [2048] = 1, [4096] = 1, [8192] = 1, [16384] = 1,"
         "[32768] = 1, [65536] = 1, [131072] = 1, [262144] = 1, [524288] = 1, [1048576] = 1,"
         "[2097152] = 1, [4194304] = 1, [8388608] = 1, [16777216] = 1, [33554432] = 1}"
-        " table.foreachi(t, redis.log)",
+        " table.foreachi(t, math.randomseed)",
     };
     struct world *world = *state;
     for (size_t i = 0; i < sizeof programs / sizeof programs[0]; i++) {
@@ -533,6 +540,7 @@ static void memory_that_a_script_no_longer_uses_does_not_count(void **state)
     };
     struct world *world = *state;
     world->interpreter.steps_max = 50 * 1000 * 1000;
+    world->interpreter.memory_max = 128 * 1024 * 1024;
     (void)eval(world, "for i = 0, 4 do redis.call('set', 'v' .. i, ('x'):rep(1e6) .. i) end", "0");
     for (size_t i = 0; i < sizeof programs / sizeof programs[0]; i++) {
         char program[256];
@@ -553,7 +561,10 @@ static void a_script_that_holds_too_much_is_stopped(void **state)
     struct world *world = *state;
     world->interpreter.steps_max = 50 * 1000 * 1000;
     for (size_t i = 0; i < sizeof programs / sizeof programs[0]; i++) {
-        assert_non_null(strstr(eval(world, programs[i], "0"), "held more than 64 MiB"));
+        world->interpreter.memory_max = 128 * 1024 * 1024;
+        assert_non_null(strstr(eval(world, programs[i], "0"), "more than the 128 MiB of memory"));
+        world->interpreter.memory_max = 1024 * 1024 * 1024;
+        assert_string_equal(eval(world, programs[i], "0"), "$-1\r\n");
     }
 }
 
@@ -585,11 +596,86 @@ static void replies_may_be_as_large_as_outside_of_scripts(void **state)
                              " for i = 1, 50 do own[i] = all[i] .. 'y' end return #own",
                              "0"),
                         ":50\r\n");
-    assert_non_null(
-        strstr(eval(world, "return #redis.call('lrange', 'l', 0, -1)", "0"), "too large"));
-    /* Servers that apply a write have no room for such a reply. */
-    assert_non_null(strstr(eval(world, "return #redis.call('lpop', 'l', 10)", "0"), "too large"));
-    assert_string_equal(eval(world, "return redis.call('llen', 'l')", "0"), ":70\r\n");
+    assert_string_equal(eval(world, "return #redis.call('lrange', 'l', 0, -1)", "0"), ":70\r\n");
+    /* Released servers that apply a write have no room for such a reply. */
+    assert_non_null(strstr(eval(world, "redis.pcall('lpop', 'l', 10) redis.call('del', 'l')", "0"),
+                           "too large"));
+    world->is_upgraded = true;
+    assert_string_equal(eval(world, "return #redis.call('lpop', 'l', 69)", "0"), ":69\r\n");
+    assert_string_equal(eval(world, "return redis.call('llen', 'l')", "0"), ":1\r\n");
+}
+
+static void a_script_cannot_catch_a_limit(void **state)
+{
+    static const char *const calls[] = {
+        "'get', ('k'):rep(1e5)",
+        "'keys', ('k'):rep(1e6)",
+        "'sort', 's', 'store', ('k'):rep(1e5)",
+        "'srandmember', 's', -2e9",
+        "'lcs', 'text', 'text'",
+    };
+    struct world *world = *state;
+    (void)eval(world, "redis.call('sadd', 's', 1) redis.call('setrange', 'text', 1e6, 1)", "0");
+    for (size_t i = 0; i < 2 * (sizeof calls / sizeof calls[0]); i++) {
+        char program[256];
+        (void)snprintf(program, sizeof program,
+                       "redis.call('set', 'a', 1) pcall(redis.pcall, %s) return 1", calls[i / 2]);
+        world->is_upgraded = i % 2 == 1;
+        assert_non_null(strstr(eval(world, program, "0"), "its changes were discarded"));
+        assert_int_equal(get(&world->driver, "a").status, KV_ERR_NOT_FOUND);
+    }
+    /* Redis has this limit too. */
+    assert_string_equal(eval(world, "redis.pcall('setrange', 'b', 2^29, 1) return 1", "0"),
+                        ":1\r\n");
+}
+
+static void large_tables_keep_their_fields_while_they_grow(void **state)
+{
+    static const char program[] =
+        "local t, n = {}, 0 for i = 1, 4e5 do t[-i] = i"
+        " if i % 4 == 0 then t[1 - i] = nil end end collectgarbage()"
+        " for k, v in pairs(t) do assert(v == -k and t[k] == v) t[k], n = 0, n + 1 end return n";
+    struct world *world = *state;
+    world->interpreter.steps_max = 0;
+    assert_string_equal(eval(world, program, "0"), ":300000\r\n");
+}
+
+static unsigned pause_count;
+
+static void count_pause(struct pauser *pauser)
+{
+    pause_count++;
+    pausing.budget = pauser->budget;
+}
+
+static unsigned pauses_of(struct world *world, const char *statement)
+{
+    char program[256];
+    struct pauser pauser = {.pause = count_pause, .budget = 100 * 1000, .allocations = INT64_MAX};
+    (void)snprintf(
+        program, sizeof program,
+        "local t, o, s = {}, {}, ('1,'):rep(1e6) for i = 1, 2e4 do t[i], o[i] = -i, {} end %s",
+        statement);
+    pause_count = 0;
+    pause_begin(&pauser);
+    assert_string_equal(eval(world, program, "0"), "$-1\r\n");
+    pause_end();
+    return pause_count;
+}
+
+static void library_functions_pause(void **state)
+{
+    static const char *const statements[] = {
+        "table.sort(t)", "table.concat(t)", "table.insert(t, 1, 0)", "table.remove(t, 1)",
+        "table.maxn(t)", "cjson.encode(t)", "cmsgpack.pack(t)",      "redis.sha1hex(s)",
+        "s:upper()",     "s:rep(3)",        "collectgarbage()",
+    };
+    struct world *world = *state;
+    world->interpreter.steps_max = 50 * 1000 * 1000;
+    const unsigned of_setup = pauses_of(world, "");
+    for (size_t i = 0; i < sizeof statements / sizeof statements[0]; i++) {
+        assert_in_range(pauses_of(world, statements[i]), of_setup + 5, UINT32_MAX);
+    }
 }
 
 /* A processor clock that advances by 10 ms for each call. */
@@ -603,10 +689,12 @@ static uint64_t busy_us(void)
 static void a_script_is_stopped_after_its_processor_time(void **state)
 {
     struct world *world = *state;
-    static const char program[] = "redis.call('set', 'a', 1) for i = 1, 10000 do end return 1";
+    static const char program[] = "redis.call('set', 'a', 1) for i = 1, 4e6 do end return 1";
+    world->interpreter.steps_max = 0;
     assert_string_equal(eval(world, program, "0"), ":1\r\n");
     (void)eval(world, "redis.call('del', 'a')", "0");
     world->interpreter.busy_us = busy_us;
+    world->interpreter.steps_max = 1; /* With a clock, steps do not stop a script. */
     assert_string_equal(eval(world, "return #('x'):rep(1000000)", "0"), ":1000000\r\n");
     assert_non_null(strstr(eval(world, program, "0"), "its changes were discarded"));
     assert_int_equal(get(&world->driver, "a").status, KV_ERR_NOT_FOUND);
@@ -638,15 +726,17 @@ static void calls_that_would_crash_lua_are_errors(void **state)
         {"return unpack({}, 0, 2147483647)", "user_script:1: too many results to unpack"},
         {"return unpack({}, -2147483648, 2147483647)", "too many results to unpack"},
         {"return unpack({}, 1, 100000)", "too many results to unpack"},
-        {"return ('x'):find(('x?'):rep(200000))",
-         "user_script:1: a pattern can have at most 16384 bytes"},
-        {"return ('x'):match(('x?'):rep(200000))", "a pattern can have at most"},
-        {"return ('x'):gsub(('x?'):rep(200000), '')", "a pattern can have at most"},
-        {"return ('x'):gmatch(('x?'):rep(200000))()", "a pattern can have at most"},
+        {"return ('x'):rep(8193):find(('x?'):rep(200000))",
+         "a pattern can have at most 8192 repetitions"},
+        {"return ('x'):rep(8193):match(('x?'):rep(200000))", "a pattern can have at most"},
+        {"return ('x'):rep(8193):gsub(('x?'):rep(200000), '')", "a pattern can have at most"},
+        {"return ('x'):rep(8193):gmatch(('x?'):rep(200000))()", "a pattern can have at most"},
     };
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         assert_non_null(strstr(eval(*state, cases[i].program, "0"), cases[i].error));
     }
+    assert_string_equal(eval(*state, "return #('x'):rep(8192):match(('x?'):rep(2e5))", "0"),
+                        ":8192\r\n");
     assert_string_equal(eval(*state, "return bit.tohex(255, -2^31)", "0"), "$8\r\n000000FF\r\n");
     assert_string_equal(eval(*state, "return bit.tohex(255, 2^31)", "0"), "$8\r\n000000FF\r\n");
     assert_string_equal(eval(*state, "return {unpack({1, 2, 3}, 2)}", "0"), "*2\r\n:2\r\n:3\r\n");
@@ -715,11 +805,13 @@ static void incomplete_script_requests_are_malformed(void **state)
 
 static void a_script_has_a_maximum_size(void **state)
 {
+    struct world *world = *state;
+    world->interpreter.steps_max = 0;
     uint8_t *program = memory_new(1, SCRIPT_TEXT_MAX + 1);
     memset(program, ' ', SCRIPT_TEXT_MAX + 1);
     assert_string_equal(eval_with(*state, slice_of(program, SCRIPT_TEXT_MAX), "0"), "$-1\r\n");
     assert_non_null(strstr(eval_with(*state, slice_of(program, SCRIPT_TEXT_MAX + 1), "0"),
-                           "at most 131072 bytes"));
+                           "at most 2097152 bytes"));
     free(program);
 }
 
@@ -752,7 +844,7 @@ static void add_text(struct script_cache *scripts, struct slice program,
                      char ret_digest[SCRIPT_DIGEST_SIZE + 1])
 {
     script_digest(program, ret_digest);
-    script_cache_add(scripts, program, ret_digest);
+    script_cache_add(scripts, program, ret_digest, 0);
 }
 
 static void cached_scripts_are_found_by_their_digest(void **state)
@@ -783,18 +875,18 @@ static void the_least_recently_used_script_leaves_the_cache(void **state)
     struct slice found;
     add_text(&scripts, text("return 'first'"), first);
     add_text(&scripts, text("return 'second'"), second);
-    for (int i = 0; i < SCRIPT_CACHE_MAX - 1; i++) {
-        char program[32];
-        (void)snprintf(program, sizeof program, "return %d", i);
+    for (int i = 0; i < SCRIPT_CACHE_SIZE_MIN / 1000; i++) {
+        char program[1024];
+        (void)snprintf(program, sizeof program, "return %1000d", i);
         assert_true(script_cache_find(&scripts, text(first), &found));
         add_text(&scripts, text(program), other);
     }
-    assert_int_equal(scripts.count, SCRIPT_CACHE_MAX);
+    assert_in_range(scripts.texts.table.count, 7000, SCRIPT_CACHE_SIZE_MIN / 1000);
     assert_true(script_cache_find(&scripts, text(first), &found));
     assert_false(script_cache_find(&scripts, text(second), &found));
-    uint8_t *large = memory_new(1, SCRIPT_CACHE_SIZE_MAX);
-    add_text(&scripts, slice_of(large, SCRIPT_CACHE_SIZE_MAX), other);
-    assert_int_equal(scripts.count, 1);
+    uint8_t *large = memory_new(1, SCRIPT_CACHE_SIZE_MIN);
+    add_text(&scripts, slice_of(large, SCRIPT_CACHE_SIZE_MIN), other);
+    assert_int_equal(scripts.texts.table.count, 1);
     free(large);
     script_cache_clear(&scripts);
 }
@@ -820,6 +912,9 @@ int main(void)
         TEST(a_script_that_holds_too_much_is_stopped),
         TEST(similar_texts_take_no_longer_than_others),
         TEST(replies_may_be_as_large_as_outside_of_scripts),
+        TEST(a_script_cannot_catch_a_limit),
+        TEST(large_tables_keep_their_fields_while_they_grow),
+        TEST(library_functions_pause),
         TEST(a_script_is_stopped_after_its_processor_time),
         TEST(reading_large_values_counts_towards_the_limit),
         TEST(calls_that_would_crash_lua_are_errors),

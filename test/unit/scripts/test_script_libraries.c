@@ -15,7 +15,6 @@ static int begin(void **state)
 {
     struct world *world = memory_new(1, sizeof *world);
     world->kv = kv_new(&kv_options_default);
-    world->interpreter.steps_max = 1000 * 1000;
     *state = world;
     return 0;
 }
@@ -41,6 +40,7 @@ static const char *evaluate(struct world *world, const char *expression)
     buf_clear(&world->answer);
     script_state_begin(&state, all_rows(), world->kv, 1000);
     script_state_next(&state, 1);
+    script_time_begin(&state, NULL, 1000 * 1000);
     (void)lua_interpreter_run(&world->interpreter, &script, &state, &writer);
     script_state_done(&state);
     buf_put_u8(&world->answer, 0);

@@ -51,11 +51,12 @@ static const char random_calls[] =
 static void evaluate(struct slice program, struct buf *answer)
 {
     struct kv *kv = kv_new(&kv_options_default);
-    struct lua_interpreter interpreter = {.steps_max = 1000 * 1000};
+    struct lua_interpreter interpreter = {0};
     struct script_state state;
     const struct resp_writer writer = {.out = answer, .version = 2};
     script_state_begin(&state, all_rows(), kv, 1000);
     script_state_next(&state, 1);
+    script_time_begin(&state, NULL, 1000 * 1000);
     (void)lua_interpreter_run(&interpreter, &(struct lua_script){.text = program}, &state, &writer);
     script_state_done(&state);
     lua_interpreter_done(&interpreter);

@@ -1,0 +1,55 @@
+/* How a follower knows that the leader can take a forwarded request, or is still working on it. */
+#include "peers/forward.h"
+
+#include "node/node.h"
+#include "peers/peers.h"
+#include "wire/forward.h"
+
+/* Whether the leader has sent something lately. Otherwise this server may have been paused, and the
+ * leader may have closed its connections meanwhile, which this server notices in the next turn. */
+static bool is_heard(const struct kvapp_node *node, uint64_t leader)
+{
+    const struct inbound *inbound = inbound_of(node->peers, leader, PEER_MESSAGES);
+    return inbound != NULL && io_now_us(node->io) - inbound->received_us <
+                                  1000 * (uint64_t)node->config.timing.election_min_ms;
+}
+
+bool forward_has_way(struct kvapp_node *node)
+{
+    return node->core.leader != 0 && node->core.leader != node->config.id &&
+           peers_send_buffer(node->peers, node->core.leader) != NULL &&
+           is_heard(node, node->core.leader);
+}
+
+void forward_keep_alive(struct kvapp_node *node)
+{
+    enum { INTERVAL_MS = 1000 };
+    struct peers *peers = node->peers;
+    const uint64_t now_ms = shared_now_ms(&node->shared);
+    if (now_ms < peers->forwards.keepalive_ms) {
+        return;
+    }
+    peers->forwards.keepalive_ms = now_ms + INTERVAL_MS;
+    for (size_t i = 0; i < peers->outbound_count; i++) {
+        struct outbound *outbound = &peers->outbounds[i];
+        const bool is_delayed =
+            node->proposer.is_script_running || outbound->large_responses.size > 0;
+        if (is_delayed && outbound->id != 0 && outbound->state == OUTBOUND_UP &&
+            outbound->level >= LEVEL_WORK) {
+            const struct forward_response keepalive = {.tag = 0};
+            forward_response_encode(&keepalive, send_buffer_begin(&outbound->out));
+            send_buffer_end(&outbound->out);
+        }
+    }
+}
+
+void forward_extend(struct kvapp_node *node, uint64_t from, uint64_t deadline_ms)
+{
+    for (size_t i = 0; i < node->peers->forwards.capacity; i++) {
+        struct forwarded *forwarded = &node->peers->forwards.slots[i];
+        if (forwarded->tag != 0 && forwarded->to == from && !forwarded->is_given_up &&
+            forwarded->reply.size == 0 && forwarded->deadline_ms < deadline_ms) {
+            forwarded->deadline_ms = deadline_ms;
+        }
+    }
+}
