@@ -25,6 +25,7 @@ LOGS = "build-nightly"
 SIMULATOR_SHARE = 0.05  # for the real limits, and again for tiny ones
 FUZZ_SHARE = 0.1
 RACES_SHARE = 0.05
+SCALE_SHARE = 0.4  # at most; the step ends when it has run every command
 SOAK_SHARE = 0.02  # for each acceptance test that would otherwise run for an hour
 SOAK_S_MIN = 120
 SEEDS_PER_RUN = 10**6
@@ -36,7 +37,7 @@ RESOURCES = {
     "build-fuzz": r"fuzz_.*",
     "build-static": r"static|accept_(arm64|image|processors)",
     "build-kubernetes": r"accept_(etcd_)?kubernetes",
-    "npm and Maven": r"accept_(cache|etcd_clients|large_jobs|manual|queues)",
+    "npm and Maven": r"accept_(backlogs|cache|etcd_clients|large_jobs|manual|queues)",
 }
 UNITS_S = {"": 1, "s": 1, "m": 60, "h": 3600}
 
@@ -70,6 +71,7 @@ def steps(budget_s: int, seed: int) -> dict[str, str]:
         "simulator": "sim " + simulation,
         "simulator_tiny": "sim --tiny " + simulation,
         "mutations": "mutations",
+        "scale": "scale --budget %d" % share(SCALE_SHARE),
         "races": "races %d" % share(RACES_SHARE),
         **{name: "fuzz %d %s.c" % (share(FUZZ_SHARE / len(fuzzers)), name) for name in fuzzers},
         "coverage": "coverage",
