@@ -17,7 +17,7 @@
     X(OUT_OF_MEMORY, "a write that exceeds the memory budget")                                     \
     X(MUST_EVICT, "a write that would fit after evictions")                                        \
     X(UNDONE, "a transaction that is undone")                                                      \
-    X(SCRIPT_REFUSED, "a script that exceeds a limit")                                   \
+    X(SCRIPT_REFUSED, "a script that exceeds a limit")                                             \
     X(VALUE_TOO_LARGE, "a value that would grow too large")                                        \
     X(ENDED_EARLY, "a pipeline that ends early")                                                   \
     X(PAGE_FULL, "a page of keys that is continued")                                               \
