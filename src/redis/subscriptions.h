@@ -24,7 +24,8 @@
 #include "redis/pattern_index.h"
 #include "wire/pubsub.h"
 
-enum { CHANNEL_NAME_MAX = 64 * 1024 }; /* bytes of a name to which a client subscribes */
+/* Bytes of a name to which a client subscribes: the longest key after "__keyspace@15__:". */
+enum { CHANNEL_NAME_MAX = 64 * 1024 + 16 };
 
 /* A place in the list of changes: a channel, or the cursor of a server. */
 struct change {

@@ -416,11 +416,11 @@ def a_client_can_have_many_subscriptions_and_long_names(env):
         for begin in range(0, 100000, 10000):
             client.send(resp.encode("SUBSCRIBE", *range(begin, begin + 10000)))
             expect_equal([client.receive()[2] for _ in range(10000)][-1], begin + 10000, "number")
-        name = b"x" * 65536
+        name = b"__keyspace@15__:" + b"x" * 65536
         expect_equal(client.ask("SUBSCRIBE", name)[2], 100001, "the longest name")
         expect_equal(resp.ask(server.client_address, "PUBLISH", name, "text"), 1, "receivers")
         expect(client.receive() == [b"message", name, b"text"], "its message")
-        expect(b"at most 65536 bytes" in client.ask("SUBSCRIBE", name + b"x"), "a longer name")
+        expect(b"at most 65552 bytes" in client.ask("SUBSCRIBE", name + b"x"), "a longer name")
         client.send(resp.encode("UNSUBSCRIBE"))
         expect_equal([client.receive()[2] for _ in range(100001)][-1], 0, "number")
         expect_equal(client.ask("SUBSCRIBE", "more"), [b"subscribe", b"more", 1], "again")
