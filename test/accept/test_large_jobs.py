@@ -98,9 +98,9 @@ def celery_takes_large_arguments_results_and_chords(env: Environment) -> None:
 
 
 @case(timeout=400)
-def celerys_default_chord_takes_parts_below_1_mib(env: Environment) -> None:
-    """It collects their results as members of a sorted set, which may have 1 MiB."""
-    check_celery(env, "zset", SIZES[:1])
+def celerys_default_chord_takes_large_parts(env: Environment) -> None:
+    """It collects their results as members of a sorted set."""
+    check_celery(env, "zset", SIZES)
 
 
 @case(timeout=400)
