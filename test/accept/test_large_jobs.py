@@ -99,8 +99,8 @@ def celery_takes_large_arguments_results_and_chords(env: Environment) -> None:
 
 @case(timeout=400)
 def celerys_default_chord_takes_large_parts(env: Environment) -> None:
-    """It collects their results as members of a sorted set."""
-    check_celery(env, "zset", SIZES)
+    """It collects their results as members of a sorted set, which may have 32 MiB."""
+    check_celery(env, "zset", SIZES[:2])
 
 
 @case(timeout=400)

@@ -66,13 +66,14 @@ bool __wrap_redis_translate(const struct command_row *row, const struct resp_req
     return __real_redis_translate(row, request, context, writer, commands, notes, ret_form);
 }
 
-void __wrap_redis_render(const struct reply_form *form, struct store_replies *replies,
-                         const struct rendering_context *context, const struct resp_writer *writer)
+int __wrap_redis_render(const struct reply_form *form, struct store_replies *replies,
+                        const struct rendering_context *context, const struct resp_writer *writer)
 {
     const size_t before = writer->out->size;
-    __real_redis_render(form, replies, context, writer);
+    const int status = __real_redis_render(form, replies, context, writer);
     if (writer->out->size > before) {
         set_off(slice_of(writer->out->data + before, writer->out->size - before), "render");
     }
+    return status;
 }
 /* NOLINTEND(bugprone-reserved-identifier) */
