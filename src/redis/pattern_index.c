@@ -120,12 +120,15 @@ void pattern_index_remove(struct pattern_index *index, struct indexed_pattern *p
 
 /* ---- searching ---- */
 
-static bool matches(const struct indexed_pattern *pattern, struct slice text)
+static bool matches(struct pattern_index *index, const struct indexed_pattern *pattern,
+                    struct slice text)
 {
+    enum { CELLS_PER_TRY = 16 * 1024 }; /* Matching takes pattern size times text size. */
     const size_t size = pattern->prefix_size;
     if (!slice_has_prefix(text, slice_of(pattern->text.data, size))) {
         return false;
     }
+    index->tried += (pattern->text.size - size) * text.size / CELLS_PER_TRY;
     /* Most patterns end with their only star. */
     return (pattern->text.size == size + 1 && pattern->text.data[size] == '*') ||
            glob_matches(pattern->text, text);
@@ -140,7 +143,7 @@ static void try_anchor(struct pattern_index *index, struct anchor *anchor, struc
     index->tried += anchor->count;
     for (const struct list *at = anchor->patterns.next; at != &anchor->patterns; at = at->next) {
         const struct indexed_pattern *pattern = CONTAINER_OF(at, struct indexed_pattern, link);
-        if (matches(pattern, text)) {
+        if (matches(index, pattern, text)) {
             buf_append(&index->matches, &pattern->match, sizeof pattern->match);
         }
     }

@@ -6,6 +6,8 @@
 #include "base/pause.h"
 #include "scripts/lua_layout.h"
 
+#include <string.h>
+
 enum { LARGE_SIZE_LOG = 17, WORK_PER_FIELD = 200 };
 
 extern const struct tagged_value missing_value __asm__("luaO_nilobject_");
@@ -50,10 +52,19 @@ static void rehash(lua_State *lua, struct table *table)
     larger->fields = old.fields;
 }
 
+/* Only Lua's own rehash moves such keys to the array part, where pairs() returns them in order. */
+static bool may_be_array_index(const struct tagged_value *key)
+{
+    enum { ARRAY_SIZE_MAX = 1 << 26 };
+    double number;
+    memcpy(&number, &key->content, sizeof number);
+    return key->type == LUA_TNUMBER && number >= 1 && number <= ARRAY_SIZE_MAX;
+}
+
 struct tagged_value *hook_assign(lua_State *lua, struct table *table,
                                  const struct tagged_value *key)
 {
-    if (table->size_log >= LARGE_SIZE_LOG && is_full(table) &&
+    if (table->size_log >= LARGE_SIZE_LOG && !may_be_array_index(key) && is_full(table) &&
         table_get(table, key) == &missing_value) {
         rehash(lua, table);
     }

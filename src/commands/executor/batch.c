@@ -206,7 +206,7 @@ static inline void execute(const struct run *run, const struct command *command,
     }
     const struct fork_mark before = fork_mark(store);
     executor_one(store, command, reply);
-    fork_note(store, &before, bytes, reply);
+    fork_note(store, &before, command, bytes, reply);
 }
 
 /* Executes commands until one ends the batch or needs a continuation, and returns its reply. That
@@ -223,7 +223,9 @@ static struct reply execute_all(struct run *run)
         struct reply one = {0};
         execute(run, &command, bytes, &one);
         if (one.status != 0) {
-            if ((run->may_end_early && reply_exceeds_limit(&one)) || fails_batch(store, &one) ||
+            const bool ends_at_limit =
+                run->may_end_early || (run->is_alone && store->budget.replies == REPLIES_STREAMED);
+            if ((ends_at_limit && reply_exceeds_limit(&one)) || fails_batch(store, &one) ||
                 (run->mode == REPLIES_STREAMED && one.status == KV_ERR_REPLY_TOO_LARGE)) {
                 run->commands = reader_of(slice_of(from, bytes.size + run->commands.left));
                 return one;

@@ -23,8 +23,8 @@
  * that is written, so only these get one: a write near a limit, and a transaction that could reach
  * one. Commands that build a large result also call growth_fits meanwhile, to stop in time.
  *
- * Entries without a budget are those of released feature levels, and the effects of scripts, which
- * had their budget on the fork. They have no memory limit and the work limits of those releases.
+ * Entries without a budget are those below LEVEL_BUDGETS, and the effects of scripts below
+ * LEVEL_WORK. They have no memory limit and the work limits of those releases.
  */
 #ifndef COMMANDS_EXECUTOR_H
 #define COMMANDS_EXECUTOR_H

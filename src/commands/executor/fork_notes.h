@@ -5,7 +5,9 @@
 #ifndef COMMANDS_FORK_NOTES_H
 #define COMMANDS_FORK_NOTES_H
 
+#include "commands/call.h"
 #include "commands/command.h"
+#include "commands/reply_value.h"
 #include "commands/store.h"
 
 struct fork_notes {
@@ -42,10 +44,17 @@ void fork_note_change(struct store *store, const struct fork_mark *before, struc
 
 /* Notes the command, encoded as in a batch, if it has changed something since the mark. */
 static inline void fork_note(struct store *store, const struct fork_mark *before,
-                             struct slice command, const struct reply *reply)
+                             const struct command *command, struct slice bytes,
+                             const struct reply *reply)
 {
-    if (store->notes != NULL && map_digest(&store->map) != before->digest) {
-        fork_note_change(store, before, command, reply->data.size);
+    if (store->notes == NULL) {
+        return;
+    }
+    /* Two databases may differ only in long strings, which a fork does not hash. */
+    const bool is_swap = command->operation == OPERATION_CALL && command->number == SWAPDB_NUMBER;
+    if (map_digest(&store->map) != before->digest ||
+        (is_swap && reply->status == 0 && reply->data.data[0] == VALUE_OK)) {
+        fork_note_change(store, before, bytes, reply->data.size);
     }
 }
 

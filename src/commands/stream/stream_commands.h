@@ -113,8 +113,7 @@ struct stream_message message_of(struct store *store, const struct idempotence *
 /* ---- stream_claim.c: the memory of deliveries ---- */
 
 /* Returns a count of deliveries after one more. From level 8 on, it stays at INT64_MAX, with which
- * XNACK FATAL marks an entry. Scripts are an exception: their log entries have no budget, so they
- * are applied like those of older levels. */
+ * XNACK FATAL marks an entry. In scripts, that holds from level 9 on. */
 uint64_t one_more_delivery(const struct store *store, uint64_t deliveries);
 
 enum { XAUTOCLAIM_NUMBER = 1003, XCLAIM_NUMBER = 1004 }; /* of their rows */

@@ -98,4 +98,24 @@ def large_scripts_and_libraries_work(env: Environment) -> None:
         expect_equal(client.ask("FCALL", "b", 0), 100000, "FCALL")
 
 
+@case(timeout=60)
+def pairs_returns_a_large_array_in_order(env: Environment) -> None:
+    script = "local t = {} for i = 300000, 1, -1 do t[i] = i end return (next(t))"
+    with connect(env.cluster(size=1).wait_leader().client_address) as client:
+        expect_equal(client.ask("EVAL", script, 0), 1, "the first key")
+
+
+@case()
+def changes_that_affect_only_the_bytes_of_long_strings_are_logged(env: Environment) -> None:
+    fill = ("redis.call('FLUSHALL') for d = 1, 2 do redis.call('SELECT', d) "
+            "redis.call('SET', 'k', string.rep(d, 2000)) redis.call('APPEND', 'k', 'x') end ")
+    copy = ("for d = 1, 2 do redis.call('SELECT', d) "
+            "redis.call('COPY', 'k', 'copy', 'DB', 1, 'REPLACE') end")
+    with connect(env.cluster(size=1).wait_leader().client_address) as client:
+        client.ask("SELECT", 1)
+        for change, key in ("redis.call('SWAPDB', 1, 2)", "k"), (copy, "copy"):
+            expect_equal(client.ask("EVAL", fill + change, 0), None, "the script's reply")
+            expect_equal(client.ask("GETRANGE", key, 0, 0), b"2", change)
+
+
 run()
