@@ -30,6 +30,8 @@ struct config_call {
     void *context;
     int status;
     bool is_done;
+    bool lists_all;
+    bool is_partial; /* The list was full, so the server may have more options. */
 };
 
 /* Returns the text with a zero byte after it, which lives until `texts` changes. */
@@ -48,7 +50,9 @@ static void take_response(struct config_call *call, const struct config_response
     if (response->status != 0) {
         client_explain(call->client, "%s", string_of(&value, response->text));
     }
-    for (size_t i = 0; i < response->setting_count && call->each != NULL; i++) {
+    call->is_partial = !call->lists_all && response->setting_count == CONFIG_SETTINGS_MAX;
+    for (size_t i = 0; i < response->setting_count && call->each != NULL && !call->is_partial;
+         i++) {
         const struct config_entry *entry = &response->settings[i];
         const struct kvapp_option option = {.name = string_of(&name, entry->name),
                                             .value = string_of(&value, entry->value),
@@ -103,8 +107,14 @@ static int call_config(struct kvapp_client *client, const char *address,
 int kvapp_config_list(struct kvapp_client *client, const char *address, kvapp_option_fn each,
                       void *context)
 {
-    const struct config_request request = {.verb = CONFIG_LIST};
+    struct config_request request = {.verb = CONFIG_LIST};
     struct config_call call = {.each = each, .context = context};
+    const int status = call_config(client, address, &request, &call);
+    if (status != 0 || !call.is_partial) {
+        return status;
+    }
+    request.verb = CONFIG_LIST_ALL;
+    call = (struct config_call){.each = each, .context = context, .lists_all = true};
     return call_config(client, address, &request, &call);
 }
 

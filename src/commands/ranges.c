@@ -229,9 +229,12 @@ static bool translate_keys(struct translation *translation)
 static void render_keys(struct rendering *rendering)
 {
     struct reply reply = rendering_next(rendering, 0);
-    if (reply.more && rendering->status == 0) {
+    if (reply.more && rendering->replies->continuation != NULL) {
         rendering->sink->put_values(rendering->sink, reply.data);
         return;
+    }
+    if (reply.more && rendering->status == 0) {
+        rendering->status = KV_ERR_REPLY_TOO_LARGE;
     }
     if (rendering->status == KV_ERR_REPLY_TOO_LARGE) {
         rendering->error = "ERR there are too many keys for one reply, use SCAN";

@@ -91,6 +91,8 @@ static void *resize_outside(struct lua_memory *memory, void *block, size_t size)
         list_push(&memory->outside, link);
         memory->overhead += BLOCK_OVERHEAD;
     }
+    /* The list owns the block. */
+    /* cppcheck-suppress memleak */
     return moved == NULL ? NULL : moved + 1;
 }
 

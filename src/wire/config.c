@@ -24,10 +24,11 @@ static void put_settings(const struct config_entry *settings, size_t count, stru
 }
 
 /* Returns false if there are too many settings, or unknown flags. */
-static bool read_settings(struct reader *reader, struct config_entry *settings, size_t *ret_count)
+static bool read_settings(struct reader *reader, struct config_entry *settings, size_t count_max,
+                          size_t *ret_count)
 {
     const uint32_t count = reader_u32(reader);
-    if (count > CONFIG_SETTINGS_MAX) {
+    if (count > count_max) {
         return false;
     }
     for (size_t i = 0; i < count; i++) {
@@ -68,7 +69,7 @@ int config_request_decode(struct slice payload, struct config_request *ret_reque
     struct reader reader = reader_of(payload);
     struct config_request request = {.request_id = reader_u64(&reader)};
     const uint32_t verb = reader_u32(&reader);
-    if (!read_settings(&reader, request.settings, &request.setting_count) ||
+    if (!read_settings(&reader, request.settings, CONFIG_SETTINGS_MAX, &request.setting_count) ||
         !reader_finished(&reader) || verb >= CONFIG_VERB_COUNT) {
         return KV_ERR_MALFORMED;
     }
@@ -99,7 +100,7 @@ int config_response_decode(struct slice payload, struct config_response *ret_res
     response.id = reader_u64(&reader);
     response.status = (int32_t)reader_u32(&reader);
     response.text = reader_sized(&reader);
-    if (!read_settings(&reader, response.settings, &response.setting_count) ||
+    if (!read_settings(&reader, response.settings, CONFIG_ALL_MAX, &response.setting_count) ||
         !reader_finished(&reader) || response.id == 0 || response.status > 0) {
         return KV_ERR_MALFORMED;
     }

@@ -7,12 +7,22 @@
 
 #include "wire/frame.h"
 
-enum { CONFIG_SETTINGS_MAX = 64 };
+enum {
+    CONFIG_SETTINGS_MAX = 64, /* in a change, and in the reply to CONFIG_LIST */
+    CONFIG_ALL_MAX = 256,     /* in the reply to CONFIG_LIST_ALL */
+};
+
+/* Whether CONFIG_LIST omits an option, so that released clients still get all that they know. */
+static inline bool config_list_omits(const char *name)
+{
+    return strcmp(name, "script-time-limit") == 0;
+}
 
 enum config_verb {
     CONFIG_LIST = 0,
-    CONFIG_CHANGE = 1, /* all of the settings, or none */
-    CONFIG_SAVE = 2,   /* writes the changes into the server's configuration file */
+    CONFIG_CHANGE = 1,   /* all of the settings, or none */
+    CONFIG_SAVE = 2,     /* writes the changes into the server's configuration file */
+    CONFIG_LIST_ALL = 3, /* for a server whose reply to CONFIG_LIST was full */
     CONFIG_VERB_COUNT,
 };
 
@@ -35,7 +45,7 @@ struct config_response {
     int status;
     struct slice text; /* the reason for an error */
     size_t setting_count;
-    struct config_entry settings[CONFIG_SETTINGS_MAX]; /* of a list, sorted by name */
+    struct config_entry settings[CONFIG_ALL_MAX]; /* of a list, sorted by name */
 };
 
 /* As in wire/native.h. */

@@ -237,14 +237,17 @@ def it_stops_at_what_it_cannot_apply_and_check_predicts_that(env: Environment) -
     for requests, message in (
             ([("SET", "k" * 65537, 1)], "cannot apply SET kkk"),
             ([("PFADD", "p", 1), ("PFDEBUG", "TODENSE", "p")], "PFDEBUG TODENSE: ERR unknown"),
-            ([("SELECT", 17), ("SET", "far", 1)], "database 17"),
-            ([("MULTI",), *selects, ("EXEC",)], "too large")):
+            ([("SELECT", 17), ("SET", "far", 1)], "database 17")):
         migrate = Migrate(env, cluster, redis.url, "--replace").wait_for("caught up")
         redis.send(*requests, ("SELECT", 0), ("SET", "later", 1))
         migrate.expect_exit(1, message)
         Migrate(env, cluster, redis.url).expect_exit(1, message)
         expect_equal(resp.ask(cluster.servers[0].client_address, "EXISTS", "far", "later"), 0)
         redis.send(("FLUSHALL",))
+    Migrate(env, cluster, redis.url, "--replace").wait_for("caught up")
+    redis.send(("MULTI",), *selects, ("EXEC",))
+    wait_until(lambda: resp.ask(cluster.servers[0].client_address, "GET", "n") == b"35", 30,
+               "a transaction with many SELECTs")
 
 
 @case()

@@ -14,6 +14,7 @@ enum { ERROR_SIZE = 1024 };
 
 struct list_call {
     struct config_response *response;
+    bool lists_all;
     struct buf texts; /* names and values, one after the other */
 };
 
@@ -21,7 +22,8 @@ struct list_call {
 static void add_setting(void *to, const struct kvapp_setting *setting)
 {
     struct list_call *call = to;
-    if (call->response->setting_count == CONFIG_SETTINGS_MAX) {
+    if (call->response->setting_count == (call->lists_all ? CONFIG_ALL_MAX : CONFIG_SETTINGS_MAX) ||
+        (!call->lists_all && config_list_omits(setting->name))) {
         return;
     }
     call->response->settings[call->response->setting_count] = (struct config_entry){
@@ -34,10 +36,10 @@ static void add_setting(void *to, const struct kvapp_setting *setting)
     buf_append_slice(&call->texts, slice_of_string(setting->value));
 }
 
-static void list_settings(const struct kvapp_settings *settings, struct config_response *response,
-                          struct buf *ret_texts)
+static void list_settings(const struct kvapp_settings *settings, bool lists_all,
+                          struct config_response *response, struct buf *ret_texts)
 {
-    struct list_call call = {.response = response};
+    struct list_call call = {.response = response, .lists_all = lists_all};
     settings->list(settings->context, add_setting, &call);
     const uint8_t *at = call.texts.data;
     for (size_t i = 0; i < response->setting_count; i++) {
@@ -115,8 +117,8 @@ int config_take(struct client_connection *connection, struct slice payload)
         response.status = KV_ERR_INVALID;
         (void)snprintf(error, sizeof error,
                        "this server is part of another program, and has no options of its own");
-    } else if (request.verb == CONFIG_LIST) {
-        list_settings(settings, &response, &texts);
+    } else if (request.verb == CONFIG_LIST || request.verb == CONFIG_LIST_ALL) {
+        list_settings(settings, request.verb == CONFIG_LIST_ALL, &response, &texts);
     } else if (request.verb == CONFIG_CHANGE) {
         response.status = change_settings(settings, &request, error);
         record_changes(connection, &request, response.status);

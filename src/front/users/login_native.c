@@ -238,7 +238,9 @@ static bool may_send(struct tried *tried, const struct frame *frame)
     case FRAME_CONFIG_REQUEST:
         return config_request_decode(frame->payload, &config) != 0 ||
                may_run(tried,
-                       find_row(tried, config.verb == CONFIG_LIST ? "config|get" : "config|set"));
+                       find_row(tried, config.verb == CONFIG_LIST || config.verb == CONFIG_LIST_ALL
+                                           ? "config|get"
+                                           : "config|set"));
     case FRAME_BACKUP_REQUEST:
         return may_back_up(tried);
     case FRAME_ACTIVITY_REQUEST:

@@ -13,6 +13,7 @@ import time
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "lib"))
 
 import native
+from cluster import Environment
 from tap import Skip, case, expect, expect_equal
 from tap import run, wait_until
 
@@ -309,6 +310,12 @@ def exit_statuses_are_0_success_1_not_found_2_usage_3_no_reply(env):
 
 
 @case()
+def config_get_lists_more_options_than_released_clients_accept(env: Environment) -> None:
+    listed = env.client(env.cluster(size=1), "config", "get").stdout
+    expect(b"script-time-limit" in listed and b"watchdog" in listed, "all options", listed)
+
+
+@case()
 def the_last_argument_can_come_from_standard_input(env):
     cluster = env.cluster(size=1)
     value = bytes(range(256)) * 300 + b"\n"
@@ -318,9 +325,9 @@ def the_last_argument_can_come_from_standard_input(env):
             expect_equal(client.get(b"k")[0], value, "byte for byte")
             client.put(b"k", b"")
     expect_equal(env.client(cluster, "put", "k", "-x").stdout, b"OK\n", "nothing is a value too")
-    done = env.client(cluster, "sadd", "s", "-x", stdin=bytes(1024 * 1024 + 1))
+    done = env.client(cluster, "sadd", "s", "-x", stdin=bytes(32 * 1024 * 1024 + 1))
     expect_equal(done.returncode, 2, "one byte too many")
-    expect(b"1048576" in done.stderr, "naming the limit", done.stderr)
+    expect(b"33554432" in done.stderr, "naming the limit", done.stderr)
     expect_equal(env.client(cluster, "-x", stdin=b"v").returncode, 2, "without a command")
 
 

@@ -597,15 +597,17 @@ static void the_option_table_is_valid_and_help_lists_every_option(void **state)
     }
 }
 
-/* Released clients refuse a longer list, so more options need a change of the protocol. */
+/* Released clients refuse a longer list, so CONFIG_LIST must omit each new option. */
 static void all_options_of_a_server_fit_into_the_reply_to_config_get(void **state)
 {
     (void)state;
     size_t count = 1; /* --config is listed, too. */
     for (size_t i = 0; i < OPTION_COUNT; i++) {
-        count += config_file_has(&option_table[i]) && !option_table[i].is_cluster_wide;
+        count += config_file_has(&option_table[i]) && !option_table[i].is_cluster_wide &&
+                 !config_list_omits(option_table[i].name);
     }
-    assert_in_range(count, 1, CONFIG_SETTINGS_MAX);
+    assert_int_equal(count, CONFIG_SETTINGS_MAX); /* Only a full list makes clients ask for all. */
+    assert_in_range(OPTION_COUNT, 1, CONFIG_ALL_MAX);
 }
 
 static void an_option_of_two_commands_has_a_help_text_for_each(void **state)

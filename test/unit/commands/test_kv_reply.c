@@ -47,7 +47,7 @@ static void replies_with_a_positive_status_or_unknown_bits_are_malformed(void **
     struct reply reply = {.revision = 1};
     struct buf buf = {0};
     reply_encode(&reply, &buf);
-    static const uint8_t bad[][2] = {{0, 1}, {4, 8}, {4, 0x80}, {5, 1}, {6, 1}, {7, 1}};
+    static const uint8_t bad[][2] = {{0, 1}, {4, 9}, {4, 0x10}, {4, 0x80}, {5, 1}, {6, 1}, {7, 1}};
     for (size_t i = 0; i < COUNT_OF(bad); i++) {
         buf.data[bad[i][0]] = bad[i][1];
         assert_int_equal(reply_decode(buf_slice(&buf), &reply), KV_ERR_MALFORMED);

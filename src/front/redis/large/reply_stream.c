@@ -238,6 +238,7 @@ static void step(struct front *front)
     list_init(&waiting);
     for (int64_t budget = TURN_BUDGET; budget > 0 && !list_empty(streams);) {
         struct reply_stream *stream = CONTAINER_OF(streams->next, struct reply_stream, link);
+        /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): a stream leaves the list before its end. */
         if (can_run(stream)) {
             run(front, stream, &budget);
             node_wake(front->node);
