@@ -86,6 +86,10 @@ void message_parts_done(struct message_parts *parts)
     parts->channel_size = 0;
 }
 
+/* With some allocators realloc copies, and copying the largest message outlasts an election
+ * timeout. So a message above this size gets all its address space in one step. */
+enum { DOUBLED_SIZE_MAX = 15 * 1024 * 1024 };
+
 bool message_parts_add(struct message_parts *parts, const struct publication *part, size_t size_max)
 {
     if (parts->bytes.size == 0) {
@@ -96,6 +100,11 @@ bool message_parts_add(struct message_parts *parts, const struct publication *pa
         size + part->channel.size + part->message.size > size_max) {
         return false;
     }
+    const size_t capacity_max = sizeof(struct shared_bytes) + size_max;
+    if (size > DOUBLED_SIZE_MAX && parts->bytes.capacity < capacity_max) {
+        parts->bytes.data = memory_grow(parts->bytes.data, capacity_max);
+        parts->bytes.capacity = capacity_max;
+    }
     buf_append_slice(&parts->bytes, part->channel);
     buf_append_slice(&parts->bytes, part->message);
     parts->channel_size += part->channel.size;
@@ -105,7 +114,9 @@ bool message_parts_add(struct message_parts *parts, const struct publication *pa
 void message_parts_finish(struct message_parts *parts, struct pubsub_message *message)
 {
     const size_t size = parts->bytes.size - sizeof(struct shared_bytes);
-    message->owner = memory_grow(parts->bytes.data, parts->bytes.size);
+    const bool is_oversized = parts->bytes.capacity - size > size / 4;
+    message->owner = is_oversized ? memory_grow(parts->bytes.data, parts->bytes.size)
+                                  : (void *)parts->bytes.data;
     message->owner->references = 1;
     message->publication.channel.size = parts->channel_size;
     message->publication.message.size = size - parts->channel_size;
