@@ -455,7 +455,7 @@ def stalled_clients_are_named_and_disconnected(env: Environment) -> None:
     with full_cache(env, 1, False) as cache:
         cache.fill()
         keys = cache.store(30)
-        cache.flood(20, resp.encode("MGET", *keys) * 4, 0.5)
+        cache.flood(60, resp.encode("MGET", *keys) * 4, 0.5)
         wait_until(lambda: "requests and unread replies" in cache.server.log(), 30, "the warning")
         expect(cache.info("mem_clients_normal") > MB, "INFO shows the clients")
         cache.open.close()
