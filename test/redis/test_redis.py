@@ -697,7 +697,7 @@ def a_restarted_server_answers_while_it_applies_its_log(env):
         # Few bytes, but much work to repeat. In the first second of a replay, all requests wait.
         enough = server.cpu_seconds() + 6
         while server.cpu_seconds() < enough:
-            connection.pipeline([("SETRANGE", "k", 0, "y")] * 4)
+            connection.pipeline([("BITOP", "NOT", "k", "k")] * 16)
     server.kill()
     server.start()
     wait_until(lambda: is_up(server), 20, "it answers")
