@@ -48,7 +48,8 @@ struct script_runner {
     bool is_running;      /* A script has paused. */
     bool may_pause;       /* The script is still queued, so the next batch continues it. */
     struct script_state state;
-    struct buf script;   /* the script that runs; its record in the queue may move */
+    struct slice script; /* the script that runs; invalid once it has ended or failed */
+    struct buf copy;     /* holds `script`, unless the caller keeps its bytes */
     struct buf entries;  /* the commands that it logs, each with its size */
     uint64_t next_index; /* of the next entry */
     size_t answers_size; /* of the batch; the answers wait until their entries are applied */
@@ -181,23 +182,27 @@ static bool log_upload(struct script_runner *runner)
     return goes_on;
 }
 
-/* Copies the first script of the queue, or the request in its upload. Fails it and returns false if
- * there is none. */
+/* Sets runner->script to the first script of the queue, or to the request in its upload. Fails the
+ * request and returns false if the upload is gone. */
 static bool read_script(struct script_runner *runner, const struct request *request,
                         struct slice queued)
 {
-    buf_clear(&runner->script);
+    buf_clear(&runner->copy);
     if (queued.data[0] != SCRIPT_UPLOADED) {
-        buf_append_slice(&runner->script, queued);
+        runner->script = queued;
+        if (!request->caller->keeps_writes) { /* The queue's buffer may move during a pause. */
+            buf_append_slice(&runner->copy, queued);
+            runner->script = buf_slice(&runner->copy);
+        }
         return true;
     }
     const struct upload upload = upload_decode(slice_of(queued.data + 1, queued.size - 1));
     runner->may_pause = true;
-    const bool is_complete =
-        upload_read(&kv_store(runner->state.kv)->map, &upload, &runner->script);
+    const bool is_complete = upload_read(&kv_store(runner->state.kv)->map, &upload, &runner->copy);
+    runner->script = buf_slice(&runner->copy);
     runner->may_pause = false;
     if (is_complete && runner->script.size > 0 && runner->script.data[0] > SCRIPT_KILL &&
-        script_request_check(buf_slice(&runner->script)) == 0) {
+        script_request_check(runner->script) == 0) {
         return true;
     }
     if (!runner->state.is_cancelled) {
@@ -241,8 +246,8 @@ static bool run(struct script_runner *runner, struct request request)
     buf_clear(&runner->state.messages);
     buf_clear(&runner->state.calls.records);
     runner->state.reads = (struct map_counts){0};
-    if (rejects_suspects(node, &request, buf_slice(&runner->script)) ||
-        rejects_commands(node, &request, buf_slice(&runner->script))) {
+    if (rejects_suspects(node, &request, runner->script) ||
+        rejects_commands(node, &request, runner->script)) {
         return true;
     }
     runner->state.is_full = memory_limit_is_reached(&node->memory);
@@ -255,9 +260,10 @@ static bool run(struct script_runner *runner, struct request request)
     runner->host.interpreter->memory_max = room > MEMORY_MIN ? room : MEMORY_MIN;
     request.prepared = memory_new(1, sizeof *request.prepared);
     runner->may_pause = true;
-    const bool is_usable =
-        script_run(runner->host.interpreter, &runner->state, buf_slice(&runner->script),
-                   (uint32_t)io_random(node->io), request.prepared, entries);
+    const bool is_usable = script_run(runner->host.interpreter, &runner->state, runner->script,
+                                      (uint32_t)io_random(node->io), request.prepared, entries);
+    buf_clear(&runner->copy);
+    buf_shrink(&runner->copy, KEPT_SIZE);
     free_large_fork(&runner->state);
     runner->may_pause = false;
     if (!is_usable) {
@@ -325,7 +331,9 @@ static void run_all(void *context)
         is_usable = read_script(runner, &request, script) && run(runner, request);
     }
     script_state_done(&runner->state);
-    buf_shrink(&runner->script, KEPT_SIZE);
+    buf_clear(&runner->copy);
+    buf_clear(&runner->entries);
+    buf_shrink(&runner->copy, KEPT_SIZE);
     buf_shrink(&runner->entries, KEPT_SIZE);
 }
 
@@ -521,7 +529,7 @@ void script_runner_stop(struct kvapp_node *node)
     if (runner->fiber != NULL) {
         fiber_free(runner->fiber);
     }
-    buf_done(&runner->script);
+    buf_done(&runner->copy);
     buf_done(&runner->entries);
     free(runner);
 }

@@ -140,8 +140,10 @@ void run_begin_request(struct run *run)
 void run_end_request(lua_State *lua)
 {
     struct run *run = run_of(lua);
-    run->logged_memory =
-        CHANGE_COPIES * (kv_fork_effects(run->state->kv).size + run->state->messages.size);
+    const size_t effects = kv_fork_effects(run->state->kv).size;
+    /* Lua's copy of the arguments is freed before the effects are copied into entries. */
+    const size_t reused = least(effects, least(run->state->running.size, run->memory.used));
+    run->logged_memory = CHANGE_COPIES * (effects + run->state->messages.size) - reused;
     if (run->state->stop != STOP_NONE || !fits_memory(run, 1, 0)) {
         run_end(lua);
     }

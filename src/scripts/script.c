@@ -5,6 +5,7 @@
 #include "base/number.h"
 #include "base/prefault.h"
 #include "commands/call.h"
+#include "commands/executor/fork_notes.h"
 #include "commands/functions.h"
 #include "kv/kv.h"
 #include "scripts/script_header.h"
@@ -194,7 +195,7 @@ static bool put_series(const struct kv *fork, struct slice effects, struct buf *
     return true;
 }
 
-/* Puts the effects into state->upload_bytes, and appends the JOIN that executes them. */
+/* Moves the effects into state->upload_bytes, and appends the JOIN that executes them. */
 static void put_upload(struct script_state *state, struct slice effects, struct buf *entries)
 {
     uint32_t count = 0;
@@ -209,6 +210,7 @@ static void put_upload(struct script_state *state, struct slice effects, struct 
         (batches.left > 0 ? command_encode_into_batch : command_encode)(&batch,
                                                                         &state->upload_bytes);
     }
+    fork_notes_drop(kv_store(state->kv)->notes);
     struct buf join = {0};
     state->upload.size = (uint32_t)state->upload_bytes.size;
     state->upload.has_effects = state->level >= LEVEL_BUDGETS;

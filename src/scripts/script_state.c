@@ -4,6 +4,7 @@
 #include "base/prefault.h"
 #include "commands/call.h"
 #include "commands/executor/executor.h"
+#include "commands/executor/fork_notes.h"
 #include "commands/store.h"
 #include "commands/stream/stream_commands.h"
 #include "kv/kv.h"
@@ -256,7 +257,10 @@ static void execute_translated(struct script_state *state, const struct translat
                                const struct resp_writer *writer)
 {
     struct reply reply;
+    struct fork_notes *notes = kv_store(state->kv)->notes;
+    fork_notes_offer(notes, translation->commands);
     script_state_execute(state, buf_slice(translation->commands), true, &reply);
+    fork_notes_take(notes, translation->commands);
     const struct reply *refusal = kv_fork_refusal(state->kv);
     if (refusal != NULL) {
         stop_refused(state, translation->row, refusal);

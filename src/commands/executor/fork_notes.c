@@ -28,6 +28,33 @@ void fork_notes_free(struct fork_notes *notes)
     }
 }
 
+void fork_notes_drop(struct fork_notes *notes)
+{
+    buf_done(&notes->batches);
+}
+
+void fork_notes_offer(struct fork_notes *notes, const struct buf *commands)
+{
+    const bool saves_memory = commands->size > VALUE_SIZE_MAX + notes->batches.size;
+    notes->offered_size = saves_memory ? commands->size : 0;
+}
+
+void fork_notes_take(struct fork_notes *notes, struct buf *commands)
+{
+    if (notes->takes_offer) {
+        const struct slice earlier = buf_slice(&notes->batches);
+        buf_prefault(commands, earlier.size);
+        (void)buf_extend(commands, earlier.size);
+        memmove(commands->data + earlier.size, commands->data, notes->offered_size);
+        memcpy(commands->data, earlier.data, earlier.size);
+        buf_done(&notes->batches);
+        notes->batches = *commands;
+        *commands = (struct buf){0};
+    }
+    notes->offered_size = 0;
+    notes->takes_offer = false;
+}
+
 void fork_note_limit(const struct store *store, int status)
 {
     if (store->notes != NULL && store->notes->refusal.status == 0) {
@@ -59,10 +86,13 @@ void fork_note_change(struct store *store, const struct fork_mark *before, struc
         notes->replies_size = 0;
         buf_put_u32(&notes->batches, 0);
     }
-    buf_prefault(&notes->batches, command.size);
-    buf_append_slice(&notes->batches, command);
     put_u32(notes->batches.data + notes->at,
-            (uint32_t)(notes->batches.size - notes->at - sizeof(uint32_t)));
+            (uint32_t)(notes->batches.size + command.size - notes->at - sizeof(uint32_t)));
+    notes->takes_offer = command.size == notes->offered_size;
+    if (!notes->takes_offer) {
+        buf_prefault(&notes->batches, command.size);
+        buf_append_slice(&notes->batches, command);
+    }
     notes->count++;
     notes->all_count++;
     notes->work += work;

@@ -17,6 +17,8 @@ struct fork_notes {
     uint64_t all_count;
     bool may_be_cut;      /* A noted command may have done less because its reply was full. */
     struct reply refusal; /* of the command that has exceeded a limit; status 0: none has */
+    size_t offered_size;  /* of the buffer given to fork_notes_offer; 0: none */
+    bool takes_offer;     /* `batches` lacks its last command until fork_notes_take. */
     /* the last batch */
     size_t at; /* where it begins, with its size */
     uint32_t count;
@@ -65,6 +67,14 @@ void fork_note_cut(const struct store *store);
 
 /* Notes that the present command exceeds a limit that Redis does not have: kv_fork_refusal. */
 void fork_note_limit(const struct store *store, int status);
+
+/* Call these two before and after kv_fork_execute to avoid copying a single large command. The
+ * notes may take over its buffer, which leaves `commands` empty. */
+void fork_notes_offer(struct fork_notes *notes, const struct buf *commands);
+void fork_notes_take(struct fork_notes *notes, struct buf *commands);
+
+/* Frees the noted writes. The fork must not execute any more commands. */
+void fork_notes_drop(struct fork_notes *notes);
 
 void fork_notes_free(struct fork_notes *notes); /* takes NULL */
 

@@ -43,7 +43,7 @@ def large_requests(size: int, dump: bytes) -> list[tuple[str, Requests, Any]]:
     """Requests of about `size` bytes, each with a name and the last reply."""
     pages = [("page:%d" % number, PAGE) for number in range(size // len(PAGE))]
     mset = ("MSET", *[word for page in pages for word in page])
-    argument = PAGE * (len(pages) // 2)  # The leader needs ten times its size in memory.
+    argument = PAGE * (len(pages) * 2 // 3)  # The leader has several copies of it.
     return [
         ("MSET", [mset, ("EXISTS", "page:0")], 1),
         ("MSET in a transaction", [("MULTI",), mset, ("PING",), ("EXEC",)], [b"OK", b"PONG"]),

@@ -118,4 +118,17 @@ def changes_that_affect_only_the_bytes_of_long_strings_are_logged(env: Environme
             expect_equal(client.ask("GETRANGE", key, 0, 0), b"2", change)
 
 
+@case(timeout=60)
+def a_large_argument_is_stored_in_order_with_other_changes(env: Environment) -> None:
+    script = ("redis.call('SET', 'k', 'first') redis.call('SETNX', 'k', ARGV[1]) "
+              "for i = 1, 2 do redis.call('APPEND', 'k', ARGV[1]) redis.call('APPEND', 'k', i) end")
+    cluster = env.cluster()
+    for server in cluster.wait_settled(), cluster.followers()[0]:
+        value = os.urandom(3000000)
+        with connect(server.client_address) as client:
+            expect_equal(client.ask("EVAL", script, 0, value), None, "the script's reply")
+            expect(client.ask("GET", "k") == b"first%s1%s2" % (value, value), "the value")
+    cluster.wait_equal()
+
+
 run()

@@ -21,7 +21,9 @@ enum {
     /* A request is in the receive buffer, in its batch as text and as commands, in the state as an
      * upload, and in the command that joins the upload. */
     REQUEST_COPIES = 5,
-    SCRIPT_COPIES = 10, /* Its arguments are also in Lua and in its changes. */
+    /* The leader has five copies of a script's arguments, and reserves a sixth for the reply. It
+     * may also have less free memory than this server, because it caches log entries. */
+    SCRIPT_COPIES = 9,
     WAIT_MS_MAX = 10 * 1000,
 };
 
