@@ -24,6 +24,8 @@ enum {
     /* The leader has five copies of a script's arguments, and reserves a sixth for the reply. It
      * may also have less free memory than this server, because it caches log entries. */
     SCRIPT_COPIES = 9,
+    /* Of an empty cache's memory. Eviction may not free more, so waiting for it would time out. */
+    SCRIPT_PERCENT_MAX = 70,
     WAIT_MS_MAX = 10 * 1000,
 };
 
@@ -61,7 +63,11 @@ static bool has_room(struct client_connection *connection)
     const struct memory_limit *limit = connection->front->limit;
     const bool wants_more =
         redis->is_script_large && (memory_limit_can_evict(limit) || limit->held > 0);
-    const uint64_t all = request_size(redis) * (wants_more ? SCRIPT_COPIES : REQUEST_COPIES);
+    const uint64_t size = request_size(redis);
+    const uint64_t needed = size * REQUEST_COPIES;
+    const uint64_t wanted =
+        least(size * SCRIPT_COPIES, limit->available_if_empty / 100 * SCRIPT_PERCENT_MAX);
+    const uint64_t all = wants_more && wanted > needed ? wanted : needed;
     const size_t held = redis->received.size + transaction_memory(&redis->transaction);
     return client_memory_make_room(connection->front->memory, minus(all, held));
 }
