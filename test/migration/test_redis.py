@@ -455,19 +455,37 @@ def sentinel_never_finds_the_cluster_and_promotes_a_redis(env: Environment) -> N
     wait_until(lambda: replica.info("master_link_status") == "up", 30, "the replica's full sync")
     sentinel = start_sentinel(env, redis)
     wait_until(lambda: replica.info("pubsub_channels") == "1", 30, "Sentinel finds the replica")
-    Migrate(env, cluster, redis.url, "--cut-over").expect_exit(1, "Stop all Sentinels")
+    Migrate(env, cluster, redis.url, "--cut-over").expect_exit(0, "Stop all Sentinels")
+    expect(redis.ask("SET", "order", 1).startswith(b"NOREPLICAS"), "Redis refuses writes")
+    expect_equal(resp.ask(cluster.servers[0].client_address, "SET", "order", 1), b"OK")
     redis.stop_quietly()
     wait_until(lambda: "+switch-master" in sentinel.output(), 30, "Sentinel's failover")
     replica.send(("SET", "order", 1))
     expect(cluster.servers[0].client_address not in sentinel.output(), "Sentinel knows kvapp")
 
 
+@case(timeout=120)
+def a_cut_over_without_psync_can_be_rolled_back(env: Environment) -> None:
+    cluster, redis = env.cluster(size=1), Redis(env)
+    follower = Migrate(env, cluster, redis.url)
+    for denied, psync in ((["-psync", "-config"], "psync"), (["-replconf"], "psync"), ([], "x")):
+        follower.wait_for("caught up")
+        redis.send(("ACL", "SETUSER", "operator", "on", ">secret", "+@all", *denied), ("INCR", "n"))
+        Migrate(env, cluster, f"redis://operator:secret@{redis.address}", "--cut-over",
+                "--psync-command", psync).expect_exit(0, "without FAILOVER", "read-only replica")
+        follower.expect_exit(0)
+        expect(redis.ask("INCR", "n").startswith(b"READONLY"), "Redis refuses writes")
+        resp.ask(cluster.servers[0].client_address, "INCR", "n")
+        wait_until(lambda: redis.info("master_link_status") == "up", 30, "the full sync")
+        follower = Migrate(env, cluster, redis.url, "--roll-back")
+    follower.wait_for("caught up")
+    expect_equal(redis.ask("INCR", "n"), 7, "the writes of both sides")
+
+
 @case()
-def a_cut_over_needs_psync_but_no_full_sync(env: Environment) -> None:
+def a_cut_over_needs_no_full_sync(env: Environment) -> None:
     cluster, redis = env.cluster(size=1), Redis(env)
     Migrate(env, cluster, redis.url).wait_for("caught up")
-    Migrate(env, cluster, redis.url, "--cut-over", "--psync-command", "xsync").expect_exit(
-        1, "xsync", "Nothing has changed")
     redis.send(("SET", "a", 1))
     Migrate(env, cluster, redis.url, "--cut-over").expect_exit(0, "--roll-back is possible")
     expect_equal(redis.info("sync_full"), "1", "full syncs")

@@ -4,6 +4,7 @@
  * link.
  *
  * Without FAILOVER, the cut-over is one-way: block the source's writes, drain, remove the links.
+ * If only the stand-in is refused, REPLICAOF follows, so that a rollback remains possible.
  */
 #include "app/migrate/redis/source.h"
 
@@ -17,6 +18,9 @@
 #include <stdlib.h>
 
 enum { POLL_MS = 5, SETTING_SIZE = 24 };
+
+static const char source_is_blocked[] =
+    "The source's writes are blocked until it restarts. It gets no new data.";
 
 static bool check_links(struct source *source)
 {
@@ -112,22 +116,21 @@ static bool block_kvapp(struct shard *shard, struct block *block)
                          shard->address));
 }
 
-static void unblock_writes(struct shard *shard, const struct block *block)
+static bool unblock_writes(struct shard *shard, const struct block *block)
 {
     struct response reply;
     interrupt_forget();
-    if (block->kind != BLOCK_NONE &&
-        shard_demand(shard,
-                     block->kind == BLOCK_BY_LINK ? WORDS("KV.FOLLOW", "STOP", BLOCKING_LINK)
-                     : block->kind == BLOCK_BY_PAUSE
-                         ? WORDS("CLIENT", "UNPAUSE")
-                         : WORDS("CONFIG", "SET", "min-replicas-to-write", block->replicas),
-                     &reply)) {
-        migrate_say("%s accepts writes again", shard->address);
-    }
+    return block->kind != BLOCK_NONE &&
+           shard_demand(shard,
+                        block->kind == BLOCK_BY_LINK ? WORDS("KV.FOLLOW", "STOP", BLOCKING_LINK)
+                        : block->kind == BLOCK_BY_PAUSE
+                            ? WORDS("CLIENT", "UNPAUSE")
+                            : WORDS("CONFIG", "SET", "min-replicas-to-write", block->replicas),
+                        &reply);
 }
 
-static bool block_and_drain(struct source *source)
+/* Makes the cluster writable instead of the source. Returns how its first shard is blocked. */
+static bool hand_over(struct source *source, struct block *ret_block)
 {
     struct block *blocks = memory_new(source->count, sizeof *blocks);
     bool is_drained = true;
@@ -139,15 +142,13 @@ static bool block_and_drain(struct source *source)
         is_drained = shard_await_cluster(source, &source->shards[i]);
     }
     for (size_t i = 0; i < source->count && !is_drained; i++) {
-        unblock_writes(&source->shards[i], &blocks[i]);
+        if (unblock_writes(&source->shards[i], &blocks[i])) {
+            migrate_say("%s accepts writes again", source->shards[i].address);
+        }
     }
+    const struct block first = blocks[0];
     free(blocks);
-    return is_drained;
-}
-
-static bool cut_over_one_way(struct source *source)
-{
-    if (!block_and_drain(source)) {
+    if (!is_drained) {
         return false;
     }
     for (size_t i = 0; i < source->count; i++) {
@@ -157,11 +158,71 @@ static bool cut_over_one_way(struct source *source)
                                 source->migration->target.channel.error);
         }
     }
-    announce(
-        source,
-        source->is_kvapp
-            ? "The source's writes are blocked until it gets KV.FOLLOW STOP. It gets no new data."
-            : "The source's writes are blocked until it restarts. It gets no new data.");
+    *ret_block = first;
+    return true;
+}
+
+static bool cut_over_one_way(struct source *source)
+{
+    struct block block = {0};
+    const bool succeeded = hand_over(source, &block);
+    if (succeeded) {
+        announce(source, source->is_kvapp ? "The source's writes are blocked until it gets "
+                                            "KV.FOLLOW STOP. It gets no new data."
+                                          : source_is_blocked);
+    }
+    return succeeded;
+}
+
+/* ---- with REPLICAOF ---- */
+
+static bool await_full_sync(struct source *source)
+{
+    struct shard *shard = &source->shards[0];
+    struct io *io = source->migration->io;
+    const uint64_t until_us = io_clock_us(io) + shard->channel.timeout_ms * 1000ULL;
+    bool replicates = false;
+    do {
+        if (!shard_replicates_cluster(source, shard, &replicates)) {
+            return false;
+        }
+    } while (!replicates && io_clock_us(io) < until_us && channel_sleep(io, POLL_MS));
+    return replicates;
+}
+
+/* A Redis older than 7.0 would delete its data, and then fail to load the cluster's RDB file. */
+static bool make_replica(struct shard *shard, const char *server)
+{
+    struct response reply;
+    char host[ADDRESS_SIZE_MAX];
+    const char *port;
+    uint64_t major = 0;
+    if (!shard_demand(shard, WORDS("INFO", "server"), &reply)) {
+        return false;
+    }
+    struct slice version = info_field(reply.text, "redis_version");
+    address_host_and_port(server, host, &port);
+    return number_parse_digits(text_split(&version, '.'), &major) && major >= 7 &&
+           shard_demand(shard, WORDS("REPLICAOF", host, port), &reply);
+}
+
+static bool cut_over_with_full_sync(struct source *source, const char *server)
+{
+    struct block block = {0};
+    if (!hand_over(source, &block)) {
+        return false;
+    }
+    if (!make_replica(&source->shards[0], server)) {
+        announce(source, source_is_blocked);
+        return true;
+    }
+    (void)unblock_writes(&source->shards[0], &block);
+    announce(source, "The source is now its read-only replica.");
+    migrate_say(
+        "%s",
+        await_full_sync(source)
+            ? "The source's full sync is done, so --roll-back is possible."
+            : "Before a --roll-back, wait until the source's INFO shows master_link_status:up.");
     return true;
 }
 
@@ -249,6 +310,14 @@ static bool fail_over(struct source *source, struct feed *stand_in)
     return conclude_failover(source, stand_in);
 }
 
+/* If the source refuses PUBSUB, we rely on the operator. */
+static bool has_sentinels(struct shard *shard)
+{
+    struct response reply;
+    return shard_call(shard, WORDS("PUBSUB", "NUMSUB", "__sentinel__:hello"), &reply) &&
+           reply.type == '*' && response_field(reply, "__sentinel__:hello").number > 0;
+}
+
 bool source_cut_over(struct source *source)
 {
     struct shard *shard = &source->shards[0];
@@ -260,6 +329,14 @@ bool source_cut_over(struct source *source)
     if (!source->is_kvapp && slice_is_word(info_field(reply.text, "role"), "slave")) {
         return migrate_fail("%s is a replica; follow its primary, and cut over there",
                             shard->address);
+    }
+    /* Sentinel replaces a primary that has become a replica, so both sides would accept writes. */
+    if (!source->is_kvapp && has_sentinels(shard)) {
+        migrate_say(
+            "Warning: Sentinel monitors %s, so the cut-over is one-way. Stop all Sentinels now: if "
+            "they promote a replica, it accepts writes that the cluster never gets.",
+            shard->address);
+        return cut_over_one_way(source);
     }
     if (source->is_cluster || source->is_kvapp || mirror_token(shard->link.position) != NULL ||
         options_number(source->migration->options, OPTION_ONE_WAY) != 0) {
@@ -273,7 +350,9 @@ bool source_cut_over(struct source *source)
     }
     struct feed stand_in;
     if (!stand_in_connect(&stand_in, source, server)) {
-        return false;
+        migrate_say("Warning: cutting over without FAILOVER, which needs PSYNC (%s).",
+                    stand_in.channel.error);
+        return !interrupt_pending() && cut_over_with_full_sync(source, server);
     }
     const bool succeeded = fail_over(source, &stand_in);
     feed_done(&stand_in);

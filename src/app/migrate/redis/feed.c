@@ -195,8 +195,8 @@ static bool stand_in(struct feed *feed)
     const char *port;
     struct response reply;
     address_host_and_port(feed->stands_in_for, host, &port);
-    if (!channel_call(channel, WORDS("REPLCONF", "listening-port", port, "ip-address", host),
-                      &reply) ||
+    if (!channel_demand(channel, WORDS("REPLCONF", "listening-port", port, "ip-address", host),
+                        &reply) ||
         !channel_demand(channel, WORDS("INFO", "replication"), &reply)) {
         return false;
     }

@@ -10,8 +10,8 @@
 #include "app/migrate/redis/feed.h"
 #include "app/migrate/redis/source.h"
 
-/* Connects to the source's only primary as the replica `server`. Prints why it fails. After a
- * success, the caller must call feed_done. */
+/* Connects to the source's only primary as the replica `server`. After a success, the caller must
+ * call feed_done. After a failure, feed->channel.error has the reason. */
 bool stand_in_connect(struct feed *feed, struct source *source, const char *server);
 
 /* Asks the cluster for its position, and acknowledges it. */
