@@ -4,6 +4,7 @@
  */
 #include "node/node.h"
 
+#include "raft/membership.h"
 #include "wire/membership.h"
 
 #include <inttypes.h>
@@ -189,6 +190,7 @@ int step_event(struct kvapp_node *node, struct raft_event event)
 
 void step_start(struct kvapp_node *node)
 {
+    membership_require_incarnations(node->core.raft);
     node->core.wake_ms = 0;
     step_time(node);
 }
@@ -352,7 +354,18 @@ int step_transfer(struct kvapp_node *node, uint64_t to)
 
 int step_change_members(struct kvapp_node *node, const struct raft_membership *wanted)
 {
-    const struct raft_event event = {.type = RAFT_MEMBERSHIP_PROPOSED, .membership = wanted};
+    /* An operator may promote a learner before membership_log_incarnations has seen it. */
+    struct raft_membership known = *wanted;
+    for (size_t i = 0; i < known.count; i++) {
+        struct raft_member *member = &known.members[i];
+        const struct raft_member *before = node_member(&node->core, member->id);
+        if (member->voter && member->incarnation == 0 && before != NULL && !before->voter) {
+            struct peer_view peer;
+            (void)shared_find_peer(&node->shared, member->id, &peer);
+            member->incarnation = peer.incarnation;
+        }
+    }
+    const struct raft_event event = {.type = RAFT_MEMBERSHIP_PROPOSED, .membership = &known};
     return step_event(node, event);
 }
 

@@ -92,6 +92,7 @@ struct shadow {
 
 struct raft {
     struct raft_config config;
+    bool requires_incarnations; /* see membership_require_incarnations */
     struct prng prng;
     uint64_t now_ms;
     uint64_t wake_ms;             /* effects.wake_ms of the last step */

@@ -97,4 +97,8 @@ const struct raft_logged_membership *memberships_newest(const struct memberships
 const struct raft_logged_membership *memberships_at(const struct memberships *memberships,
                                                     uint64_t index);
 
+/* From now on, a learner is promoted only after the driver has logged its incarnation. Otherwise,
+ * any server with its id could vote in its place. Not in raft_config, whose layout is public. */
+void membership_require_incarnations(struct raft *raft);
+
 #endif

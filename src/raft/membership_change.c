@@ -302,6 +302,11 @@ void membership_change_propose(struct raft *raft, const struct raft_membership *
     leader_append_membership(raft, &first);
 }
 
+void membership_require_incarnations(struct raft *raft)
+{
+    raft->requires_incarnations = true;
+}
+
 /*
  * Promotes learners that have caught up: they have stored everything that was committed at the last
  * heartbeat. The last round of catching up (thesis 4.2.1) then took less than an election timeout.
@@ -315,7 +320,9 @@ static void promote(struct raft *raft)
         const struct raft_member *member = &present->members[i];
         const struct progress *progress = &raft->peers[i].progress;
         CHECK(raft->peers[i].id == member->id);
-        if (!member->voter && !member->keep_learner && progress->match >= raft->caught_up_index &&
+        const bool is_known = member->incarnation != 0 || !raft->requires_incarnations;
+        if (!member->voter && !member->keep_learner && is_known &&
+            progress->match >= raft->caught_up_index &&
             raft->now_ms - progress->last_contact_ms < raft->config.election_min_ms) {
             TRACE_STEP(raft, "learner %" PRIu64 " has caught up in term %" PRIu64 ": %" PRIu64,
                        member->id, raft->term, progress->match);

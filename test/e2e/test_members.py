@@ -602,6 +602,8 @@ def a_removed_server_is_not_taken_for_a_new_one_with_its_id(env: Environment) ->
     new.start()
     cluster.servers[cluster.servers.index(old)] = new
     cluster.wait_equal()
+    wait_until(lambda: " -> 1 2 3" in new.log(), 20, "the promotion")
+    expect(new.log().count(", learners %d" % new.id) >= 2, "its incarnation was logged before")
     expect_equal(old.status().leader, 0, "the leader that the removed server knows")
 
 
