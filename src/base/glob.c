@@ -13,6 +13,7 @@
  */
 #include "base/glob.h"
 
+#include "base/amounts.h"
 #include "base/assert.h"
 #include "base/limits.h"
 #include "base/memory.h"
@@ -133,12 +134,12 @@ static const uint64_t *matching_row(struct glob *glob, uint8_t byte)
     return row;
 }
 
-/* Moves all states over one byte. Returns false if none is left. */
-static bool advance(struct glob *glob, const uint64_t *matching)
+/* Moves the states in a range of words over one byte. Returns false if none is left. */
+static bool advance(struct glob *glob, const uint64_t *matching, size_t first, size_t last)
 {
     uint64_t carry = 0;
     uint64_t any = 0;
-    for (size_t i = 0; i < glob->words; i++) {
+    for (size_t i = first; i <= last; i++) {
         uint64_t taken = glob->states[i] & matching[i];
         glob->states[i] = (glob->states[i] & glob->stars[i]) | taken << 1 | carry;
         carry = taken >> (WORD_BITS - 1);
@@ -183,14 +184,21 @@ bool glob_fits(struct glob *glob, struct slice text)
     if (fits_all || text.size == 0) {
         return fits_all || glob->pattern.size == 0;
     }
-    if (!slice_has_prefix(text, glob->literal)) {
+    if (text.size < glob->literal.size + glob->end || !slice_has_prefix(text, glob->literal)) {
         return false;
     }
     memset(glob->states, 0, glob->words * sizeof(uint64_t));
     set_state(glob->states, 0);
-    for (size_t i = glob->literal.size; i < text.size; i++) {
-        if (!advance(glob, matching_row(glob, text.data[i]))) {
-            return false;
+    /* Skip the states that the text cannot have reached yet, and those from which the rest of it
+     * cannot reach the end. */
+    for (size_t at = glob->literal.size; at < text.size;) {
+        const size_t block_end = least(at + WORD_BITS, text.size);
+        const size_t first = minus(glob->end, text.size - at) / WORD_BITS;
+        const size_t last = least(block_end - glob->literal.size, glob->end) / WORD_BITS;
+        for (; at < block_end; at++) {
+            if (!advance(glob, matching_row(glob, text.data[at]), first, last)) {
+                return false;
+            }
         }
     }
     return has_state(glob->states, glob->end);
