@@ -9,6 +9,7 @@ lua_wrap = declare_dependency(
     link_args: [
         '-Wl,--wrap=luaS_newlstr,--wrap=luaC_step,--wrap=luaH_set',
         '-Wl,--wrap=lua_next,--wrap=lua_rawgeti,--wrap=lua_rawseti',
+        '-Wl,--wrap=strcoll,--wrap=luaO_str2d,--wrap=strbuf_append_string',
     ],
 )
 scripts_lib = static_library(

@@ -666,9 +666,20 @@ static unsigned pauses_of(struct world *world, const char *statement)
 static void library_functions_pause(void **state)
 {
     static const char *const statements[] = {
-        "table.sort(t)", "table.concat(t)", "table.insert(t, 1, 0)", "table.remove(t, 1)",
-        "table.maxn(t)", "cjson.encode(t)", "cmsgpack.pack(t)",      "redis.sha1hex(s)",
-        "s:upper()",     "s:rep(3)",        "collectgarbage()",
+        "table.sort(t)",
+        "table.concat(t)",
+        "table.insert(t, 1, 0)",
+        "table.remove(t, 1)",
+        "table.maxn(t)",
+        "cjson.encode(t)",
+        "cmsgpack.pack(t)",
+        "redis.sha1hex(s)",
+        "s:upper()",
+        "s:rep(3)",
+        "collectgarbage()",
+        "for i = 1, 9 do o = s < s end",
+        "for i = 1, 9 do tonumber(s) end",
+        "cjson.encode(('/'):rep(5e4))",
     };
     struct world *world = *state;
     world->interpreter.steps_max = 50 * 1000 * 1000;
