@@ -7,6 +7,7 @@
 #include "commands/functions.h"
 
 #include "base/glob.h"
+#include "base/pause.h"
 #include "commands/arguments.h"
 #include "commands/call.h"
 #include "rdb/write.h"
@@ -122,6 +123,7 @@ static bool add_library(struct store *store, struct slice bytes, bool replaces)
     struct library_function function;
     map_select(&store->map, FUNCTIONS_DATABASE);
     while (library_next_function(&reader, &function)) {
+        pause_point(WORK_KEY);
         if (!add_function(store, name, &function)) {
             return false;
         }
@@ -130,6 +132,7 @@ static bool add_library(struct store *store, struct slice bytes, bool replaces)
         return fail(store, "ERR the record of a library is malformed");
     }
     map_put_in(&store->map, LIBRARIES_DATABASE, name, record);
+    pause_point(record.size);
     return true;
 }
 
@@ -279,6 +282,7 @@ static void execute_dump(struct store *store, struct reader *arguments, struct r
         struct reader reader = reader_of(record);
         buf_put_u8(dump, RDB_FUNCTION);
         rdb_put_string(dump, reader_sized(&reader));
+        pause_point(record.size);
     }
     rdb_put_footer(dump, 0, RDB_VERSION_USUAL);
     reply_put_bytes(&store->page, buf_slice(dump));

@@ -1,14 +1,11 @@
 #include "scripts/library.h"
 
+#include "base/pause.h"
 #include "commands/functions.h"
 #include "rdb/crc64.h"
 #include "rdb/file.h"
 
-/* Meanwhile the server does nothing else. For steps, see script_time.h. */
-enum {
-    LOAD_STEPS_MAX = 2 * 1000 * 1000,    /* ten million instructions: about 50 ms */
-    RESTORE_STEPS_MAX = 3 * 1000 * 1000, /* of all libraries together */
-};
+enum { WORK_PER_LIBRARY = 20 * 1000 }; /* for its Lua state */
 
 static bool fail(const struct resp_writer *writer, const char *text)
 {
@@ -93,9 +90,8 @@ static bool put_name(struct slice text, struct buf *record, const struct resp_wr
     return is_valid;
 }
 
-/* `steps_left`: how many steps all texts of the request may take. */
-static bool load(struct lua_interpreter *interpreter, struct slice text, uint64_t *steps_left,
-                 struct buf *record, const struct resp_writer *writer)
+bool library_load(struct lua_interpreter *interpreter, struct slice text, struct buf *record,
+                  const struct resp_writer *writer)
 {
     if (text.size > LIBRARY_TEXT_MAX) {
         resp_error(writer, "ERR a library can have at most %d bytes", LIBRARY_TEXT_MAX);
@@ -104,7 +100,7 @@ static bool load(struct lua_interpreter *interpreter, struct slice text, uint64_
     struct buf functions = {0};
     const size_t before = record->size;
     bool is_loaded = put_name(text, record, writer) &&
-                     lua_interpreter_load(interpreter, text, steps_left, &functions, writer);
+                     lua_interpreter_load(interpreter, text, &functions, writer);
     if (is_loaded && text.size + functions.size + sizeof(uint32_t) > LIBRARY_SIZE_MAX) {
         is_loaded = fail(writer, "the descriptions of the functions are too long");
     }
@@ -118,16 +114,9 @@ static bool load(struct lua_interpreter *interpreter, struct slice text, uint64_
     return is_loaded;
 }
 
-bool library_load(struct lua_interpreter *interpreter, struct slice text, struct buf *record,
-                  const struct resp_writer *writer)
-{
-    uint64_t steps_left = LOAD_STEPS_MAX;
-    return load(interpreter, text, &steps_left, record, writer);
-}
-
 /* Loads the next library of a dump. Returns false after it has appended an error. */
 static bool load_next(struct lua_interpreter *interpreter, struct rdb_input *input, uint8_t type,
-                      uint64_t *steps_left, struct buf *libraries, const struct resp_writer *writer)
+                      struct buf *libraries, const struct resp_writer *writer)
 {
     struct buf room = {0};
     struct buf library = {0};
@@ -141,7 +130,7 @@ static bool load_next(struct lua_interpreter *interpreter, struct rdb_input *inp
     } else if (input->skipped > 0) {
         resp_error(writer, "ERR a library can have at most %d bytes", LIBRARY_TEXT_MAX);
     } else {
-        is_loaded = load(interpreter, text, steps_left, &library, writer);
+        is_loaded = library_load(interpreter, text, &library, writer);
     }
     if (is_loaded) {
         buf_put_sized(libraries, buf_slice(&library));
@@ -159,11 +148,10 @@ static bool is_empty_dump(struct slice dump)
            get_u64(dump.data + checksum_at) == crc64(0, slice_of(dump.data, checksum_at));
 }
 
-bool library_load_dump(struct lua_interpreter *interpreter, struct slice dump,
+bool library_load_dump(struct lua_interpreter *interpreter, struct slice dump, size_t size_max,
                        struct buf *libraries, const struct resp_writer *writer)
 {
     struct rdb_input input = {.string_max = LIBRARY_TEXT_MAX};
-    uint64_t steps_left = RESTORE_STEPS_MAX;
     uint8_t type;
     if (is_empty_dump(dump)) {
         return true;
@@ -171,10 +159,14 @@ bool library_load_dump(struct lua_interpreter *interpreter, struct slice dump,
     if (!rdb_open_dump(&input, dump, &type)) {
         return fail(writer, "DUMP payload version or checksum are wrong");
     }
-    while (load_next(interpreter, &input, type, &steps_left, libraries, writer)) {
-        if (libraries->size > VALUE_SIZE_MAX) { /* They must fit one log entry. */
-            return fail(writer,
-                        "the libraries are too large together: load them with FUNCTION LOAD");
+    while (load_next(interpreter, &input, type, libraries, writer)) {
+        pause_point(WORK_PER_LIBRARY);
+        if (libraries->size > size_max) {
+            resp_error(
+                writer,
+                "ERR the libraries are too large together: %zu bytes are possible on this server",
+                size_max);
+            return false;
         }
         if (input.window.size == 0) {
             return true;

@@ -14,8 +14,9 @@
 bool library_load(struct lua_interpreter *interpreter, struct slice text, struct buf *record,
                   const struct resp_writer *writer);
 
-/* Reads what FUNCTION DUMP has returned, and appends each library as library_load does, sized. */
-bool library_load_dump(struct lua_interpreter *interpreter, struct slice dump,
+/* Reads what FUNCTION DUMP has returned, and appends each library as library_load does, sized.
+ * Fails if `libraries` exceeds `size_max` bytes. */
+bool library_load_dump(struct lua_interpreter *interpreter, struct slice dump, size_t size_max,
                        struct buf *libraries, const struct resp_writer *writer);
 
 #endif

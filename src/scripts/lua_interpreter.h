@@ -22,6 +22,8 @@ struct lua_interpreter {
     struct buf arguments; /* arguments (struct slice) of the request that the script is making */
     struct buf reply;     /* the reply to that request */
     struct buf functions; /* what a library registers when it is loaded for a call */
+    uint64_t load_count;  /* calls of lua_interpreter_load */
+    bool stops_loading;   /* A pauser may set it. Then loading fails with a timeout. */
 };
 
 void lua_interpreter_done(struct lua_interpreter *interpreter);
@@ -43,12 +45,11 @@ bool lua_interpreter_check(struct lua_interpreter *interpreter, struct slice tex
 
 /*
  * Runs the text of a library, and appends the functions that it registers, as records
- * (commands/functions.h). Takes its steps from `steps_left`, which is not 0. Returns false if the
+ * (commands/functions.h). May pause (base/pause.h). Returns false if the
  * text is wrong; then it has appended an error.
  */
 bool lua_interpreter_load(struct lua_interpreter *interpreter, struct slice text,
-                          uint64_t *steps_left, struct buf *functions,
-                          const struct resp_writer *writer);
+                          struct buf *functions, const struct resp_writer *writer);
 
 /* Returns how many bytes the reply to a script may have with the memory that is free. */
 size_t lua_interpreter_answer_room(const struct lua_interpreter *interpreter,

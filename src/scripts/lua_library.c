@@ -251,18 +251,19 @@ bool push_function(lua_State *lua, struct slice name)
 }
 
 bool lua_interpreter_load(struct lua_interpreter *interpreter, struct slice text,
-                          uint64_t *steps_left, struct buf *functions,
-                          const struct resp_writer *writer)
+                          struct buf *functions, const struct resp_writer *writer)
 {
+    enum { LOAD_STEPS_MAX = 2 * 1000 * 1000 }; /* ten million instructions: about 50 ms */
     const size_t before = writer->out->size;
     const struct lua_script script = {.text = text};
     struct run run = {.interpreter = interpreter,
                       .script = &script,
                       .functions = functions,
-                      .steps_max = *steps_left};
+                      .steps_max = LOAD_STEPS_MAX};
+    interpreter->load_count++;
     lua_State *lua = run_begin(&run, false);
     const int err = lua_cpcall(lua, load_library, NULL);
-    if (run.ended) {
+    if (run.ended || interpreter->stops_loading) {
         resp_error(writer, "ERR Error registering functions: ERR FUNCTION LOAD timeout");
     } else if (err == LUA_ERRMEM || run.exceeds_size || run.memory.used > LOAD_MEMORY_MAX) {
         resp_error(writer,
@@ -275,6 +276,5 @@ bool lua_interpreter_load(struct lua_interpreter *interpreter, struct slice text
         resp_error(writer, "ERR No functions registered");
     }
     run_done(&run);
-    *steps_left -= run.steps < *steps_left ? run.steps : *steps_left - 1;
     return writer->out->size == before;
 }

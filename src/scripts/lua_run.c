@@ -48,12 +48,13 @@ static void call_hook_after(struct run *run, size_t instructions)
 /* Checks the time limit, and may let the server have a turn. */
 static void look_at_clock(struct run *run)
 {
-    run->looked_steps = run->steps;
     if (run->state != NULL) {
         run->ended = run->ended || !script_time_check(run->state, run->steps);
-    } else { /* A client loads a script or library. */
-        run->ended = run->ended || (run->steps_max != 0 && run->steps > run->steps_max);
+    } else if (run->steps_max != 0) { /* A client loads a library. */
+        pause_point(minus(run->steps, run->looked_steps) * (1000 / STEPS_PER_US));
+        run->ended = run->ended || run->steps > run->steps_max || run->interpreter->stops_loading;
     }
+    run->looked_steps = run->steps;
 }
 
 bool run_continues(lua_State *lua, uint64_t steps)

@@ -42,7 +42,8 @@ bool call_arguments_fit(const struct command_row *row, const struct command *cal
 {
     const struct reader arguments = reader_of(call->arguments);
     if ((call->options & OPTION_LARGE_MEMBERS) != 0) {
-        return !must_fit_entry(row) &&
+        /* FUNCTION RESTORE has one argument for each library. */
+        return (!must_fit_entry(row) || (row->flags & ROW_HAS_LIBRARY) != 0) &&
                large_elements_fit(row, arguments,
                                   row_has_members(row) ? MEMBER_SIZE_MAX : VALUE_SIZE_MAX);
     }

@@ -7,26 +7,25 @@
 
 #include "front/front.h"
 #include "front/redis/execute.h"
+#include "front/redis/library_loader.h"
 #include "node/interface/script_host.h"
-#include "scripts/library.h"
 
-/* Limits the interpreter that loads libraries to the memory that is free. */
-static void limit_compiler(struct front *front)
+/* Makes a request of the subcommand, its option unless that is empty, and the loaded libraries. It
+ * is valid until the next one. Returns false if the writer has an error instead. */
+static bool put_request(struct client_connection *connection, struct slice option,
+                        struct resp_request *request, const struct resp_writer *writer)
 {
-    enum { MEMORY_MIN = 8 * 1024 * 1024 }; /* for the largest library, with its garbage */
-    struct lua_interpreter *compiler = &front->redis->compiler;
-    const uint64_t room = client_memory_request_room(front->memory);
-    compiler->memory_max = room > MEMORY_MIN ? room : MEMORY_MIN;
-}
-
-/* Makes a request of the subcommand's words and the prepared ones. It is valid until the next one.
- */
-static void put_request(struct redis_server *server, size_t kept, struct resp_request *request)
-{
-    struct buf *words = &server->prepared_words;
+    struct slice libraries;
+    if (!library_loader_result(redis_of(connection), writer, &libraries)) {
+        return false;
+    }
+    struct buf *words = &connection->front->redis->prepared_words;
     buf_clear(words);
-    buf_append(words, request->arguments, kept * sizeof(struct slice));
-    struct reader reader = reader_of(buf_slice(&server->prepared));
+    buf_append(words, request->arguments, 2 * sizeof(struct slice));
+    if (option.size > 0) {
+        buf_append(words, &option, sizeof option);
+    }
+    struct reader reader = reader_of(libraries);
     while (reader.left > 0) {
         const struct slice word = reader_sized(&reader);
         buf_append(words, &word, sizeof word);
@@ -35,10 +34,11 @@ static void put_request(struct redis_server *server, size_t kept, struct resp_re
         .arguments = (const struct slice *)words->data,
         .count = words->size / sizeof(struct slice),
     };
+    return true;
 }
 
 /* FUNCTION LOAD [REPLACE] text */
-static bool prepare_load(struct redis_server *server, struct resp_request *request,
+static bool prepare_load(struct client_connection *connection, struct resp_request *request,
                          const struct resp_writer *writer)
 {
     const size_t last = request->count - 1;
@@ -50,19 +50,12 @@ static bool prepare_load(struct redis_server *server, struct resp_request *reque
             return false;
         }
     }
-    struct buf library = {0};
-    const bool is_loaded =
-        library_load(&server->compiler, request->arguments[last], &library, writer);
-    if (is_loaded) {
-        buf_put_sized(&server->prepared, buf_slice(&library));
-        put_request(server, last > 2 ? 3 : 2, request);
-    }
-    buf_done(&library);
-    return is_loaded;
+    return put_request(connection, last > 2 ? request->arguments[2] : slice_of(NULL, 0), request,
+                       writer);
 }
 
 /* FUNCTION RESTORE dump [policy] */
-static bool prepare_restore(struct redis_server *server, struct resp_request *request,
+static bool prepare_restore(struct client_connection *connection, struct resp_request *request,
                             const struct resp_writer *writer)
 {
     const bool has_policy = request->count > 3;
@@ -80,24 +73,15 @@ static bool prepare_restore(struct redis_server *server, struct resp_request *re
                            "or REPLACE.");
         return false;
     }
-    buf_put_sized(&server->prepared,
-                  has_policy ? request->arguments[3] : slice_of_string("append"));
-    const bool is_loaded =
-        library_load_dump(&server->compiler, request->arguments[2], &server->prepared, writer);
-    if (is_loaded) {
-        put_request(server, 2, request);
-    }
-    return is_loaded;
+    return put_request(connection, has_policy ? request->arguments[3] : slice_of_string("append"),
+                       request, writer);
 }
 
 bool function_prepare(struct client_connection *connection, struct resp_request *request,
                       const struct resp_writer *writer)
 {
-    limit_compiler(connection->front);
-    struct redis_server *server = connection->front->redis;
-    buf_clear(&server->prepared);
-    return argument_is(request, 1, "load") ? prepare_load(server, request, writer)
-                                           : prepare_restore(server, request, writer);
+    return argument_is(request, 1, "load") ? prepare_load(connection, request, writer)
+                                           : prepare_restore(connection, request, writer);
 }
 
 static void cmd_function_stats(struct client_connection *connection,

@@ -101,6 +101,18 @@ static void put_steps(const struct redis_answered *answered, struct buf *out)
     }
 }
 
+/* Returns the first request that is worth logging. The later ones of a long transaction would push
+ * the others out of the log. */
+static size_t first_logged(const struct redis_answered *answered, size_t entries_max)
+{
+    size_t first = answered->count;
+    for (size_t left = entries_max + PIPELINE_BATCH_COMMANDS_MAX; first > 0 && left > 0;) {
+        const struct redis_request *request = &answered->requests[--first];
+        left -= !request->is_uncounted && !request->is_rejected;
+    }
+    return first;
+}
+
 /* Notes the requests of a batch that took long, for SLOWLOG and LATENCY. */
 static void after_replies(const struct redis_answered *answered)
 {
@@ -120,7 +132,7 @@ static void after_replies(const struct redis_answered *answered)
     put_steps(answered, &steps);
     struct redis_server *server = front->redis;
     const bool is_served = redis->timeline.waited_us > 0 && view_of(front->node).holds_replies;
-    for (size_t i = 0; i < answered->count; i++) {
+    for (size_t i = first_logged(answered, options->slowlog_entries); i < answered->count; i++) {
         const struct redis_request *request = &answered->requests[i];
         if (request->is_uncounted || request->is_rejected) {
             continue;

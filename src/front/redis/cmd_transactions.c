@@ -18,10 +18,11 @@
 #include "front/front.h"
 #include "front/redis/execute.h"
 #include "front/redis/large/large.h"
+#include "front/redis/library_loader.h"
 #include "redis/message_limit.h"
 
 enum {
-    /* EXEC cannot pause between administrative commands, and holds all their replies. */
+    /* Between streamed replies, EXEC holds the replies to all administrative commands. */
     QUEUED_ADMIN_MAX = 1024,
     ADMIN_REPLY_SIZE = 8 * 1024, /* an estimate */
     QUEUED_SLACK = 1024 * 1024,  /* bytes of text that a queue may have beyond the request limit */
@@ -313,6 +314,9 @@ static enum redis_taken queue_request(struct client_connection *connection,
         note_queued_select(redis, row, request);
         redis->transaction.messages_size += redis_publishes(row) ? redis->request_text.size : 0;
     } else if (!redis->transaction.is_aborted) {
+        if ((row->flags & ROW_HAS_LIBRARY) != 0 && library_loader_delays(connection, request)) {
+            return REDIS_NEXT_BATCH;
+        }
         /* If the arguments are wrong, the error becomes part of EXEC's reply, as in Redis. */
         if (!redis_translate_into(connection, &redis->transaction.queued, request, writer) &&
             is_followed(&redis->transaction)) {

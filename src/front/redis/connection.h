@@ -110,12 +110,13 @@ struct redis_connection {
     const struct command_row *row_before; /* of the newest request with another command */
     struct pipeline_batch batch;
     struct sent_batch sent;
-    struct timeline timeline; /* of the batch */
-    uint64_t active_us;       /* when the batch began, or when its replies were written */
-    uint64_t write_index;     /* of the newest write that was answered */
-    bool is_executing_local;  /* A queued request is executed within EXEC. */
-    int64_t local_number;     /* `form.number` of that request */
-    uint64_t sleep_us;        /* of such a DEBUG SLEEP, which counts for the batch's duration */
+    struct paused_replies *paused_replies; /* NULL: no reply to EXEC is half written */
+    struct timeline timeline;              /* of the batch */
+    uint64_t active_us;      /* when the batch began, or when its replies were written */
+    uint64_t write_index;    /* of the newest write that was answered */
+    bool is_executing_local; /* A queued request is executed within EXEC. */
+    int64_t local_number;    /* `form.number` of that request */
+    uint64_t sleep_us;       /* of such a DEBUG SLEEP, which counts for the batch's duration */
 
     /* What the client has set, and what CLIENT LIST tells. */
     unsigned version; /* of the protocol */
@@ -136,6 +137,7 @@ struct redis_connection {
     struct replicas_wait replicas;
     struct large_reply *large_reply;     /* NULL: no reply waits for a large string */
     struct reply_stream *reply_stream;   /* NULL: no reply is being streamed */
+    struct library_job *library_job;     /* NULL: its next request loads no library */
     struct redis_uploads *uploads;       /* NULL: it has no large request */
     struct large_publish *large_publish; /* NULL: it has never published a large message */
     size_t part_size;    /* The simulator sets it, to have small requests uploaded; else 0. */
@@ -193,6 +195,7 @@ struct redis_server {
     struct script_cache script_cache; /* scripts that clients have sent */
     struct lua_interpreter interpreter;
     struct lua_interpreter compiler; /* checks new scripts, also while one has paused */
+    struct library_loader *library_loader;
     struct client_pause pause;
     struct monitors *monitors;
     struct large_replies *large_replies;
@@ -331,6 +334,12 @@ void redis_reply(struct client_connection *connection, const struct request *req
 /* Sends the replies to a pipeline batch that needs nothing from the store. With a status other than
  * 0, requests that need the store get it as an error. */
 void redis_reply_without_store(struct client_connection *connection, int status);
+
+/* The connection is closed. If its EXEC has paused, publishes the remaining messages. */
+void redis_abandon_replies(struct client_connection *connection);
+
+/* Returns the bytes that a paused EXEC keeps. Takes NULL. */
+size_t redis_paused_memory(const struct paused_replies *paused);
 
 /* ---- clients/large_replies.c ---- */
 

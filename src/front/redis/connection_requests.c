@@ -10,6 +10,7 @@
 
 #include "front/redis/execute.h"
 #include "front/redis/large/large.h"
+#include "front/redis/library_loader.h"
 #include "front/redis/pubsub/large_publish.h"
 #include "redis/message_limit.h"
 #include "scripts/script.h"
@@ -148,8 +149,10 @@ static enum redis_taken take_for_store(struct client_connection *connection,
     }
     /* Commands like KEYS scan the whole map, and BLPOP may wait for long, so no other request
      * should share a batch with them. */
-    const bool is_alone = (row->flags & (ROW_SCANS_KEYS | ROW_BLOCKING)) != 0;
-    if (is_alone && !pipeline_batch_is_empty(batch)) {
+    const bool is_alone = (row->flags & (ROW_SCANS_KEYS | ROW_BLOCKING | ROW_HAS_LIBRARY)) != 0;
+    if (is_alone &&
+        (!pipeline_batch_is_empty(batch) ||
+         ((row->flags & ROW_HAS_LIBRARY) != 0 && library_loader_delays(connection, request)))) {
         return REDIS_NEXT_BATCH;
     }
     if (!redis_translate_into(connection, batch, request, writer)) {
@@ -196,7 +199,7 @@ bool redis_is_administrative(const struct command_row *row)
 
 static bool may_be_large(const struct command_row *row)
 {
-    return !redis_is_administrative(row) && (row->flags & (ROW_HAS_RULES | ROW_HAS_LIBRARY)) == 0;
+    return !redis_is_administrative(row) && (row->flags & ROW_HAS_RULES) == 0;
 }
 
 /* Whether the request has crashed a server while it was translated or executed here, or while its

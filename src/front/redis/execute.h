@@ -120,9 +120,9 @@ void script_host_init(struct front *front);
 
 /* ---- cmd_function.c ---- */
 
-/* Runs the libraries of a FUNCTION LOAD or RESTORE, and puts their records for the log in place of
- * their texts. Returns false after it has appended an error. The request is valid until the next
- * one. */
+/* Replaces the libraries of a FUNCTION LOAD or RESTORE with their records for the log
+ * (library_loader.h). Returns false after it has appended an error. The request is valid until the
+ * next one. */
 bool function_prepare(struct client_connection *connection, struct resp_request *request,
                       const struct resp_writer *writer);
 

@@ -15,6 +15,7 @@ sys.path.insert(0, os.path.join(HERE, ".."))
 import resp
 import small_disk
 from cluster import Environment
+from control_group import containers
 from differential import RedisServer
 from tap import case, expect, expect_equal, release_of, run, wait_until
 
@@ -193,6 +194,59 @@ def the_command_that_exceeds_a_limit_of_a_transaction_gets_the_error(env: Enviro
         expect_at_fault([("INFO",)] * 1024, ("INFO",), "1024 administrative commands")
         expect_at_fault([("MGET", *keys)], ("MGET", *keys), "1048576 commands or keys")
         expect_equal(connection.ask("DBSIZE"), 0, "keys")
+
+
+@case(timeout=180)
+def a_long_exec_keeps_its_replies_and_messages_in_order(env: Environment) -> None:
+    cluster = env.cluster(size=2)
+    page, pings = ONE[:MIB // 2], [("PING",)] * 17000  # EXEC pauses among that many.
+    for server in cluster.wait_settled(), cluster.followers()[0]:
+        with connect(server) as connection:
+            connection.pipeline([("FLUSHALL",), ("SET", "small", 1), ("SET", "large", page * 3),
+                                 ("RPUSH", "list", *[page] * 10), ("HELLO", 3), ("SUBSCRIBE", "c")])
+            for read in ("GET", "small"), ("GET", "large"), ("LRANGE", "list", 0, -1):
+                value = connection.ask(*read)
+                replies = connection.pipeline(
+                    [("MULTI",), read, ("PUBLISH", "c", "m"), *pings, read, ("EXEC",)])
+                expect(replies[-1] == [value, 1, *[b"PONG"] * len(pings), value], "EXEC", read)
+                expect_equal(list(connection.receive()), [b"message", b"c", b"m"], "the message")
+            connection.ask("UNSUBSCRIBE")
+            wait_until(lambda: all(resp.ask(one.client_address, "PUBLISH", "c", "") == 0
+                                   for one in cluster.servers), 20, "the end of the subscription")
+
+
+@case(timeout=180)
+def the_replies_to_commands_without_keys_may_exceed_the_memory(env: Environment) -> None:
+    cluster = env.cluster(size=1, start=False, binary=release_of(env))
+    requests = [("MULTI",), ("INCR", "n"), ("PUBLISH", "c", "first"), *[("CLIENT", "LIST")] * 160,
+                ("PUBLISH", "c", "last"), ("EXEC",)]
+
+    def count_lists(transaction: list[tuple]) -> int:
+        with connect(cluster.servers[0]) as connection:
+            connection.send(b"".join(resp.encode(*words) for words in [*transaction, ("QUIT",)]))
+            with connection.socket.makefile("rb") as replies:
+                return replies.read().count(b"\r\nid=")
+
+    with containers(cluster, 128), contextlib.ExitStack() as stack:
+        cluster.start()
+        server = cluster.wait_settled()
+        clients = [stack.enter_context(connect(server)) for _ in range(200)]
+        for client in clients:
+            expect_equal(client.ask("CLIENT", "SETNAME", "n" * 4000), b"OK", "SETNAME")
+        expect_equal(count_lists(requests), 160, "complete replies")
+        for _ in range(10):
+            clients[0].ask("RPUSH", "list", ONE[:MIB // 2])
+        streamed = [("MULTI",), ("LRANGE", "list", 0, -1)]
+        expect_equal(count_lists(streamed + requests[2:]), 160, "after a streamed reply")
+        clients[0].ask("SUBSCRIBE", "c")
+        with connect(server) as leaving:
+            leaving.send(b"".join(resp.encode(*request) for request in requests))
+            expect_equal(clients[0].receive()[2], b"first", "the first message")
+        expect_equal(clients[0].receive()[2], b"last", "the message of a client that has left")
+        with contextlib.suppress(ConnectionError):
+            count_lists(streamed + [("CLIENT", "LIST"), ("GET", "n")] * 160 + [("EXEC",)])
+        wait_until(lambda: "do not fit in memory" in server.log(), 20, "between streamed replies")
+        expect_equal(clients[2].ask("GET", "n"), b"2", "the server continues")
 
 
 @case(timeout=90)

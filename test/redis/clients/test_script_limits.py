@@ -93,9 +93,43 @@ def large_scripts_and_libraries_work(env: Environment) -> None:
                        "return n end)" % (name, name, "n = n + 1 " * 100000)).ljust(1024000)
             expect_error(client.ask("FUNCTION", "LOAD", library + " "), b"at most 1024000 bytes")
             expect_equal(client.ask("FUNCTION", "LOAD", library), name.encode(), "FUNCTION LOAD")
-        dump = client.ask("FUNCTION", "DUMP")
-        expect_error(client.ask("FUNCTION", "RESTORE", dump, "FLUSH"), b"with FUNCTION LOAD")
         expect_equal(client.ask("FCALL", "b", 0), 100000, "FCALL")
+
+
+def library_of(name: str, body: str) -> str:
+    return f"#!lua name={name}\nredis.register_function('{name}', function() return 7 end) {body}"
+
+
+@case(timeout=240)
+def the_largest_dump_of_libraries_can_be_restored(env: Environment) -> None:
+    cluster = env.cluster(size=2, binary=release_of(env))
+    cluster.wait_settled()
+    body = "for i = 1, 1e6 do end --" + os.urandom(511000).hex()
+    with connect(cluster.followers()[0].client_address) as client:
+        loaded = [client.ask("FUNCTION", "LOAD", library_of(f"f{i}", body)) for i in range(33)]
+        expect_equal(loaded[-2], b"f31", "the last library that fits")
+        expect_error(loaded[-1], b"32 MiB")
+        dump = client.ask("FUNCTION", "DUMP")
+        client.ask("FUNCTION", "DELETE", "f0")
+        expect_equal(client.ask("FUNCTION", "RESTORE", dump, "REPLACE"), b"OK", "RESTORE")
+        replies = client.pipeline([("MULTI",), ("FUNCTION", "FLUSH"), ("FUNCTION", "RESTORE", dump),
+                                   ("EXEC",), ("FCALL", "f0", 0)])
+        expect_equal(replies[-2:], [[b"OK", b"OK"], 7], "in a transaction")
+    cluster.stop()
+    cluster.start()
+    with connect(cluster.wait_settled().client_address) as client:
+        expect(client.ask("FUNCTION", "DUMP") == dump, "the same libraries after a restart")
+
+
+@case(timeout=120)
+def a_slow_library_does_not_block_the_server(env: Environment) -> None:
+    address = env.cluster(size=1).wait_leader().client_address
+    slow = "local s = '0' for i = 1, 20 do s = s .. s end while s + 1 do end"
+    with connect(address) as client, connect(address) as other:
+        client.send(resp.encode("CLIENT", "ID")
+                    + resp.encode("FUNCTION", "LOAD", library_of("slow", slow)))
+        expect_equal(other.ask("CLIENT", "KILL", "ID", client.receive()), 1, "CLIENT KILL")
+        expect_equal(other.ask("FUNCTION", "LOAD", library_of("f", "")), b"f", "the next library")
 
 
 @case(timeout=60)
