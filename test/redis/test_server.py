@@ -381,7 +381,7 @@ def config_set_changes_all_settings_or_none(env):
         expect_equal(connection.ask("CONFIG", "SET", "MaxMemory", "100mb", "loglevel", "warning",
                                     "slowlog-max-len", 5), b"OK", "three at once")
         wanted = {"maxmemory": "104857600", "loglevel": "warning", "slowlog-max-len": "5",
-                  "memory-max": "104857600", "log-level": "warn"}
+                  "memory-max": "0", "log-level": "warn"}
         expect_equal(config(connection, *names), wanted, "settings")
         for words, reason in (
                 (("maxmemory", 0, "nosuch", 1), "Unknown option or number of arguments"),
@@ -390,9 +390,10 @@ def config_set_changes_all_settings_or_none(env):
                 (("maxmemory", 0, "databases", 3), "can't set immutable config"),
                 (("maxmemory", 0, "data-dir", "/tmp"), "can't set immutable config"),
                 (("maxmemory", 0, "maxmemory", 1), "duplicate parameter"),
-                (("maxmemory", 0, "memory-max", 1), "duplicate parameter"),
+                (("loglevel", "debug", "log-level", "info"), "duplicate parameter"),
+                (("maxmemory", 0, "memory-max", 1), "(possibly related to argument 'memory-max')"),
                 (("maxmemory", 0, "slowlog-max-len"), "syntax error"),
-                (("maxmemory", 1), "(possibly related to argument 'maxmemory')")):
+                (("maxmemory", "1x"), "(possibly related to argument 'maxmemory')")):
             expect(reason in refused(connection, *words), reason, words)
         expect_equal(config(connection, *names), wanted, "nothing has changed")
         expect_equal(connection.ask("CONFIG", "SET", "maxmemory-policy", "noeviction"), b"OK",

@@ -46,6 +46,11 @@ uint64_t view_leader(const struct kvapp_node *node)
     return node->core.leader;
 }
 
+bool view_is_new_cluster(const struct kvapp_node *node)
+{
+    return node->level.founding;
+}
+
 uint32_t view_level(const struct kvapp_node *node)
 {
     return node->level.used;

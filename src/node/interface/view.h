@@ -56,6 +56,9 @@ uint64_t view_leader(const struct kvapp_node *node); /* its id; 0: none is known
 uint32_t view_level(const struct kvapp_node *node);  /* the feature level that the cluster uses */
 uint64_t view_time_ms(struct kvapp_node *node);      /* the cluster time */
 
+/* Whether this process helped to found the cluster, which then gets the newest feature level. */
+bool view_is_new_cluster(const struct kvapp_node *node);
+
 static inline bool view_is_serving(const struct kvapp_node *node)
 {
     return view_state(node) == NODE_SERVING;

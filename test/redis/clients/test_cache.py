@@ -8,6 +8,7 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path[:0] = [os.path.join(HERE, ".."), os.path.join(HERE, "..", "..", "lib")]
 
 import resp
+from cluster import Environment
 from differential import RedisServer
 from tap import case, expect, expect_equal, release_of, run, wait_until
 
@@ -117,10 +118,10 @@ def a_lower_limit_evicts_without_a_write_and_survives_restarts(env):
 
 
 @case()
-def without_a_policy_maxmemory_is_the_servers_own_and_the_error_names_the_cure(env):
+def memory_max_is_the_servers_own_and_the_error_names_the_remedy(env):
     cluster = env.cluster()
     leader = cluster.wait_settled().client_address
-    expect_equal(resp.ask(leader, "CONFIG", "SET", "maxmemory", "1mb"), b"OK")
+    expect_equal(resp.ask(leader, "CONFIG", "SET", "memory-max", "1M"), b"OK")
     answer = wait_until(lambda: resp.ask(leader, "SET", "k", "v").startswith(b"OOM")
                         and resp.ask(leader, "SET", "k", "v"), 10, "writes are refused")
     for text in answer, env.client(cluster, "health").stdout:
@@ -128,6 +129,30 @@ def without_a_policy_maxmemory_is_the_servers_own_and_the_error_names_the_cure(e
         expect(b"even without keys: raise the limit" in text, "the remedy", text)
         expect(b"maxmemory-policy" not in text, "eviction would not help", text)
     expect_equal(setting(cluster.followers()[0].client_address, "maxmemory"), b"0")
+
+
+@case(timeout=60)
+def settings_do_not_depend_on_the_server_or_the_order(env: Environment) -> None:
+    cluster = env.cluster()
+    cluster.wait_leader()
+    addresses = cluster.client_addresses
+    wanted = {"maxmemory": b"0", "maxmemory-policy": b"noeviction"}
+
+    def check() -> None:
+        cluster.wait_equal()
+        for address in addresses:
+            expect_equal({name: setting(address, name) for name in wanted}, wanted, address)
+
+    check()
+    for turn, value in enumerate((b"8000000000", b"allkeys-lru", b"0", b"7000000000", b"noeviction",
+                                  b"0", b"6000000000")):
+        name = "maxmemory" if value.isdigit() else "maxmemory-policy"
+        expect_equal(resp.ask(addresses[turn % 3], "CONFIG", "SET", name, value), b"OK")
+        wanted[name] = value
+        check()
+    cluster.stop()
+    cluster.start()
+    check()
 
 
 @case(timeout=60)

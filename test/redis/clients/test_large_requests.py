@@ -258,7 +258,7 @@ def a_large_delete_works_with_full_memory(env):
     with connect(leader) as first, connect(cluster.followers()[0]) as second:
         first.pipeline([("MSET", *[word for key in keys for word in (b"%d" % group + key, 1)])
                         for group in range(3)])
-        first.ask("CONFIG", "SET", "maxmemory", "1mb")
+        first.ask("CONFIG", "SET", "memory-max", "1M")
         wait_until(lambda: first.ask("SET", "small", 1) != b"OK", 10, "writes are refused")
         expect_error(second.ask("RPUSH", "list", *keys), "OOM")
         expect_equal(first.ask("DEL", *[b"0" + key for key in keys]), 1500, "DEL")

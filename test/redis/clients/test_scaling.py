@@ -288,7 +288,7 @@ def a_refused_pipeline_is_not_forwarded_again_for_each_request(env: Environment)
     """With full memory, its requests are tried alone, since reads and deletes still work."""
     cluster = env.cluster()
     leader, follower = cluster.wait_settled(), cluster.followers()[0]
-    resp.ask(leader.client_address, "CONFIG", "SET", "maxmemory", "1mb")
+    resp.ask(leader.client_address, "CONFIG", "SET", "memory-max", "1M")
     requests = [("SET", "key", "x" * 400), ("EXISTS", "none")] * 300
     with resp.Connection(follower.client_address, timeout=60) as client:
         wait_until(lambda: isinstance(client.ask("SET", "key", 1), resp.Error), 30, "OOM")

@@ -3,8 +3,8 @@
  * notify-keyspace-events and requirepass. A CONFIG SET of them becomes one write of the store,
  * before the request is queued or executed. The request's other parameters are set at once.
  *
- * `maxmemory` is this server's --memory-max until the cluster is a cache. A cache must keep its
- * size when a server fails or restarts, so from then on the limit is a setting of the cluster.
+ * Below LEVEL_SETTINGS, `maxmemory` sets this server's --memory-max, as it did in those releases.
+ * An eviction policy raises the feature level, and makes that limit cluster-wide.
  */
 #include "front/front.h"
 #include "front/redis/execute.h"
@@ -70,6 +70,8 @@ static void split_request(const struct front *front, const struct resp_request *
 {
     const struct kv *kv = view_keys(front->node);
     const struct slice *policy = value_for(request, SETTING_MAXMEMORY_POLICY);
+    const bool has_settings =
+        view_level(front->node) >= LEVEL_SETTINGS || view_is_new_cluster(front->node);
     const bool has_limit = kv_setting(kv, SETTING_MAXMEMORY)->number != 0;
     const bool evicts =
         policy != NULL ? !slice_is_word(*policy, "noeviction") : kv_policy(kv) != POLICY_NOEVICTION;
@@ -79,7 +81,7 @@ static void split_request(const struct front *front, const struct resp_request *
         const struct slice value = request->arguments[i + 1];
         const enum setting_id id = setting_find(name);
         const bool is_of_cluster = id == SETTING_MAXMEMORY
-                                       ? has_limit || evicts
+                                       ? has_settings || has_limit || evicts
                                        : cluster_setting_find(name) != CLUSTER_SETTINGS;
         /* No limit for the cluster also means none that an earlier CONFIG SET has left here. */
         const bool lifts_limit =
