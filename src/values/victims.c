@@ -63,6 +63,7 @@ static void look_at(struct sample *sample, unsigned database, const struct item 
     const struct victim_search *search = sample->search;
     sample->probes++;
     if (item->facts.modify <= search->written_after ||
+        (search->spared_from != 0 && item->facts.modify >= search->spared_from) ||
         !victim_is_allowed(search->map, database, item)) {
         return;
     }

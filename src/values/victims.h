@@ -23,6 +23,7 @@ struct victim_search {
     struct prng *chance;
     uint64_t memory;        /* that should be freed */
     uint64_t written_after; /* Only keys with a later revision may go. */
+    uint64_t spared_from;   /* Keys with this revision or a later one stay; 0: no such limit */
     unsigned first_database;
 };
 

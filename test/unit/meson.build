@@ -84,7 +84,7 @@ unit_tests = {
     'server': {
         'tests': [
             'client_idle', 'embed', 'node_log', 'node_parts', 'node_stall', 'node_tls', 'replace_lost',
-            'replace_plan', 'reports', 'write_phases', 'etcd_duties', 'interface',
+            'replace_plan', 'reports', 'write_phases', 'etcd_duties', 'eviction', 'interface',
         ],
         'dependencies': [client, server, raft, io_sim, openssl],
         'helpers': [certificates, server_cluster],

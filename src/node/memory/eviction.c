@@ -12,7 +12,7 @@
 #include <stdlib.h>
 
 enum {
-    SNAPSHOT_PARTS = 24,
+    SNAPSHOT_PARTS = 32,
     MARGIN_PARTS = 50,
     MARGIN_MIN = 1536 * 1024, /* a few appends, but at most an eighth of the cache */
     /* Each search frees this part more than is needed, so that not every write causes one. */
@@ -23,9 +23,12 @@ enum {
     TRIMMED_MAX = 64 * 1024,   /* entries that one command removes from it */
     XTRIM_NUMBER = 1021,
     SNAPSHOT_WAIT_MS = 1000,
+    NEW_KEY_MS = 3000,       /* the minimum age of a key that is evicted ahead of colder ones */
     RESERVED_MS = 1000,      /* how long room is kept for the retry of a write */
     WAIT_MS_MAX = 10 * 1000, /* Then writes are refused, so that their clients learn the cause. */
 };
+
+STATIC_CHECK(2 * NEW_KEY_MS < WAIT_MS_MAX, "new keys become evictable before writes time out");
 
 /* ---- sizes ---- */
 
@@ -98,7 +101,7 @@ static void add_victim(const struct victim *victim, struct buf *arguments, struc
 }
 
 /* Makes the command that frees so many bytes, or a part of them. Returns false if no key may go. */
-static bool choose(struct kvapp_node *node, uint64_t bytes, uint64_t written_after)
+static bool choose(struct kvapp_node *node, uint64_t bytes, bool is_for_snapshot)
 {
     struct eviction *eviction = &node->eviction;
     const struct victim_search search = {
@@ -106,7 +109,8 @@ static bool choose(struct kvapp_node *node, uint64_t bytes, uint64_t written_aft
         .usage = key_uses_now(node),
         .chance = &eviction->chance,
         .memory = bytes + state_max(node) / AHEAD_PARTS,
-        .written_after = written_after,
+        .written_after = is_for_snapshot ? eviction->unheld_index : 0,
+        .spared_from = is_for_snapshot ? eviction->aged_index + 1 : 0,
         .first_database = eviction->first_database,
     };
     size_t count;
@@ -169,8 +173,8 @@ static bool trim_stream(struct kvapp_node *node, uint64_t bytes, uint64_t kept)
  */
 static bool reclaim(struct kvapp_node *node, uint64_t bytes)
 {
-    return trim_stream(node, bytes, size_to_keep(node) / STREAM_PARTS) || choose(node, bytes, 0) ||
-           trim_stream(node, bytes, STREAM_KEPT);
+    return trim_stream(node, bytes, size_to_keep(node) / STREAM_PARTS) ||
+           choose(node, bytes, false) || trim_stream(node, bytes, STREAM_KEPT);
 }
 
 /* A new leader first applies what its predecessor has evicted. */
@@ -191,7 +195,7 @@ static void search(struct kvapp_node *node)
         eviction->found_nothing = !reclaim(node, size - size_to_keep(node));
     } else if (eviction->takes_new_keys && size > size_beside_snapshot) {
         eviction->searched_index = eviction->seen_index;
-        (void)choose(node, size - size_beside_snapshot, eviction->unheld_index);
+        (void)choose(node, size - size_beside_snapshot, true);
     } else {
         eviction->found_nothing = false;
     }
@@ -217,6 +221,22 @@ static bool spares_log(const struct kvapp_node *node)
     return (disk->is_full || disk->quorum != PEER_DISK_HAS_SPACE) &&
            (node->memory.nearest.memory.kind != PEER_MEMORY_DISK ||
             disk->quorum == PEER_DISK_PACKED || size_now(node) <= size_to_keep(node));
+}
+
+/* Tracks which keys are newer than the members' snapshots, and which of them may be evicted. */
+static void track_new_keys(struct kvapp_node *node)
+{
+    struct eviction *eviction = &node->eviction;
+    const uint64_t now_ms = state_machine_request_ms(&node->machine);
+    eviction->unheld_index = is_held(node) ? eviction->unheld_index : eviction->seen_index;
+    eviction->takes_new_keys =
+        is_held(node) && (eviction->takes_new_keys || waited_ms(node) >= SNAPSHOT_WAIT_MS);
+    if (now_ms >= eviction->marked_ms + NEW_KEY_MS) {
+        eviction->aged_index = eviction->marked_index;
+        eviction->marked_index = eviction->seen_index;
+        eviction->marked_ms = now_ms;
+        eviction->searched_index = 0; /* The same state now has more candidates. */
+    }
 }
 
 void eviction_step(struct kvapp_node *node)
@@ -246,9 +266,7 @@ void eviction_step(struct kvapp_node *node)
         shared_now_ms(&node->shared) >= eviction->reserved_until_ms) {
         eviction->reserved = 0;
     }
-    eviction->unheld_index = is_held(node) ? eviction->unheld_index : eviction->seen_index;
-    eviction->takes_new_keys =
-        is_held(node) && (eviction->takes_new_keys || waited_ms(node) >= SNAPSHOT_WAIT_MS);
+    track_new_keys(node);
     if (may_search(node)) {
         search(node);
     }

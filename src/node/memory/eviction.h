@@ -3,7 +3,7 @@
  * logs their deletion, so all servers lose the same ones. Sizes are shares of what the member with
  * the least memory can hold (memory_limit.h):
  *
- *     0                                  94 %                           98 %     100 %
+ *     0                                  95 %                           98 %     100 %
  *     ├── keys, and requests that wait ───┼── held by snapshots, and ────┼─────────┤
  *                                         │   writes ahead of eviction   │         │
  *                            keys are evicted                  writes wait     writes are refused
@@ -16,8 +16,8 @@
  * trimmed first while it takes more than a quarter of the cache, and last if no key may go.
  *
  * A snapshot keeps evicted keys in memory until it has written them. Evicting more would free
- * nothing, so writes wait for the snapshot. If it frees nothing for a second, keys go that are
- * newer than the snapshot.
+ * nothing, so writes wait for the snapshot. If it frees nothing for a second, keys that are newer
+ * than the snapshot are evicted, but only once they are a few seconds old.
  */
 #ifndef NODE_MEMORY_EVICTION_H
 #define NODE_MEMORY_EVICTION_H
@@ -40,9 +40,12 @@ struct eviction {
     uint64_t seen_index;     /* the applied index at the last step */
     uint64_t searched_index; /* and at the last search */
     uint64_t unheld_index;   /* and when last no snapshot held memory */
-    bool takes_new_keys;     /* Writes have waited too long for a snapshot. */
-    uint64_t growth;         /* what the waiting write needs beyond its own bytes */
-    uint64_t reserved;       /* bytes for the retry of a write that has exceeded its budget */
+    uint64_t marked_index;   /* and at `marked_ms` */
+    uint64_t aged_index; /* and at the previous mark. Later keys are not evicted for a snapshot. */
+    uint64_t marked_ms;
+    bool takes_new_keys; /* Writes have waited too long for a snapshot. */
+    uint64_t growth;     /* what the waiting write needs beyond its own bytes */
+    uint64_t reserved;   /* bytes for the retry of a write that has exceeded its budget */
     uint64_t reserved_until_ms;
     uint64_t credit;         /* bytes that may be written while a lowered limit is still exceeded */
     uint64_t waits_since_ms; /* state_machine_request_ms; 0: no write waits */
