@@ -130,12 +130,13 @@ uint64_t run_earliest(struct slice run, bool has_values, bool has_items)
 
 /* Returns the size of the allocation for a leaf with so many bytes. It grows in steps, so that most
  * writes need no new memory. Together with the allocator's overhead it is a multiple of the step.
- */
+ * An oversized leaf never gets a second element, so it needs no spare room. */
 static size_t leaf_allocation(size_t size)
 {
-    enum { STEP = 64, OVERHEAD = 8 };
+    enum { STEP = 64, OVERSIZED_STEP = 16, OVERHEAD = 8 };
     const size_t needed = offsetof(struct elements_leaf, bytes) + size + OVERHEAD;
-    return (needed + STEP - 1) / STEP * STEP - OVERHEAD;
+    const size_t mask = size > RUN_SIZE_MAX ? OVERSIZED_STEP - 1 : STEP - 1;
+    return ((needed + mask) & ~mask) - OVERHEAD;
 }
 
 static struct elements_leaf *leaf_allocate(size_t size, size_t count, unsigned holds)

@@ -170,8 +170,8 @@ static void split_inner(struct elements *elements, const struct elements_place *
     memcpy(&children[slot], parts->nodes, parts->count * sizeof children[0]);
     memcpy(&children[slot + parts->count], &old->children[slot + 1], behind * sizeof children[0]);
     const size_t count = slot + parts->count + behind;
-    size_t left = behind == 0 ? count - count / 4 : count / 2;
-    left = slot == 0 ? count / 4 : left;
+    const size_t few = elements->is_sorted ? count / 4 : PARTS_MAX; /* Lists grow at the ends. */
+    const size_t left = slot == 0 ? few : behind == 0 ? count - few : count / 2;
     parts->count = 0;
     const unsigned level = old->node.level;
     elements_free_node(elements, &old->node);

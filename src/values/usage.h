@@ -3,7 +3,7 @@
  * logged, so this is no part of the state: each server has a table of its own, and servers tell
  * each other what they learn.
  *
- * The table has a fixed size. A key has its place among the eight entries of one bucket, and the
+ * The table's size is capped. A key has its place among the eight entries of one bucket, and the
  * entry of the least valuable key gives way to a new one. So a key that the table does not know is
  * worth less than those that it knows. An entry is a u64, also in messages:
  *

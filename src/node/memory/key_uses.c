@@ -1,5 +1,6 @@
 #include "node/memory/key_uses.h"
 
+#include "base/amounts.h"
 #include "commands/call.h"
 #include "commands/operations.h"
 #include "node/node.h"
@@ -7,6 +8,8 @@
 enum {
     TABLE_SHARES = 2, /* of memory_limit_share: a fortieth of the limit */
     TABLE_SIZE_MAX = 64 * 1024 * 1024,
+    TABLE_SIZE_MIN = 256 * 1024,
+    REHASHED_SIZE_MAX = 4 * 1024 * 1024, /* Growing a larger table would stall the server. */
     INTERVAL_US = 100 * 1000,
     QUIET_US = 1000 * 1000,      /* between messages without news, which tell of a new table */
     SWAPS_PER_TURN = 100 * 1000, /* keys that keep their uses in a SWAPDB: some 20 ms */
@@ -172,6 +175,16 @@ static bool has_something_to_tell(const struct kvapp_node *node)
 
 /* ---- the table ---- */
 
+/* Returns a size with 1.5 to 2 entries per key, so that large values need only a small table. */
+static uint64_t wanted_size(const struct usage *usage, uint64_t key_count)
+{
+    if (key_count + key_count / 2 < usage->count) {
+        return usage->count * sizeof *usage->entries;
+    }
+    const uint64_t size = TABLE_SIZE_MIN + 2 * key_count * sizeof *usage->entries;
+    return size <= REHASHED_SIZE_MAX ? size : TABLE_SIZE_MAX;
+}
+
 void key_uses_step(struct kvapp_node *node)
 {
     struct key_uses *uses = &node->uses;
@@ -188,7 +201,8 @@ void key_uses_step(struct kvapp_node *node)
     }
     (void)key_uses_now(node);
     const uint64_t share = memory_limit_share(&node->memory, TABLE_SIZE_MAX / TABLE_SHARES);
-    usage_resize(&uses->usage, TABLE_SHARES * share);
+    const uint64_t wanted = wanted_size(&uses->usage, kv_key_count(node->machine.kv));
+    usage_resize(&uses->usage, least(wanted, TABLE_SHARES * share));
     uses->usage.swaps_left = SWAPS_PER_TURN;
     kv_use_table(node->machine.kv, &uses->usage);
     const uint64_t quiet_us = io_now_us(node->io) - uses->sent_us;
