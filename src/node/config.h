@@ -5,6 +5,8 @@
 #include "base/address_list.h"
 #include "kvapp/node.h"
 
+enum { LOG_CACHE_SIZE_DEFAULT = 8 * 1024 * 1024 };
+
 struct node_config {
     uint64_t id;
     uint64_t cluster_id; /* a hash of the initial members' ids and addresses; 0: this server joins a

@@ -52,7 +52,7 @@ void kvapp_node_options_init(struct kvapp_node_options *ret_options)
         .client_port_offset = 1000,
         .timing = timing_modes[0],
         .segment_size = 16 * 1024 * 1024,
-        .cache_size = 8 * 1024 * 1024,
+        .cache_size = LOG_CACHE_SIZE_DEFAULT,
         .snapshot_entries = 2 * 1000 * 1000,
         .snapshot_bytes = 64 * 1024 * 1024,
         .snapshot_rate = 64 * 1024 * 1024,

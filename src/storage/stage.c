@@ -336,6 +336,11 @@ void storage_recovered(struct storage *storage, struct storage_recovered *ret_re
     };
 }
 
+void storage_resize_cache(struct storage *storage, uint64_t size)
+{
+    storage->cache.size_max = size;
+}
+
 void storage_stats(const struct storage *storage, struct storage_stats *ret_stats)
 {
     *ret_stats = storage->stats;

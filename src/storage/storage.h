@@ -299,4 +299,7 @@ struct storage_stats {
 };
 void storage_stats(const struct storage *storage, struct storage_stats *ret_stats);
 
+/* Changes the option `cache_size`. The cache shrinks with the next write. */
+void storage_resize_cache(struct storage *storage, uint64_t size);
+
 #endif

@@ -394,7 +394,8 @@ const struct option option_table[OPTION_COUNT] = {
             FIELD(cache_size),
             RANGE(1 * MIB, 64 * GIB),
             .initial = "8M",
-            .help = "The size of the in-memory cache of recent log entries.",
+            .help = "The size of the in-memory cache of recent log entries. The default shrinks to "
+                    "as little as 2M if maxmemory is below 1gb.",
         },
     [OPTION_MEMORY_MAX] =
         {

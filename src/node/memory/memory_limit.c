@@ -258,12 +258,21 @@ static void count_as_used(struct io_memory *memory, uint64_t bytes)
     }
 }
 
+/* The default log cache would take too much of a small `maxmemory`. */
+static uint64_t log_cache_size(const struct memory_limit *limit)
+{
+    const uint64_t size = limit->shared->options->cache_size;
+    const bool adapts = limit->maxmemory != 0 && size == LOG_CACHE_SIZE_DEFAULT;
+    const uint64_t part = least(size, limit->maxmemory / 128);
+    return !adapts ? size : part > size / 4 ? part : size / 4;
+}
+
 /* The log's cache will soon use all of its memory, so that memory counts as used. */
 static void expect_full_cache(const struct memory_limit *limit, struct io_memory *memory)
 {
     struct storage_stats stats;
     storage_stats(limit->core->storage, &stats);
-    count_as_used(memory, minus(limit->shared->options->cache_size, stats.cache_bytes));
+    count_as_used(memory, minus(log_cache_size(limit), stats.cache_bytes));
 }
 
 /* Copies share their memory until one of them changes or a snapshot is loaded. So they count as if
@@ -309,8 +318,9 @@ static void look_beside_state(struct memory_limit *limit)
     const bool passes = limit->snapshot->frozen != NULL || limit->snapshot->releasing != NULL ||
                         map == NULL || map->garbage.count > 0;
     const bool counts = limit->is_cache && !limit->load->has_dropped_state;
+    const uint64_t lasting = limit->beside_state - limit->held; /* of replies and full syncs */
     limit->beside_state = counts ? minus(limit->trees, state_size(limit)) : 0;
-    limit->held = passes ? limit->beside_state : 0;
+    limit->held = passes ? minus(limit->beside_state, lasting) : 0;
 }
 
 static void find_room(struct memory_limit *limit, uint64_t now_us)
@@ -376,19 +386,21 @@ static void return_evicted(struct memory_limit *limit, uint64_t state)
 }
 
 /*
- * Request buffers are short-lived, and exceeding `maxmemory` causes no OOM kill. So however large
- * they are, keys may use a quarter of the cache's capacity, or half of it during an upload.
- * Otherwise the cache might evict what a request has just stored, or reject writes while empty.
+ * The buffers of large requests and replies are short-lived, and exceeding `maxmemory` causes no
+ * OOM kill. So they displace at most an eighth of the cache. Other overhead leaves the keys at
+ * least a quarter, or the cache might reject writes while empty.
  */
 static void tolerate_buffers(struct memory_limit *limit, uint64_t now_us)
 {
     const struct map *map = kv_map(limit->machine->kv);
-    if (limit->is_cache && map != NULL && uploads_memory(map) > 0) {
+    const uint64_t eighth = limit->available_if_empty / 8;
+    if (limit->is_cache &&
+        (limit->clients->totals.buffers > eighth || (map != NULL && uploads_memory(map) > 0))) {
         limit->upload_us = now_us;
     }
     const bool is_recent = (limit->upload_us != 0 && now_us - limit->upload_us < INTERVAL_US) ||
                            now_us < limit->clients->needed_until_us;
-    limit->state_min = limit->is_cache ? limit->available_if_empty / (is_recent ? 2 : 4) : 0;
+    limit->state_min = limit->is_cache ? eighth * (is_recent ? 7 : 2) : 0;
 }
 
 /* Lowers the report of a cache in which a request waits for memory. What a snapshot holds will be
@@ -419,6 +431,19 @@ static void read_max(struct memory_limit *limit, const struct io_memory *memory)
     limit->max_read = max;
 }
 
+/* Reports that are based on the previous `maxmemory` must not refuse writes after it was raised. */
+static void read_maxmemory(struct memory_limit *limit)
+{
+    const uint64_t before = limit->maxmemory;
+    limit->maxmemory = (uint64_t)kv_setting(limit->machine->kv, SETTING_MAXMEMORY)->number;
+    for (size_t i = 0; i < MEMBERS_MAX && limit->maxmemory != before; i++) {
+        if (limit->reports[i].memory.kind == PEER_MEMORY_OPTION) {
+            limit->reports[i] = (struct memory_report){0};
+        }
+    }
+    storage_resize_cache(limit->core->storage, log_cache_size(limit));
+}
+
 static void read_memory(struct memory_limit *limit, uint64_t now_us, uint64_t state)
 {
     struct io_memory memory;
@@ -427,6 +452,7 @@ static void read_memory(struct memory_limit *limit, uint64_t now_us, uint64_t st
     return_evicted(limit, state);
     io_memory(limit->shared->io, &memory);
     read_max(limit, &memory);
+    read_maxmemory(limit);
     expect_full_cache(limit, &memory);
     expect_unshared_copies(limit, &memory);
     memory_usage_measure(&limit->usage, limit->machine->kv);
@@ -434,8 +460,11 @@ static void read_memory(struct memory_limit *limit, uint64_t now_us, uint64_t st
     tolerate_buffers(limit, now_us);
     expect_reply(limit, &memory);
     if (memory_limit_judge(limit, &memory, limit->max_read, state, &report)) {
-        /* What does not pass soon, such as a large answer to a slow client, costs keys. */
-        report.state_max = minus(report.state_max, limit->beside_state - limit->held);
+        /* A slow reply or a full sync keeps evicted keys in memory, so evicting for all that it
+         * holds would empty the cache. If memory runs short, that client is disconnected. */
+        if (report.kind != PEER_MEMORY_OPTION) {
+            report.state_max -= least(limit->beside_state - limit->held, report.state_max / 4);
+        }
         consider_request(limit, &report);
         limit->own = report;
         consider_disk(limit->small_disk, &report);

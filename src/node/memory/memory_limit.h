@@ -72,6 +72,7 @@ struct memory_limit {
     struct memory_usage usage; /* at the last reading */
     struct peer_memory own;    /* this server's memory at the last reading, without its disk */
     uint64_t max_read;         /* memory_limit_max at the last reading */
+    uint64_t maxmemory;        /* the cluster-wide setting at the last reading */
     uint64_t read_us;          /* when to read the free memory next */
     uint64_t state_read;       /* the size of the state at the last reading */
     uint64_t state_peak;       /* the size of the state when it was largest */
@@ -93,7 +94,7 @@ struct memory_limit {
     bool is_cache;
     bool makes_room;       /* leader: Puts wait for evictions, and are not rejected. */
     uint64_t freeable;     /* bytes of keys that may be evicted, and of buffers */
-    uint64_t upload_us;    /* when a reading last found an upload in the state */
+    uint64_t upload_us;    /* when a reading last found an upload or large buffers */
     uint64_t state_min;    /* the size of the state that memory_limit_max always allows now */
     uint64_t beside_state; /* bytes of trees that the state does not have */
     uint64_t held;         /* the same, while a snapshot or a lazy free is going to return them */

@@ -1,4 +1,4 @@
-"""A full cache takes the same large requests as an empty one: it evicts keys for them."""
+"""A full cache takes the same large requests as an empty one, and keeps most of its keys."""
 
 import os
 import sys
@@ -15,6 +15,7 @@ from tap import case, expect, expect_equal, release_of, run, wait_until
 MIB = 1024 * 1024
 PAGE = os.urandom(20000)
 STORE = "return redis.call('SET', KEYS[1], ARGV[1])"
+LRU_CACHE = ("--maxmemory", "80mb", "--maxmemory-policy", "allkeys-lru")
 
 Requests = list[tuple[Any, ...]]
 
@@ -112,6 +113,67 @@ def a_request_is_refused_if_the_policy_spares_the_keys_in_its_way(env: Environme
             reply = redis.ask("EVAL", STORE, 1, "file", value)
             expect(b"split it" in reply, "the error", reply)
             expect_equal(redis.ask("DBSIZE"), 600, "the keys without an expiry")
+
+
+def check_unread_reply(server: Server, writes: int) -> None:
+    """The reply's frozen root keeps all evicted keys in memory."""
+    with connect(server) as redis, connect(server) as stalled:
+        fill(redis)
+        redis.ask("SET", "page", PAGE * 5)
+        before = redis.ask("DBSIZE")
+        stalled.send(resp.encode("MGET", *["page"] * 1000))
+        for number in range(writes):
+            reply, count = redis.pipeline([("SET", number, PAGE * 5), ("DBSIZE",)])
+            expect(reply == b"OK" and count > before // 2, "most keys stay", reply, count, before)
+
+
+@case(timeout=90)
+def an_unread_reply_does_not_flush_the_cache(env: Environment) -> None:
+    cluster = env.cluster(size=1, binary=release_of(env), arguments=LRU_CACHE)
+    check_unread_reply(cluster.wait_settled(), 600)
+
+
+@case(timeout=120)
+def nor_does_it_in_a_container(env: Environment) -> None:
+    cluster = env.cluster(binary=release_of(env), start=False,
+                          arguments=("--maxmemory-policy", "allkeys-lru"))
+    with containers(cluster, 128):
+        cluster.start()
+        cluster.wait_settled()
+        check_unread_reply(cluster.followers()[0], 1000)
+        expect_equal(len(cluster.running), 3, "servers that run")
+
+
+@case(timeout=90)
+def the_largest_request_evicts_less_than_a_third_of_the_cache(env: Environment) -> None:
+    cluster = env.cluster(size=1, binary=release_of(env), arguments=LRU_CACHE)
+    with connect(cluster.wait_settled()) as redis:
+        fill(redis)
+        before = redis.ask("DBSIZE")
+        size = request_limit(redis) * 9 // 10
+        expect_equal(redis.ask("EVAL", "return #ARGV[1]", 0, b"v" * size), size, "the reply")
+        expect_equal(redis.ask("SET", "next", PAGE), b"OK", "the next write")
+        after = redis.ask("DBSIZE")
+        expect(after > before * 2 // 3, "the keys before and after", before, after)
+
+
+@case(timeout=180)
+def maxmemory_holds_nine_tenths_of_what_redis_holds(env: Environment) -> None:
+    """The counts are those of Redis 7.0.15."""
+    for policy, size, of_redis in ("noeviction", 1000, 259672), ("allkeys-lru", 20000, 13011):
+        cluster = env.cluster(size=1, binary=release_of(env))
+        with connect(cluster.wait_settled()) as redis:
+            redis.ask("CONFIG", "SET", "maxmemory", "256mb", "maxmemory-policy", policy)
+            count = 0
+            while count < of_redis * 9 // 10:
+                if policy == "noeviction":
+                    count += 100
+                    expect_equal(redis.ask("LPUSH", "jobs", *[PAGE[:size]] * 100), count, "jobs")
+                else:
+                    redis.pipeline([("SET", count + number, PAGE[:size]) for number in range(10)])
+                    count += 10
+                    expect_equal(redis.ask("DBSIZE"), count, "keys")
+        cluster.stop()
 
 
 if __name__ == "__main__":
