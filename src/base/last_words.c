@@ -2,6 +2,7 @@
 
 #include <inttypes.h>
 #include <poll.h>
+#include <signal.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -35,4 +36,14 @@ void last_words(const char *format, ...)
     (void)vfprintf(stderr, format, arguments);
     (void)fprintf(stderr, "\n");
     va_end(arguments);
+}
+
+/* Linux discards a signal that process 1 of a container does not handle, unless an instruction has
+ * caused it. So that process exits, with the status that a shell reports for the signal. */
+void raise_fatal(int number)
+{
+    if (getpid() == 1) {
+        _exit(128 + number);
+    }
+    (void)raise(number);
 }

@@ -11,4 +11,7 @@ bool journal_reads(int file);
 /* Prints a line if standard error takes it at once: the program must end in any case. */
 void last_words(const char *format, ...) __attribute__((format(printf, 1, 2)));
 
+/* Raises a signal that is meant to kill this process. Async-signal-safe. */
+void raise_fatal(int number);
+
 #endif

@@ -1,27 +1,42 @@
 /*
  * What a process needs to leave evidence of its own crash: memory that outlives it, handlers for
- * fatal signals, and a timer that interrupts endless loops. Implemented in posix_crash.c.
+ * fatal signals, and a timer that interrupts endless loops. Implemented in crash/mapping.c and
+ * crash/guard.c.
  */
 #ifndef IO_CRASH_H
 #define IO_CRASH_H
 
 #include "io/io.h"
 
-/* A file that is mapped into memory and never synced. Stores survive the process, even SIGKILL,
- * but not a reboot. */
+enum { IO_MAPPING_SIZE_MAX = 4080 };
+
+/* Memory that is copied to a file, which is never synced. Stores never block. They survive the
+ * process, even SIGKILL, but not a reboot. The first 8 bytes are an id, which must not change after
+ * the first IO_SAVE_NOW. */
 struct io_mapping {
     void *bytes;
     size_t size;
     /* Changes with every reboot, and when the file is replaced by a copy. If it differs from the
      * value that an earlier process got, the bytes may be stale. 0: unknown */
     uint64_t generation;
-    char *path;
+    bool is_outdated; /* The last stores of the previous process may be missing. */
+    void *backend;
 };
 
 /* Maps the first `size` bytes of a file, which is created or extended with zeros if necessary.
- * Blocks. Returns 0, or a negative errno after removing the file, which would become stale. */
+ * Blocks. Returns 0, or a negative errno after removing the file, which would become stale.
+ * Initialize the bytes, and then save them with IO_SAVE_NOW. */
 int io_map(struct io *io, const char *path, size_t size, struct io_mapping *ret_mapping);
 void io_unmap(struct io *io, struct io_mapping *mapping);
+
+enum io_save {
+    IO_SAVE_SOON,   /* in the background, which also happens once a second */
+    IO_SAVE_NOW,    /* blocks */
+    IO_SAVE_SEALED, /* blocks; the file counts as up to date until the next IO_SAVE_NOW */
+};
+
+/* Copies the bytes to the file. The guard's callbacks may call it. */
+void io_mapping_save(const struct io_mapping *mapping, enum io_save how);
 
 /* Both callbacks run in a signal handler, on the thread that started the guard. */
 struct io_guard {
@@ -30,9 +45,6 @@ struct io_guard {
     const char *(*on_tick)(struct io_guard *guard, uint32_t ms, bool is_blocked);
     /* The thread has caused a fatal signal. The process dies when this function returns. */
     void (*on_fault)(struct io_guard *guard, int number);
-    /* If the file system cannot back this mapping any more, as on a full copy-on-write disk, the
-     * guard removes the file and the process continues with private memory. */
-    struct io_mapping *mapping;
     void *backend;
 };
 

@@ -25,6 +25,8 @@ size_t posix_threads_for(const char *root, uint64_t cores);
 
 /* Starts a thread that blocks all signals, so that the program's own threads handle them. */
 int posix_start_thread(void *(*run)(void *context), void *context, pthread_t *ret_thread);
+/* The same with a small stack, since stacks count against RLIMIT_DATA. */
+int posix_start_small_thread(void *(*run)(void *context), void *context, pthread_t *ret_thread);
 
 /* Ignores SIGPIPE, so that a closed connection does not end the process. A handler of the program
  * stays in place. */

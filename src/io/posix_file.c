@@ -89,12 +89,27 @@ uint32_t posix_file_sector_size(struct io *io, struct io_file *file)
     return size;
 }
 
+static void *close_file(void *context)
+{
+    /* Durable data was synced before, so an error of close does not matter. */
+    (void)close((int)(intptr_t)context);
+    return NULL;
+}
+
+/* Closing a deleted file frees its blocks, which waits while the volume is frozen. */
 void posix_file_close(struct io *io, struct io_file *file)
 {
     (void)io;
-    /* Durable data was synced before, so an error of close does not matter. */
-    (void)close(file->fd);
+    struct stat status;
+    pthread_t thread;
+    void *fd = (void *)(intptr_t)file->fd;
     uring_direct_done(&file->direct);
+    if (fstat(file->fd, &status) == 0 && status.st_nlink == 0 &&
+        posix_start_small_thread(close_file, fd, &thread) == 0) {
+        (void)pthread_detach(thread);
+    } else {
+        (void)close_file(fd);
+    }
     free(file);
 }
 

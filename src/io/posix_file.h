@@ -15,7 +15,7 @@ struct io_file {
     struct uring_direct direct; /* only with io_uring */
 };
 
-/* io_map and io_unmap: posix_crash.c. */
+/* io_map and io_unmap: crash/mapping.c. */
 int posix_map(struct io *io, const char *path, size_t size, struct io_mapping *ret_mapping);
 void posix_unmap(struct io *io, struct io_mapping *mapping);
 

@@ -472,8 +472,10 @@ void health_check(struct kvapp_node *node, struct health *ret_health)
     health->serves_reads = node->shared.state == NODE_SERVING && reaches_leader(&node->core) &&
                            !has(health, HEALTH_NO_MEMBER) && !has(health, HEALTH_HELD) &&
                            !state_machine_lacks_memory(&node->machine);
-    health->serves_writes = health->serves_reads && !has(health, HEALTH_MEMORY_FULL) &&
-                            !other_cluster_refuses_writes(&node->other_cluster) &&
+    health->takes_clients =
+        health->serves_reads && !other_cluster_refuses_writes(&node->other_cluster);
+    health->serves_writes = health->takes_clients && !has(health, HEALTH_MEMORY_FULL) &&
+                            !quarantine_blocks_maintenance(&node->quarantine) &&
                             !(leads && (has(health, HEALTH_DISK_FULL) ||
                                         node->disk_full.quorum != PEER_DISK_HAS_SPACE));
 }

@@ -56,6 +56,7 @@ struct health {
     bool serves_reads; /* This server leads, or can ask the leader, so linearizable reads are
                           answered. */
     bool serves_writes;
+    bool takes_clients; /* Clients should connect, if only to read and to free space. */
     size_t count;
     struct health_finding findings[HEALTH_FINDINGS_MAX];
 };

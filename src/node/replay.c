@@ -55,7 +55,6 @@ void replay_start(struct kvapp_node *node)
     }
 }
 
-/* Writes only on a change, so that an idle server does not dirty the record's page. */
 static void update_mark(struct kvapp_node *node, uint64_t applied_index)
 {
     struct replay_mark *mark = &node->quarantine.record->mark;

@@ -92,6 +92,7 @@ struct caller {
                           the queue does not copy them. */
     bool has_many_clients; /* The caller submits writes of many clients, so batch delays do not
                               count it as a client. */
+    bool is_maintenance;   /* The server submits these requests itself, as for lease expiry. */
 
     bool is_parked;      /* request_park sets it, and the caller clears it. */
     size_t counted_size; /* see caller_count */

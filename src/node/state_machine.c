@@ -160,7 +160,7 @@ static bool run(struct state_machine *machine, void (*function)(void *context))
     const bool has_reserve = memory_reserve_fill(&machine->reserve);
     machine->missing = 0;
     machine->pauser.allocations = has_reserve ? allocations : 0;
-    const bool is_entry = !machine->is_query; /* Reads must not dirty the record's page. */
+    const bool is_entry = !machine->is_query;
     if (is_entry) {
         machine->record->running_index = machine->index;
     }
@@ -170,6 +170,10 @@ static bool run(struct state_machine *machine, void (*function)(void *context))
     pause_end();
     if (is_entry) {
         machine->record->running_index = 0;
+    }
+    struct quarantine *quarantine = &CONTAINER_OF(machine, struct kvapp_node, machine)->quarantine;
+    if (quarantine->watchdog.is_alarmed && has_ended) {
+        watchdog_end_alarm(quarantine);
     }
     machine->pauser.allocations = has_reserve ? machine->pauser.allocations : allocations;
     return has_ended;

@@ -217,8 +217,7 @@ static void connect_parts(struct kvapp_node *node)
                                            .core = core,
                                            .machine = machine,
                                            .level = &node->level,
-                                           .reads = &node->reads,
-                                           .memory = &node->memory};
+                                           .reads = &node->reads};
     node->clock = (struct cluster_clock){.shared = shared, .core = core, .machine = machine};
     node->digest = (struct digests){.shared = shared, .core = core, .machine = machine};
     node->write_phases = (struct write_phases){.shared = shared, .core = core, .machine = machine};

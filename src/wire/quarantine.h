@@ -55,7 +55,7 @@ struct quarantine_report {
     size_t suspect_count;
     struct reported_suspect {
         uint64_t fingerprint;
-        uint32_t left_ms; /* for how long the request is still refused */
+        uint32_t left_ms; /* for how long the request is still refused; 0 (level 9): cleared */
     } suspects[SUSPECTS_MAX];
 };
 

@@ -15,3 +15,11 @@ test(
     protocol: 'tap',
     suite: 'cases',
 )
+test(
+    'quarantine-evidence',
+    python,
+    args: [files('test_evidence.py'), binaries],
+    depends: kvapp_planted,
+    protocol: 'tap',
+    suite: 'cases',
+)

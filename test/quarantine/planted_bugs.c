@@ -3,14 +3,18 @@
  * the unchanged program (--wrap), so the shipped binary has no trace of them.
  *
  * An argument "PLACE:KIND" sets a bug off. PLACE is `execute` (any call of the state machine),
- * `translate` or `render` (the Redis front); the kinds are below.
+ * `translate` or `render` (the Redis front); the kinds are below. With PLANTED_LEASE_BUG in the
+ * environment, lease expiry crashes.
  */
 #include "base/memory.h"
 #include "base/pause.h"
 #include "commands/operations.h"
+#include "etcd/calls.h"
 #include "redis/translate.h"
 
 #include <stdio.h>
+#include <stdlib.h>
+#include <time.h>
 #include <unistd.h>
 
 enum { CHUNK_SIZE = 1024 * 1024, CHUNKS_MAX = 1024 /* in case a test forgets its memory limit */ };
@@ -29,6 +33,10 @@ static void set_off(struct slice bytes, const char *place)
     if (names(bytes, place, "segfault")) {
         volatile uintptr_t unmapped = 8; /* Otherwise the compiler rejects the store. */
         *(volatile int *)unmapped = 1;
+    }
+    if (names(bytes, place, "slow")) {
+        for (const clock_t until = clock() + CLOCKS_PER_SEC; clock() < until;) {
+        }
     }
     while (names(bytes, place, "loop") && forever) {
     }
@@ -55,6 +63,7 @@ void __wrap_call_execute(struct store *store, const struct command *command, str
 {
     __real_call_execute(store, command, reply);
     set_off(command->arguments, "execute");
+    CHECK(command->number != ETCD_CALL_END_LEASES || getenv("PLANTED_LEASE_BUG") == NULL);
 }
 
 bool __wrap_redis_translate(const struct command_row *row, const struct resp_request *request,

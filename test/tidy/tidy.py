@@ -89,7 +89,7 @@ SHARED_VARIABLES = ("src/io/resolver.c: static _Atomic uint64_t threads",
                     "src/base/memory.c: static _Thread_local struct memory_reserve *reserve_in_use",
                     "src/base/memory.c: static _Thread_local uint64_t *counter_in_use",
                     "src/tree/tree_memory.c: static _Thread_local uint64_t *counter_in_use",
-                    "src/io/posix_crash.c: static _Thread_local struct io_guard *guard_in_use",
+                    "src/io/crash/guard.c: static _Thread_local struct io_guard *guard_in_use",
                     "src/base/pause.c: _Thread_local struct pausing pausing = {}")
 
 # Files over FILE_LINES_MAX, each with the reason.

@@ -74,7 +74,7 @@ static void put_special_headers(struct buf *out, const struct node_config *confi
     }
 }
 
-/* Sends the page, or only its headers for HEAD. OPTIONS gets what GET gets, because load balancers
+/* Sends the page, or only its headers for HEAD. OPTIONS gets the page, too, because load balancers
  * use it to check a server's health. */
 static void reply(const struct http_connection *http, const struct http_page *page,
                   const struct http_request *request)
@@ -162,7 +162,7 @@ static bool write_allowed_page(struct client_connection *connection,
         if (http->awaited != NULL) {
             return false;
         }
-        http_page_write(connection->front, request->path, ret_page);
+        http_page_write(connection->front, request, ret_page);
     }
     if (slice_equal(request->path, slice_of_string("/"))) {
         suggest_key_browser(connection->front, ret_page);

@@ -31,11 +31,16 @@ static void write_findings(const struct health *health, struct http_page *page)
     }
 }
 
+static bool passes(const struct health *health, const struct http_page *page)
+{
+    return page->is_for_routing ? health->takes_clients : health->serves_writes;
+}
+
 static void write_ready(struct front *front, struct http_page *page)
 {
     struct health health;
     health_check_redacted(front->node, &health);
-    if (health.serves_reads && health.serves_writes) {
+    if (passes(&health, page)) {
         buf_print(&page->body, "ok\n");
     } else {
         write_findings(&health, page);
@@ -48,7 +53,7 @@ static void write_leader(struct front *front, struct http_page *page)
     health_check_redacted(front->node, &health);
     const uint64_t leader = kvapp_node_leader(front->node);
     const struct raft_member *member = leader == 0 ? NULL : view_member(front->node, leader);
-    if (view_is_leader(front->node) && health.serves_writes) {
+    if (view_is_leader(front->node) && passes(&health, page)) {
         buf_print(&page->body, "ok\n");
     } else if (member != NULL && leader != front->config->id) {
         page->status = 503;
@@ -225,9 +230,18 @@ bool http_page_needs_login(struct slice path)
     return page != NULL && page->needs_login;
 }
 
-void http_page_write(struct front *front, struct slice path, struct http_page *ret_page)
+/* HAProxy checks with OPTIONS, and the configuration in earlier manuals has no query. */
+static bool is_for_routing(const struct http_request *request)
 {
-    *ret_page = (struct http_page){.status = 200};
+    return request->method == HTTP_OPTIONS ||
+           slice_equal(request->query, slice_of_string("routing"));
+}
+
+void http_page_write(struct front *front, const struct http_request *request,
+                     struct http_page *ret_page)
+{
+    const struct slice path = request->path;
+    *ret_page = (struct http_page){.status = 200, .is_for_routing = is_for_routing(request)};
     const struct page *page = find_page(path);
     if (page != NULL) {
         ret_page->type = page->type;

@@ -3,6 +3,7 @@
 #define FRONT_HTTP_HTTP_PAGES_H
 
 #include "base/bytes.h"
+#include "front/http/http_request.h"
 
 #include <stdbool.h>
 
@@ -11,9 +12,10 @@ struct reports;
 
 struct http_page {
     int status;
-    const char *type; /* for Content-Type */
-    bool is_web;      /* Send PAGE_HEADERS (src/pages/pages.h). */
-    struct buf body;  /* freed by the caller */
+    const char *type;    /* for Content-Type */
+    bool is_web;         /* Send PAGE_HEADERS (src/pages/pages.h). */
+    bool is_for_routing; /* A load balancer asks, so a full server counts as healthy. */
+    struct buf body;     /* freed by the caller */
 };
 
 /* Whether a client has to log in to see this page, once the cluster has users. */
@@ -31,6 +33,7 @@ struct slice http_page_path(const struct front *front, struct slice path);
 const struct reports *http_page_awaits(struct front *front, struct slice path);
 
 /* Writes the page. If there is none at this path, it is a list of the paths, with status 404. */
-void http_page_write(struct front *front, struct slice path, struct http_page *ret_page);
+void http_page_write(struct front *front, const struct http_request *request,
+                     struct http_page *ret_page);
 
 #endif

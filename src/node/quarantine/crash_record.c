@@ -2,7 +2,9 @@
 
 /*
  * A death with a known cause blames its request immediately, and the second one holds its entry.
- * An operator's kill -9 hits whatever happens to execute, so it takes three in the same place.
+ * SIGKILL hits whatever happens to execute, so by itself it never counts. An OOM kill leaves two
+ * signs: the call was exhausting the memory, and the machine's count of OOM kills has risen. With
+ * only one of them, as under systemd-oomd, it takes three deaths in the same place.
  */
 enum { FAULTS_MAX = 2, DEATHS_MAX = 3 };
 
@@ -25,11 +27,10 @@ void crash_record_allow_retry(struct crash_record *record)
     }
 }
 
-void crash_record_blame(struct crash_record *record, const struct evidence *evidence,
-                        uint64_t wall_ms)
+void evidence_add_to(const struct evidence *evidence, struct suspects *suspects, uint64_t until_ms)
 {
     for (size_t i = 0; i < EVIDENCE_LEVELS; i++) {
-        suspects_add(&record->suspects, evidence->fingerprints[i], wall_ms + SUSPECT_MS);
+        suspects_add(suspects, evidence->fingerprints[i], until_ms);
     }
 }
 
@@ -67,7 +68,7 @@ void crash_record_add_death(struct crash_record *record, enum crash_cause cause,
     record->has_news = true;
     record->crash_count++;
     if (!is_replay) {
-        crash_record_blame(record, &crash->evidence, wall_ms);
+        evidence_add_to(&crash->evidence, &record->suspects, wall_ms + SUSPECT_MS);
     }
 }
 
@@ -82,18 +83,18 @@ void crash_record_open(struct crash_record *record, const struct crash_record_st
         record->owner = start->owner;
     }
     const bool has_sample = record->has_sample && record->sample.index == record->running_index;
-    if (has_sample || record->running_index != 0) {
+    const bool has_oom_kill = start->oom_kills > record->oom_kills;
+    if (has_sample || (has_oom_kill && record->running_index != 0)) {
         const struct evidence evidence =
             has_sample ? record->sample : (struct evidence){.index = record->running_index};
-        /* The count of OOM kills is that of the whole machine, so it is no evidence by itself. */
-        const bool is_oom = has_sample && record->has_grown && start->oom_kills > record->oom_kills;
-        crash_record_add_death(record, is_oom ? CRASH_MEMORY : CRASH_KILLED, &evidence,
-                               start->wall_ms);
+        crash_record_add_death(record, has_sample && has_oom_kill ? CRASH_MEMORY : CRASH_KILLED,
+                               &evidence, start->wall_ms);
     }
     if (record->environment != start->environment) {
         crash_record_allow_retry(record); /* The bug may be fixed, or there is more memory. */
     }
     record->has_sample = false;
+    record->running_index = 0;
     record->environment = start->environment;
     record->oom_kills = start->oom_kills;
 }

@@ -1,6 +1,7 @@
 /*
  * The crash record: what this server is executing, and what its earlier processes died in. It is
- * the mapped file CRASHES in the data directory, so updating it costs a store and no system call.
+ * an io_mapping of the file CRASHES in the data directory, so updating it costs a store and no
+ * system call.
  *
  * The file is never synced. It is only trusted within one boot of the machine, and so it has the
  * machine's byte order and no checksum.
@@ -17,7 +18,7 @@ enum crash_cause {
     CRASH_SIGNAL,  /* SIGSEGV and the like */
     CRASH_TIMEOUT, /* the watchdog */
     CRASH_MEMORY,  /* the OOM killer, or a wait for memory that does not end */
-    CRASH_KILLED,  /* no known cause, such as kill -9: the request may be innocent */
+    CRASH_KILLED,  /* SIGKILL, with inconclusive signs of an OOM kill */
     CRASH_CAUSES,
 };
 
@@ -45,13 +46,13 @@ struct crash_record {
     volatile uint64_t finished_index; /* the highest entry that was ever applied here */
     volatile uint32_t doubts;         /* about finished_index: bits of enum doubt */
     volatile uint32_t has_sample;
-    volatile uint32_t has_grown; /* The sampled call has allocated much memory. */
-    struct evidence sample;      /* of a long call, for a death that no handler sees */
-    uint64_t environment;        /* hash of the executable and the memory limits */
-    uint64_t oom_kills;          /* io_oom_kills while the last process was alive */
-    uint64_t crash_count;        /* deaths for which a request was blamed */
-    uint32_t has_news;           /* `last` has not been logged yet */
-    struct crash last;           /* the newest crash for which a request was blamed */
+    uint32_t unused;        /* keeps `mark` where released versions have it */
+    struct evidence sample; /* of a call that is exhausting the memory */
+    uint64_t environment;   /* hash of the executable and the memory limits */
+    uint64_t oom_kills;     /* io_oom_kills while the last process was alive */
+    uint64_t crash_count;   /* deaths for which a request was blamed */
+    uint32_t has_news;      /* `last` has not been logged yet */
+    struct crash last;      /* the newest crash for which a request was blamed */
     struct crash entry;
     struct crash request;
     struct suspects suspects;
@@ -74,9 +75,8 @@ void crash_record_open(struct crash_record *record, const struct crash_record_st
 void crash_record_add_death(struct crash_record *record, enum crash_cause cause,
                             const struct evidence *evidence, uint64_t wall_ms);
 
-/* Refuses the requests in the evidence for SUSPECT_MS. */
-void crash_record_blame(struct crash_record *record, const struct evidence *evidence,
-                        uint64_t wall_ms);
+/* Adds the requests in the evidence to a table. */
+void evidence_add_to(const struct evidence *evidence, struct suspects *suspects, uint64_t until_ms);
 
 /* Returns the entry that this server must not try again; 0: none. */
 uint64_t crash_record_held_index(const struct crash_record *record);

@@ -155,9 +155,12 @@ bool quarantine_explain_suspects(const struct quarantine *quarantine,
         }
     }
     (void)snprintf(ret_text, HEALTH_SENTENCE_SIZE,
-                   "%s has crashed a server, and is refused for %d minutes: stop the client that "
-                   "sends it, and report the bug with the lines about the quarantine in the logs",
-                   label, SUSPECT_MINUTES);
+                   "%s has crashed a server, and is refused for %d minutes: %s report the bug with "
+                   "the lines about the quarantine in the logs",
+                   label, SUSPECT_MINUTES,
+                   quarantine_blocks_maintenance(quarantine)
+                       ? "lease expiry or compaction is blocked until then;"
+                       : "stop the client that sends it, and");
     return true;
 }
 

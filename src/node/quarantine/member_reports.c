@@ -6,8 +6,10 @@
 #include "node/node.h"
 
 enum {
+    LEVEL_CLEARED = 9, /* A report can clear a suspect. */
     HELD_PERIOD_MS = 100,
     SUSPECTS_PERIOD_MS = 1000,
+    CLEARED_MS = 5000,         /* A success is repeated, since reports in flight may undo it. */
     VALID_MS = 2000,           /* A member that has not reported for this long counts as absent. */
     SNAPSHOT_PERIOD_MS = 5000, /* between two offers to a held member */
 };
@@ -78,21 +80,45 @@ void quarantine_send_reports(struct quarantine *quarantine)
     const bool is_urgent = quarantine_is_held(quarantine) || now_ms < quarantine->asked_until_ms ||
                            quarantine_own_hold(quarantine) != 0;
     if (is_urgent ? since_ms < HELD_PERIOD_MS
-                  : since_ms < SUSPECTS_PERIOD_MS || !quarantine_has_suspects(quarantine)) {
+                  : since_ms < SUSPECTS_PERIOD_MS ||
+                        quarantine->record->suspects.count + quarantine->cleared.count == 0) {
         return;
     }
     quarantine->reported_ms = now_ms;
     struct quarantine_report report = quarantine_own_report(quarantine);
     suspects_report(&quarantine->record->suspects, io_wall_ms(shared->io), &report);
+    const size_t refused = report.suspect_count;
+    size_t all = refused;
+    for (size_t i = 0; i < quarantine->cleared.count && all < SUSPECTS_MAX; i++) {
+        report.suspects[all++] =
+            (struct reported_suspect){.fingerprint = quarantine->cleared.at[i].fingerprint};
+    }
     const struct raft_membership *members = &raft_membership(quarantine->core->raft)->membership;
     for (size_t i = 0; i < members->count; i++) {
         const uint64_t id = members->members[i].id;
         struct send_buffer *out = shared_send_buffer(shared, id);
         if (out != NULL && level_is_spoken_by(shared, id, LEVEL_QUARANTINE)) {
+            report.suspect_count = level_is_spoken_by(shared, id, LEVEL_CLEARED) ? all : refused;
             quarantine_report_encode(&report, send_buffer_begin(out));
             send_buffer_end(out);
         }
     }
+}
+
+static void remove_cleared(struct quarantine *quarantine)
+{
+    for (size_t i = 0; i < quarantine->cleared.count; i++) {
+        suspects_remove(&quarantine->record->suspects, quarantine->cleared.at[i].fingerprint);
+    }
+}
+
+void quarantine_clear(struct quarantine *quarantine, const struct evidence *evidence)
+{
+    evidence_add_to(evidence, &quarantine->cleared,
+                    io_wall_ms(quarantine->shared->io) + CLEARED_MS);
+    remove_cleared(quarantine);
+    quarantine->reported_ms = 0;
+    quarantine_send_reports(quarantine);
 }
 
 /* The client retries at another server as soon as its connection breaks, long before this server
@@ -146,6 +172,7 @@ int quarantine_received(struct quarantine *quarantine, uint64_t from, struct sli
         quarantine->asked_until_ms = member->heard_ms + valid_ms(quarantine);
     }
     suspects_learn(&quarantine->record->suspects, io_wall_ms(quarantine->shared->io), &report);
+    remove_cleared(quarantine);
     return 0;
 }
 

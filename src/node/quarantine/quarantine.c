@@ -9,8 +9,8 @@
 #include <inttypes.h>
 
 enum {
-    RECORD_FORMAT = 2, /* Raise it whenever struct crash_record changes. */
-    RECORD_SIZE = 4096,
+    RECORD_FORMAT = 3, /* Raise it whenever struct crash_record changes. */
+    RECORD_SIZE = IO_MAPPING_SIZE_MAX,
     STARVED_MS = 5000,
     PERIOD_MS = 1000,
 };
@@ -74,7 +74,9 @@ int quarantine_start(struct quarantine *quarantine, const struct storage_recover
         .wall_ms = io_wall_ms(shared->io),
     };
     struct crash_record *record = quarantine->record;
+    record->doubts |= quarantine->mapping.is_outdated ? DOUBTS_ALL : 0;
     crash_record_open(record, &start);
+    io_mapping_save(&quarantine->mapping, IO_SAVE_NOW);
     quarantine->knows_own_past = recovered->is_new || (record->doubts & DOUBT_OWN) == 0;
     quarantine->removal_ms = shared_now_ms(shared);
     if (record->has_news) {
@@ -298,8 +300,13 @@ static void step_held(struct kvapp_node *node)
 {
     struct quarantine *quarantine = &node->quarantine;
     const uint64_t index = next_index(quarantine);
-    if (quarantine->record->entry.evidence.index < index) {
-        quarantine->record->entry = (struct crash){0};
+    struct crash *crash = &quarantine->record->entry;
+    if (crash->evidence.index < index) {
+        /* An entry that is voided or replaced by a snapshot has not succeeded here. */
+        if (!crash->is_void && crash->evidence.index > raft_base_index(node->core.raft)) {
+            quarantine_clear(quarantine, &crash->evidence);
+        }
+        *crash = (struct crash){0};
     }
     decisions_compact(&quarantine->decisions, raft_base_index(node->core.raft));
     const bool is_own = quarantine_own_hold(quarantine) != 0;
@@ -328,16 +335,14 @@ static void step_periodic(struct quarantine *quarantine)
     const struct held_entry *held = &quarantine->held;
     if (held_entry_is_read(held) && has_crashed_in(quarantine, held->index) &&
         held->index > record->finished_index) {
-        crash_record_blame(record, &held->evidence, wall_ms); /* The time counts from the VOID. */
+        /* The time counts from the VOID. */
+        evidence_add_to(&held->evidence, &record->suspects, wall_ms + SUSPECT_MS);
     }
     suspects_expire(&record->suspects, wall_ms);
-    const uint64_t oom_kills = quarantine->watchdog.is_started ? io_oom_kills() : 0;
-    if (record->oom_kills != oom_kills) {
-        record->oom_kills = oom_kills;
-    }
+    suspects_expire(&quarantine->cleared, wall_ms);
+    record->oom_kills = quarantine->watchdog.is_started ? io_oom_kills() : 0;
 }
 
-/* Writes to the record only on a change, so that an idle server does not dirty its page. */
 void quarantine_step(struct kvapp_node *node)
 {
     struct quarantine *quarantine = &node->quarantine;
@@ -347,6 +352,7 @@ void quarantine_step(struct kvapp_node *node)
     if (record->has_sample && node->machine.present == STATE_CALL_NONE &&
         !node->proposer.is_script_running) {
         record->has_sample = false;
+        record->request = (struct crash){0};
     }
     update_doubts(quarantine);
     if (now_ms >= quarantine->periodic_ms) {
@@ -355,7 +361,7 @@ void quarantine_step(struct kvapp_node *node)
     }
     if (quarantine_is_active(quarantine) || quarantine_is_held(quarantine) ||
         state_machine_lacks_memory(&node->machine) || now_ms < quarantine->asked_until_ms ||
-        quarantine_has_suspects(quarantine)) {
+        quarantine_has_suspects(quarantine) || quarantine->cleared.count > 0) {
         step_held(node);
         quarantine_send_reports(quarantine);
     }

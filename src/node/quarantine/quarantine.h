@@ -13,7 +13,6 @@ struct admin_request;
 struct core;
 struct kvapp_node;
 struct level;
-struct memory_limit;
 struct reads;
 struct request;
 struct shared;
@@ -32,7 +31,6 @@ struct quarantine {
     struct state_machine *machine;
     const struct level *level;
     const struct reads *reads;
-    const struct memory_limit *memory;
 
     struct crash_record *record; /* `private_record` until the file is mapped, or if that fails */
     struct crash_record private_record;
@@ -52,6 +50,9 @@ struct quarantine {
     uint64_t reported_ms;
     uint64_t asked_until_ms; /* Another server is held, and needs reports until then. */
     uint64_t forced_index;   /* leader: an operator waits for this entry to be voided */
+
+    struct suspects cleared; /* suspects that have just succeeded here */
+    uint64_t maintenance;    /* the suspect that last blocked the server's own maintenance */
 
     uint64_t voided_count;  /* commands that this process has skipped for the first time */
     uint64_t refused_count; /* requests that it has refused */
@@ -117,14 +118,19 @@ bool quarantine_refuses_words(struct quarantine *quarantine, const struct raw_re
 void quarantine_fail(const struct request *request);
 
 /* Fails the request and returns true if its command has crashed a server. */
+bool quarantine_rejects_suspect(struct quarantine *quarantine, const struct request *request,
+                                struct slice command);
+
 static inline bool quarantine_rejects(struct quarantine *quarantine, const struct request *request,
                                       struct slice command)
 {
-    if (!quarantine_has_suspects(quarantine) || !quarantine_refuses(quarantine, command)) {
-        return false;
-    }
-    quarantine_fail(request);
-    return true;
+    return quarantine_has_suspects(quarantine) &&
+           quarantine_rejects_suspect(quarantine, request, command);
+}
+
+static inline bool quarantine_blocks_maintenance(const struct quarantine *quarantine)
+{
+    return suspects_have(&quarantine->record->suspects, quarantine->maintenance);
 }
 
 /* ---- void_request.c ---- */
@@ -143,6 +149,8 @@ bool quarantine_find_report(const struct quarantine *quarantine, uint64_t id,
                             struct quarantine_report *ret_report);
 /* Sends this server's report if that is due. */
 void quarantine_send_reports(struct quarantine *quarantine);
+/* A request that this server suspected has succeeded: all servers accept it again. */
+void quarantine_clear(struct quarantine *quarantine, const struct evidence *evidence);
 /* Writes a report with these suspects directly to the sockets. For signal handlers. */
 void quarantine_send_warning(const struct quarantine *quarantine, const struct suspects *suspects);
 int quarantine_received(struct quarantine *quarantine, uint64_t from, struct slice payload);

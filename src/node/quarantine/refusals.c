@@ -15,13 +15,25 @@ static bool count(struct quarantine *quarantine, bool is_refused)
 
 bool quarantine_refuses(struct quarantine *quarantine, struct slice command)
 {
-    return count(quarantine, suspects_match(&quarantine->record->suspects, command));
+    return count(quarantine, suspects_match(&quarantine->record->suspects, command) != 0);
 }
 
 bool quarantine_refuses_words(struct quarantine *quarantine, const struct raw_request *words)
 {
     return count(quarantine,
                  suspects_have(&quarantine->record->suspects, fingerprint_words(words)));
+}
+
+bool quarantine_rejects_suspect(struct quarantine *quarantine, const struct request *request,
+                                struct slice command)
+{
+    const uint64_t suspect = suspects_match(&quarantine->record->suspects, command);
+    if (suspect != 0) {
+        quarantine->maintenance =
+            request->caller->is_maintenance ? suspect : quarantine->maintenance;
+        quarantine_fail(request);
+    }
+    return count(quarantine, suspect != 0);
 }
 
 void quarantine_fail(const struct request *request)

@@ -37,6 +37,14 @@ void suspects_add(struct suspects *suspects, uint64_t fingerprint, uint64_t unti
     }
 }
 
+void suspects_remove(struct suspects *suspects, uint64_t fingerprint)
+{
+    const size_t at = find(suspects, fingerprint);
+    if (at < suspects->count) {
+        suspects->at[at] = suspects->at[--suspects->count];
+    }
+}
+
 void suspects_expire(struct suspects *suspects, uint64_t now_ms)
 {
     for (size_t i = suspects->count; i > 0; i--) {
@@ -49,19 +57,20 @@ void suspects_expire(struct suspects *suspects, uint64_t now_ms)
     }
 }
 
-bool suspects_match(const struct suspects *suspects, struct slice bytes)
+uint64_t suspects_match(const struct suspects *suspects, struct slice bytes)
 {
     struct command command;
     if (command_decode(bytes, &command) != 0) {
-        return false;
+        return 0;
     }
     struct command one;
     for (struct reader reader = reader_of(command.commands); command_next(&reader, &one);) {
         if (suspects_have(suspects, fingerprint_command(&one))) {
-            return true;
+            return fingerprint_command(&one);
         }
     }
-    return suspects_have(suspects, fingerprint_command(&command));
+    const uint64_t whole = fingerprint_command(&command);
+    return suspects_have(suspects, whole) ? whole : 0;
 }
 
 void suspects_report(const struct suspects *suspects, uint64_t now_ms,
@@ -87,7 +96,10 @@ void suspects_learn(struct suspects *suspects, uint64_t now_ms,
         const struct reported_suspect *reported = &report->suspects[i];
         const size_t at = find(suspects, reported->fingerprint);
         const uint64_t until_ms = now_ms + reported->left_ms;
-        if (at == suspects->count || suspects->at[at].until_ms + REPORTED_MS_MIN < until_ms) {
+        if (reported->left_ms == 0) {
+            suspects_remove(suspects, reported->fingerprint);
+        } else if (at == suspects->count ||
+                   suspects->at[at].until_ms + REPORTED_MS_MIN < until_ms) {
             suspects_add(suspects, reported->fingerprint, until_ms);
         }
     }

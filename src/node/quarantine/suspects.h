@@ -22,11 +22,12 @@ struct suspects {
 /* Adds a fingerprint or extends its time. A full table drops the one that expires first. Ignores
  * the fingerprint 0. */
 void suspects_add(struct suspects *suspects, uint64_t fingerprint, uint64_t until_ms);
+void suspects_remove(struct suspects *suspects, uint64_t fingerprint);
 void suspects_expire(struct suspects *suspects, uint64_t now_ms);
 
 bool suspects_have(const struct suspects *suspects, uint64_t fingerprint);
-/* Whether the encoded command, or one in its batch, is a suspect. */
-bool suspects_match(const struct suspects *suspects, struct slice command);
+/* Returns the suspect that matches the encoded command, or one in its batch; 0: none. */
+uint64_t suspects_match(const struct suspects *suspects, struct slice command);
 
 /* Copies the suspects to a report, and adds those of another server's report. */
 void suspects_report(const struct suspects *suspects, uint64_t now_ms,

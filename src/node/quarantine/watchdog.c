@@ -5,11 +5,10 @@
 #include <signal.h>
 
 enum {
-    SAMPLE_AFTER_MS = 20,         /* Most commands and turns are shorter, and are never sampled. */
-    GROWTH_MIN = 8 * 1024 * 1024, /* A call that has allocated this much may cause an OOM kill. */
-    WARNING_TURN_SHARE = 4,       /* of the time for which a command may block the server */
-    WARNING_MEMORY_SHARE = 6,     /* of the limit; a full cache evicts less than that for a reply */
-    WARNING_MS = 20 * 1000,       /* for how long the others refuse a request after a warning */
+    GROWTH_MIN = 8 * 1024 * 1024,   /* A call that has allocated this much may cause an OOM kill. */
+    WARNING_TURN_SHARE = 4,         /* of the time for which a command may block the server */
+    TICK_GROWTH = 32 * 1024 * 1024, /* what a call can allocate between two ticks */
+    WARNING_MS = 20 * 1000,         /* for how long the others refuse a request after a warning */
 };
 
 /* Decodes the entry or read that the state machine executes. Returns false if it has no command. */
@@ -68,65 +67,58 @@ static struct evidence present_evidence(const struct quarantine *quarantine)
     return evidence_of(&pausing.subject, is_in_machine(quarantine) ? quarantine->machine : NULL);
 }
 
-/* No handler runs when the OOM killer strikes, so the evidence has to be there beforehand. */
-static void sample(const struct quarantine *quarantine)
-{
-    struct crash_record *record = quarantine->record;
-    const struct evidence evidence = present_evidence(quarantine);
-    record->has_sample = false;
-    __atomic_signal_fence(__ATOMIC_SEQ_CST);
-    record->sample = evidence;
-    __atomic_signal_fence(__ATOMIC_SEQ_CST);
-    record->has_sample = true;
-}
-
-/* Sampling at powers of two keeps the hashing of large commands negligible. */
-static bool is_sample_due(uint64_t before_ms, uint64_t ms)
-{
-    return before_ms / SAMPLE_AFTER_MS < ((before_ms / SAMPLE_AFTER_MS) ^ (ms / SAMPLE_AFTER_MS));
-}
-
-/*
- * Warns the other servers of a read that is about to kill this one, since the OOM killer leaves no
- * time for that, and a client may time out and retry before the watchdog fires. No legitimate read
- * takes half of the free memory, or blocks the server for seconds.
- */
-static void warn_of_read(struct quarantine *quarantine, uint64_t growth)
-{
-    struct watchdog *watchdog = &quarantine->watchdog;
-    const uint64_t turn_limit_ms = quarantine->shared->options->watchdog_ms / WATCHDOG_TURN_SHARE;
-    const struct memory_limit *memory = quarantine->memory;
-    const bool is_doomed =
-        (growth >= GROWTH_MIN && growth >= memory->available / 2 &&
-         growth >= memory->own.size / WARNING_MEMORY_SHARE) ||
-        (turn_limit_ms != 0 && watchdog->turn_ms >= turn_limit_ms / WARNING_TURN_SHARE);
-    if (is_doomed && !watchdog->has_warned) {
-        const struct evidence evidence = present_evidence(quarantine);
-        const uint64_t wall_ms = io_wall_ms(quarantine->shared->io);
-        struct suspects suspects = {0};
-        for (size_t i = 0; i < EVIDENCE_LEVELS; i++) {
-            suspects_add(&suspects, evidence.fingerprints[i], wall_ms + WARNING_MS);
-        }
-        quarantine_send_warning(quarantine, &suspects);
-        watchdog->has_warned = true;
-    }
-}
-
-/* Follows the memory that the present call has allocated since its first tick. */
-static void watch_memory(struct quarantine *quarantine, bool is_first_tick)
+/* Whether the present call has taken about half of the memory that the kernel had left. */
+static bool exhausts_memory(struct quarantine *quarantine, bool is_first_tick)
 {
     struct watchdog *watchdog = &quarantine->watchdog;
     const uint64_t resident = io_resident_bytes();
     if (is_first_tick || resident < watchdog->resident_before) {
         watchdog->resident_before = resident;
     }
-    watchdog->has_warned = watchdog->has_warned && !is_first_tick;
     const uint64_t growth = resident - watchdog->resident_before;
-    if (quarantine->record->has_grown != (growth >= GROWTH_MIN)) {
-        quarantine->record->has_grown = growth >= GROWTH_MIN;
+    struct io_memory memory = {0};
+    if (growth >= GROWTH_MIN) {
+        io_memory(quarantine->shared->io, &memory);
     }
-    if (is_in_machine(quarantine) && quarantine->machine->is_query) {
-        warn_of_read(quarantine, growth);
+    for (size_t i = 0; i < memory.limit_count; i++) {
+        /* At a limit of the process, allocations fail, and nothing is killed. */
+        if (memory.limits[i].kind != IO_MEMORY_PROCESS &&
+            memory.limits[i].available <= growth + TICK_GROWTH) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Does in advance what on_fault does, since the OOM killer allows no handler, and a client may time
+ * out and retry before the watchdog fires. */
+static void raise_alarm(struct quarantine *quarantine)
+{
+    struct watchdog *watchdog = &quarantine->watchdog;
+    if (watchdog->is_alarmed || !is_in_machine(quarantine)) {
+        return;
+    }
+    watchdog->is_alarmed = true;
+    watchdog->alarm = present_evidence(quarantine);
+    if (quarantine->machine->is_query) {
+        struct suspects suspects = {0};
+        evidence_add_to(&watchdog->alarm, &suspects,
+                        io_wall_ms(quarantine->shared->io) + WARNING_MS);
+        quarantine_send_warning(quarantine, &suspects);
+    } else {
+        io_mapping_save(&quarantine->mapping, IO_SAVE_SEALED);
+    }
+}
+
+void watchdog_end_alarm(struct quarantine *quarantine)
+{
+    quarantine->watchdog.is_alarmed = false;
+    quarantine->record->has_sample = false;
+    if (quarantine->machine->is_query) {
+        quarantine->record->request = (struct crash){0};
+        quarantine_clear(quarantine, &quarantine->watchdog.alarm);
+    } else {
+        io_mapping_save(&quarantine->mapping, IO_SAVE_NOW);
     }
 }
 
@@ -145,12 +137,18 @@ static const char *on_tick(struct io_guard *guard, uint32_t ms, bool is_blocked)
         pauser->busy_ms += ms;
         call_ms = pauser->busy_ms;
     }
-    watch_memory(quarantine, call_ms <= ms);
-    if (is_sample_due(call_ms > ms ? call_ms - ms : 0, call_ms)) {
-        sample(quarantine);
-    }
     const uint64_t limit_ms = quarantine->shared->options->watchdog_ms;
-    const struct crash_record *record = quarantine->record;
+    struct crash_record *record = quarantine->record;
+    if (!record->has_sample && exhausts_memory(quarantine, call_ms <= ms)) {
+        record->sample = present_evidence(quarantine);
+        __atomic_signal_fence(__ATOMIC_SEQ_CST);
+        record->has_sample = true;
+        raise_alarm(quarantine);
+        io_mapping_save(&quarantine->mapping, IO_SAVE_SOON);
+    } else if (limit_ms != 0 && quarantine->machine->is_query &&
+               watchdog->turn_ms >= limit_ms / WATCHDOG_TURN_SHARE / WARNING_TURN_SHARE) {
+        raise_alarm(quarantine);
+    }
     const bool has_finished_before =
         record->running_index != 0 && record->running_index <= record->finished_index;
     /* Work that is counted ends at --command-time-limit, with an error instead of a crash. */
@@ -169,16 +167,17 @@ static const char *on_tick(struct io_guard *guard, uint32_t ms, bool is_blocked)
 static void on_fault(struct io_guard *guard, int number)
 {
     struct quarantine *quarantine = CONTAINER_OF(guard, struct quarantine, watchdog.guard);
-    if (!is_executing(quarantine)) {
-        quarantine->record->has_sample = false;
-        return;
+    quarantine->record->has_sample = false;
+    if (is_executing(quarantine)) {
+        const struct evidence evidence = present_evidence(quarantine);
+        pausing =
+            (struct pausing){.budget = INT64_MAX, .allocations = INT64_MAX}; /* Never pause. */
+        const enum crash_cause cause = quarantine->watchdog.has_fired ? CRASH_TIMEOUT
+                                       : number == SIGABRT            ? CRASH_CHECK
+                                                                      : CRASH_SIGNAL;
+        quarantine_on_death(quarantine, cause, &evidence);
     }
-    const struct evidence evidence = present_evidence(quarantine);
-    pausing = (struct pausing){.budget = INT64_MAX, .allocations = INT64_MAX}; /* Never pause. */
-    const enum crash_cause cause = quarantine->watchdog.has_fired ? CRASH_TIMEOUT
-                                   : number == SIGABRT            ? CRASH_CHECK
-                                                                  : CRASH_SIGNAL;
-    quarantine_on_death(quarantine, cause, &evidence);
+    io_mapping_save(&quarantine->mapping, IO_SAVE_SEALED);
 }
 
 /* ---- start and stop ---- */
@@ -186,11 +185,7 @@ static void on_fault(struct io_guard *guard, int number)
 void watchdog_start(struct quarantine *quarantine)
 {
     struct watchdog *watchdog = &quarantine->watchdog;
-    watchdog->guard = (struct io_guard){
-        .on_tick = on_tick,
-        .on_fault = on_fault,
-        .mapping = quarantine->mapping.bytes == NULL ? NULL : &quarantine->mapping,
-    };
+    watchdog->guard = (struct io_guard){.on_tick = on_tick, .on_fault = on_fault};
     watchdog->is_started = true;
     if (!io_guard_start(&watchdog->guard)) {
         TRACE(quarantine->shared->trace, TRACE_WARN,

@@ -20,11 +20,15 @@ struct watchdog {
     volatile bool has_fired;
     volatile uint32_t turn_ms; /* time in commands during this turn */
     uint64_t resident_before;  /* memory of the process at the first tick of the present call */
-    bool has_warned;           /* the other servers of the present call */
+    volatile bool is_alarmed;  /* The state machine's present call may kill the process. */
+    struct evidence alarm;
 };
 
 void watchdog_start(struct quarantine *quarantine);
 void watchdog_stop(struct watchdog *watchdog);
+
+/* Call it if `is_alarmed` when the call ends, before its effect is visible. */
+void watchdog_end_alarm(struct quarantine *quarantine);
 
 /* Returns what the state machine is executing, or has paused in. */
 struct evidence watchdog_paused_evidence(const struct quarantine *quarantine);

@@ -42,6 +42,7 @@ void etcd_duties_init(struct etcd_duties *duties, struct kvapp_node *node)
 {
     *duties = (struct etcd_duties){.wake_us = UINT64_MAX};
     caller_init(&duties->caller, node, on_done);
+    duties->caller.is_maintenance = true;
     duties->caller.has_many_clients = true;
 }
 

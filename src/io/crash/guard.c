@@ -5,7 +5,6 @@
 #include "base/last_words.h"
 #include "base/memory.h"
 #include "io/backend.h"
-#include "io/posix_file.h"
 #include "io/tls_stream.h"
 
 #include <errno.h>
@@ -13,7 +12,6 @@
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/mman.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <time.h>
@@ -28,7 +26,6 @@ enum {
     WALL_TICK_MS = 1000,
     HANDLER_STACK_SIZE = 256 * 1024, /* The fault may be a stack overflow. */
     HANDLER_SECONDS = 2,             /* `on_fault` may deadlock, for example in malloc. */
-    MAPPING_SIZE_MAX = 4096,
 };
 
 enum tick { TICK_CPU, TICK_WALL, TICKS };
@@ -48,77 +45,6 @@ struct guard_state {
 /* A signal handler has no other way to find its context. */
 static _Thread_local struct io_guard *guard_in_use;
 
-/* ---- the mapping ---- */
-
-static uint64_t generation_of(const struct stat *file)
-{
-    char boot_id[64];
-    const int fd = open("/proc/sys/kernel/random/boot_id", O_RDONLY | O_CLOEXEC);
-    if (fd < 0) {
-        return 0;
-    }
-    const ssize_t size = read(fd, boot_id, sizeof boot_id);
-    (void)close(fd);
-    return size <= 0 ? 0 : hash_bytes_seeded(boot_id, (size_t)size, file->st_ino) | 1;
-}
-
-/* Writes zeros instead of leaving a hole, so that a full disk is an error here, not a SIGBUS. */
-static bool extend(int fd, size_t from, size_t size)
-{
-    static const uint8_t zeros[MAPPING_SIZE_MAX];
-    errno = ENOSPC; /* for a short write */
-    return from >= size || pwrite(fd, zeros, size - from, (off_t)from) == (ssize_t)(size - from);
-}
-
-int posix_map(struct io *io, const char *path, size_t size, struct io_mapping *ret_mapping)
-{
-    (void)io;
-    CHECK(size <= MAPPING_SIZE_MAX);
-    struct stat file = {0};
-    void *bytes = MAP_FAILED;
-    const int fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
-    if (fd >= 0 && fstat(fd, &file) == 0 && extend(fd, (size_t)file.st_size, size)) {
-        bytes = mmap(NULL, size, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
-    }
-    const int err = -errno;
-    if (fd >= 0) {
-        (void)close(fd);
-    }
-    if (bytes == MAP_FAILED) {
-        (void)unlink(path);
-        return err;
-    }
-    *ret_mapping = (struct io_mapping){.bytes = bytes,
-                                       .size = size,
-                                       .generation = generation_of(&file),
-                                       .path = memory_copy_string(path)};
-    return 0;
-}
-
-void posix_unmap(struct io *io, struct io_mapping *mapping)
-{
-    (void)io;
-    (void)munmap(mapping->bytes, mapping->size);
-    free(mapping->path);
-}
-
-/* Replaces the mapping by private memory with the same content, if it contains the address. */
-static bool detach(const struct io_mapping *mapping, const void *address)
-{
-    uint8_t copy[MAPPING_SIZE_MAX];
-    if (mapping == NULL || (uintptr_t)address - (uintptr_t)mapping->bytes >= mapping->size ||
-        unlink(mapping->path) != 0) {
-        return false;
-    }
-    memcpy(copy, mapping->bytes, mapping->size);
-    if (mmap(mapping->bytes, mapping->size, PROT_READ | PROT_WRITE,
-             MAP_PRIVATE | MAP_ANONYMOUS | MAP_FIXED, -1, 0) == MAP_FAILED) {
-        return false;
-    }
-    memcpy(mapping->bytes, copy, mapping->size);
-    return true;
-}
-
 /* ---- signals ---- */
 
 static void restore_actions(const struct guard_state *state)
@@ -136,11 +62,12 @@ static void on_fatal_signal(int number, siginfo_t *info, void *context)
     const bool is_sent = info->si_code <= 0;
     if (guard == NULL) {
         (void)signal(number, SIG_DFL); /* Another thread has the fault. */
-    } else if (number == SIGBUS && !is_sent && detach(guard->mapping, info->si_addr)) {
-        return;
     } else {
         restore_actions(guard->backend);
         if (!is_sent || info->si_pid == getpid()) {
+            const struct sigaction once = {.sa_handler = raise_fatal,
+                                           .sa_flags = (int)SA_RESETHAND};
+            (void)sigaction(SIGALRM, &once, NULL);
             (void)alarm(HANDLER_SECONDS);
             guard->on_fault(guard, number);
             (void)alarm(0);
@@ -148,7 +75,7 @@ static void on_fatal_signal(int number, siginfo_t *info, void *context)
     }
     /* Other signals recur when the faulting instruction is repeated. */
     if (is_sent || number == SIGTRAP || number == SIGSYS) {
-        (void)raise(number);
+        raise_fatal(number);
     }
 }
 
