@@ -9,6 +9,7 @@
  */
 #include "node/node.h"
 
+#include "base/amounts.h"
 #include "base/mutation.h"
 #include "commands/call.h"
 #include "commands/string/growth.h"
@@ -206,6 +207,17 @@ static bool waits_for_sizes(struct kvapp_node *node, uint64_t kept_max, uint64_t
     return proposer->waits_for_sizes;
 }
 
+/* Without a budget, nothing limits the sum of the results that are in flight. So they count like
+ * kept values. */
+static uint64_t unbudgeted_growth(const struct kvapp_node *node, struct slice command)
+{
+    if (node->level.used >= LEVEL_BUDGETS || !command_takes_budget(command)) {
+        return 0;
+    }
+    const struct map *map = kv_map(node->machine.kv);
+    return least(bitop_growth(map, command), STRING_SIZE_MAX) + transaction_growth(map, command);
+}
+
 /* Returns the size of a write's result, if that may be much more than one value. */
 static uint64_t growth_of(const struct kvapp_node *node, struct slice command, uint64_t kept_max)
 {
@@ -298,7 +310,8 @@ static uint64_t stage_writes(struct kvapp_node *node, uint64_t room)
     while (request_queue_peek(&node->proposer.writes, &request, &command) &&
            (!node->eviction.is_active || request.is_read || eviction_admits_write(node, command))) {
         const uint64_t kept_max = request.is_read ? 0 : kv_kept_size(NULL, command);
-        if (kept_max > 0 && waits_for_sizes(node, kept_max, first + count)) {
+        const uint64_t growth = request.is_read ? 0 : kept_max + unbudgeted_growth(node, command);
+        if (growth > 0 && waits_for_sizes(node, growth, first + count)) {
             break;
         }
         if (!needs_no_entry(node, &request, command, kept_max)) {
@@ -318,7 +331,7 @@ static uint64_t stage_writes(struct kvapp_node *node, uint64_t room)
             budget.replies = request.takes_stream ? REPLIES_STREAMED : REPLIES_BOUNDED;
             stage_request(&node->proposer, entry, slice_of(NULL, 0), &request, &budget);
             node->proposer.write_index = first + count;
-            node->proposer.kept_size += kept_max;
+            node->proposer.kept_size += growth;
             count++;
         }
         take_first(&node->proposer);

@@ -1,7 +1,9 @@
 #include "commands/string/growth.h"
 
+#include "base/amounts.h"
 #include "base/number.h"
 #include "commands/call.h"
+#include "commands/internal_call.h"
 #include "commands/string/bitmap.h"
 
 /* ---- BITOP ---- */
@@ -84,7 +86,7 @@ static uint64_t last_byte(const struct command *command)
         return (uint64_t)command->number;
     }
     if (command->operation != OPERATION_CALL || command_is_bitop(command) ||
-        strcmp(call_row(command->number)->group, "bitmap") != 0) {
+        command_is_internal(command) || strcmp(call_row(command->number)->group, "bitmap") != 0) {
         return 0;
     }
     int64_t largest = 0;
@@ -98,26 +100,34 @@ static uint64_t last_byte(const struct command *command)
     return (uint64_t)largest / 8;
 }
 
+/* `previous_key` is the last key that was extended, which counts only once. */
+static uint64_t copied_or_padded(const struct map *map, const struct command *command,
+                                 struct slice *previous_key)
+{
+    struct reader arguments = reader_of(command->arguments);
+    const struct slice key = command_has_key(command) ? command->key : reader_sized(&arguments);
+    if (command->operation == OPERATION_COPY) {
+        return stored_weight(map, command->database, key);
+    }
+    const uint64_t byte = last_byte(command);
+    if (byte == 0 || slice_equal(key, *previous_key)) {
+        return 0;
+    }
+    *previous_key = key;
+    /* A larger string stores only the blocks that are written. */
+    const uint64_t size = byte < VALUE_SIZE_MAX ? byte : STRING_BLOCK_SIZE;
+    return minus(size, stored_weight(map, command->database, key));
+}
+
 uint64_t transaction_growth(const struct map *map, struct slice write)
 {
-    struct command batch;
-    CHECK(command_decode(write, &batch) == 0);
-    struct reader commands = reader_of(batch.commands);
+    struct command command;
+    CHECK(command_decode(write, &command) == 0);
+    struct reader commands = reader_of(command.commands);
     struct slice previous_key = {0};
-    uint64_t growth = 0;
-    for (struct command command; command_next(&commands, &command);) {
-        struct reader arguments = reader_of(command.arguments);
-        const struct slice key = command_has_key(&command) ? command.key : reader_sized(&arguments);
-        const uint64_t byte = last_byte(&command);
-        if (command.operation == OPERATION_COPY) {
-            growth += stored_weight(map, command.database, key);
-        } else if (byte > 0 && !slice_equal(key, previous_key)) {
-            /* A larger string stores only the blocks that are written. */
-            const uint64_t size = byte < VALUE_SIZE_MAX ? byte : STRING_BLOCK_SIZE;
-            const uint64_t stored = stored_weight(map, command.database, key);
-            growth += size > stored ? size - stored : 0;
-            previous_key = key;
-        }
+    uint64_t growth = copied_or_padded(map, &command, &previous_key);
+    while (command_next(&commands, &command)) {
+        growth += copied_or_padded(map, &command, &previous_key);
     }
     return growth;
 }

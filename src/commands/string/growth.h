@@ -16,8 +16,8 @@ struct map;
  */
 uint64_t bitop_growth(const struct map *map, struct slice write);
 
-/* Returns how much an encoded batch adds by COPY and by writes at an offset, such as SETBIT. Below
- * LEVEL_BUDGETS nothing else limits these in a JOIN. `map` may be NULL. */
+/* Returns how much an encoded write adds by COPY and by writes at an offset, such as SETBIT. Below
+ * LEVEL_BUDGETS nothing else limits these. `map` may be NULL. */
 uint64_t transaction_growth(const struct map *map, struct slice write);
 
 #endif
