@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
 
 /* More than the C library ever takes from its heap, so the reserve is a mapping of its own. The
  * program never writes to it, so it takes addresses, but no memory. */
@@ -130,6 +131,17 @@ void memory_trim(void)
 #ifdef __GLIBC__
     (void)malloc_trim(0);
 #endif
+}
+
+void *memory_addresses_new(size_t size)
+{
+    void *addresses = mmap(NULL, size, PROT_NONE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+    return addresses == MAP_FAILED ? NULL : addresses;
+}
+
+void memory_addresses_free(void *addresses, size_t size)
+{
+    (void)munmap(addresses, size);
 }
 
 char *memory_copy_string(const char *string)

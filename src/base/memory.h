@@ -21,6 +21,11 @@ void *memory_grow(void *memory, size_t size);
 /* Returns an array of `count` elements with room for one more. `size` is that of an element. */
 void *memory_make_room(void *array, size_t count, size_t *capacity, size_t size);
 
+/* Allocates address space that is inaccessible until mprotect() opens it. Returns NULL on failure.
+ */
+void *memory_addresses_new(size_t size);
+void memory_addresses_free(void *addresses, size_t size);
+
 /* Ends the process because `what` could not be allocated, for code that does not use the functions
  * above. */
 _Noreturn void memory_exhausted(const char *what);

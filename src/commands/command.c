@@ -58,6 +58,9 @@ static void put_budget(const struct entry_budget *budget, struct buf *out)
     if (budget->work_max != 0) {
         buf_put_u64(out, budget->work_max);
         buf_put_u8(out, (uint8_t)budget->replies);
+        if (budget->scratch != 0) {
+            buf_put_u64(out, budget->scratch);
+        }
     }
 }
 
@@ -70,6 +73,10 @@ static void read_budget(struct reader *reader, struct entry_budget *budget)
         budget->work_max = reader_u64(reader);
         budget->replies = (enum reply_mode)reader_u8(reader);
         reader->failed = reader->failed || budget->work_max == 0 || budget->replies >= REPLY_MODES;
+    }
+    if (reader->left > 0) {
+        budget->scratch = reader_u64(reader);
+        reader->failed = reader->failed || budget->scratch == 0;
     }
 }
 

@@ -13,7 +13,8 @@
  *     │ [OPTIONS: options u32] │ [EXPIRY: kind u8, ms i64] │ [NUMBER: i64] │ [LAST: i64]
  *     │ [TARGET: size u32, bytes] │ [PATTERN: size u32, bytes] │ [COMMANDS: size u32, bytes]
  *     │ [ARGUMENTS: size u32, bytes]
- *     │ [BUDGET: weight_max u64, evictable u64; from LEVEL_WORK on: work_max u64, replies u8]
+ *     │ [BUDGET: weight_max u64, evictable u64; from LEVEL_WORK on: work_max u64, replies u8,
+ *     │  [scratch u64, unless 0]]
  *
  * A table in command.c says which parts an operation needs and which ones it may have.
  */
@@ -161,6 +162,7 @@ struct entry_budget {
     uint64_t weight_max; /* the largest map_weight; 0: the entry has no budget */
     uint64_t evictable;  /* by how much the leader of a cache could raise it */
     uint64_t work_max;   /* in work units; 0: the entry follows the rules of a released level */
+    uint64_t scratch; /* weight that a transaction or script may use in addition, until it ends */
     enum reply_mode replies;
 };
 

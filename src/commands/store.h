@@ -31,6 +31,7 @@ struct store {
     size_t scratch_max;            /* of a read: see scratch_fits; 0: no limit */
     bool lacks_scratch;            /* scratch_fits has returned false. */
     bool can_undo;                 /* The transaction has a savepoint. */
+    bool may_have_grown;           /* The budget applies to a command of the transaction. */
     struct work_budget work;       /* work that the command may still cause */
     struct entry_budget budget;    /* of the entry: executor.h */
     uint64_t weight_before;        /* map_weight when map.allocated was 0 */

@@ -5,6 +5,7 @@
 #include "base/amounts.h"
 #include "base/memory.h"
 #include "commands/admin/follow.h"
+#include "commands/executor/executor.h"
 #include "commands/large/loans.h"
 #include "commands/operations.h"
 #include "commands/reply_value.h"
@@ -48,6 +49,11 @@ void kv_fork_limit(struct kv *fork, const struct entry_budget *budget)
     fork->store.budget = *budget;
     fork->store.weight_before = map_weight(&fork->store.map);
     fork->store.map.keeps_old_root = true;
+}
+
+bool kv_fork_check_growth(struct kv *fork)
+{
+    return net_growth_fits(&fork->store, &fork->store.notes->refusal);
 }
 
 const struct reply *kv_fork_refusal(const struct kv *fork)
@@ -106,6 +112,18 @@ static bool only_reads(struct slice commands)
     return true;
 }
 
+static void release_if_large(struct buf *buf)
+{
+    if (buf->capacity > VALUE_SIZE_MAX) {
+        buf_done(buf);
+    }
+}
+
+void kv_fork_release_reply(struct kv *fork)
+{
+    release_if_large(&fork->store.replies);
+}
+
 void kv_fork_execute(struct kv *fork, struct slice commands, bool is_for_script,
                      struct reply *ret_reply)
 {
@@ -124,6 +142,7 @@ void kv_fork_execute(struct kv *fork, struct slice commands, bool is_for_script,
     fork->store.notes->is_for_script = is_for_script;
     batch_execute(&fork->store, &batch, &reply);
     note_limits(&fork->store, &reply);
+    release_if_large(&fork->store.page);
     fork->applied_work = fork->store.work.spent;
     *ret_reply = reply;
 }

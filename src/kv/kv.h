@@ -269,6 +269,13 @@ struct kv *kv_fork(const struct kv *kv);
  * each kv_fork_execute. */
 void kv_fork_limit(struct kv *fork, const struct entry_budget *budget);
 
+/* Whether the changes so far fit the budget without its scratch memory. If not, the fork has a
+ * refusal, and they must not be logged. */
+bool kv_fork_check_growth(struct kv *fork);
+
+/* Frees large reply buffers. The last reply of kv_fork_execute becomes invalid. */
+void kv_fork_release_reply(struct kv *fork);
+
 /* Returns the reply to the first command since kv_fork_begin that has exceeded a limit that Redis
  * does not have, or NULL. The fork must then be discarded with the effects of that request. */
 const struct reply *kv_fork_refusal(const struct kv *fork);

@@ -213,13 +213,28 @@ static bool read_script(struct script_runner *runner, const struct request *requ
 }
 
 /* Returns the limit on a script's changes. A cache has made room for a script's arguments, so the
- * script may store them. */
+ * script may store them. Changes are only buffered briefly, so they may also use scratch memory. */
 static size_t changes_size_max(const struct script_runner *runner)
 {
     const size_t size = client_memory_request_max(runner->node);
     const size_t of_arguments = runner->script.size + runner->script.size / 4;
-    return least(size > of_arguments ? size : of_arguments,
-                 client_memory_request_limit(runner->node));
+    const size_t of_request =
+        least(size > of_arguments ? size : of_arguments, client_memory_request_limit(runner->node));
+    const size_t of_scratch =
+        least(kv_store(runner->state.kv)->budget.scratch / 2, STRING_SIZE_MAX);
+    return of_request > of_scratch ? of_request : of_scratch;
+}
+
+/* A ulimit also counts the free blocks of the heap, so draining makes no room under it. Those
+ * blocks serve other clients, and a script may use most of what is left. */
+static size_t script_memory_max(struct kvapp_node *node)
+{
+    uint64_t room = client_memory_request_room(&node->clients);
+    if (node->memory.own.kind == PEER_MEMORY_PROCESS) {
+        const uint64_t most = minus(node->clients.available, node->clients.allocated) / 4 * 3;
+        room = most > room ? most : room;
+    }
+    return room > MEMORY_MIN ? room : MEMORY_MIN;
 }
 
 /* Frees the data of a fork with many changes, while the script can still pause. */
@@ -251,13 +266,11 @@ static bool run(struct script_runner *runner, struct request request)
         return true;
     }
     runner->state.is_full = memory_limit_is_reached(&node->memory);
-    runner->state.is_exhausted = runner->state.is_full && memory_limit_is_exhausted(&node->memory);
     const size_t large_size =
         node->level.used >= LEVEL_WORK ? FORK_REPLY_SIZE_MAX : LOCAL_REPLY_SIZE_MAX;
     runner->state.answer_size_max = request.has_large_reply ? large_size : REPLY_SIZE_MAX;
     runner->state.upload_size_max = changes_size_max(runner);
-    const uint64_t room = client_memory_request_room(&node->clients);
-    runner->host.interpreter->memory_max = room > MEMORY_MIN ? room : MEMORY_MIN;
+    runner->host.interpreter->memory_max = script_memory_max(node);
     request.prepared = memory_new(1, sizeof *request.prepared);
     runner->may_pause = true;
     const bool is_usable = script_run(runner->host.interpreter, &runner->state, runner->script,
@@ -414,7 +427,7 @@ static void begin(struct script_runner *runner, uint64_t time_ms)
     script_state_begin(state, runner->host.index, node->machine.kv, time_ms);
     runner->host.begin(node, state);
     state->level = node->level.used;
-    struct entry_budget budget = entry_budget_choose(node);
+    struct entry_budget budget = entry_budget_for_scripts(node);
     if (state->level >= LEVEL_WORK) {
         budget.work_max = WORK_MARGIN * work_of_time_limit(node->options.script_time_limit_ms);
     }

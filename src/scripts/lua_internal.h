@@ -85,7 +85,10 @@ bool run_holds_more(lua_State *lua, size_t size);
 /* Ends the run if the present function of C cannot allocate so many bytes. */
 void run_need(lua_State *lua, uint64_t size);
 
-/* Pushes interpreter->reply. */
+/* Limits the answer to the memory that the script has left. */
+void run_begin_answer(struct run *run);
+
+/* Pushes interpreter->reply, and frees that buffer if it is large. */
 void run_push_reply(lua_State *lua);
 
 /* Scratch space, in which a function puts a string together. scratch_add returns bytes that the

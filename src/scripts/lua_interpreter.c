@@ -16,7 +16,7 @@ enum {
     IMAGES_PARTS = 16,
     IMAGES_SIZE_MIN = 8 * 1024 * 1024,
     IMAGES_SIZE_MAX = 256 * 1024 * 1024,
-    MEMORY_KEPT = 2 * 1024 * 1024, /* for the next run: of the arena, and of the buffers */
+    MEMORY_KEPT = 2 * 1024 * 1024, /* of the buffers, for the next run */
     ANSWER_BYTES_PER_STEP = 32,
 };
 
@@ -122,6 +122,7 @@ static int run_protected(lua_State *lua)
     if (err == LUA_ERRMEM) {
         return lua_error(lua);
     }
+    run_begin_answer(run);
     if (err == LUA_ERRERR) {
         resp_error(run->writer, "ERR the script failed with an error that cannot be shown");
     } else if (err != 0) {
@@ -191,8 +192,7 @@ lua_State *run_begin(struct run *run, bool is_run)
 {
     struct lua_interpreter *interpreter = run->interpreter;
     if (interpreter->image.size == 0) {
-        /* The kernel only provides the pages that are used. */
-        interpreter->arena = memory_grow(NULL, ARENA_SIZE);
+        interpreter->arena = lua_arena_new();
         lua_memory_begin(&run->memory, interpreter->arena, 0, 0);
         interpreter->lua = lua_newstate(run_allocate, run);
         CHECK(interpreter->lua != NULL);
@@ -204,6 +204,9 @@ lua_State *run_begin(struct run *run, bool is_run)
     lru_cache_trim(&interpreter->images, share > IMAGES_SIZE_MIN ? share : IMAGES_SIZE_MIN);
     struct slice image = {0};
     const bool has_run = is_run && lru_cache_find(&interpreter->images, run->script->text, &image);
+    if (image.size > ARENA_STEP && !lua_arena_open(interpreter->arena, image.size)) {
+        image.size = 0;
+    }
     restore_image(run, image.size > 0 ? image : buf_slice(&interpreter->image));
     lua_setallocf(interpreter->lua, run_allocate, run);
     run->memory.stays_inside = true;
@@ -224,7 +227,7 @@ void run_done(struct run *run)
 {
     struct lua_interpreter *interpreter = run->interpreter;
     /* The state needs no lua_close(): it has nothing but this memory. */
-    lua_memory_done(&run->memory, MEMORY_KEPT);
+    lua_memory_done(&run->memory);
     buf_clear(&interpreter->scratch);
     buf_clear(&interpreter->reply);
     buf_shrink(&interpreter->scratch, MEMORY_KEPT / 2);
@@ -242,7 +245,7 @@ static bool run_alone(struct run *run, lua_CFunction function)
 
 void lua_interpreter_done(struct lua_interpreter *interpreter)
 {
-    free(interpreter->arena);
+    lua_arena_free(interpreter->arena);
     buf_done(&interpreter->image);
     lru_cache_clear(&interpreter->images);
     buf_done(&interpreter->scratch);

@@ -2,6 +2,7 @@
 
 #include "base/amounts.h"
 #include "base/assert.h"
+#include "base/memory.h"
 #include "base/prefault.h"
 
 #include <stdlib.h>
@@ -15,8 +16,8 @@ enum {
     FREED_BYTES = 16,   /* that one unit of work returns to the system */
     GARBAGE_MIN = 1024 * 1024,
     DOUBLED_MAX = 16 * 1024 * 1024,
-    BLOCK_OVERHEAD = 32, /* the link, and the header and padding of malloc */
-    PAGE_SIZE_MAX = 64 * 1024,
+    BLOCK_OVERHEAD = 32,        /* the link, and the header and padding of malloc */
+    KEPT_SIZE = 2 * ARENA_STEP, /* of the arena, for the next run */
 };
 
 STATIC_CHECK(sizeof(struct list) % sizeof(double) == 0, "a block behind its link is aligned");
@@ -24,6 +25,41 @@ STATIC_CHECK(ARENA_SIZE <= (ALIGNMENT * SMALL_CLASSES) << (SIZE_CLASSES - SMALL_
              "each block of the arena has a class");
 
 /* ---- the arena ---- */
+
+static size_t whole_steps(size_t size)
+{
+    return least((size / ARENA_STEP + 1) * ARENA_STEP, ARENA_SIZE);
+}
+
+bool lua_arena_open(uint8_t *arena, size_t size)
+{
+    return mprotect(arena, whole_steps(size), PROT_READ | PROT_WRITE) == 0;
+}
+
+uint8_t *lua_arena_new(void)
+{
+    void *arena = memory_addresses_new(ARENA_SIZE);
+    if (arena == NULL || !lua_arena_open(arena, 0)) {
+        memory_exhausted("the arena for scripts");
+    }
+    return arena;
+}
+
+void lua_arena_free(uint8_t *arena)
+{
+    if (arena != NULL) {
+        memory_addresses_free(arena, ARENA_SIZE);
+    }
+}
+
+static __attribute__((noinline)) bool open_up_to(struct lua_memory *memory, size_t size)
+{
+    if (size > ARENA_SIZE || !lua_arena_open(memory->arena, size)) {
+        return false;
+    }
+    memory->open_size = whole_steps(size);
+    return true;
+}
 
 struct size_class {
     size_t number;
@@ -56,7 +92,8 @@ static void *take_inside(struct lua_memory *memory, size_t size)
     void *block = memory->free_blocks[class.number];
     if (block != NULL) {
         memory->free_blocks[class.number] = *(void **)block;
-    } else if (class.size <= ARENA_SIZE - memory->top) {
+    } else if (memory->top + class.size <= memory->open_size ||
+               open_up_to(memory, memory->top + class.size)) {
         block = memory->arena + memory->top;
         memory->top += class.size;
     }
@@ -159,12 +196,13 @@ bool lua_memory_take_due(struct lua_memory *memory)
 
 void lua_memory_begin(struct lua_memory *memory, uint8_t *arena, size_t top, size_t used)
 {
-    *memory = (struct lua_memory){.top = top, .used = used, .due = next_due(used)};
+    *memory = (struct lua_memory){
+        .top = top, .open_size = ARENA_STEP, .used = used, .due = next_due(used)};
     memory->arena = arena;
     list_init(&memory->outside);
 }
 
-void lua_memory_done(struct lua_memory *memory, size_t kept_size)
+void lua_memory_done(struct lua_memory *memory)
 {
     const size_t count = memory->overhead / BLOCK_OVERHEAD;
     const size_t work = count == 0 ? 0 : WORK_PER_FREE + memory->used / count / FREED_BYTES;
@@ -174,11 +212,10 @@ void lua_memory_done(struct lua_memory *memory, size_t kept_size)
         free(link);
         pause_point(work);
     }
-    if (memory->top > kept_size + 2 * PAGE_SIZE_MAX) {
+    if (memory->top > KEPT_SIZE) {
         /* The arena keeps its address, on which the images depend. */
-        const size_t from = kept_size + -((uintptr_t)memory->arena + kept_size) % PAGE_SIZE_MAX;
-        const size_t size = (memory->top - from) / PAGE_SIZE_MAX * PAGE_SIZE_MAX;
-        (void)madvise(memory->arena + from, size, MADV_DONTNEED);
+        (void)madvise(memory->arena + KEPT_SIZE, ARENA_SIZE - KEPT_SIZE, MADV_DONTNEED);
+        (void)mprotect(memory->arena + KEPT_SIZE, ARENA_SIZE - KEPT_SIZE, PROT_NONE);
     }
     list_init(&memory->outside);
 }

@@ -52,7 +52,8 @@ static bool take_arguments(lua_State *lua, struct run *run)
     return true;
 }
 
-static void call(lua_State *lua)
+/* Pushes the reply, and returns whether it is not an error. */
+static bool call(lua_State *lua)
 {
     struct run *run = run_of(lua);
     buf_clear(&run->interpreter->arguments);
@@ -72,19 +73,20 @@ static void call(lua_State *lua)
         run_end_request(lua);
         run_spend(lua, run->state->work / WORK_PER_STEP);
     }
+    const bool is_error = run->interpreter->reply.data[0] == '-';
     run_push_reply(lua);
+    return !is_error;
 }
 
 static int redis_pcall(lua_State *lua)
 {
-    call(lua);
+    (void)call(lua);
     return 1;
 }
 
 static int redis_call(lua_State *lua)
 {
-    call(lua);
-    return run_of(lua)->interpreter->reply.data[0] == '-' ? lua_error(lua) : 1;
+    return call(lua) ? 1 : lua_error(lua);
 }
 
 /* ---- the rest of the table redis ---- */

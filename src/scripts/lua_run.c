@@ -14,10 +14,13 @@
 
 enum {
     MEMORY_DEFAULT = 512 * 1024 * 1024,
-    ANSWER_PARTS = 4,  /* of memory_max, for the answer */
-    READ_COPIES = 4,   /* a reply is in the page, in the batch's reply, in RESP, and in Lua */
-    CHANGE_COPIES = 3, /* a change is in the fork, in the effects, and in the entries */
-    NEVER_PERCENT = 1000 * 1000, /* a growth after which Lua would begin to collect by itself */
+    ANSWER_PARTS = 4, /* of memory_max, reserved for the answer */
+    /* A reply moves from the page to the batch's reply, to RESP and to Lua, and is in two of them
+     * at a time. So is an answer on its way to the client. */
+    READ_COPIES = 2,
+    REPLY_PARTS = READ_COPIES + 1, /* of memory_max, since a growing buffer has unused capacity */
+    CHANGE_COPIES = 3,             /* a change is in the fork, in the effects, and in the entries */
+    NEVER_PERCENT = 1000 * 1000,   /* a growth after which Lua would begin to collect by itself */
 
     INSTRUCTIONS_PER_STEP = 5,
     INSTRUCTIONS_PER_HOOK = 1000, /* between two calls of count_steps() */
@@ -102,7 +105,7 @@ size_t run_memory_max(const struct lua_interpreter *interpreter)
 
 size_t run_answer_room(const struct lua_interpreter *interpreter, size_t most)
 {
-    return least(most, run_memory_max(interpreter) / ANSWER_PARTS);
+    return least(most, run_memory_max(interpreter) / REPLY_PARTS);
 }
 
 /* Returns what is left of memory_max. */
@@ -113,7 +116,7 @@ static size_t memory_left(const struct run *run)
     const size_t lua = run->memory.used > run->memory.top ? run->memory.used : run->memory.top;
     return minus(memory_max - memory_max / ANSWER_PARTS,
                  lua + run->memory.overhead + run->logged_memory + interpreter->scratch.size +
-                     (READ_COPIES - 1) * interpreter->reply.size);
+                     interpreter->reply.size);
 }
 
 /* Ends a script at its next instruction unless a block can grow by `growth` bytes to `size`. */
@@ -133,9 +136,15 @@ static bool fits_memory(struct run *run, uint64_t growth, uint64_t size)
     return false;
 }
 
+void run_begin_answer(struct run *run)
+{
+    const size_t room = run_memory_max(run->interpreter) / ANSWER_PARTS + memory_left(run);
+    run->answer_end = least(run->answer_end, run->writer->out->size + room);
+}
+
 void run_begin_request(struct run *run)
 {
-    run->state->reply_room = memory_left(run) / READ_COPIES + 1;
+    run->state->reply_room = run_answer_room(run->interpreter, memory_left(run) / READ_COPIES) + 1;
 }
 
 void run_end_request(lua_State *lua)
@@ -220,6 +229,9 @@ void run_push_reply(lua_State *lua)
     run->takes_reply = true;
     push_reply(lua, &reply);
     run->takes_reply = false;
+    if (run->interpreter->reply.capacity > VALUE_SIZE_MAX) {
+        buf_done(&run->interpreter->reply);
+    }
     ask_for_collection(run);
 }
 

@@ -383,9 +383,12 @@ bool script_run(struct lua_interpreter *interpreter, struct script_state *state,
     const size_t before = answer->size;
     script_state_next(state, seed);
     script_time_begin(state, interpreter->busy_us, interpreter->steps_max);
-    const bool done = is_transaction
-                          ? script_transaction_run(interpreter, state, request, seed, answer)
-                          : script_answer(interpreter, state, request, seed, answer);
+    const bool has_run = is_transaction
+                             ? script_transaction_run(interpreter, state, request, seed, answer)
+                             : script_answer(interpreter, state, request, seed, answer);
+    /* A pipeline checks each of its requests. */
+    const bool done =
+        has_run && (request.data[0] == SCRIPT_PIPELINE || kv_fork_check_growth(state->kv));
     state->has_ended = true;
     const enum effects_result result = done ? put_effects(state, entries) : EFFECTS_LOGGED;
     if (result == EFFECTS_LOGGED) {

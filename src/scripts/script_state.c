@@ -274,6 +274,7 @@ static void execute_translated(struct script_state *state, const struct translat
                                                 .loans = kv_store(state->kv)->loans};
     const size_t begin = writer->out->size;
     const int status = redis_render(&translation->form, &replies, &rendering, writer);
+    kv_fork_release_reply(state->kv);
     /* From LEVEL_LARGE_STRINGS on, strings have the same limit as in Redis. */
     if (status == KV_ERR_REPLY_TOO_LARGE ||
         (status == KV_ERR_VALUE_TOO_LARGE && state->level < LEVEL_LARGE_STRINGS)) {
@@ -362,14 +363,8 @@ static bool execute_other(struct script_state *state, const struct command_row *
 static bool lacks_memory(struct script_state *state, const struct command_row *row,
                          const struct resp_writer *writer)
 {
-    /* XREADGROUP and XCLAIM still work when memory is full, until the reserve is exhausted. */
-    const bool lacks = (row->flags & ROW_DENYOOM) != 0
-                           ? state->is_exhausted || (state->is_full && !state->may_fill)
-                           : state->is_exhausted && row_delivers_entries(row);
+    const bool lacks = (row->flags & ROW_DENYOOM) != 0 && state->is_full && !state->may_fill;
     state->may_fill = state->may_fill || (!lacks && (row->flags & ROW_WRITES) != 0);
-    if (lacks && (state->may_fill || (row->flags & ROW_DENYOOM) == 0)) {
-        script_state_stop(state, STOP_MEMORY); /* Redis would have executed the command. */
-    }
     if (lacks) {
         resp_error(writer, "OOM command not allowed when used memory > 'maxmemory'.");
     }

@@ -55,9 +55,8 @@ struct script_state {
      * of a pipeline must see what they have taken. NULL: nobody waits. */
     bool (*is_waited)(struct script_state *state);
     struct script_time time;
-    bool is_full;      /* Memory is short: a script may only call what needs more of it if it has */
-    bool may_fill;     /* the flag allow-oom, or has written before. */
-    bool is_exhausted; /* No script may use what is left. */
+    bool is_full;  /* Memory is short: a script may only call what needs more of it if it has */
+    bool may_fill; /* the flag allow-oom, or has written before. */
     size_t answer_size_max; /* bytes that the server of the next script's client can receive */
     bool peers_take_parts;  /* The other servers can receive a message of any size. */
     /* The state has changes that are not logged, so no other script may use it. */

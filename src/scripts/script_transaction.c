@@ -251,8 +251,9 @@ static bool run_pipeline(struct execution *execution, struct slice pipeline)
             state->time.steps_end = least(state->time.steps_end, steps + PIPELINE_STEPS);
         }
         struct reader alone = reader_of(as_batch(request));
-        const bool done =
+        const bool has_run =
             has_parts(request) ? run_transaction(execution, request) : execute(execution, &alone);
+        const bool done = has_run && kv_fork_check_growth(state->kv);
         const bool is_for_log =
             !execution->has_script && (!done || kv_fork_refusal(state->kv) != NULL);
         if (before == begin && !done && !is_for_log) {

@@ -24,8 +24,9 @@ enum {
     /* A transaction with at most this many light commands gets no savepoint. */
     LIGHT_COUNT_MAX = LIMIT(256, 0),
     RESERVED_SCRATCH = 8 * 1024 * 1024, /* bytes that a read may use even if memory is full */
-    FREED_NODES = 64,                   /* garbage nodes freed between two pause points */
-    FREED_WORK = 20 * 1000,             /* the work of freeing them */
+    OVERSHOOT_PARTS = 8,    /* of the ceiling, by which scratch memory lets the state exceed it */
+    FREED_NODES = 64,       /* garbage nodes freed between two pause points */
+    FREED_WORK = 20 * 1000, /* the work of freeing them */
 };
 
 /* ---- kinds of commands ---- */
@@ -116,12 +117,17 @@ bool reply_exceeds_limit(const struct reply *reply)
 
 /* ---- memory ---- */
 
-/* Returns the weight of the state, with what it has replaced but cannot free yet. */
+/* Returns the weight of the state, with what it has replaced but cannot free yet, and without what
+ * the scratch memory covers. */
 static uint64_t weight_in_use(const struct store *store)
 {
-    const uint64_t weight = map_weight(&store->map);
-    const uint64_t with_kept =
-        store->map.keeps_old_root ? store->weight_before + store->map.allocated : 0;
+    if (!store->map.keeps_old_root) {
+        return map_weight(&store->map);
+    }
+    const struct entry_budget *budget = &store->budget;
+    const uint64_t overshoot = least(budget->scratch, budget->weight_max / OVERSHOOT_PARTS);
+    const uint64_t weight = minus(map_weight(&store->map), overshoot);
+    const uint64_t with_kept = minus(store->weight_before + store->map.allocated, budget->scratch);
     return weight > with_kept ? weight : with_kept;
 }
 
@@ -142,12 +148,26 @@ static void refuse_growth(const struct store *store, uint64_t weight, uint64_t w
 
 bool growth_fits(struct store *store, uint64_t weight, struct reply *reply)
 {
+    store->may_have_grown = true;
     if (weight <= growth_left(store)) {
         return true;
     }
     const uint64_t in_use = weight_in_use(store);
     refuse_growth(store, in_use + weight, store->map.keeps_old_root ? store->weight_before : in_use,
                   reply);
+    return false;
+}
+
+bool net_growth_fits(const struct store *store, struct reply *reply)
+{
+    if (store->budget.scratch == 0 || !store->may_have_grown) {
+        return true; /* Without scratch memory, each command had to fit. */
+    }
+    const uint64_t weight = map_weight(&store->map);
+    if (weight <= store->budget.weight_max || weight <= store->weight_before) {
+        return true;
+    }
+    refuse_growth(store, weight, store->weight_before, reply);
     return false;
 }
 
@@ -206,6 +226,7 @@ static void write_and_check(struct store *store, const struct command *command, 
     }
     if (may_grow && is_undone_whole && !reply_lacks_memory(reply)) {
         const uint64_t weight = weight_in_use(store);
+        store->may_have_grown = true;
         if (weight > store->budget.weight_max && weight > store->weight_before) {
             refuse_growth(store, weight, store->weight_before, reply);
         }
@@ -355,12 +376,13 @@ run_transaction(struct store *store, const struct command *batch, struct reply *
     store->map.allocated = 0;
     store->map.keeps_old_root = limits_growth;
     store->can_undo = true;
+    store->may_have_grown = false;
     savepoint_begin(&savepoint, &store->map);
     if (store->effects != NULL) {
         effects_begin_transaction(store);
     }
     batch_execute(store, batch, reply);
-    if (reply_exceeds_limit(reply)) {
+    if (reply_exceeds_limit(reply) || (limits_growth && !net_growth_fits(store, reply))) {
         savepoint_rollback(&savepoint, &store->map);
         if (store->effects != NULL) {
             effects_roll_back(store);

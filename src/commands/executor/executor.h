@@ -18,6 +18,8 @@
  *
  * The memory budget is a ceiling for the weight of the whole state (map_weight), not an amount for
  * one entry. So it also covers the entries that were in flight when the leader chose it.
+ * A transaction or script is judged by its net growth. What it adds and removes again, and the old
+ * values that it keeps for a rollback, only have to fit the budget's scratch memory.
  *
  * Changes are undone with a savepoint (values/savepoint.h). That costs a copy of each tree path
  * that is written, so only these get one: a write near a limit, and a transaction that could reach
@@ -100,6 +102,10 @@ uint64_t growth_left(const struct store *store);
 /* Whether the state may grow by `weight` more. Returns false with the status set: the command must
  * then change nothing. */
 bool growth_fits(struct store *store, uint64_t weight, struct reply *reply);
+
+/* Whether a finished transaction or script has left the state within the budget, or no larger than
+ * it was. Returns false with the status set: the caller must then undo it. */
+bool net_growth_fits(const struct store *store, struct reply *reply);
 
 /* Returns the room for a write's reply that need not fit a frame. Every server builds that reply,
  * so it is smaller when memory is short. */

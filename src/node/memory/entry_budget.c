@@ -1,5 +1,6 @@
 #include "node/memory/entry_budget.h"
 
+#include "base/amounts.h"
 #include "commands/executor/executor.h"
 #include "commands/internal_call.h"
 #include "node/node.h"
@@ -7,9 +8,13 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-enum { LARGEST_WRITE = ETCD_REQUEST_SIZE_MAX + 4 * SHORT_KEY_SIZE_MAX, DELETE_SHARES = 3 };
+enum {
+    LARGEST_WRITE = ETCD_REQUEST_SIZE_MAX + 4 * SHORT_KEY_SIZE_MAX,
+    DELETE_SHARES = 3,
+    SCRATCH_STATES = 3, /* Rewriting the whole state needs at most this multiple of its weight. */
+};
 
-struct entry_budget entry_budget_choose(const struct kvapp_node *node)
+static struct entry_budget choose(const struct kvapp_node *node)
 {
     /* Until memory is full, any one value fits. That takes a little of the reserve. */
     const uint64_t unlimited = UINT64_MAX / 4;
@@ -22,24 +27,70 @@ struct entry_budget entry_budget_choose(const struct kvapp_node *node)
                                  .evictable = most > growth ? most - growth : 0};
 }
 
+/* Returns the memory that an entry may use briefly: a third of what the system has beyond the limit
+ * for the state. That is part of the reserve, or more under `maxmemory`. */
+static uint64_t scratch_of(const struct kvapp_node *node)
+{
+    const uint64_t left = memory_limit_left(&node->memory);
+    const uint64_t useful = SCRATCH_STATES * kv_weight(node->machine.kv);
+    return left >= useful ? 0
+                          : least(minus(memory_limit_system_left(&node->memory), left) / 3, useful);
+}
+
+/* A cache evicts keys instead. */
+static uint64_t rollback_scratch_of(const struct kvapp_node *node)
+{
+    const uint64_t scratch = scratch_of(node);
+    return scratch == 0 || memory_limit_can_evict(&node->memory) ? 0 : scratch;
+}
+
+/* Scripts and XREADGROUP are not refused when memory is full, so each one would raise the ceiling.
+ */
+static void stop_growth_if_exhausted(const struct kvapp_node *node, struct entry_budget *budget)
+{
+    if (memory_limit_is_exhausted(&node->memory)) {
+        /* A worker records that it has taken a job before it can delete the job. */
+        const uint64_t weight = kv_weight(node->machine.kv);
+        const uint64_t most = least(weight, node->memory.exhausted_weight) + VALUE_SIZE_MAX / 4;
+        budget->weight_max = most > weight ? most : weight;
+    }
+}
+
+struct entry_budget entry_budget_for_scripts(const struct kvapp_node *node)
+{
+    struct entry_budget budget = choose(node);
+    budget.scratch = rollback_scratch_of(node);
+    if (memory_limit_is_reached(&node->memory)) {
+        stop_growth_if_exhausted(node, &budget);
+    }
+    return budget;
+}
+
 struct entry_budget entry_budget_for(const struct kvapp_node *node, struct slice command)
 {
     if (node->level.used < LEVEL_BUDGETS || !command_takes_budget(command)) {
         return (struct entry_budget){0};
     }
-    struct entry_budget budget = entry_budget_choose(node);
+    struct entry_budget budget = choose(node);
     if (node->level.used >= LEVEL_WORK) {
         budget.work_max = work_of_time_limit(node->options.command_time_limit_ms);
-    }
-    /* Deleting etcd's keys takes memory before it frees any, so it may use more of the reserve. */
-    const uint64_t for_deletes = DELETE_SHARES * memory_limit_share(&node->memory, UINT32_MAX);
-    if (memory_limit_left(&node->memory) < for_deletes && !write_needs_space(command)) {
-        budget.weight_max += for_deletes;
-        /* XREADGROUP is not refused when memory is full, so each one would raise the ceiling. */
-        if (memory_limit_is_exhausted(&node->memory) &&
-            command_call_number(command) < INTERNAL_CALL_FIRST) {
-            budget.weight_max = kv_weight(node->machine.kv) + 1; /* 0 means no budget */
+        if (command.data[0] == OPERATION_BATCH || command.data[0] == OPERATION_JOIN) {
+            budget.scratch = rollback_scratch_of(node);
         }
+    }
+    const uint64_t for_deletes = DELETE_SHARES * memory_limit_share(&node->memory, UINT32_MAX);
+    const uint64_t left = memory_limit_left(&node->memory);
+    if ((left >= for_deletes && left >= kv_weight(node->machine.kv)) ||
+        write_needs_space(command)) {
+        return budget;
+    }
+    if (command_call_number(command) >= INTERNAL_CALL_FIRST) {
+        /* Deleting etcd's keys adds to the history, until the next compaction. */
+        budget.weight_max += scratch_of(node);
+    } else if (left < for_deletes) {
+        budget.weight_max += for_deletes;
+        budget.scratch = minus(budget.scratch, for_deletes);
+        stop_growth_if_exhausted(node, &budget);
     }
     return budget;
 }

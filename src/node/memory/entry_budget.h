@@ -15,8 +15,8 @@ struct kvapp_node;
 struct request;
 struct result;
 
-/* Leader: returns the budget for the next entries. */
-struct entry_budget entry_budget_choose(const struct kvapp_node *node);
+/* Leader: returns the budget for the next batch of scripts. */
+struct entry_budget entry_budget_for_scripts(const struct kvapp_node *node);
 
 /* Leader: returns the budget that is logged with a write; zeros: none. */
 struct entry_budget entry_budget_for(const struct kvapp_node *node, struct slice command);

@@ -294,6 +294,11 @@ static void compare(struct memory_limit *limit)
 {
     memory_limit_compare(limit, io_now_us(limit->shared->io),
                          &raft_membership(limit->core->raft)->membership);
+    if (!memory_limit_is_exhausted(limit)) {
+        limit->exhausted_weight = 0;
+    } else if (limit->exhausted_weight == 0) {
+        limit->exhausted_weight = kv_weight(limit->machine->kv);
+    }
 }
 
 /* Notes when puts are accepted again. */

@@ -85,6 +85,7 @@ struct memory_limit {
     uint64_t system_available;   /* the same without regard to memory_limit_max */
     uint64_t available_if_empty; /* `available` if the process gave back what is `freeable` */
     uint64_t used_idle;          /* the least that the process has used beside its state */
+    uint64_t exhausted_weight;   /* of the state when memory became exhausted, or 0 */
     struct memory_report reports[MEMBERS_MAX];
     struct memory_report nearest; /* the report with the smallest limit for the state */
     uint64_t refused_us;          /* leader: when the last put was rejected, 0: puts are accepted */
@@ -188,6 +189,10 @@ bool memory_limit_spares(const struct memory_limit *limit, struct slice write);
 
 /* Leader: returns the bytes by which the state may still grow. */
 uint64_t memory_limit_left(const struct memory_limit *limit);
+
+/* Leader: returns the least free memory of any member, without regard to `maxmemory`. A member that
+ * reports only that limit is assumed to have as much as this server. */
+uint64_t memory_limit_system_left(const struct memory_limit *limit);
 
 /* Leader: rejects a write whose result is too large for the memory that is left, and returns true.
  * `growth` is the size of the result; UINT64_MAX: it cannot be known now. */

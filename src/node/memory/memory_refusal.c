@@ -26,6 +26,19 @@ static uint64_t left_now(const struct peer_memory *memory, uint64_t state)
     return left < memory->available ? left : memory->available;
 }
 
+uint64_t memory_limit_system_left(const struct memory_limit *limit)
+{
+    uint64_t left = limit->system_available;
+    for (size_t i = 0; i < MEMBERS_MAX; i++) {
+        const struct peer_memory *memory = &limit->reports[i].memory;
+        if (limit->reports[i].is_counted && memory->kind != PEER_MEMORY_OPTION &&
+            memory->kind != PEER_MEMORY_DISK) {
+            left = least(left, memory->available);
+        }
+    }
+    return left;
+}
+
 /* Writes, for example, "node 3 has 3.9 MiB of memory left of the 40 MiB of its control group". */
 static void put_cause(const struct memory_limit *limit, char *text, size_t size)
 {

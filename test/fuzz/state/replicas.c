@@ -192,6 +192,7 @@ static struct reply propose(struct run *run, struct slice command)
     struct entry_budget budget = choose_budget(run);
     if (run->level >= LEVEL_WORK) {
         budget.work_max = WORK_TRANSACTION_MAX;
+        budget.scratch = budget.weight_max % 2 * budget.weight_max; /* in half of the entries */
     }
     struct buf entry = {0};
     command_encode_with_budget(command, &budget, &entry);

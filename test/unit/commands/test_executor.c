@@ -101,6 +101,30 @@ static void a_refused_transaction_leaves_no_keys_events_or_changes(void **state)
     buf_done(&commands);
 }
 
+static void a_transaction_with_scratch_memory_is_judged_by_its_net_growth(void **state)
+{
+    struct driver *driver = *state;
+    struct buf commands = {0};
+    add_bitmaps(&commands, 20);
+    assert_int_equal(apply(driver, batch_of(&commands, 0, allowing(driver, 30 * MB))).status, 0);
+    const uint64_t digest = keys_digest(driver);
+    struct entry_budget budget = allowing(driver, 1000);
+    budget.work_max = UINT32_MAX;
+    budget.scratch = 2 * MB;
+    buf_clear(&commands);
+    add_call(&commands, "bitop not inverse bitmap:0");
+    assert_int_equal(apply(driver, batch_of(&commands, 0, budget)).status, KV_ERR_FULL);
+
+    const struct command deletion = {.operation = OPERATION_DELETE, .key = text("bitmap:0")};
+    command_encode_into_batch(&deletion, &commands);
+    budget.scratch = MB / 2;
+    assert_int_equal(apply(driver, batch_of(&commands, 0, budget)).status, KV_ERR_FULL);
+    assert_int_equal(keys_digest(driver), digest);
+    budget.scratch = 2 * MB;
+    assert_int_equal(apply(driver, batch_of(&commands, 0, budget)).status, 0);
+    buf_done(&commands);
+}
+
 static void a_pipeline_ends_before_the_command_that_does_not_fit(void **state)
 {
     struct driver *driver = *state;
@@ -414,6 +438,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(a_refused_transaction_leaves_no_keys_events_or_changes),
+        TEST(a_transaction_with_scratch_memory_is_judged_by_its_net_growth),
         TEST(a_pipeline_ends_before_the_command_that_does_not_fit),
         TEST(a_transaction_deletes_nothing_that_it_cannot_return),
         TEST(entries_in_flight_share_one_budget),
