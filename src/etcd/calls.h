@@ -54,6 +54,10 @@ struct command etcd_call_head(enum etcd_call_number number, uint64_t random);
  * more; 0 for any other call. If `map` is NULL, returns the most that they can have. */
 uint64_t etcd_call_kept_size(const struct map *map, const struct command *call);
 
+/* The reply to a revoke has this field, with the id, if keys of the lease remain to be deleted. It
+ * is not for clients. */
+enum { ETCD_REVOKE_ENDING_ID = 2 };
+
 struct etcd_reply {
     enum etcd_error error; /* With an error, nothing has changed, and there are no fields. */
     int64_t revision;      /* of the keyspace after the call, for the header */

@@ -110,6 +110,15 @@ bool etcd_is_swept(const struct map *map, int64_t revision)
            (!change_at(map, keyspace.swept, &place, &change) || change.revision > revision);
 }
 
+int64_t etcd_revision_after_changes(const struct map *map, uint64_t count)
+{
+    const struct keyspace keyspace = keyspace_of(map);
+    struct item_place place;
+    struct change change;
+    return change_at(map, keyspace.swept + count, &place, &change) ? change.revision
+                                                                   : keyspace.revision;
+}
+
 int64_t etcd_revision_before(const struct map *map, uint64_t time_ms)
 {
     int64_t revision = 0;

@@ -21,6 +21,7 @@ struct etcd_sizes etcd_sizes(const struct map *map)
 {
     struct etcd_sizes sizes = {
         .keys = items_count(layout_items(map, ETCD_KEYS_DATABASE)),
+        .changes_bytes = items_memory(layout_items(map, ETCD_CHANGES_DATABASE)),
         .history_bytes = items_memory(layout_items(map, ETCD_HISTORY_DATABASE)) +
                          items_memory(layout_items(map, ETCD_CHANGES_DATABASE)),
     };

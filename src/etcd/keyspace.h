@@ -27,10 +27,15 @@ bool etcd_is_swept(const struct map *map, int64_t revision);
 /* Returns the newest revision that is known to be from before this cluster time, or 0. */
 int64_t etcd_revision_before(const struct map *map, uint64_t time_ms);
 
+/* Returns the revision to compact to so that about `count` of the oldest changes are swept, or the
+ * newest revision if there are fewer. */
+int64_t etcd_revision_after_changes(const struct map *map, uint64_t count);
+
 struct etcd_sizes {
     uint64_t keys;
     uint64_t bytes;         /* the memory of the whole keyspace */
     uint64_t history_bytes; /* the part of it that has older versions and changes */
+    uint64_t changes_bytes; /* the part of that with the changes, to which each deletion adds */
 };
 
 struct etcd_sizes etcd_sizes(const struct map *map);
@@ -80,6 +85,13 @@ struct etcd_lease {
     int64_t ttl;     /* granted seconds */
     uint64_t end_ms; /* cluster time */
 };
+
+/* Whether the lease was revoked or has expired, and only exists until its remaining keys are
+ * deleted. */
+static inline bool etcd_lease_is_ending(const struct etcd_lease *lease)
+{
+    return lease->ttl == 0;
+}
 
 /* Returns false if the lease does not exist. */
 bool etcd_lease_find(const struct map *map, int64_t id, struct etcd_lease *ret_lease);

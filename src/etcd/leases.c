@@ -1,13 +1,20 @@
 /*
  * Leases. The end of each is a cluster time in the state, so every leader knows it. A lease whose
  * end has passed exists until an entry ends it, and a keepalive before that entry renews it.
+ *
+ * From LEVEL_WORK on, a lease whose deletions exceed the entry's memory budget ends in steps, with
+ * one revision each. In between it has a TTL of 0, so it cannot be renewed, and the leader
+ * continues with it after the other leases that have expired.
  */
+#include "base/limits.h"
 #include "base/mutation.h"
 #include "base/protobuf.h"
+#include "etcd/calls.h"
 #include "etcd/execute.h"
 #include "etcd/messages.h"
 
 enum { TTL_MIN = 2 }; /* seconds */
+enum { STEP_KEYS_MAX = LIMIT(8192, 8) };
 
 /* The fields of the responses to a grant and a keepalive. */
 enum { RESPONSE_ID = 2, RESPONSE_TTL = 3 };
@@ -174,7 +181,16 @@ static void renew(struct store *store, struct etcd_lease lease)
     protobuf_put_number(&store->page, RESPONSE_TTL, (uint64_t)lease.ttl);
 }
 
-/* Removes a lease, and its keys in one revision. Returns how many keys it had. */
+/* Once atomicity is lost, steps are small, so that the leader can make room between them. */
+static bool is_step_over(const struct writer *writer, const struct etcd_lease *lease)
+{
+    return writer->store->budget.work_max != 0 &&
+           (writer_deletes_too_much(writer) ||
+            (etcd_lease_is_ending(lease) && writer->changes >= STEP_KEYS_MAX));
+}
+
+/* Removes a lease, and its keys in one revision, as far as the budget allows. Returns how many keys
+ * it has deleted. */
 static uint64_t revoke(struct writer *writer, const struct etcd_lease *lease)
 {
     struct map *map = &writer->store->map;
@@ -182,12 +198,20 @@ static uint64_t revoke(struct writer *writer, const struct etcd_lease *lease)
     struct etcd_lease_walk walk;
     struct slice key;
     etcd_lease_keys_begin(&walk, map, lease->id, nothing);
+    bool has_keys = false;
     while (etcd_lease_keys_next(&walk, &key)) {
+        if (is_step_over(writer, lease)) {
+            has_keys = true;
+            break;
+        }
         key = layout_copy_key(key, &room);
         writer_delete(writer, key);
         etcd_lease_keys_begin(&walk, map, lease->id, key);
     }
     remove_lease(map, lease);
+    if (has_keys) {
+        store_lease(map, (struct etcd_lease){.id = lease->id});
+    }
     const uint64_t count = writer->changes;
     writer_commit(writer);
     return count;
@@ -224,6 +248,9 @@ enum etcd_error etcd_execute_revoke(struct writer *writer, struct slice request)
         return ETCD_ERR_LEASE_NOT_FOUND;
     }
     (void)revoke(writer, &lease);
+    if (etcd_lease_find(&writer->store->map, lease.id, &lease)) {
+        protobuf_put_number(&writer->store->page, ETCD_REVOKE_ENDING_ID, (uint64_t)lease.id);
+    }
     return ETCD_OK;
 }
 
@@ -233,7 +260,7 @@ enum etcd_error etcd_execute_keep_alive(struct writer *writer, struct slice requ
     const uint64_t id = protobuf_number(request, 1);
     struct etcd_lease lease;
     struct key_room room;
-    if (etcd_lease_find(&store->map, (int64_t)id, &lease)) {
+    if (etcd_lease_find(&store->map, (int64_t)id, &lease) && !etcd_lease_is_ending(&lease)) {
         layout_remove(&store->map, ETCD_LEASES_DATABASE, end_key(&lease, &room));
         renew(store, lease);
     } else {
@@ -251,6 +278,9 @@ enum etcd_error etcd_execute_end_leases(struct writer *writer, struct slice requ
     for (uint64_t work = 0;
          work < work_max && first_to_end(map, &lease) && lease.end_ms <= map->time_ms;) {
         work += 1 + revoke(writer, &lease);
+        if (writer->store->budget.work_max != 0 && writer_exceeds_budget(writer)) {
+            break;
+        }
     }
     return ETCD_OK;
 }

@@ -26,7 +26,6 @@ enum {
      * and no server applies another entry meanwhile. This much work takes a few seconds. Old
      * entries depend on these two numbers. */
     TXN_WORK_MAX = LIMIT(1 << 26, 1 << 12),
-    SMALL_DELETION_MAX = LIMIT(1000, 4), /* keys */
     COMPARED_BYTES_PER_WORK = 256,
 };
 
@@ -40,23 +39,12 @@ static bool is_too_large(const struct store *store)
     return store->page.size > store->room;
 }
 
-static bool exceeds_budget(const struct store *store)
-{
-    return store->budget.weight_max != 0 && map_weight(&store->map) > store->budget.weight_max;
-}
-
-/* A deletion adds to the history, so a large one may not fit. A small one always works. */
-static bool deletes_too_much(const struct writer *writer)
-{
-    return writer->changes > SMALL_DELETION_MAX && exceeds_budget(writer->store);
-}
-
 /* The leader has made sure that puts within the default limits fit. */
 static bool puts_too_much(const struct writer *writer)
 {
     const bool is_large =
         writer->changes > ETCD_TXN_WRITES_MAX || writer->put_size > ETCD_REQUEST_SIZE_MAX;
-    return is_large && !writer->is_of_level_7 && exceeds_budget(writer->store);
+    return is_large && !writer->is_of_level_7 && writer_exceeds_budget(writer);
 }
 
 enum etcd_error etcd_execute_put(struct writer *writer, struct slice request)
@@ -66,7 +54,8 @@ enum etcd_error etcd_execute_put(struct writer *writer, struct slice request)
     const bool keeps = put.ignore_value || put.ignore_lease;
     struct etcd_lease lease;
     struct pair old = {0};
-    if (put.lease != 0 && !etcd_lease_find(map, put.lease, &lease)) {
+    if (put.lease != 0 &&
+        (!etcd_lease_find(map, put.lease, &lease) || etcd_lease_is_ending(&lease))) {
         return ETCD_ERR_LEASE_NOT_FOUND;
     }
     const bool has_old =
@@ -110,7 +99,7 @@ enum etcd_error etcd_execute_delete_range(struct writer *writer, struct slice re
                    slice_of(NULL, 0));
         CHECK(view_next(&view, &pair) == VIEW_PAIR);
         writer_delete(writer, layout_copy_key(pair.key, &room));
-        if (deletes_too_much(writer)) {
+        if (writer_deletes_too_much(writer)) {
             return ETCD_ERR_NO_SPACE;
         }
     }

@@ -1,7 +1,10 @@
 #include "etcd/writer.h"
 
+#include "base/limits.h"
 #include "base/pause.h"
 #include "base/protobuf.h"
+
+enum { SMALL_DELETION_MAX = LIMIT(1000, 4) }; /* keys; old entries depend on this number */
 
 struct writer writer_begin(struct store *store)
 {
@@ -119,7 +122,24 @@ void writer_delete(struct writer *writer, struct slice key)
     retire(writer, old);
     map_delete_at(map, &place);
     move_to_lease(map, key, old_lease, 0);
+    if (old_lease != 0) {
+        writer->unlinked += LEASE_PREFIX_SIZE + item_weight(&(struct item){.key = key});
+    }
     add_change(writer, CHANGE_DELETES, key);
+}
+
+bool writer_exceeds_budget(const struct writer *writer)
+{
+    const struct store *store = writer->store;
+    /* Removing the keys of a lease leaves holes in the heap that the history may not fit into. */
+    const uint64_t kept = store->budget.work_max != 0 ? writer->unlinked : 0;
+    return store->budget.weight_max != 0 &&
+           map_weight(&store->map) + kept > store->budget.weight_max;
+}
+
+bool writer_deletes_too_much(const struct writer *writer)
+{
+    return writer->changes > SMALL_DELETION_MAX && writer_exceeds_budget(writer);
 }
 
 void writer_commit(struct writer *writer)

@@ -16,6 +16,7 @@ struct writer {
     int64_t before;           /* the revision without them */
     uint64_t changes;
     uint64_t put_size;  /* bytes of the keys and values that were put */
+    uint64_t unlinked;  /* weight that deletions have removed from the keys of leases */
     bool is_of_level_7; /* The call is logged, and not extended (calls.h). */
     uint64_t work;      /* that the compares and Ranges of a Txn have taken */
 };
@@ -33,6 +34,12 @@ void writer_load(struct writer *writer, const struct pair *pair);
 
 /* Does nothing if the key is absent. `key` must not point into the map. */
 void writer_delete(struct writer *writer, struct slice key);
+
+/* Whether the state is larger than the entry's memory budget allows. */
+bool writer_exceeds_budget(const struct writer *writer);
+
+/* A deletion adds to the history, so a large one may not fit. A small one always works. */
+bool writer_deletes_too_much(const struct writer *writer);
 
 /* Without changes, these two do nothing. */
 void writer_commit(struct writer *writer);

@@ -8,10 +8,10 @@ import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
-from cluster import Environment
+from cluster import Cluster, Environment
 from rpc import Client, error_of, prefix
 from small_disk import fill, make_room, small_disks
-from tap import case, expect, expect_equal, release_of, run, wait_until
+from tap import case, expect, expect_equal, release_of, release_with_ulimit, run, wait_until
 
 import etcd
 
@@ -90,6 +90,33 @@ def pipelined_puts_that_keep_a_value_end_at_the_memory_limit(env):
     errors = [error_of(call.result) for call in calls]
     expect_equal(set(errors), {None, NO_SPACE}, "outcomes")
     expect(errors.count(None) < 40, "the history fits", errors.count(None))
+
+
+def fill_with_leased_keys(env: Environment) -> tuple[Cluster, Client, int]:
+    """The keys are long, so deleting them all adds more history than the reserve can hold."""
+    cluster = env.cluster(binary=release_with_ulimit(env, 200),
+                          arguments=["--etcd-max-txn-ops", "500", "--cache-size", "4M"])
+    cluster.wait_settled()
+    client = Client(cluster.followers()[0])
+    lease = client.grant(600)
+    for first in range(0, 10 ** 6, 500):
+        puts = [{2: {1: b"e/" * 250 + b"%07d" % (first + i), 3: lease}} for i in range(500)]
+        if error_of(client.call, "KV/Txn", {2: puts}) == NO_SPACE:
+            break
+    return cluster, client, lease
+
+
+@case(timeout=240)
+def a_lease_whose_deletions_do_not_fit_is_revoked_in_steps(env: Environment) -> None:
+    cluster, client, lease = fill_with_leased_keys(env)
+    before = client.call("KV/Range", {1: b"none"}).revision
+    revocation = client.stream("Lease/LeaseRevoke", {1: lease})
+    revocation.requests.put(None)
+    wait_until(lambda: client.call("KV/Range", {1: b"none"}).revision > before, 60, "a step")
+    expect_equal(client.stream("Lease/LeaseKeepAlive", {1: lease}).receive().number(3), 0, "TTL")
+    expect(revocation.receive().revision > before + 1, "several revisions")
+    expect_equal(count(client, b"e/"), 0, "the keys that are left")
+    cluster.wait_equal()
 
 
 def start_on_small_disks(cluster):

@@ -21,9 +21,38 @@ static void on_grant(struct etcd_call *call, struct slice request)
     (void)etcd_submit_request(call, ETCD_LEASE_GRANT, request, etcd_pass_reply);
 }
 
+/* ---- LeaseRevoke, which responds when all keys of the lease are deleted ---- */
+
+static void respond_if_ended(struct etcd_call *call, const struct reply *reply)
+{
+    (void)reply;
+    const int64_t *id = call->state;
+    const struct map *map = view_map(call->front->node);
+    struct etcd_lease lease;
+    if (etcd_lease_find(map, *id, &lease) && etcd_lease_is_ending(&lease)) {
+        etcd_await_turn(call, call->front->config->timing.heartbeat_ms, respond_if_ended);
+    } else {
+        etcd_respond(call, etcd_revision(map), slice_of(NULL, 0));
+    }
+}
+
+static void on_revoked(struct etcd_call *call, const struct reply *reply)
+{
+    struct etcd_reply decoded;
+    if (!etcd_take_reply(call, reply, &decoded)) {
+        return;
+    }
+    *(int64_t *)call->state = (int64_t)protobuf_number(decoded.fields, ETCD_REVOKE_ENDING_ID);
+    if (decoded.fields.size > 0) {
+        etcd_await_present(call, respond_if_ended);
+    } else {
+        etcd_respond(call, decoded.revision, decoded.fields);
+    }
+}
+
 static void on_revoke(struct etcd_call *call, struct slice request)
 {
-    (void)etcd_submit_request(call, ETCD_LEASE_REVOKE, request, etcd_pass_reply);
+    (void)etcd_submit_request(call, ETCD_LEASE_REVOKE, request, on_revoked);
 }
 
 /* ---- LeaseKeepAlive ---- */
@@ -201,7 +230,9 @@ static void free_listing(struct etcd_call *call)
 
 static const struct etcd_method methods[] = {
     {.path = "/etcdserverpb.Lease/LeaseGrant", .on_message = on_grant},
-    {.path = "/etcdserverpb.Lease/LeaseRevoke", .on_message = on_revoke},
+    {.path = "/etcdserverpb.Lease/LeaseRevoke",
+     .state_size = sizeof(int64_t),
+     .on_message = on_revoke},
     {.path = "/etcdserverpb.Lease/LeaseKeepAlive",
      .takes_stream = true,
      .returns_stream = true,

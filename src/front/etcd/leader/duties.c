@@ -1,5 +1,6 @@
 #include "front/etcd/leader/duties.h"
 
+#include "base/amounts.h"
 #include "base/protobuf.h"
 #include "etcd/calls.h"
 #include "etcd/keyspace.h"
@@ -19,6 +20,7 @@ enum {
     LOOK_MS_MIN = 100,
     LOOK_MS_MAX = 10 * 1000,
     WAKE_MS_MAX = 60 * 1000,
+    OVERDRAWN_PARTS = 4, /* of the free memory, which the history of deletions may use */
 };
 
 static void on_done(struct caller *caller, const struct request *request,
@@ -153,6 +155,40 @@ static void compact_old_history(struct front *front, const struct map *map)
     }
 }
 
+/* Whether deletions have added so much history since memory became full that more of them would
+ * endanger a server. Exceeding only `maxmemory` is harmless. */
+static bool is_overdrawn(struct front *front, const struct map *map)
+{
+    struct etcd_duties *duties = &front->etcd->duties;
+    const uint64_t left = least(memory_limit_left(front->limit), INT64_MAX);
+    const uint64_t bytes = etcd_sizes(map).changes_bytes;
+    /* `left` does not show what ending leases has cost until the next reading. */
+    const bool may_rise = left > 0 && etcd_leases_first_end_ms(map) > view_time_ms(front->node);
+    duties->bytes_max = may_rise ? bytes + left : least(duties->bytes_max, bytes + left);
+    const uint64_t excess = minus(bytes, duties->bytes_max);
+    return excess > 0 && excess > memory_limit_system_left(front->limit) / OVERDRAWN_PARTS;
+}
+
+/* Frees the oldest history, however recent. Returns false if there is none. */
+static bool make_room(struct front *front, const struct map *map)
+{
+    if (!etcd_is_swept(map, etcd_compacted(map))) {
+        return true;
+    }
+    const int64_t revision = etcd_revision_after_changes(map, WORK_MAX);
+    if (revision <= etcd_compacted(map)) {
+        return false;
+    }
+    if (may_begin(front, DUTY_MAKE_ROOM)) {
+        TRACE(front->trace, TRACE_WARN,
+              "compacting etcd's history to revision %" PRId64
+              ": memory is full, and deletions need room",
+              revision);
+        submit(front, DUTY_MAKE_ROOM, ETCD_CALL_COMPACT, (uint64_t)revision);
+    }
+    return true;
+}
+
 /* A failover that is shorter than an outage leaves the ends of leases as they are, so that frequent
  * elections keep no lease alive. Clients get the lost time plus an election timeout to renew. */
 static void begin_leading(struct front *front)
@@ -160,6 +196,7 @@ static void begin_leading(struct front *front)
     struct etcd_duties *duties = &front->etcd->duties;
     const uint64_t lost_ms = duties->outage.is_unhandled ? 0 : duties->outage.gap_ms;
     duties->term = view_of(front->node).term;
+    duties->bytes_max = UINT64_MAX;
     duties->duties[DUTY_END_LEASES].next_us =
         io_now_us(front->io) + 1000 * (lost_ms + front->config->timing.election_max_ms);
     duties->restart = (struct lease_restart){.index = view_of(front->node).last_index,
@@ -182,6 +219,7 @@ void etcd_duties_step(struct kvapp_node *node)
     if (map == NULL || !etcd_is_used(map) || view_expiry_us(front->node) > io_now_us(front->io)) {
         return;
     }
+    const bool is_making_room = is_overdrawn(front, map) && make_room(front, map);
     if ((kv_followed(view_keys(front->node)) & FOLLOWED_ETCD) != 0) {
         duties->outage.is_unhandled = false; /* The cut-over restarts all leases. */
     } else if (duties->outage.is_unhandled) {
@@ -189,7 +227,7 @@ void etcd_duties_step(struct kvapp_node *node)
             may_begin(front, DUTY_RESTART_LEASES)) {
             restart_leases(front, map);
         }
-    } else if (may_begin(front, DUTY_END_LEASES)) {
+    } else if (!is_making_room && may_begin(front, DUTY_END_LEASES)) {
         end_leases(front, map);
     }
     if (may_begin(front, DUTY_SWEEP) && !etcd_is_swept(map, etcd_compacted(map))) {

@@ -6,6 +6,7 @@
  *     the first lease has reached its end            ─► end leases
  *     compacted history is still stored              ─► sweep
  *     history takes much memory, and some is old     ─► Compact
+ *     deletions are using up the memory reserve      ─► Compact, and sweep before more leases end
  *
  * While the keyspace follows an etcd (etcd/import.h), leases are left alone.
  *
@@ -18,7 +19,14 @@
 #include "front/etcd/leader/outage.h"
 #include "node/request.h"
 
-enum etcd_duty { DUTY_RESTART_LEASES, DUTY_END_LEASES, DUTY_SWEEP, DUTY_COMPACT, ETCD_DUTIES };
+enum etcd_duty {
+    DUTY_RESTART_LEASES,
+    DUTY_END_LEASES,
+    DUTY_SWEEP,
+    DUTY_COMPACT,
+    DUTY_MAKE_ROOM,
+    ETCD_DUTIES
+};
 
 struct etcd_duties {
     struct caller caller;
@@ -29,6 +37,7 @@ struct etcd_duties {
         uint64_t next_us; /* It waits until then. */
         uint64_t passed;  /* entries that were applied while its last request was open */
     } duties[ETCD_DUTIES];
+    uint64_t bytes_max; /* the size of the changes beyond which they use the memory reserve */
     struct outage outage;
     /* The walk through all leases after an outage. No lease ends before it is complete. */
     struct lease_restart {
