@@ -1,14 +1,17 @@
 """
 BullMQ, Sidekiq and Celery, with default settings and through a follower: each works off a backlog
 of 200,000 jobs, and retries a job of 10 MB. Every job is done once, and there is no election.
+BullMQ, Sidekiq, Laravel and a consumer group also drain a cluster whose memory is full.
 
 Each program queues/*_backlog.* adds small jobs with `add COUNT`, and with `large BYTES` one that
 fails at first. Its worker prints "done 7" for job 7, and the size for a large job.
+`fill BYTES` adds jobs of that size until it gets OOM.
 
 KVAPP_BACKLOG_JOBS=2000 makes the backlog shorter, and KVAPP_JOB_SCALE=0.01 the large jobs smaller.
 KVAPP_BACKLOG_SERVER=redis runs the same programs against redis-server, for comparison.
 """
 # packages: python3-celery python3-redis ruby-sidekiq nodejs npm
+# packages: php-cli php-redis php-illuminate-queue php-illuminate-redis
 
 import contextlib
 import os
@@ -21,10 +24,11 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, os.path.join(HERE, "..", "lib"))
 
 import npm
+import resp
 from cluster import Environment
 from migrating import Redis
 from queue_program import QUEUES, Program
-from tap import case, expect, expect_equal, run
+from tap import case, expect, expect_equal, release_of, run
 
 JOBS = int(os.environ.get("KVAPP_BACKLOG_JOBS", "200000"))
 SIZE = int(10_000_000 * float(os.environ.get("KVAPP_JOB_SCALE", "1")))
@@ -40,13 +44,15 @@ BULLMQ = Library(["node", "bullmq_backlog.js"], ["node", "bullmq_backlog.js", "w
 SIDEKIQ = Library(["ruby", "sidekiq_backlog.rb"], ["sidekiq", "-r", "./sidekiq_backlog.rb"])
 CELERY = Library([sys.executable, "celery_backlog.py"],
                  [sys.executable, "-m", "celery", "-A", "celery_backlog", "worker"])
+LARAVEL = Library(["php", "laravel_backlog.php"], ["php", "laravel_backlog.php", "work"])
+GROUP = Library([sys.executable, "group_backlog.py"], [sys.executable, "group_backlog.py", "work"])
 
 
 class Application:
     """The producers and the worker of one library."""
 
     def __init__(self, env: Environment, library: Library, address: str) -> None:
-        self.env, self.library = env, library
+        self.env, self.library, self.address = env, library, address
         self.programs: list[Program] = []
         self.environment = dict(
             os.environ, REDIS_URL=f"redis://{address}/0", PYTHONDONTWRITEBYTECODE="1",
@@ -80,6 +86,17 @@ class Application:
         self.wait(lambda: len(done) >= JOBS, "working off the backlog")
         expect(sorted(done) == list(range(JOBS)), "each job is done once", len(set(done)))
 
+    def drain_full_store(self) -> None:
+        expect_equal(resp.ask(self.address, "CONFIG", "SET", "maxmemory", "256mb"), b"OK")
+        self.produce("fill", 200_000)
+        self.programs[-1].reader.join()
+        added = self.programs[-1].numbers["added"]
+        expect(len(added) > 500, "the jobs fill the memory", len(added))
+        done = self.start(self.library.worker).numbers["done"]
+        self.wait(lambda: len(done) >= len(added), "draining")
+        expect(sorted(done) == added, "each job is done once", len(set(done)))
+        self.wait(lambda: resp.ask(self.address, "SET", "probe", 1) == b"OK", "a write")
+
     def retry_large_job(self, wanted: list[int]) -> None:
         done = self.start(self.library.worker).numbers["done"]
         self.produce("large", SIZE)
@@ -88,11 +105,12 @@ class Application:
 
 
 @contextlib.contextmanager
-def application(env: Environment, library: Library) -> Iterator[Application]:
+def application(env: Environment, library: Library,
+                needs_release: bool = False) -> Iterator[Application]:
     if os.environ.get("KVAPP_BACKLOG_SERVER") == "redis":
         yield Application(env, library, Redis(env).address)
         return
-    cluster = env.cluster()
+    cluster = env.cluster(binary=release_of(env) if needs_release else env.binary)
     term = cluster.wait_leader().status().term
     yield Application(env, library, cluster.followers()[0].client_address)
     expect_equal({state.term for state in cluster.wait_equal()}, {term}, "the terms")
@@ -135,6 +153,30 @@ def celery_retries_the_large_parts_of_a_chord(env: Environment) -> None:
     """The results of the parts wait as members of a sorted set."""
     with application(env, CELERY) as celery:
         celery.retry_large_job([SIZE, SIZE, 2 * SIZE])
+
+
+@case(timeout=300)
+def bullmq_drains_a_full_store(env: Environment) -> None:
+    with application(env, BULLMQ, needs_release=True) as bullmq:
+        bullmq.drain_full_store()
+
+
+@case(timeout=300)
+def sidekiq_drains_a_full_store(env: Environment) -> None:
+    with application(env, SIDEKIQ, needs_release=True) as sidekiq:
+        sidekiq.drain_full_store()
+
+
+@case(timeout=300)
+def laravel_drains_a_full_store(env: Environment) -> None:
+    with application(env, LARAVEL, needs_release=True) as laravel:
+        laravel.drain_full_store()
+
+
+@case(timeout=300)
+def a_consumer_group_drains_a_full_store(env: Environment) -> None:
+    with application(env, GROUP, needs_release=True) as group:
+        group.drain_full_store()
 
 
 run()

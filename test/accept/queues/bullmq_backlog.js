@@ -32,6 +32,19 @@ async function add(queue, count) {
     }
 }
 
+// Adds jobs of this size until memory is full.
+async function fill(queue, size) {
+    try {
+        for (let number = 0; ; number++) {
+            await queue.add('small', { number, padding: 'p'.repeat(size) },
+                { removeOnComplete: true });
+            console.log(`added ${number}`);
+        }
+    } catch (error) {
+        assert.match(error.message, /OOM/);
+    }
+}
+
 async function large(queue, size) {
     const text = crypto.randomBytes(size / 2).toString('hex');
     const job = await queue.add('large', { number: size, text }, { attempts: 2 });
@@ -50,7 +63,7 @@ async function main(mode, number) {
         return;
     }
     const queue = new Queue('jobs', { connection });
-    await { add, large, clean }[mode](queue, number);
+    await { add, fill, large, clean }[mode](queue, number);
     await queue.close();
 }
 
