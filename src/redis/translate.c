@@ -35,9 +35,22 @@ bool redis_translate(const struct command_row *row, const struct resp_request *r
 
 /* ---- values ---- */
 
+/* Writes the values of one reply. */
+struct resp_sink {
+    struct value_sink sink;
+    const struct resp_writer *writer;
+    const struct rendering_context *context;
+    struct rendering *rendering;
+    size_t begin;           /* of the reply in the writer's buffer */
+    bool has_flushed;       /* A part of the reply was sent. */
+    uint64_t left;          /* values that put_values still expects, */
+    uint64_t left_of_pairs; /* and how many of them belong to PAIRS */
+};
+
 /* Appends one value. Of an array, a set or a map, that is only the header. */
-static void put_value(const struct resp_writer *writer, const struct reply_value *value)
+static void put_value(const struct value_sink *sink, const struct reply_value *value)
 {
+    const struct resp_writer *writer = CONTAINER_OF(sink, struct resp_sink, sink)->writer;
     const size_t count = (size_t)value->integer;
     /* A script that reads a large collection must not stop the server. */
     pause_point(PAUSE_COMPARE + value->bytes.size / PAUSE_COPIED_BYTES);
@@ -95,18 +108,6 @@ static void put_value(const struct resp_writer *writer, const struct reply_value
     }
 }
 
-/* Writes the values of one reply. */
-struct resp_sink {
-    struct value_sink sink;
-    const struct resp_writer *writer;
-    const struct rendering_context *context;
-    struct rendering *rendering;
-    size_t begin;           /* of the reply in the writer's buffer */
-    bool has_flushed;       /* A part of the reply was sent. */
-    uint64_t left;          /* values that put_values still expects, */
-    uint64_t left_of_pairs; /* and how many of them belong to PAIRS */
-};
-
 /* Sends the buffer if the reply is streamed and has filled a chunk. Returns false if the client is
  * gone. */
 static bool flush(struct resp_sink *resp)
@@ -120,11 +121,12 @@ static bool flush(struct resp_sink *resp)
     return outlet->flush(outlet);
 }
 
-static void put_streamed(struct resp_sink *resp, const struct reply_value *value)
+static void put_streamed(const struct value_sink *sink, const struct reply_value *value)
 {
+    struct resp_sink *resp = CONTAINER_OF(sink, struct resp_sink, sink);
     struct buf *out = resp->writer->out;
     if (value->kind != VALUE_BYTES || value->bytes.size < OUTLET_CHUNK_SIZE) {
-        put_value(resp->writer, value);
+        put_value(sink, value);
     } else {
         buf_print(out, "$%zu\r\n", value->bytes.size);
         for (struct reader rest = reader_of(value->bytes); rest.left > 0 && flush(resp);) {
@@ -133,16 +135,6 @@ static void put_streamed(struct resp_sink *resp, const struct reply_value *value
         buf_append(out, "\r\n", 2);
     }
     (void)flush(resp);
-}
-
-static void put_into_sink(const struct value_sink *sink, const struct reply_value *value)
-{
-    struct resp_sink *resp = CONTAINER_OF(sink, struct resp_sink, sink);
-    if (resp->context->outlet == NULL) {
-        put_value(resp->writer, value);
-    } else {
-        put_streamed(resp, value);
-    }
 }
 
 /* Copies the string of a loan into the reply, for a script or an outlet. */
@@ -197,7 +189,7 @@ static void put_values(const struct value_sink *sink, struct slice values)
         if (is_in_pair && resp->left_of_pairs-- % 2 == 0 && resp->writer->version >= 3) {
             resp_array(resp->writer, 2);
         }
-        put_into_sink(sink, &value);
+        sink->put(sink, &value);
         if (value.kind == VALUE_MAP || value.kind == VALUE_PAIRS) {
             resp->left += 2 * (uint64_t)value.integer;
             resp->left_of_pairs = value.kind == VALUE_PAIRS ? 2 * (uint64_t)value.integer : 0;
@@ -314,12 +306,13 @@ void redis_error_of_command(int status, const struct resp_writer *writer)
 int redis_render(const struct reply_form *form, struct store_replies *replies,
                  const struct rendering_context *context, const struct resp_writer *writer)
 {
-    struct resp_sink resp = {
-        .sink = {.put = put_into_sink, .put_loan = put_loan, .put_values = put_values},
-        .writer = writer,
-        .context = context,
-        .begin = writer->out->size,
-        .left = 1};
+    struct resp_sink resp = {.sink = {.put = context->outlet == NULL ? put_value : put_streamed,
+                                      .put_loan = put_loan,
+                                      .put_values = put_values},
+                             .writer = writer,
+                             .context = context,
+                             .begin = writer->out->size,
+                             .left = 1};
     struct rendering rendering = {
         .form = form, .replies = replies, .context = context, .sink = &resp.sink};
     resp.rendering = &rendering;

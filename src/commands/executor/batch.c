@@ -43,7 +43,7 @@ static void check_guard(struct store *store, const struct command *command, stru
     }
 }
 
-void executor_one(struct store *store, const struct command *command, struct reply *reply)
+static inline void dispatch(struct store *store, const struct command *command, struct reply *reply)
 {
     if (command->operation == OPERATION_GUARD) {
         check_guard(store, command, reply);
@@ -54,11 +54,21 @@ void executor_one(struct store *store, const struct command *command, struct rep
     }
 }
 
-void batch_add_reply(struct buf *replies, const struct reply *reply)
+void executor_one(struct store *store, const struct command *command, struct reply *reply)
+{
+    dispatch(store, command, reply);
+}
+
+static inline void add_reply(struct buf *replies, const struct reply *reply)
 {
     buf_put_u32(replies, (uint32_t)(BATCH_EMPTY_REPLY_SIZE - 4 + reply->data.size));
     buf_prefault(replies, reply->data.size);
     reply_encode(reply, replies);
+}
+
+void batch_add_reply(struct buf *replies, const struct reply *reply)
+{
+    add_reply(replies, reply);
 }
 
 uint64_t batch_skip(const struct command *guard, struct reader *commands, struct buf *replies)
@@ -205,7 +215,7 @@ static inline void execute(const struct run *run, const struct command *command,
         return;
     }
     const struct fork_mark before = fork_mark(store);
-    executor_one(store, command, reply);
+    dispatch(store, command, reply);
     fork_note(store, &before, command, bytes, reply);
 }
 
@@ -235,7 +245,7 @@ static struct reply execute_all(struct run *run)
             }
         }
         if (replies != NULL) {
-            batch_add_reply(replies, &one);
+            add_reply(replies, &one);
         } else if (!discards) {
             tally_add(&run->tally, command.operation, &one);
             run->room -= executor_has_budget(store) ? BATCH_EMPTY_REPLY_SIZE + one.data.size : 0;
