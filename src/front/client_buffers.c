@@ -8,6 +8,7 @@
 
 enum {
     CHECK_US = 10 * 1000,
+    SOCKET_CHECK_US = 5, /* more for each socket that is measured */
     PRESSED_US_MAX = 10 * 1000 * 1000,
     TLS_SEND_SIZE = 128 * 1024, /* bytes that TLS keeps encrypted beside the send buffer */
 };
@@ -19,7 +20,7 @@ size_t client_buffers_of(const struct client_connection *connection)
     const struct protocol *protocol = connection->protocol;
     const bool uses_tls = connection->stream != NULL && io_tls_is_on(connection->stream);
     return send_buffer_memory(&connection->out) + connection->caller.held.capacity +
-           connection->call_memory + connection->ahead.size +
+           connection->call_memory + connection->socket_memory + connection->ahead.size +
            (uses_tls ? least(send_buffer_size(&connection->out), TLS_SEND_SIZE) : 0) +
            (protocol != NULL && protocol->memory != NULL ? protocol->memory(connection) : 0);
 }
@@ -37,7 +38,24 @@ struct client_totals client_buffers_measure(const struct front *front)
                 io_tls_is_on(connection->stream) ? TLS_CONNECTION_COST : CONNECTION_COST;
         }
     }
+    if (front->memory->system.charges_sockets) {
+        totals.sockets_max = front->clients->count * 2 * front->clients->accept.buffer_size;
+    }
     return totals;
+}
+
+/* Takes a system call for each connection, so it only runs while the sockets hold a noticeable part
+ * of the free memory. */
+static void measure_sockets(struct front *front, bool do_matter)
+{
+    struct list *all = &front->clients->connections;
+    for (struct list *at = all->next; at != all; at = at->next) {
+        struct client_connection *connection = CONTAINER_OF(at, struct client_connection, link);
+        const bool is_open = connection->stream != NULL && !connection->closing;
+        connection->socket_memory =
+            do_matter && is_open ? io_stream_memory(front->io, connection->stream) : 0;
+    }
+    front->buffers.counts_sockets = do_matter;
 }
 
 bool client_buffers_are_too_large(const struct client_connection *connection)
@@ -97,16 +115,17 @@ void client_buffers_evict(struct client_connection *connection)
           "closing the connection of %s, which holds %s of requests and unread replies: memory is "
           "short, and clients take %s; fix that client or add memory",
           address, memory_size_text(client_buffers_of(connection), own),
-          memory_size_text(front->memory->totals.buffers, all));
-    connection->front->buffers.evicted++;
+          memory_size_text(front->memory->clients.buffers, all));
+    front->buffers.evicted++;
+    io_stream_discard_on_close(front->io, connection->stream);
     connection_abort(connection);
 }
 
 /* Returns how many bytes disconnecting clients should free. */
-static uint64_t excess(const struct client_memory *memory, bool is_critical)
+static uint64_t excess(const struct memory_account *memory, bool is_critical)
 {
     if (memory->spare >= 0) {
-        return memory->totals.buffers / 2; /* for the reads that wait */
+        return memory->clients.buffers / 2; /* for the reads that wait */
     }
     /* Active clients only lose their connections until memory is merely short. */
     const uint64_t missing = (uint64_t)-memory->spare;
@@ -115,10 +134,11 @@ static uint64_t excess(const struct client_memory *memory, bool is_critical)
 
 static void reclaim(struct front *front, uint64_t now_us)
 {
-    struct client_memory *memory = front->memory;
+    struct memory_account *memory = front->memory;
     const bool is_critical = memory->pressure == PRESSURE_CRITICAL;
-    const bool takes_any = is_critical || (memory->pressure == PRESSURE_SHORT &&
-                                           now_us >= memory->pressed_us + PRESSED_US_MAX);
+    const bool is_lasting =
+        memory->pressure == PRESSURE_SHORT && now_us >= memory->pressed_us + PRESSED_US_MAX;
+    const size_t spared = is_critical || is_lasting ? 0 : SMALL_CLIENT_SIZE;
     struct candidate *candidates = memory_new(front->clients->count, sizeof *candidates);
     size_t count = 0;
     uint64_t freed = 0;
@@ -134,7 +154,7 @@ static void reclaim(struct front *front, uint64_t now_us)
         const size_t size = client_buffers_of(connection);
         freed += before - size;
         const uint64_t idle_us = inactive_us(connection, now_us);
-        if (takes_any ? size > 0 : size > SMALL_CLIENT_SIZE && idle_us >= CLIENT_STALLED_US) {
+        if (size > spared && (is_critical || idle_us >= CLIENT_STALLED_US)) {
             const uint64_t rank = size * ((idle_us + CHECK_US) / CHECK_US);
             candidates[count] = (struct candidate){connection, size, rank, count};
             count++;
@@ -154,12 +174,19 @@ static void reclaim(struct front *front, uint64_t now_us)
 void client_buffers_step(struct kvapp_node *node)
 {
     struct front *front = front_of(node);
-    if (!client_memory_is_needed(front->node) || io_now_us(front->io) < front->buffers.check_us) {
+    const bool sockets_matter = front->memory->system.sockets > front->memory->free / 8;
+    const bool measures = sockets_matter || front->buffers.counts_sockets;
+    if ((!measures && !memory_is_needed(front->node)) ||
+        io_now_us(front->io) < front->buffers.check_us) {
         return;
     }
     front->buffers.check_us = io_now_us(front->io) + CHECK_US;
-    client_memory_read(front->memory);
-    if (client_memory_is_needed(front->node)) {
+    if (measures) {
+        measure_sockets(front, sockets_matter);
+        front->buffers.check_us += SOCKET_CHECK_US * front->clients->count;
+    }
+    memory_read(front->memory);
+    if (memory_is_needed(front->node)) {
         reclaim(front, io_now_us(front->io));
     }
 }
@@ -167,5 +194,5 @@ void client_buffers_step(struct kvapp_node *node)
 uint64_t client_buffers_next_us(const struct kvapp_node *node)
 {
     const struct front *front = front_of(node);
-    return client_memory_is_needed(front->node) ? front->buffers.check_us : UINT64_MAX;
+    return memory_is_needed(front->node) ? front->buffers.check_us : UINT64_MAX;
 }

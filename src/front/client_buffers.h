@@ -1,17 +1,20 @@
 /*
- * The front's side of the clients' memory budget (node/memory/client_memory.h): measures what each
+ * The front's side of the memory account (node/memory/account.h): measures what each
  * connection holds, and takes memory back under pressure, in this order:
  *
  *     1. Idle buffers are freed.
  *     2. While memory is short or reads wait for it, stalled clients are disconnected: those that
  *        hold much, and have for three seconds neither read their replies nor sent anything.
- *     3. If memory is critical, or has been short for ten seconds, other clients are disconnected,
- *        too. Those that hold the most and have been inactive longest go first.
+ *        After ten seconds of shortage, so are stalled clients that hold little.
+ *     3. Only if memory is critical are active clients disconnected, too. Those that hold the most
+ *        and have been inactive longest go first.
+ *
+ * Under cgroup v2, a connection's memory includes the kernel's buffers of its socket.
  */
 #ifndef FRONT_CLIENT_BUFFERS_H
 #define FRONT_CLIENT_BUFFERS_H
 
-#include "node/memory/client_memory.h"
+#include "node/memory/account.h"
 
 struct client_connection;
 struct front;
@@ -28,6 +31,7 @@ enum {
 struct client_buffers {
     uint64_t check_us; /* when to look at the connections again */
     uint64_t evicted;  /* clients that were disconnected since the start */
+    bool counts_sockets;
 };
 
 /* Returns the bytes of a connection's requests and replies. */

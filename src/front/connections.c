@@ -33,6 +33,7 @@ static void on_closed(struct io_close *close)
     connection->closing = false;
     connection->stream = NULL;
     connection->out.stream = NULL;
+    connection->socket_memory = 0;
     connection->port->count--;
     if (connection->spare != NULL) {
         spare_end(connection);
@@ -75,7 +76,7 @@ static uint64_t out_max(const struct client_connection *connection)
     }
     return connection->front->memory->pressure != PRESSURE_NONE
                ? PRESSED_OUT_MAX
-               : memory_limit_share(connection->front->limit, CLIENT_OUT_MAX);
+               : memory_share(connection->front->memory, CLIENT_OUT_MAX);
 }
 
 bool connection_is_clogged(const struct client_connection *connection)
@@ -153,7 +154,7 @@ static void start_receiving(struct client_connection *connection)
 {
     struct front *front = connection->front;
     connection->active_us = io_now_us(front->io);
-    connection->receive.is_frugal = client_memory_is_tight(front->memory);
+    connection->receive.is_frugal = memory_is_tight(front->memory);
     io_receive_start(front->io, connection->stream, &connection->receive);
 }
 
@@ -183,7 +184,7 @@ void connection_end(struct client_connection *connection)
 /* Returns whether the protocol can handle more bytes now. */
 static bool take_bytes(struct client_connection *connection, struct slice bytes)
 {
-    const enum memory_pressure pressure = client_memory_pressure(connection->front->memory);
+    const enum memory_pressure pressure = memory_pressure(connection->front->memory);
     int result = connection->protocol->take(connection, bytes);
     if (result == 0 && (unfinished_waits(connection) ||
                         (pressure == PRESSURE_CRITICAL && !connection->port->is_http))) {
@@ -210,7 +211,7 @@ static void refuse(struct client_connection *connection, const char *sentence)
  */
 static bool lacks_memory(const struct port *port, size_t cost)
 {
-    return !port->is_http && !client_memory_admits(port->front->memory, cost);
+    return !port->is_http && !memory_admits(port->front->memory, cost);
 }
 
 static void start_tls(struct client_connection *connection, struct slice bytes)

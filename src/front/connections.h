@@ -17,7 +17,7 @@
 #include "front/unfinished.h"
 #include "io/io.h"
 #include "io/send_buffer.h"
-#include "node/memory/client_memory.h"
+#include "node/memory/account.h"
 #include "node/request.h"
 
 struct account;
@@ -114,6 +114,7 @@ struct client_connection {
     uint8_t first_byte;   /* which tells the prefaces apart */
     size_t unfinished;    /* bytes of a request that has not arrived completely (unfinished.h) */
     size_t call_memory;   /* bytes that its calls of etcd's API keep: etcd_call_count_memory */
+    size_t socket_memory; /* what the container is charged for its socket: client_buffers.h */
     uint64_t active_us;   /* when it last received bytes, or was resumed */
 
     /* The user: src/front/users/login.c. */

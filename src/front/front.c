@@ -53,6 +53,7 @@ int front_listen(struct kvapp_node *node, const struct io_addresses *addresses)
 {
     struct front *front = front_of(node);
     front->clients->accept.uses_threads = true;
+    front->clients->accept.buffer_size = memory_socket_size(front->memory);
     return io_listen_all(front->io, addresses, &front->clients->accept, &front->clients->listeners);
 }
 
@@ -60,6 +61,7 @@ int front_listen_for_etcd(struct kvapp_node *node, const struct io_addresses *ad
 {
     struct front *front = front_of(node);
     front->clients->etcd_accept.uses_threads = true;
+    front->clients->etcd_accept.buffer_size = memory_socket_size(front->memory);
     return io_listen_all(front->io, addresses, &front->clients->etcd_accept,
                          &front->clients->etcd_listeners);
 }

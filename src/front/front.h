@@ -15,8 +15,8 @@
 #include "node/interface/submit.h"
 #include "node/interface/view.h"
 #include "node/latency_monitor.h"
+#include "node/memory/account.h"
 #include "node/memory/key_uses.h"
-#include "node/memory/memory_limit.h"
 #include "node/tls.h"
 
 struct io_process;
@@ -71,8 +71,7 @@ struct front {
     const struct kvapp_node_options *options;
     const struct trace *trace;
     const struct node_tls *tls;
-    struct client_memory *memory;
-    struct memory_limit *limit;
+    struct memory_account *memory;
     struct loans *loans;
     struct latency_monitor *latency;
     struct peers *peers;       /* for peers/messages.h */

@@ -22,16 +22,16 @@ static uint64_t stalled_us(const struct client_connection *connection)
 /* The chunks leave memory for the writes of other clients. */
 static bool is_out_of_memory(const struct port *port)
 {
-    const struct memory_limit *limit = port->front->limit;
-    return port->read_ahead_size > least(limit->available_if_empty, limit->system_available) / 2 &&
-           port->read_ahead_size > client_memory_request_limit(port->front->node);
+    const struct memory_account *memory = port->front->memory;
+    return port->read_ahead_size > least(memory->available_if_empty, memory->free) / 2 &&
+           port->read_ahead_size > memory_request_limit(port->front->node);
 }
 
 static bool may_grow(const struct client_connection *connection)
 {
     const uint64_t ms = least(stalled_us(connection) / 1000, STALL_MS_MAX);
     return connection->ahead.size + READ_AHEAD_CHUNK_SIZE <= ms * ms * BYTES_PER_SQUARE_MS &&
-           client_memory_pressure(connection->front->memory) == PRESSURE_NONE &&
+           memory_pressure(connection->front->memory) == PRESSURE_NONE &&
            !is_out_of_memory(connection->port);
 }
 
@@ -41,7 +41,7 @@ void read_ahead_start(struct client_connection *connection)
     if (!ahead->is_receiving && !ahead->has_end && connection->protocol->reads_ahead &&
         !connection->must_log_in) {
         ahead->is_receiving = true;
-        connection->receive.is_frugal = client_memory_is_tight(connection->front->memory);
+        connection->receive.is_frugal = memory_is_tight(connection->front->memory);
         io_receive_start(connection->front->io, connection->stream, &connection->receive);
     }
 }

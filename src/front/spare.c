@@ -38,8 +38,7 @@ static bool has_room(const struct port *port, size_t open_count)
     if (open_count < SPARES_MIN) {
         return true;
     }
-    return open_count < SPARES_MAX &&
-           client_memory_admits(port->front->memory, TLS_CONNECTION_COST) &&
+    return open_count < SPARES_MAX && memory_admits(port->front->memory, TLS_CONNECTION_COST) &&
            (port->count < port->count_limit || port->count < io_descriptors_max() / 2);
 }
 

@@ -16,7 +16,7 @@ static void count(struct client_connection *connection, size_t size)
 
 static uint64_t most(const struct client_connection *connection)
 {
-    return memory_limit_share(connection->front->limit, NODE_WAITING_MAX);
+    return memory_share(connection->front->memory, NODE_WAITING_MAX);
 }
 
 static void go_first(struct client_connection *connection)

@@ -375,6 +375,20 @@ void io_stream_resend_soon(struct io *io, struct io_stream *stream)
     }
 }
 
+void io_stream_discard_on_close(struct io *io, struct io_stream *stream)
+{
+    const int fd = io_stream_descriptor(io, stream);
+    if (fd >= 0) {
+        socket_discard_on_close(fd);
+    }
+}
+
+size_t io_stream_memory(struct io *io, struct io_stream *stream)
+{
+    const int fd = io_stream_descriptor(io, stream);
+    return fd < 0 ? 0 : socket_memory(fd);
+}
+
 int io_stream_descriptor(struct io *io, struct io_stream *stream)
 {
     if (stream->is_proxy) {

@@ -70,6 +70,9 @@ enum { IO_MEMORY_LIMITS_MAX = 8 };
 
 struct io_memory {
     uint64_t used; /* bytes that this process uses */
+    /* Version 2 of control groups charges socket buffers. If such a group has a limit: */
+    bool charges_sockets;
+    uint64_t sockets; /* the bytes in all of its sockets */
     size_t limit_count;
     struct io_memory_limit limits[IO_MEMORY_LIMITS_MAX];
 };
@@ -87,6 +90,16 @@ static inline uint64_t io_memory_smallest(const struct io_memory *memory)
         smallest = memory->limits[i].size < smallest ? memory->limits[i].size : smallest;
     }
     return smallest;
+}
+
+/* Returns the least that any limit leaves, or UINT64_MAX if there is none. */
+static inline uint64_t io_memory_available(const struct io_memory *memory)
+{
+    uint64_t left = UINT64_MAX;
+    for (size_t i = 0; i < memory->limit_count; i++) {
+        left = memory->limits[i].available < left ? memory->limits[i].available : left;
+    }
+    return left;
 }
 
 /*
@@ -256,6 +269,9 @@ struct io_accept {
      * an error. */
     void (*on_done)(struct io_accept *accept, struct io_stream *stream, int64_t error);
     bool uses_threads; /* Network threads serve the connections, if the io has any. */
+    /* Roughly how many unsent and how many unread bytes the kernel may keep for each connection.
+     * 0: its default, which grows to several MiB. */
+    size_t buffer_size;
 };
 
 /*
@@ -360,6 +376,10 @@ struct io_close {
  */
 void io_stream_close(struct io *io, struct io_stream *stream, struct io_close *close);
 
+/* Makes io_stream_close reset the connection. Otherwise the kernel keeps unsent bytes for minutes.
+ */
+void io_stream_discard_on_close(struct io *io, struct io_stream *stream);
+
 /*
  * Returns true if the peer's system does not acknowledge what was sent, even after TCP sent it
  * again, and nothing arrived from it for `us`. Then the machine or the network has failed. A
@@ -372,6 +392,9 @@ bool io_stream_is_cut_off(const struct io *io, const struct io_stream *stream, u
  * than an election timeout. Needs Linux 6.15 and does nothing on older kernels.
  */
 void io_stream_resend_soon(struct io *io, struct io_stream *stream);
+
+/* Returns the memory that the kernel's buffers of the stream take now. */
+size_t io_stream_memory(struct io *io, struct io_stream *stream);
 
 /* Returns the address of the peer; size 0 if it is not known. */
 const struct io_address *io_stream_address(const struct io_stream *stream);

@@ -5,6 +5,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <linux/sock_diag.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <signal.h>
@@ -212,6 +213,33 @@ bool socket_is_cut_off(int fd, uint64_t us)
     return is_unacknowledged && (uint64_t)info.tcpi_last_ack_recv * 1000 >= us;
 }
 
+size_t socket_memory(int fd)
+{
+    uint32_t figures[SK_MEMINFO_VARS] = {0};
+    socklen_t size = sizeof figures;
+    (void)getsockopt(fd, SOL_SOCKET, SO_MEMINFO, figures, &size);
+    return (size_t)figures[SK_MEMINFO_RMEM_ALLOC] + figures[SK_MEMINFO_WMEM_QUEUED];
+}
+
+void socket_discard_on_close(int fd)
+{
+    const struct linger linger = {.l_onoff = 1, .l_linger = 0};
+    (void)setsockopt(fd, SOL_SOCKET, SO_LINGER, &linger, sizeof linger);
+}
+
+/* Connections inherit this from their listener. Bytes in flight do not count as unsent, so sending
+ * stays as fast as before. The kernel doubles SO_RCVBUF, but caps it at net.core.rmem_max, which is
+ * usually 208 KiB; so larger receive buffers are left to its autotuning. */
+static void limit_buffers(int fd, size_t size)
+{
+    enum { FIXED_MAX = 512 * 1024 };
+    const int half = size < INT32_MAX ? (int)size / 2 : INT32_MAX;
+    (void)setsockopt(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &half, sizeof half);
+    if (size <= FIXED_MAX) {
+        (void)setsockopt(fd, SOL_SOCKET, SO_RCVBUF, &half, sizeof half);
+    }
+}
+
 static int bind_and_listen(int fd, const struct io_address *address, struct io_address *ret_bound)
 {
     int err = turn_on(fd, SOL_SOCKET, SO_REUSEADDR);
@@ -258,6 +286,9 @@ int socket_listen(struct socket_listener *listener, struct io *io, const struct 
     int fd = socket_for_listening(&local);
     if (fd < 0) {
         return fd;
+    }
+    if (accept->buffer_size != 0) {
+        limit_buffers(fd, accept->buffer_size);
     }
     struct io_address bound = {.size = 0};
     int err = bind_and_listen(fd, &local, &bound);

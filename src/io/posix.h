@@ -40,6 +40,10 @@ void posix_ignore_sigpipe(void);
 /* Returns a TCP socket for the family of the address, not connected. */
 int socket_new(const struct io_address *address);
 
+/* See io_stream_memory and io_stream_discard_on_close. */
+size_t socket_memory(int fd);
+void socket_discard_on_close(int fd);
+
 /* A listening socket. The backend waits until connections arrive, and then calls socket_accept. */
 struct socket_listener {
     struct io_listener base;

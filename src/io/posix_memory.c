@@ -12,6 +12,7 @@
  */
 #include "io/posix.h"
 
+#include "base/amounts.h"
 #include "io/posix_groups.h"
 
 #include <stdlib.h>
@@ -52,11 +53,6 @@ static uint64_t number_of(const char *text, const char *word)
         }
     }
     return 0;
-}
-
-static uint64_t less(uint64_t from, uint64_t what)
-{
-    return from > what ? from - what : 0;
 }
 
 static void add(struct io_memory *memory, enum io_memory_kind kind, uint64_t size,
@@ -101,8 +97,10 @@ static void add_group(void *context, int version, const char *directory)
     if (posix_read_text(directory, "memory.stat", text)) {
         reclaimable =
             number_of(text, files->reclaimable[0]) + number_of(text, files->reclaimable[1]);
+        memory->sockets = larger(memory->sockets, number_of(text, "sock"));
+        memory->charges_sockets = memory->charges_sockets || version == 2;
     }
-    add(memory, IO_MEMORY_GROUP, limit, less(limit, less(usage, reclaimable)));
+    add(memory, IO_MEMORY_GROUP, limit, minus(limit, minus(usage, reclaimable)));
 }
 
 /* ---- the process ---- */
@@ -123,10 +121,10 @@ static void add_process(const char *root, struct io_memory *memory)
     memory->used = pages[1] * page_size;
     struct rlimit limit;
     if (getrlimit(RLIMIT_AS, &limit) == 0) {
-        add(memory, IO_MEMORY_PROCESS, limit.rlim_cur, less(limit.rlim_cur, pages[0] * page_size));
+        add(memory, IO_MEMORY_PROCESS, limit.rlim_cur, minus(limit.rlim_cur, pages[0] * page_size));
     }
     if (getrlimit(RLIMIT_DATA, &limit) == 0) {
-        add(memory, IO_MEMORY_PROCESS, limit.rlim_cur, less(limit.rlim_cur, pages[5] * page_size));
+        add(memory, IO_MEMORY_PROCESS, limit.rlim_cur, minus(limit.rlim_cur, pages[5] * page_size));
     }
 }
 

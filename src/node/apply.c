@@ -202,7 +202,7 @@ static void end_entry(struct kvapp_node *node, struct reply reply)
         .is_old = replay_is_old(&node->replay, &entry),
     };
     if (reply.status != 0 && reply_lacks_memory(&reply)) {
-        client_memory_note_undone(&node->clients);
+        memory_refresh(&node->memory);
     }
     if (node->apply.is_void) {
         reply.status = KV_ERR_BUSY; /* The command had no effect, so it may be sent again. */
@@ -328,7 +328,7 @@ void apply_committed(struct kvapp_node *node)
         struct reply reply;
         if (!state_digest_matches(node) ||
             kv_applied_index(node->machine.kv) >= node->core.commit_index ||
-            client_memory_delays_apply(&node->clients) ||
+            memory_delays_apply(&node->memory) ||
             (quarantine_is_active(&node->quarantine) && !quarantine_admits(node)) ||
             !next_entry(&node->apply, &encoded)) {
             return;

@@ -9,7 +9,7 @@
 #include "io/send_buffer.h"
 #include "kvapp/raft.h"
 #include "node/interface/view.h"
-#include "node/memory/client_memory.h"
+#include "node/memory/account.h"
 
 struct admin_request;
 struct caller;

@@ -1,6 +1,6 @@
 /*
  * Keeps a full disk from stopping the log, and with it elections and reads; and rejects writes when
- * memory is short (memory_limit.h).
+ * memory is short (memory/account.h).
  *
  * The disk counts as full when the log cannot get its next segment (storage_is_full). The present
  * segment still has room, which must last until the disk has space:
@@ -60,11 +60,10 @@ static uint64_t reserve_of(const struct disk_full *full)
  * entries that a slow disk has not synced yet would use up the memory. */
 static bool must_pause(const struct disk_full *full)
 {
-    const struct client_memory *clients = full->memory->clients;
     if (full->small_disk->pauses_log) {
         return true;
     }
-    if (clients->available >= 2 * clients->kept) {
+    if (full->memory->free >= 2 * full->memory->kept) {
         return false;
     }
     struct storage_stats stats;
@@ -132,7 +131,7 @@ enum peer_disk disk_full_report(const struct disk_full *full)
 static enum peer_disk report_of(const struct disk_full *full, uint64_t id)
 {
     for (size_t i = 0; i < MEMBERS_MAX && id != full->shared->config->id; i++) {
-        const struct memory_report *report = &full->memory->reports[i];
+        const struct memory_report *report = &full->memory->members.all[i];
         if (report->id == id && io_now_us(full->shared->io) - report->heard_us < REPORT_US_MAX) {
             return report->memory.disk;
         }
@@ -227,7 +226,7 @@ static bool disk_is_full(const struct disk_full *full)
 
 bool disk_full_is_reached(const struct disk_full *full)
 {
-    return disk_is_full(full) || memory_limit_is_reached(full->memory);
+    return disk_is_full(full) || memory_is_full(full->memory);
 }
 
 bool disk_full_rejects_script(struct disk_full *full, const struct request *request,
@@ -239,7 +238,7 @@ bool disk_full_rejects_script(struct disk_full *full, const struct request *requ
 bool disk_full_rejects(struct disk_full *full, const struct request *request, struct slice bytes)
 {
     const bool is_full = disk_is_full(full);
-    if (!is_full && !memory_limit_is_reached(full->memory)) {
+    if (!is_full && !memory_is_full(full->memory)) {
         return false;
     }
     if (is_full && takes_nothing(full, bytes.size)) {
@@ -251,10 +250,10 @@ bool disk_full_rejects(struct disk_full *full, const struct request *request, st
         return false;
     }
     if (!is_full) {
-        if (memory_limit_spares(full->memory, bytes)) {
+        if (memory_spares(full->memory, bytes)) {
             return false;
         }
-        memory_limit_refuse(full->memory, request);
+        memory_refuse(full->memory, request);
         return true;
     }
     request_fail(

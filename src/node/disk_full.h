@@ -7,7 +7,7 @@
 
 struct core;
 struct kvapp_node;
-struct memory_limit;
+struct memory_account;
 struct request;
 struct shared;
 struct small_disk;
@@ -15,7 +15,7 @@ struct small_disk;
 struct disk_full {
     const struct shared *shared;
     const struct core *core;
-    struct memory_limit *memory;
+    struct memory_account *memory;
     const struct small_disk *small_disk;
     bool is_paused;           /* The log takes no writes for a moment: see must_pause. */
     bool is_full;             /* The log cannot get its next segment. */

@@ -206,14 +206,14 @@ static void check_memory(const struct kvapp_node *node, struct health *health)
             node->config.id, kv_applied_index(node->machine.kv) + 1);
         return;
     }
-    const enum memory_left left = memory_limit_look(&node->memory, &member, text, sizeof text);
-    const struct client_memory *clients = &node->clients;
+    const enum memory_left left = memory_look(&node->memory, &member, text, sizeof text);
+    const struct memory_account *memory = &node->memory;
     if (left != MEMORY_ENOUGH) {
         add(health, left == MEMORY_FULL ? HEALTH_MEMORY_FULL : HEALTH_MEMORY_LOW, member, "%s",
             text);
-    } else if (clients->pressure != PRESSURE_NONE &&
-               io_now_us(node->io) >= clients->pressed_us + 1000 * PRESSED_MS) {
-        const struct memory_usage usage = {.bytes[MEMORY_CLIENTS] = clients->totals.buffers};
+    } else if (memory->pressure != PRESSURE_NONE &&
+               io_now_us(node->io) >= memory->pressed_us + 1000 * PRESSED_MS) {
+        const struct memory_usage usage = {.bytes[MEMORY_CLIENTS] = memory->clients.buffers};
         memory_usage_advise(&usage, text, sizeof text);
         add(health, HEALTH_MEMORY_LOW, node->config.id,
             "node %" PRIu64

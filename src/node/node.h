@@ -30,10 +30,10 @@
 #include "node/log.h"
 #include "node/members/membership.h"
 #include "node/members/other_cluster.h"
-#include "node/memory/client_memory.h"
+#include "node/memory/account.h"
 #include "node/memory/eviction.h"
 #include "node/memory/key_uses.h"
-#include "node/memory/memory_limit.h"
+#include "node/memory/refusal.h"
 #include "node/memory/small_disk.h"
 #include "node/orphaned_writes.h"
 #include "node/pending_writes.h"
@@ -107,8 +107,7 @@ struct kvapp_node {
     struct quarantine quarantine;
     struct digests digest;
     struct cluster_clock clock;
-    struct memory_limit memory;
-    struct client_memory clients;
+    struct memory_account memory;
     struct small_disk small_disk;
     struct eviction eviction;
     struct key_uses uses;

@@ -203,7 +203,7 @@ static bool waits_for_sizes(struct kvapp_node *node, uint64_t kept_max, uint64_t
                            (applied >= proposer->write_index || applied + 1 == index);
     proposer->kept_size = are_known ? 0 : proposer->kept_size;
     proposer->waits_for_sizes =
-        !are_known && proposer->kept_size + kept_max > memory_limit_left(&node->memory);
+        !are_known && proposer->kept_size + kept_max > memory_growth_left(&node->memory);
     return proposer->waits_for_sizes;
 }
 
@@ -238,8 +238,7 @@ static bool needs_no_entry(struct kvapp_node *node, const struct request *reques
     }
     return quarantine_rejects(&node->quarantine, request, command) ||
            disk_full_rejects(&node->disk_full, request, command) ||
-           memory_limit_rejects_growth(&node->memory, request,
-                                       growth_of(node, command, kept_max)) ||
+           memory_rejects_growth(&node->memory, request, growth_of(node, command, kept_max)) ||
            eviction_rejects_upload(node, request, command) ||
            /* A waiting command must be one that every future leader understands. */
            (level_allows(&node->level, command) &&

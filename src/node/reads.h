@@ -63,7 +63,7 @@ struct reads {
     enum read_kind confirmed_kind;
     struct buf resumed; /* records that were held back until their callers took replies again */
     struct starved_reads starved;
-    size_t room;        /* client_memory_reply_room when the newest read began */
+    size_t room;        /* memory_reply_room when the newest read began */
     uint64_t first_tag; /* random, so that no answer to an earlier process fits */
     uint64_t next_tag;
     uint64_t core_tag;       /* the newest tag for which the Raft core was asked for a read index */

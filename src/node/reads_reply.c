@@ -63,7 +63,7 @@ static bool execute(struct reads *reads, const struct request *request, struct s
     }
     struct command command;
     CHECK(command_decode(bytes, &command) == 0);
-    reads->room = client_memory_reply_room(&request->caller->node->clients);
+    reads->room = memory_reply_room(&request->caller->node->memory);
     /* Scratch memory is freed before the reply is copied. etcd's replies may become JSON, which
      * makes them a third larger. */
     kv_limit_scratch(machine->kv, (REPLY_COPIES - 1) * reads->room);
@@ -91,11 +91,11 @@ static void end_read(struct reads *reads, const struct request *request, struct 
     }
     if (!reply.is_continued && starved_reads_lacked_room(&machine->command, &reply, room)) {
         state_machine_end_loans(machine);
-        client_memory_release_reply(node);
+        memory_release_reply(node);
         starved_reads_add(node, request, bytes, reads->room);
     } else {
         answer(reads, request, reply);
-        client_memory_release_reply(node);
+        memory_release_reply(node);
     }
 }
 

@@ -63,7 +63,7 @@ void request_finish(const struct request *request, const struct result *result)
     struct buf *prepared = request->prepared;
     if (!request->is_read &&
         (prepared != NULL ? prepared->size : result->reply.data.size) > LARGE_REPLY_SIZE) {
-        client_memory_note_reply(&request->caller->node->clients);
+        memory_note_large_reply(&request->caller->node->memory);
     }
     if (prepared == NULL) {
         request->caller->on_done(request->caller, request, result);

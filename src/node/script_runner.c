@@ -216,10 +216,10 @@ static bool read_script(struct script_runner *runner, const struct request *requ
  * script may store them. Changes are only buffered briefly, so they may also use scratch memory. */
 static size_t changes_size_max(const struct script_runner *runner)
 {
-    const size_t size = client_memory_request_max(runner->node);
+    const size_t size = memory_request_max(runner->node);
     const size_t of_arguments = runner->script.size + runner->script.size / 4;
     const size_t of_request =
-        least(size > of_arguments ? size : of_arguments, client_memory_request_limit(runner->node));
+        least(size > of_arguments ? size : of_arguments, memory_request_limit(runner->node));
     const size_t of_scratch =
         least(kv_store(runner->state.kv)->budget.scratch / 2, STRING_SIZE_MAX);
     return of_request > of_scratch ? of_request : of_scratch;
@@ -229,9 +229,9 @@ static size_t changes_size_max(const struct script_runner *runner)
  * blocks serve other clients, and a script may use most of what is left. */
 static size_t script_memory_max(struct kvapp_node *node)
 {
-    uint64_t room = client_memory_request_room(&node->clients);
+    uint64_t room = memory_request_room(&node->memory);
     if (node->memory.own.kind == PEER_MEMORY_PROCESS) {
-        const uint64_t most = minus(node->clients.available, node->clients.allocated) / 4 * 3;
+        const uint64_t most = minus(node->memory.free, node->memory.allocated) / 4 * 3;
         room = most > room ? most : room;
     }
     return room > MEMORY_MIN ? room : MEMORY_MIN;
@@ -265,7 +265,7 @@ static bool run(struct script_runner *runner, struct request request)
         rejects_commands(node, &request, runner->script)) {
         return true;
     }
-    runner->state.is_full = memory_limit_is_reached(&node->memory);
+    runner->state.is_full = memory_is_full(&node->memory);
     const size_t large_size =
         node->level.used >= LEVEL_WORK ? FORK_REPLY_SIZE_MAX : LOCAL_REPLY_SIZE_MAX;
     runner->state.answer_size_max = request.has_large_reply ? large_size : REPLY_SIZE_MAX;
@@ -287,7 +287,7 @@ static bool run(struct script_runner *runner, struct request request)
     const struct reply *refusal = is_usable ? NULL : kv_fork_refusal(runner->state.kv);
     refusal = refusal != NULL && reply_lacks_memory(refusal) ? refusal : NULL;
     if (refusal != NULL) {
-        client_memory_note_undone(&node->clients);
+        memory_refresh(&node->memory);
     }
     const bool is_first =
         kv_applied_index(runner->state.kv) == kv_applied_index(node->machine.kv) + 1;
@@ -336,8 +336,7 @@ static void run_all(void *context)
     struct slice script;
     bool is_usable = true;
     runner->answers_size = 0;
-    while (is_usable &&
-           runner->answers_size < client_memory_reply_room(&runner->node->clients) / 4 &&
+    while (is_usable && runner->answers_size < memory_reply_room(&runner->node->memory) / 4 &&
            runner->end_index - runner->next_index >= SERIES_COUNT_MAX &&
            runner->state.steps < BATCH_STEPS_MAX &&
            request_queue_peek(&runner->node->proposer.scripts, &request, &script)) {
@@ -446,7 +445,7 @@ uint64_t script_runner_batch(struct kvapp_node *node, uint64_t first, uint64_t t
 {
     struct script_runner *runner = node->scripts;
     if (room < SERIES_COUNT_MAX ||
-        (!node->proposer.is_script_running && client_memory_holds_writes(&node->clients))) {
+        (!node->proposer.is_script_running && memory_holds_writes(&node->memory))) {
         return 0;
     }
     if (runner->fiber == NULL) {

@@ -142,9 +142,9 @@ static int take_frame(void *context, const struct frame *frame)
     } else if (!is_message(frame->type)) {
         return KV_ERR_MALFORMED;
     }
-    if (node->peers->inbox.size > memory_limit_share(&node->memory, INBOX_MAX) ||
+    if (node->peers->inbox.size > memory_share(&node->memory, INBOX_MAX) ||
         (frame->type == FRAME_FORWARD_RESPONSE && frame->payload.size > LARGE_REPLY_SIZE &&
-         client_memory_holds_writes(&node->clients))) {
+         memory_holds_writes(&node->memory))) {
         return FRAME_READER_RETRY;
     }
     buf_put_u64(&node->peers->inbox, inbound->from);

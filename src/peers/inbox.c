@@ -65,7 +65,7 @@ static int take_message(struct kvapp_node *node, uint64_t from, const struct fra
     case FRAME_CLOCK:
         return cluster_clock_received(&node->clock, from, frame->payload);
     case FRAME_MEMORY:
-        return memory_limit_received(&node->memory, from, frame->payload);
+        return memory_reports_received(node, from, frame->payload);
     case FRAME_KEY_USES:
         return key_uses_received(node, from, frame->payload);
     case FRAME_QUARANTINE_REPORT:

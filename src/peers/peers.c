@@ -251,7 +251,7 @@ static bool takes_messages(const struct outbound *outbound)
 {
     return outbound->state == OUTBOUND_UP &&
            send_buffer_size(&outbound->out) <=
-               memory_limit_share(&outbound->node->memory, SEND_BUFFER_MAX);
+               memory_share(&outbound->node->memory, SEND_BUFFER_MAX);
 }
 
 struct outbound *peers_outbound(struct peers *peers, uint64_t id)
@@ -274,8 +274,7 @@ struct send_buffer *peers_reply_buffer(struct peers *peers, uint64_t to)
 
 uint64_t peers_response_backlog(const struct peers *peers)
 {
-    const uint64_t usual =
-        memory_limit_share(&peers->node->memory, SEND_BUFFER_MAX) + APPEND_SIZE_MAX;
+    const uint64_t usual = memory_share(&peers->node->memory, SEND_BUFFER_MAX) + APPEND_SIZE_MAX;
     uint64_t size = 0;
     for (size_t i = 0; i < peers->outbound_count; i++) {
         size += minus(send_buffer_size(&peers->outbounds[i].out), usual) +
@@ -300,8 +299,7 @@ void peers_send(struct kvapp_node *node, const struct raft_message *message)
     } else {
         cluster_clock_tell(&outbound->node->shared, message, &outbound->clock_sent_us,
                            &outbound->out);
-        memory_limit_tell(&node->memory, message, disk_full_report(&node->disk_full),
-                          &outbound->memory_sent_us, &outbound->out);
+        memory_reports_send(node, message, &outbound->memory_sent_us, &outbound->out);
         peer_message_encode(message, send_buffer_begin(&outbound->out));
         send_buffer_end(&outbound->out);
     }

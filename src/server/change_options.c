@@ -98,7 +98,7 @@ int kvapp_node_change_options(struct kvapp_node *node, const struct kvapp_node_o
     node->options.snapshot_rate = options->snapshot_rate;
     node->options.hold_feature_level = options->hold_feature_level;
     configured_settings_change(node, options);
-    node->memory.read_us = 0; /* The next turn compares the memory with the new limit. */
+    memory_refresh(&node->memory);
     change_delays(node, &options->timing);
     if (has_new_priority) {
         peers_reconnect(node->peers); /* The handshake tells the peers. */

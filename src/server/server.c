@@ -206,7 +206,7 @@ static void connect_parts(struct kvapp_node *node)
     node->transfer = (struct leadership_transfer){.shared = shared, .core = core};
     node->disk_full = (struct disk_full){
         .shared = shared, .core = core, .memory = &node->memory, .small_disk = &node->small_disk};
-    client_memory_init(&node->clients, node);
+    memory_init(&node->memory, node);
     node->level = (struct level){
         .shared = shared, .core = core, .understood = LEVEL_NEWEST, .used = LEVEL_FIRST};
     node->snapshot = (struct snapshot){.shared = shared, .core = core, .machine = machine};
@@ -221,13 +221,6 @@ static void connect_parts(struct kvapp_node *node)
     node->clock = (struct cluster_clock){.shared = shared, .core = core, .machine = machine};
     node->digest = (struct digests){.shared = shared, .core = core, .machine = machine};
     node->write_phases = (struct write_phases){.shared = shared, .core = core, .machine = machine};
-    node->memory = (struct memory_limit){.shared = shared,
-                                         .core = core,
-                                         .machine = machine,
-                                         .load = &node->load,
-                                         .snapshot = &node->snapshot,
-                                         .clients = &node->clients,
-                                         .small_disk = &node->small_disk};
     node->membership = (struct membership_state){.shared = shared,
                                                  .core = core,
                                                  .level = &node->level,
@@ -276,7 +269,6 @@ static void init_node(struct kvapp_node *node, const struct node_config *config,
     reads_init(&node->reads);
     waits_init(&node->waits, node);
     list_init(&node->user_changes.held.all);
-    memory_limit_init(&node->memory);
     snapshot_init(&node->snapshot);
     state_machine_init(&node->machine, &node->shared);
     node->machine.loans.has_client = apply_has_client;
@@ -302,8 +294,7 @@ static void init_rooms(struct kvapp_node *node)
                                             .options = &node->options,
                                             .trace = &node->trace,
                                             .tls = &node->tls,
-                                            .memory = &node->clients,
-                                            .limit = &node->memory,
+                                            .memory = &node->memory,
                                             .loans = &node->machine.loans,
                                             .latency = &node->latency,
                                             .peers = node->peers,

@@ -221,7 +221,7 @@ int kvapp_node_step(struct kvapp_node *node, uint32_t wait_ms)
     node->server->in_step = true;
     memory_reserve_use(&node->machine.reserve);
     tree_memory_count(&node->memory.trees);
-    memory_count(&node->clients.allocated);
+    memory_count(&node->memory.allocated);
     step(node, wait_ms);
     memory_count(NULL);
     tree_memory_count(NULL);

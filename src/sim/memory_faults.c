@@ -27,7 +27,7 @@ enum {
     ROOM_MIN = 32 * 1024,
     ROOM_MAX = 2 * 1024 * 1024,
     RESERVE_MIN = 512 * 1024,
-    RESERVE_PARTS = 10,
+    PROMISED_RESERVE_PARTS = 10,
     ALLOCATIONS_MAX = 200,
     DISK_SECONDS = 20, /* more than a server takes to find space again */
     PAUSE_US_MAX = 30 * SECOND_US,
@@ -167,7 +167,7 @@ void memory_faults_set_available(struct memory_faults *faults, struct server *se
         .limit_count = 1,
         .limits = {{
             .kind = IO_MEMORY_MACHINE,
-            .size = RESERVE_PARTS * faults->reserve,
+            .size = PROMISED_RESERVE_PARTS * faults->reserve,
             .available = faults->victim == server ? 0 : available + for_log_cache(faults, server),
         }},
     };

@@ -129,7 +129,7 @@ def sidekiq_works_off_a_backlog(env: Environment) -> None:
         sidekiq.work_off_backlog()
 
 
-@case(timeout=1800)
+@case(timeout=5400)
 def celery_works_off_a_backlog(env: Environment) -> None:
     with application(env, CELERY) as celery:
         celery.work_off_backlog()

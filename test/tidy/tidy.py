@@ -26,7 +26,7 @@ FOR_FRONTS = ["node/interface/%s.h" % name
               for name in ("submit", "view", "observe", "snapshot_reader", "script_host",
                            "migration")] + [
     "node/request.h", "node/config.h", "node/health.h", "node/latency_monitor.h", "node/tls.h",
-    "node/memory/client_memory.h", "node/memory/key_uses.h", "node/memory/memory_limit.h",
+    "node/memory/account.h", "node/memory/key_uses.h", "node/memory/refusal.h",
     "peers/messages.h", "peers/reports.h"]
 
 # Who may include whom: folders, or single headers of a folder. Everybody may include base and

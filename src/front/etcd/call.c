@@ -96,7 +96,7 @@ static enum etcd_error refusal(const struct front *front, const struct call_head
     if (head->needs_leader && view_leader(front->node) == 0) {
         return ETCD_ERR_NO_LEADER;
     }
-    const uint64_t most = memory_limit_share(front->limit, CALLS_SIZE_MAX) / CALL_COST;
+    const uint64_t most = memory_share(front->memory, CALLS_SIZE_MAX) / CALL_COST;
     return calls_of(front)->count < most ? ETCD_OK : ETCD_ERR_TOO_MANY_REQUESTS;
 }
 
@@ -194,7 +194,7 @@ bool etcd_call_count_memory(struct etcd_call *call, size_t size)
     const bool grows = size > open->memory && size > SMALL_CLIENT_SIZE;
     call->connection->call_memory += size - open->memory;
     open->memory = size;
-    if (grows && client_memory_pressure(call->front->memory) != PRESSURE_NONE) {
+    if (grows && memory_pressure(call->front->memory) != PRESSURE_NONE) {
         fail(call, ETCD_ERR_TOO_MANY_REQUESTS);
     }
     return !call->is_over;
@@ -261,7 +261,7 @@ static bool is_free(struct open_call *open, bool is_for_service)
 {
     struct front *front = open->call.front;
     if (waits_for_replay(open) ||
-        (is_for_service && client_memory_pressure(front->memory) != PRESSURE_NONE)) {
+        (is_for_service && memory_pressure(front->memory) != PRESSURE_NONE)) {
         calls_of(front)->has_more_room = true; /* Each turn asks again. */
         return false;
     }

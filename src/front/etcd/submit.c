@@ -334,7 +334,7 @@ static void submit_in_parts(struct etcd_call *call, const struct etcd_client *cl
     first->audited = etcd_audit_begin(call, client, kind, request);
     buf_done(&reference);
     const size_t part_size =
-        memory_limit_share(front->limit, PARTS_PER_SHARE * VALUE_SIZE_MAX) / PARTS_PER_SHARE;
+        memory_share(front->memory, PARTS_PER_SHARE * VALUE_SIZE_MAX) / PARTS_PER_SHARE;
     for (size_t end = request.size; end > 0;) {
         const size_t offset = (end - 1) / part_size * part_size;
         const struct command command =

@@ -29,10 +29,10 @@ static void put_cache(const struct front *front, struct buf *out)
 
 static void put_memory(const struct front *front, struct buf *out)
 {
-    const struct memory_usage usage = client_memory_usage(front->node);
+    const struct memory_usage usage = memory_usage_now(front->node);
     json_put_name(out, "memory");
     buf_put_u8(out, '{');
-    json_put_number(out, "limit_bytes", memory_limit_max(front->limit));
+    json_put_number(out, "limit_bytes", memory_configured_max(front->memory));
     json_put_number(out, "keys_bytes", usage.bytes[MEMORY_KEYS]);
     json_put_number(out, "etcd_history_bytes", usage.bytes[MEMORY_ETCD_HISTORY]);
     json_put_number(out, "change_stream_bytes", usage.bytes[MEMORY_CHANGE_STREAM]);

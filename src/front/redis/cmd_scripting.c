@@ -33,7 +33,7 @@ static bool cache_script(struct front *front, struct slice text,
             return false;
         }
         script_cache_add(cache, text, ret_digest,
-                         memory_limit_share(front->limit, SCRIPT_CACHE_SIZE_MAX));
+                         memory_share(front->memory, SCRIPT_CACHE_SIZE_MAX));
     }
     return true;
 }

@@ -79,7 +79,7 @@ static bool lacks_memory(struct redis_connection *redis)
         return redis->lacks_room;
     }
     transaction->granted = size + GRANTED_AHEAD;
-    const uint64_t room = client_memory_request_room(redis->connection->front->memory);
+    const uint64_t room = memory_request_room(redis->connection->front->memory);
     return redis->lacks_room || size > room + redis->request_text.size; /* The text is freed. */
 }
 

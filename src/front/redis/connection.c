@@ -213,7 +213,7 @@ void redis_stop(struct kvapp_node *node)
 static bool must_pause(const struct client_connection *connection)
 {
     return connection_is_clogged(connection) || node_is_busy(connection->front->node) ||
-           client_memory_pressure(connection->front->memory) == PRESSURE_CRITICAL;
+           memory_pressure(connection->front->memory) == PRESSURE_CRITICAL;
 }
 
 /* A client that does not read its replies costs nothing per turn. */

@@ -58,8 +58,7 @@ static bool translate(struct client_connection *connection, const struct resp_re
         .level = view_level(front->node),
         .database = record->database,
         .map = (row->flags & ROW_HAS_CURSOR) != 0 ? kv_map(keys) : NULL,
-        .size_max =
-            (row->flags & ROW_MAY_BE_LARGE) != 0 ? client_memory_request_max(front->node) : 0,
+        .size_max = (row->flags & ROW_MAY_BE_LARGE) != 0 ? memory_request_max(front->node) : 0,
         .references = large_value_refer(redis_of(connection)->uploads, &prepared),
     };
     const size_t before = commands->size;

@@ -88,7 +88,7 @@ void memory_use(const struct front *front, struct memory_use *ret_use)
     io_memory(front->io, &memory);
     const uint64_t dataset = kv_memory(view_keys(front->node));
     const uint64_t reusable =
-        memory_limit_reusable(front->limit, process.memory, dataset + front->limit->beside_state);
+        memory_reusable(front->memory, process.memory, dataset + front->memory->beside_state);
     *ret_use = (struct memory_use){
         .used = process.memory > reusable + dataset ? process.memory - reusable : dataset,
         .dataset = dataset,
@@ -125,7 +125,7 @@ void info_memory(struct front *front, struct buf *out)
     put_size(out, "used_memory_peak", use.peak);
     buf_print(out, "used_memory_overhead:%" PRIu64 "\r\nused_memory_dataset:%" PRIu64 "\r\n",
               use.used - use.dataset, use.dataset);
-    const struct memory_usage usage = client_memory_usage(front->node);
+    const struct memory_usage usage = memory_usage_now(front->node);
     buf_print(out,
               "used_memory_keys:%" PRIu64 "\r\nused_memory_etcd_history:%" PRIu64
               "\r\nused_memory_change_stream:%" PRIu64 "\r\nmem_clients_normal:%" PRIu64 "\r\n",
@@ -134,7 +134,7 @@ void info_memory(struct front *front, struct buf *out)
     if (use.machine != 0) {
         put_size(out, "total_system_memory", use.machine);
     }
-    put_size(out, "maxmemory", memory_limit_max(front->limit));
+    put_size(out, "maxmemory", memory_configured_max(front->memory));
     buf_print(out, "maxmemory_policy:%s\r\n",
               kv_setting(view_keys(front->node), SETTING_MAXMEMORY_POLICY)->text);
     if (use.resident >= use.used && use.used > 0) {

@@ -154,7 +154,7 @@ static void run_job(void *context)
 
 static void begin_job(const struct front *front, struct library_loader *loader)
 {
-    const uint64_t room = client_memory_request_room(front->memory);
+    const uint64_t room = memory_request_room(front->memory);
     loader->running = CONTAINER_OF(loader->jobs.next, struct library_job, link);
     loader->interpreter.memory_max = room > MEMORY_MIN ? room : MEMORY_MIN;
     loader->fiber = fiber_new();

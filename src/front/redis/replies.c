@@ -203,7 +203,7 @@ static void put_exec_error(const struct writing *writing, const struct resp_writ
 static bool has_room_for(struct client_connection *connection, size_t unsent_size)
 {
     return unsent_size <= REPLY_ROOM_MIN ||
-           unsent_size <= client_memory_reply_room(connection->front->memory);
+           unsent_size <= memory_reply_room(connection->front->memory);
 }
 
 /* Call it after each command without keys. The clock never interrupts a short transaction. */

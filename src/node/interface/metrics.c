@@ -138,7 +138,7 @@ static void write_state(const struct kvapp_node *node, struct buf *out)
 {
     metric_gauge(out, "kvapp_state_memory_bytes", "Memory used by keys and values.",
                  kv_memory(node->machine.kv));
-    const struct memory_usage usage = client_memory_usage(node);
+    const struct memory_usage usage = memory_usage_now(node);
     metric_gauge(out, "kvapp_etcd_history_memory_bytes",
                  "State memory used by etcd history. Deleting keys does not free it.",
                  usage.bytes[MEMORY_ETCD_HISTORY]);
@@ -168,10 +168,10 @@ static void write_cache(const struct kvapp_node *node, struct buf *out)
         {"policy", kv_setting(node->machine.kv, SETTING_MAXMEMORY_POLICY)->text}, {0}};
     metric_head(out, "kvapp_eviction_policy_info", "gauge", "The setting maxmemory-policy.");
     metric_value(out, "kvapp_eviction_policy_info", labels, 1);
-    if (memory_limit_max(&node->memory) != 0) {
+    if (memory_configured_max(&node->memory) != 0) {
         metric_gauge(out, "kvapp_memory_limit_bytes",
                      "The setting maxmemory, or else --memory-max.",
-                     memory_limit_max(&node->memory));
+                     memory_configured_max(&node->memory));
     }
 }
 

@@ -14,12 +14,12 @@ void node_wake(struct kvapp_node *node)
 
 bool node_is_busy(const struct kvapp_node *node)
 {
-    return node->shared.waiting_bytes > memory_limit_share(&node->memory, NODE_WAITING_MAX);
+    return node->shared.waiting_bytes > memory_share(&node->memory, NODE_WAITING_MAX);
 }
 
 bool node_has_room(const struct kvapp_node *node)
 {
-    return node->shared.waiting_bytes <= memory_limit_share(&node->memory, NODE_WAITING_MAX) / 2;
+    return node->shared.waiting_bytes <= memory_share(&node->memory, NODE_WAITING_MAX) / 2;
 }
 
 /* ---- commands ---- */

@@ -18,8 +18,8 @@ static struct entry_budget choose(const struct kvapp_node *node)
 {
     /* Until memory is full, any one value fits. That takes a little of the reserve. */
     const uint64_t unlimited = UINT64_MAX / 4;
-    const uint64_t left = memory_limit_left(&node->memory);
-    const uint64_t share = memory_limit_share(&node->memory, unlimited);
+    const uint64_t left = memory_growth_left(&node->memory);
+    const uint64_t share = memory_share(&node->memory, unlimited);
     const uint64_t growth =
         (left < unlimited ? left : unlimited) + (share > LARGEST_WRITE ? share : LARGEST_WRITE);
     const uint64_t most = eviction_room_max(node);
@@ -31,24 +31,23 @@ static struct entry_budget choose(const struct kvapp_node *node)
  * for the state. That is part of the reserve, or more under `maxmemory`. */
 static uint64_t scratch_of(const struct kvapp_node *node)
 {
-    const uint64_t left = memory_limit_left(&node->memory);
+    const uint64_t left = memory_growth_left(&node->memory);
     const uint64_t useful = SCRATCH_STATES * kv_weight(node->machine.kv);
-    return left >= useful ? 0
-                          : least(minus(memory_limit_system_left(&node->memory), left) / 3, useful);
+    return left >= useful ? 0 : least(minus(memory_system_left(&node->memory), left) / 3, useful);
 }
 
 /* A cache evicts keys instead. */
 static uint64_t rollback_scratch_of(const struct kvapp_node *node)
 {
     const uint64_t scratch = scratch_of(node);
-    return scratch == 0 || memory_limit_can_evict(&node->memory) ? 0 : scratch;
+    return scratch == 0 || memory_can_evict(&node->memory) ? 0 : scratch;
 }
 
 /* Scripts and XREADGROUP are not refused when memory is full, so each one would raise the ceiling.
  */
 static void stop_growth_if_exhausted(const struct kvapp_node *node, struct entry_budget *budget)
 {
-    if (memory_limit_is_exhausted(&node->memory)) {
+    if (memory_is_exhausted(&node->memory)) {
         /* A worker records that it has taken a job before it can delete the job. */
         const uint64_t weight = kv_weight(node->machine.kv);
         const uint64_t most = least(weight, node->memory.exhausted_weight) + VALUE_SIZE_MAX / 4;
@@ -60,7 +59,7 @@ struct entry_budget entry_budget_for_scripts(const struct kvapp_node *node)
 {
     struct entry_budget budget = choose(node);
     budget.scratch = rollback_scratch_of(node);
-    if (memory_limit_is_reached(&node->memory)) {
+    if (memory_is_full(&node->memory)) {
         stop_growth_if_exhausted(node, &budget);
     }
     return budget;
@@ -78,8 +77,8 @@ struct entry_budget entry_budget_for(const struct kvapp_node *node, struct slice
             budget.scratch = rollback_scratch_of(node);
         }
     }
-    const uint64_t for_deletes = DELETE_SHARES * memory_limit_share(&node->memory, UINT32_MAX);
-    const uint64_t left = memory_limit_left(&node->memory);
+    const uint64_t for_deletes = DELETE_SHARES * memory_share(&node->memory, UINT32_MAX);
+    const uint64_t left = memory_growth_left(&node->memory);
     if ((left >= for_deletes && left >= kv_weight(node->machine.kv)) ||
         write_needs_space(command)) {
         return budget;

@@ -41,7 +41,7 @@ static uint64_t size_now(const struct kvapp_node *node)
 
 static uint64_t state_max(const struct kvapp_node *node)
 {
-    return node->memory.nearest.memory.state_max;
+    return node->memory.members.nearest.memory.state_max;
 }
 
 /* Returns the room for what other members have taken since they last told the leader. */
@@ -58,13 +58,13 @@ static uint64_t size_to_keep(const struct kvapp_node *node)
 
 static uint64_t size_to_wait(const struct kvapp_node *node)
 {
-    return minus(node->memory.room, node->eviction.found_nothing ? 0 : margin(node));
+    return minus(node->memory.members.room, node->eviction.found_nothing ? 0 : margin(node));
 }
 
 /* Whether some member still holds deleted keys in memory, as during a snapshot. */
 static bool is_held(const struct kvapp_node *node)
 {
-    return node->memory.room < state_max(node);
+    return node->memory.members.room < state_max(node);
 }
 
 /* After the limit was lowered, evicting may take minutes. Meanwhile clients may write half as many
@@ -73,7 +73,7 @@ static bool is_held(const struct kvapp_node *node)
 static bool is_shrinking(const struct kvapp_node *node)
 {
     return kv_memory(node->machine.kv) >= state_max(node) - margin(node) &&
-           (!is_held(node) || node->memory.nearest.memory.kind == PEER_MEMORY_OPTION);
+           (!is_held(node) || node->memory.members.nearest.memory.kind == PEER_MEMORY_OPTION);
 }
 
 static uint64_t waited_ms(const struct kvapp_node *node)
@@ -219,7 +219,7 @@ static bool spares_log(const struct kvapp_node *node)
 {
     const struct disk_full *disk = &node->disk_full;
     return (disk->is_full || disk->quorum != PEER_DISK_HAS_SPACE) &&
-           (node->memory.nearest.memory.kind != PEER_MEMORY_DISK ||
+           (node->memory.members.nearest.memory.kind != PEER_MEMORY_DISK ||
             disk->quorum == PEER_DISK_PACKED || size_now(node) <= size_to_keep(node));
 }
 
@@ -332,8 +332,8 @@ bool eviction_rejects_upload(const struct kvapp_node *node, const struct request
         part.expected_revision <= size_to_keep(node)) {
         return false;
     }
-    memory_limit_refuse_size(&node->memory, request, "the write is larger than the whole cache: it",
-                             part.expected_revision);
+    memory_refuse_size(&node->memory, request, "the write is larger than the whole cache: it",
+                       part.expected_revision);
     return true;
 }
 

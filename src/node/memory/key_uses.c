@@ -6,7 +6,7 @@
 #include "node/node.h"
 
 enum {
-    TABLE_SHARES = 2, /* of memory_limit_share: a fortieth of the limit */
+    TABLE_SHARES = 2, /* of memory_share: a fortieth of the limit */
     TABLE_SIZE_MAX = 64 * 1024 * 1024,
     TABLE_SIZE_MIN = 256 * 1024,
     REHASHED_SIZE_MAX = 4 * 1024 * 1024, /* Growing a larger table would stall the server. */
@@ -112,7 +112,7 @@ int key_uses_received(struct kvapp_node *node, uint64_t from, struct slice paylo
     }
     (void)key_uses_now(node);
     usage_merge(&uses->usage, message.entries);
-    memory_limit_hear_held(&node->memory, io_now_us(node->io), from, message.held);
+    memory_reports_hear_held(&node->memory.members, io_now_us(node->io), from, message.held);
     for (size_t i = 0; i < members_of(node)->count; i++) {
         struct key_uses_peer *peer = &uses->peers[i];
         if (members_of(node)->members[i].id == from &&
@@ -200,7 +200,7 @@ void key_uses_step(struct kvapp_node *node)
         prng_init(&uses->usage.chance, uses->table);
     }
     (void)key_uses_now(node);
-    const uint64_t share = memory_limit_share(&node->memory, TABLE_SIZE_MAX / TABLE_SHARES);
+    const uint64_t share = memory_share(&node->memory, TABLE_SIZE_MAX / TABLE_SHARES);
     const uint64_t wanted = wanted_size(&uses->usage, kv_key_count(node->machine.kv));
     usage_resize(&uses->usage, least(wanted, TABLE_SHARES * share));
     uses->usage.swaps_left = SWAPS_PER_TURN;

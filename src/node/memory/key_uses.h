@@ -7,7 +7,7 @@
  *     reads at other servers      KeyUses, ten times a second: a sample, if there are very many
  *     all that happened before    the whole tables of the others, when its own one is new
  *
- * KeyUses also says how much memory the sender's snapshot holds: memory_limit.h.
+ * KeyUses also says how much memory the sender's snapshot holds: memory/account.h.
  */
 #ifndef NODE_MEMORY_KEY_USES_H
 #define NODE_MEMORY_KEY_USES_H

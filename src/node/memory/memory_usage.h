@@ -14,7 +14,7 @@ enum memory_consumer {
     MEMORY_KEYS,          /* the state without the next two; includes etcd's current keys */
     MEMORY_ETCD_HISTORY,  /* older revisions, which a compaction frees */
     MEMORY_CHANGE_STREAM, /* values/changes.h */
-    MEMORY_CLIENTS,       /* client_memory.h; the only consumer that differs between servers */
+    MEMORY_CLIENTS,       /* memory/account.h; the only consumer that differs between servers */
     MEMORY_CONSUMERS,
 };
 

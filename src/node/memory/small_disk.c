@@ -34,7 +34,8 @@ static void warn(struct kvapp_node *node)
     const uint64_t state = kv_memory(node->machine.kv);
     /* A machine's whole memory is no size that an operator has chosen for the cache. */
     const bool matters = memory->kind != PEER_MEMORY_MACHINE || state > disk->state_max / 10 * 9;
-    if (disk->has_warned || disk->state_max >= memory->state_max || !matters) {
+    if (disk->has_warned || disk->state_max >= memory->state_max || !matters ||
+        memory->size == UINT64_MAX) {
         return;
     }
     char capacity[SIZE_TEXT];

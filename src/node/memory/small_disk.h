@@ -5,7 +5,7 @@
  *     disk   │ previous snapshot │ next snapshot │ log since the previous one │ three segments │
  *
  * So a cache may use a third of the space beyond three segments. The server reports that to the
- * leader like a memory limit (memory_limit.h), and the leader evicts keys. When free space is
+ * leader like a memory limit (memory/account.h), and the leader evicts keys. When free space is
  * short, the server also takes snapshots early, keeps only one, and pauses the log if it would use
  * the space that the running snapshot needs.
  */

@@ -54,17 +54,16 @@ static uint64_t next_room(uint64_t failed_room)
 static uint64_t wanted_max(const struct kvapp_node *node)
 {
     const uint64_t keys = node->memory.usage.bytes[MEMORY_KEYS];
-    return memory_limit_can_evict(&node->memory) ? least(node->clients.limit / EVICTED_PARTS, keys)
-                                                 : 0;
+    return memory_can_evict(&node->memory) ? least(node->memory.limit / EVICTED_PARTS, keys) : 0;
 }
 
 /* Returns the most room that waiting can bring. */
 static uint64_t room_max(const struct kvapp_node *node)
 {
-    const struct client_memory *memory = &node->clients;
-    const uint64_t drained = memory->available + memory->totals.buffers;
+    const struct memory_account *memory = &node->memory;
+    const uint64_t drained = memory->free + memory->clients.buffers;
     const uint64_t evictable = wanted_max(node);
-    const uint64_t evicted = evictable == 0 ? 0 : memory_limit_reserve(memory->limit) + evictable;
+    const uint64_t evicted = evictable == 0 ? 0 : memory_reserve_of(memory->limit) + evictable;
     const uint64_t room = minus(drained > evicted ? drained : evicted, memory->kept) / REPLY_COPIES;
     return room > REPLY_ROOM_MIN ? room : REPLY_ROOM_MIN;
 }
@@ -78,7 +77,7 @@ struct result starved_reads_error(struct kvapp_node *node, size_t room, char *se
                    "node %" PRIu64 " has %s of memory left for a reply, and its clients take %s: "
                    "read less at a time, or add memory",
                    node->config.id, memory_size_text(room, fits),
-                   memory_size_text(node->clients.totals.buffers, held));
+                   memory_size_text(node->memory.clients.buffers, held));
     TRACE(&node->trace, TRACE_WARN, "a read is refused: %s", sentence);
     return (struct result){
         .reply.status = KV_ERR_FULL, .sentence = sentence, .is_out_of_memory = true};
@@ -87,14 +86,11 @@ struct result starved_reads_error(struct kvapp_node *node, size_t room, char *se
 /* Asks a cache for twice the room that was too little. */
 static void ask_for_room(struct kvapp_node *node, size_t room)
 {
-    struct client_memory *memory = &node->clients;
-    const uint64_t needed = (uint64_t)room * 2 * REPLY_COPIES + memory->kept;
-    const uint64_t wanted =
-        least(minus(needed, memory_limit_reserve(memory->limit)), wanted_max(node));
+    struct memory_account *memory = &node->memory;
     /* If replies to other clients are in the way, they will be gone soon. */
-    if (wanted > memory->wanted && memory->totals.buffers < room) {
-        memory->wanted = wanted;
-        node->memory.read_us = 0;
+    if (memory->clients.buffers < room) {
+        const uint64_t wanted = least(2 * (uint64_t)room, room_max(node));
+        (void)memory_demand(memory, wanted * REPLY_COPIES + memory->kept / 4);
     }
 }
 
@@ -111,6 +107,7 @@ void starved_reads_add(struct kvapp_node *node, const struct request *request, s
         char sentence[160];
         const struct result result = starved_reads_error(node, room, sentence, sizeof sentence);
         starved->retry_us = 0;
+        memory_end_wait(&node->memory);
         request_finish(request, &result);
         return;
     }
@@ -118,7 +115,7 @@ void starved_reads_add(struct kvapp_node *node, const struct request *request, s
     request_append(&starved->records, &parked, command);
     starved->failed_room = room;
     starved->retry_us = now_us + RETRY_US;
-    node->clients.read_us = 0;
+    node->memory.read_us = 0;
     ask_for_room(node, room);
 }
 
@@ -126,7 +123,7 @@ void starved_reads_step(struct kvapp_node *node)
 {
     struct starved_reads *starved = &node->reads.starved;
     if (starved_reads_none(starved) || node->reads.resumed.size > 0 ||
-        (client_memory_reply_room(&node->clients) < next_room(starved->failed_room) &&
+        (memory_reply_room(&node->memory) < next_room(starved->failed_room) &&
          io_now_us(node->io) < starved->retry_us)) {
         return;
     }

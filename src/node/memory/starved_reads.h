@@ -1,5 +1,5 @@
 /*
- * Reads whose reply does not fit into the clients' memory budget (client_memory.h). A read has no
+ * Reads whose reply does not fit into the clients' memory budget (memory/account.h). A read has no
  * effect, so it can run with a limit on its reply, and run again when there is more room:
  *
  *     execute ──too large──► wait ──more room──► execute ──► reply

@@ -400,7 +400,7 @@ static bool read_key(struct stream_waits *waits, struct stream_wait *wait, size_
         CHECK(command_decode(buf_slice(&one), &command) == 0);
     }
     struct kvapp_node *node = wait->request.caller->node;
-    const size_t room = least(client_memory_reply_room(&node->clients), LOCAL_REPLY_SIZE_MAX);
+    const size_t room = least(memory_reply_room(&node->memory), LOCAL_REPLY_SIZE_MAX);
     char sentence[160];
     if (wait->request.takes_stream && room >= REPLY_ROOM_MIN) {
         waits->machine->loans.first_number = waits->machine->loans.next_number;
@@ -477,7 +477,7 @@ static void pause_if_behind(struct stream_waits *waits)
 /* Under memory pressure, only handles the clients that have left or are refused. */
 static void end_abandoned(struct stream_waits *waits)
 {
-    const bool is_pressed = waits->caller.node->clients.pressure != PRESSURE_NONE;
+    const bool is_pressed = waits->caller.node->memory.pressure != PRESSURE_NONE;
     for (struct list *at = waits->ready.next; is_pressed && at != &waits->ready;) {
         struct stream_wait *wait = CONTAINER_OF(at, struct stream_wait, ready);
         at = at->next;
@@ -519,7 +519,7 @@ void stream_waits_step(struct stream_waits *waits)
     end_abandoned(waits);
     /* Each client gets its own copy of new entries, so they wait while memory is short. */
     while (!list_empty(&waits->ready) &&
-           client_memory_pressure(&waits->caller.node->clients) == PRESSURE_NONE &&
+           memory_pressure(&waits->caller.node->memory) == PRESSURE_NONE &&
            fits_turn(waits, CONTAINER_OF(waits->ready.next, struct stream_wait, ready))) {
         read_again(waits, CONTAINER_OF(list_pop(&waits->ready), struct stream_wait, ready));
     }

@@ -25,7 +25,6 @@ import etcd  # pylint: disable=wrong-import-position
 CONTAINER_MIB = 128
 MB = 1000 * 1000
 PAGE = b"p" * 100000
-SHORTAGE_S = 9  # a little less than the server waits before it disconnects active clients
 GONE = (resp.Closed, resp.NoAnswer, OSError)
 
 
@@ -64,15 +63,10 @@ class Cache:
     def together(self, count: int, work: Callable[[resp.Connection], Any]) -> list[Any]:
         """Runs so many clients concurrently. The result of a disconnected one is None."""
         def guarded(redis: resp.Connection) -> Any:
-            while True:
-                try:
-                    return work(redis)
-                except GONE:
-                    # On a slow machine the shortage lasts so long that active clients must go, too.
-                    if not SHORTAGE_S < time.monotonic() - started < 4 * SHORTAGE_S:
-                        return None
-                    redis = self.connect()
-        started = time.monotonic()
+            try:
+                return work(redis)
+            except GONE:
+                return None
         clients = [self.connect() for _ in range(count)]
         with concurrent.futures.ThreadPoolExecutor(count) as pool:
             return list(pool.map(guarded, clients))
@@ -460,6 +454,20 @@ def stalled_clients_are_named_and_disconnected(env: Environment) -> None:
         expect(cache.info("mem_clients_normal") > MB, "INFO shows the clients")
         cache.open.close()
         expect(cache.ask("MGET", *keys) == [PAGE] * 30, "the next reader gets its reply")
+
+
+@case(timeout=60)
+def the_kernel_keeps_little_for_stalled_clients(env: Environment) -> None:
+    """cgroup v2 charges socket buffers to the container."""
+    with full_cache(env, 1, False) as cache:
+        key = cache.store(1)[0]
+        cache.flood(10, resp.encode("GET", key) * 100, 1)
+        port = ":%04X" % int(cache.server.client_address.rpartition(":")[2])
+        with open("/proc/net/tcp", encoding="ascii") as table:
+            queued = sum(int(row[4].partition(":")[0], 16)
+                         for row in map(str.split, table) if row[1].endswith(port))
+        expect(0 < queued < 2 * MB, "the bytes in the send queues", queued)
+        expect(cache.ask("MGET", *[key] * 100) == [PAGE] * 100, "a client that reads gets all")
 
 
 @case(timeout=60)

@@ -1,7 +1,6 @@
 /* How large the state may become: the limit that a server finds on its machine, and the member
  * whose limit counts. */
-#include "node/memory/client_memory.h"
-#include "node/memory/memory_limit.h"
+#include "node/memory/account.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -13,45 +12,45 @@ enum { MIB = 1024 * 1024, SECOND_US = 1000 * 1000 };
 
 /* A server on a machine with 1000 MiB of memory and no other programs. */
 struct machine {
-    struct memory_limit limit;
+    struct memory_account account;
+    uint64_t now_us;
+    unsigned trims;
     uint64_t used;
     uint64_t unused; /* the part of `used` that the C library could return to the system */
     uint64_t memory_max;
 };
 
-/* The machine on which malloc_trim returns memory. */
-static struct machine *trimmed;
-
-/* Replaces the function of the C library. */
-int malloc_trim(size_t pad);
-int malloc_trim(size_t pad)
-{
-    (void)pad;
-    trimmed->used -= trimmed->unused;
-    trimmed->unused = 0;
-    return 1;
-}
-
-/* Returns by how many MiB a state of `state` MiB may still grow; below 0: it is too large. */
+/* Takes a reading, and returns by how many MiB a state of `state` MiB may still grow; below 0: it
+ * is too large. Trimming takes 10 ms, and shows in the next reading, a second later. */
 static int64_t room(struct machine *machine, uint64_t state)
 {
-    const struct io_memory memory = {
+    struct memory_account *account = &machine->account;
+    account->system = (struct io_memory){
         .used = machine->used * MIB,
         .limit_count = 1,
         .limits = {{.size = (uint64_t)1000 * MIB, .available = (1000 - machine->used) * MIB}},
     };
-    struct peer_memory word;
-    trimmed = machine;
-    assert_true(memory_limit_judge(&machine->limit, &memory, machine->memory_max * MIB, state * MIB,
-                                   &word));
-    return ((int64_t)word.state_max - (int64_t)(state * MIB)) / MIB;
+    account->max = machine->memory_max * MIB;
+    account->trees = state * MIB;
+    machine->now_us += SECOND_US;
+    memory_judge_pressure(account);
+    memory_judge_capacity(account, &account->system, state * MIB);
+    if (memory_should_trim(account, machine->now_us)) {
+        account->trimmed_us = machine->now_us;
+        account->trim_took_us = SECOND_US / 100;
+        account->unused_min = UINT64_MAX;
+        machine->used -= machine->unused;
+        machine->unused = 0;
+        machine->trims++;
+    }
+    return ((int64_t)account->own.state_max - (int64_t)(state * MIB)) / MIB;
 }
 
 static void a_tenth_of_the_machine_stays_free(void **context)
 {
     (void)context;
     struct machine machine = {.used = 300};
-    memory_limit_init(&machine.limit);
+    memory_init(&machine.account, NULL);
     assert_int_equal(room(&machine, 250), 600);
     machine.used = 900;
     assert_int_equal(room(&machine, 850), 0);
@@ -63,7 +62,7 @@ static void deleted_keys_make_room_even_if_the_process_keeps_their_memory(void *
 {
     (void)context;
     struct machine machine = {.used = 900};
-    memory_limit_init(&machine.limit);
+    memory_init(&machine.account, NULL);
     assert_int_equal(room(&machine, 850), 0);
     assert_int_equal(room(&machine, 450), 400);
     /* The C library has returned half of the freed memory to the system. */
@@ -78,22 +77,22 @@ static void memory_is_read_again_when_the_state_has_changed_much(void **context)
 {
     (void)context;
     struct machine machine = {.used = 300};
-    memory_limit_init(&machine.limit);
-    assert_true(memory_limit_is_due(&machine.limit, SECOND_US, 0));
+    memory_init(&machine.account, NULL);
+    assert_true(memory_report_is_due(&machine.account, SECOND_US, 0));
     assert_int_equal(room(&machine, 250), 600);
-    machine.limit.read_us = SECOND_US;
-    assert_true(memory_limit_is_due(&machine.limit, SECOND_US, (uint64_t)250 * MIB));
+    machine.account.report_us = SECOND_US;
+    assert_true(memory_report_is_due(&machine.account, SECOND_US, (uint64_t)250 * MIB));
     /* Otherwise the state could fill or empty the memory between two readings. */
-    assert_false(memory_limit_is_due(&machine.limit, 0, (uint64_t)255 * MIB));
-    assert_true(memory_limit_is_due(&machine.limit, 0, (uint64_t)275 * MIB));
-    assert_true(memory_limit_is_due(&machine.limit, 0, (uint64_t)225 * MIB));
+    assert_false(memory_report_is_due(&machine.account, 0, (uint64_t)255 * MIB));
+    assert_true(memory_report_is_due(&machine.account, 0, (uint64_t)275 * MIB));
+    assert_true(memory_report_is_due(&machine.account, 0, (uint64_t)225 * MIB));
 }
 
 static void unused_memory_is_returned_at_once_after_deletes(void **context)
 {
     (void)context;
     struct machine machine = {.used = 990, .unused = 10};
-    memory_limit_init(&machine.limit);
+    memory_init(&machine.account, NULL);
     /* The process returns what it does not use. That is too little even for small steps. */
     assert_int_equal(room(&machine, 750), -90);
     assert_int_equal(room(&machine, 750), -80);
@@ -102,11 +101,26 @@ static void unused_memory_is_returned_at_once_after_deletes(void **context)
     assert_int_equal(room(&machine, 450), 220);
 }
 
+static void the_heap_is_rarely_trimmed_in_vain(void **context)
+{
+    (void)context;
+    struct machine machine = {.used = 300};
+    memory_init(&machine.account, NULL);
+    assert_int_equal(room(&machine, 250), 600);
+    assert_int_equal(room(&machine, 50), 800);
+    assert_int_equal(machine.trims, 0);
+    machine.used = 900;
+    for (int i = 0; i < 20; i++) {
+        assert_int_equal(room(&machine, 800), 0);
+    }
+    assert_in_range(machine.trims, 1, 3);
+}
+
 static void a_state_grows_in_steps_while_the_system_has_little(void **context)
 {
     (void)context;
     struct machine machine = {.used = 940};
-    memory_limit_init(&machine.limit);
+    memory_init(&machine.account, NULL);
     assert_int_equal(room(&machine, 850), -40);
     /* 60 MiB are left, and 25 of them are never used, even after deletes. */
     assert_int_equal(room(&machine, 450), 35);
@@ -118,7 +132,7 @@ static void a_small_state_may_grow_while_other_programs_use_nearly_all_memory(vo
 {
     (void)context;
     struct machine machine = {.used = 950};
-    memory_limit_init(&machine.limit);
+    memory_init(&machine.account, NULL);
     assert_int_equal(room(&machine, 1), 4);
     assert_int_equal(room(&machine, 5), 0);
     machine.used = 1000;
@@ -129,7 +143,7 @@ static void memory_max_is_used_completely(void **context)
 {
     (void)context;
     struct machine machine = {.used = 300, .memory_max = 400};
-    memory_limit_init(&machine.limit);
+    memory_init(&machine.account, NULL);
     assert_int_equal(room(&machine, 250), 100);
     machine.used = 420;
     assert_int_equal(room(&machine, 370), -20);
@@ -147,13 +161,13 @@ static int64_t room_among_others(enum io_memory_kind shared, uint64_t available,
         .limits = {{.kind = shared, .size = 64000 * mib, .available = available * mib},
                    {.kind = IO_MEMORY_GROUP, .size = 1000 * mib, .available = 800 * mib}},
     };
-    struct memory_limit limit = {0};
-    struct peer_memory word;
-    memory_limit_init(&limit);
-    assert_true(memory_limit_judge(&limit, &memory, by_option ? 1000 * mib : 0, 200 * mib, &word));
-    assert_false(limit.is_exhausted);
-    assert_true(memory_limit_share(&limit, UINT64_MAX) < 100 * mib); /* Buffers fit the reserve. */
-    return (int64_t)(word.state_max / mib) - 200;
+    struct memory_account account = {0};
+    memory_init(&account, NULL);
+    account.max = by_option ? 1000 * mib : 0;
+    memory_judge_capacity(&account, &memory, 200 * mib);
+    assert_false(account.is_exhausted);
+    assert_true(memory_share(&account, UINT64_MAX) < 100 * mib); /* Buffers fit the reserve. */
+    return (int64_t)(account.own.state_max / mib) - 200;
 }
 
 static void a_small_server_needs_little_of_a_large_machine_that_others_fill(void **context)
@@ -174,39 +188,39 @@ static void a_small_server_stops_before_a_large_machine_has_nothing_left(void **
 static void without_known_limits_there_is_no_limit(void **context)
 {
     (void)context;
-    struct memory_limit limit = {0};
+    struct memory_account account = {0};
     const struct io_memory memory = {.used = 5 * MIB};
-    struct peer_memory word;
-    memory_limit_init(&limit);
-    assert_false(memory_limit_judge(&limit, &memory, 0, MIB, &word));
-    assert_int_equal(memory_limit_share(&limit, MIB), MIB);
+    memory_init(&account, NULL);
+    memory_judge_capacity(&account, &memory, MIB);
+    assert_int_equal(account.own.state_max, UINT64_MAX);
+    assert_int_equal(memory_share(&account, MIB), MIB);
 }
 
-static void say(struct memory_limit *limit, uint64_t now_us, uint64_t id, uint64_t state_max)
+static void say(struct memory_account *account, uint64_t now_us, uint64_t id, uint64_t state_max)
 {
     const struct peer_memory word = {.size = MIB, .state_max = state_max};
-    memory_limit_hear(limit, now_us, id, &word);
+    memory_reports_hear(&account->members, now_us, id, &word);
 }
 
 static void the_member_with_the_least_memory_decides(void **context)
 {
     (void)context;
-    struct memory_limit limit = {0};
+    struct memory_account account = {0};
     const struct raft_membership members = {.count = 3,
                                             .members = {{.id = 1}, {.id = 2}, {.id = 3}}};
-    memory_limit_init(&limit);
-    say(&limit, SECOND_US, 1, 700);
-    say(&limit, SECOND_US, 2, 300);
-    say(&limit, SECOND_US, 3, 500);
-    say(&limit, SECOND_US, 4, 100); /* It was removed. */
-    memory_limit_compare(&limit, 2 * SECOND_US, &members);
-    assert_int_equal(limit.nearest.id, 2);
-    assert_int_equal(limit.nearest.memory.state_max, 300);
+    memory_init(&account, NULL);
+    say(&account, SECOND_US, 1, 700);
+    say(&account, SECOND_US, 2, 300);
+    say(&account, SECOND_US, 3, 500);
+    say(&account, SECOND_US, 4, 100); /* It was removed. */
+    memory_reports_compare(&account.members, 2 * SECOND_US, &members);
+    assert_int_equal(account.members.nearest.id, 2);
+    assert_int_equal(account.members.nearest.memory.state_max, 300);
     /* Server 2 is gone, and puts do not wait for it for ever. */
-    say(&limit, 12 * SECOND_US, 1, 700);
-    say(&limit, 12 * SECOND_US, 3, 500);
-    memory_limit_compare(&limit, 12 * SECOND_US, &members);
-    assert_int_equal(limit.nearest.id, 3);
+    say(&account, 12 * SECOND_US, 1, 700);
+    say(&account, 12 * SECOND_US, 3, 500);
+    memory_reports_compare(&account.members, 12 * SECOND_US, &members);
+    assert_int_equal(account.members.nearest.id, 3);
 }
 
 /* Returns the pressure in a container of `size` MiB whose clients hold `buffers` MiB. */
@@ -216,8 +230,8 @@ static enum memory_pressure pressure(uint64_t size, uint64_t available, uint64_t
         .limit_count = 1,
         .limits = {{.kind = IO_MEMORY_GROUP, .size = size * MIB, .available = available * MIB}},
     };
-    struct client_memory memory = {0};
-    client_memory_judge(&memory, &system, (struct client_totals){.buffers = buffers * MIB});
+    struct memory_account memory = {.system = system, .clients.buffers = buffers * MIB};
+    memory_judge_pressure(&memory);
     return memory.pressure;
 }
 
@@ -232,7 +246,7 @@ static void clients_are_slowed_down_before_they_are_disconnected(void **context)
 static void clients_cannot_make_a_cache_evict_all_its_keys(void **context)
 {
     (void)context;
-    const uint64_t reserve = memory_limit_reserve((uint64_t)1000 * MIB) / MIB;
+    const uint64_t reserve = memory_reserve_of((uint64_t)1000 * MIB) / MIB;
     assert_int_not_equal(pressure(1000, reserve, 2 * reserve), PRESSURE_NONE);
 }
 
@@ -250,6 +264,7 @@ int main(void)
         cmocka_unit_test(deleted_keys_make_room_even_if_the_process_keeps_their_memory),
         cmocka_unit_test(memory_is_read_again_when_the_state_has_changed_much),
         cmocka_unit_test(unused_memory_is_returned_at_once_after_deletes),
+        cmocka_unit_test(the_heap_is_rarely_trimmed_in_vain),
         cmocka_unit_test(a_state_grows_in_steps_while_the_system_has_little),
         cmocka_unit_test(a_small_state_may_grow_while_other_programs_use_nearly_all_memory),
         cmocka_unit_test(memory_max_is_used_completely),

@@ -44,8 +44,8 @@ uint64_t etcd_database_size(const struct front *front)
 
 uint64_t etcd_database_quota(const struct front *front)
 {
-    const uint64_t most = front->limit->nearest.memory.state_max;
-    return front->limit->nearest.id == 0 || most > INT64_MAX ? 0 : most;
+    const uint64_t most = front->memory->members.nearest.memory.state_max;
+    return front->memory->members.nearest.id == 0 || most > INT64_MAX ? 0 : most;
 }
 
 static void send_status(struct etcd_call *call, const struct reply *reply)

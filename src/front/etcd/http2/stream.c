@@ -51,7 +51,7 @@ static size_t hand_over(struct http2_stream *stream, struct slice bytes)
 
 static uint64_t kept_max(const struct front *front)
 {
-    const uint64_t most = (KEPT_MAX / KEPT) * memory_limit_share(front->limit, KEPT);
+    const uint64_t most = (KEPT_MAX / KEPT) * memory_share(front->memory, KEPT);
     const uint64_t least = KEPT + 2 * call_message_size_max(front); /* Any one message fits. */
     return most > least ? most : least;
 }
@@ -101,7 +101,7 @@ static void acknowledge_parts(struct http2_streams *streams)
         struct http2_stream *stream = CONTAINER_OF(at, struct http2_stream, receiving);
         if (!stream->waits_for_room) {
             acknowledge(stream);
-            if (streams->kept > memory_limit_share(streams->connection->front->limit, KEPT)) {
+            if (streams->kept > memory_share(streams->connection->front->memory, KEPT)) {
                 return;
             }
         }
@@ -181,7 +181,7 @@ bool http2_stream_has_room(const struct http2_stream *stream)
 {
     const struct http2_streams *streams = stream->streams;
     const struct front *front = streams->connection->front;
-    if (front->etcd->unsent >= memory_limit_share(front->limit, ALL_UNSENT)) {
+    if (front->etcd->unsent >= memory_share(front->memory, ALL_UNSENT)) {
         return unsent(stream) == 0 && streams->unsent < CONNECTION_UNSENT;
     }
     if (streams->unsent >= CONNECTION_UNSENT) {

@@ -6,6 +6,7 @@
 #include "etcd/keyspace.h"
 #include "front/etcd/etcd_front.h"
 #include "front/front.h"
+#include "node/memory/refusal.h"
 
 #include <inttypes.h>
 
@@ -140,8 +141,8 @@ static void compact_old_history(struct front *front, const struct map *map)
 
     const uint64_t now_ms = view_time_ms(front->node);
     const uint64_t bytes = etcd_sizes(map).history_bytes;
-    const uint64_t bytes_max =
-        front->limit->nearest.memory.state_max / 100 * front->options->etcd_history_percent;
+    const uint64_t bytes_max = front->memory->members.nearest.memory.state_max / 100 *
+                               front->options->etcd_history_percent;
     if (bytes < bytes_max || now_ms < kept_ms) {
         return;
     }
@@ -160,13 +161,13 @@ static void compact_old_history(struct front *front, const struct map *map)
 static bool is_overdrawn(struct front *front, const struct map *map)
 {
     struct etcd_duties *duties = &front->etcd->duties;
-    const uint64_t left = least(memory_limit_left(front->limit), INT64_MAX);
+    const uint64_t left = least(memory_growth_left(front->memory), INT64_MAX);
     const uint64_t bytes = etcd_sizes(map).changes_bytes;
     /* `left` does not show what ending leases has cost until the next reading. */
     const bool may_rise = left > 0 && etcd_leases_first_end_ms(map) > view_time_ms(front->node);
     duties->bytes_max = may_rise ? bytes + left : least(duties->bytes_max, bytes + left);
     const uint64_t excess = minus(bytes, duties->bytes_max);
-    return excess > 0 && excess > memory_limit_system_left(front->limit) / OVERDRAWN_PARTS;
+    return excess > 0 && excess > memory_system_left(front->memory) / OVERDRAWN_PARTS;
 }
 
 /* Frees the oldest history, however recent. Returns false if there is none. */

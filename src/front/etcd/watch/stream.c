@@ -223,7 +223,7 @@ static const char *refusal(const struct watch_stream *stream, struct slice reque
         return "mvcc: duplicate watch ID provided on the WatchStream";
     }
     if (stream->watches->bytes + watch_size(key, end) >
-        memory_limit_share(front->limit, WATCHES_BYTES_MAX)) {
+        memory_share(front->memory, WATCHES_BYTES_MAX)) {
         return "this server has no memory for more watches";
     }
     return NULL;

@@ -156,7 +156,7 @@ static bool has_room(const struct client_connection *connection, const struct op
     for (size_t i = 0; i < options->prefix_count; i++) {
         size += options->prefixes[i].size;
     }
-    const uint64_t most = 4 * memory_limit_share(connection->front->limit, TEXTS_SIZE_MAX / 4);
+    const uint64_t most = 4 * memory_share(connection->front->memory, TEXTS_SIZE_MAX / 4);
     if (size > most) {
         resp_error(writer, "ERR the prefixes of all clients may have %d MiB",
                    (int)(most / 1024 / 1024));

@@ -111,13 +111,13 @@ void large_replies_drop(struct front *front, struct buf *gaps, size_t kept_size)
  * Which loan causes that is not known, so all get an equal part. */
 size_t large_replies_memory(const struct client_connection *connection)
 {
-    const struct memory_limit *limit = connection->front->limit;
+    const struct memory_account *memory = connection->front->memory;
     const struct redis_connection *redis = redis_of(connection);
     if (redis->large_reply == NULL && redis->reply_stream == NULL) {
         return 0;
     }
     return reply_stream_memory(redis->reply_stream) +
-           (limit->beside_state - limit->held) / connection->front->redis->frozen_reply_count;
+           (memory->beside_state - memory->held) / connection->front->redis->frozen_reply_count;
 }
 
 static void forget(struct client_connection *connection)

@@ -66,7 +66,7 @@ static void put_request(const struct front *front, uint8_t database, const char 
                         const struct resp_request *request, struct buf *out)
 {
     /* Quoting makes a byte up to four. */
-    const size_t size_max = memory_limit_share(front->limit, 4 * RESP_REQUEST_SIZE_MAX) / 4;
+    const size_t size_max = memory_share(front->memory, 4 * RESP_REQUEST_SIZE_MAX) / 4;
     const struct request_secrets secrets =
         request_secrets_of(request, stored_script_is_secret(front, request));
     buf_print(out, "[%u %s]", database, client);
@@ -178,7 +178,7 @@ static void script_called(struct front *front, uint8_t database, const struct re
 {
     struct buf line = {0};
     struct buf *lines = &monitors_of(front)->of_calls;
-    if (is_watched(front) && lines->size < memory_limit_share(front->limit, CALLS_SIZE_MAX)) {
+    if (is_watched(front) && lines->size < memory_share(front->memory, CALLS_SIZE_MAX)) {
         put_request(front, database, "lua", request, &line);
         buf_put_sized(lines, buf_slice(&line));
         buf_done(&line);

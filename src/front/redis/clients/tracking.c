@@ -328,7 +328,7 @@ static void limit_table(struct front *front)
     struct tracking *tracking = tracking_of(front);
     const uint64_t keys_max =
         front->options->tracking_keys == 0 ? UINT64_MAX : front->options->tracking_keys;
-    const uint64_t size_max = memory_limit_share(front->limit, TABLE_SIZE_MAX);
+    const uint64_t size_max = memory_share(front->memory, TABLE_SIZE_MAX);
     while (tracking->keys.table.count > keys_max || tracking->keys.size > size_max) {
         if (tracking->work > EVICTION_WORK_MAX) {
             node_wake(front->node);

@@ -60,16 +60,16 @@ static bool runs_script(const struct client_connection *connection, struct slice
 static bool has_room(struct client_connection *connection)
 {
     const struct redis_connection *redis = redis_of(connection);
-    const struct memory_limit *limit = connection->front->limit;
+    const struct memory_account *memory = connection->front->memory;
     const bool wants_more =
-        redis->is_script_large && (memory_limit_can_evict(limit) || limit->held > 0);
+        redis->is_script_large && (memory_can_evict(memory) || memory->held > 0);
     const uint64_t size = request_size(redis);
     const uint64_t needed = size * REQUEST_COPIES;
     const uint64_t wanted =
-        least(size * SCRIPT_COPIES, limit->available_if_empty / 100 * SCRIPT_PERCENT_MAX);
-    const uint64_t all = wants_more && wanted > needed ? wanted : needed;
+        least(size * SCRIPT_COPIES, memory->available_if_empty / 100 * SCRIPT_PERCENT_MAX);
+    const uint64_t all = wants_more ? larger(wanted, needed) : needed;
     const size_t held = redis->received.size + transaction_memory(&redis->transaction);
-    return client_memory_make_room(connection->front->memory, minus(all, held));
+    return memory_demand(connection->front->memory, minus(all, held));
 }
 
 /* The limits fall if the policy spares most keys, and then the request is refused immediately. */
@@ -82,7 +82,7 @@ static bool is_over(struct client_connection *connection)
 static void end_wait(struct client_connection *connection)
 {
     redis_of(connection)->lacks_room = !has_room(connection);
-    client_memory_end_wait(connection->front->memory);
+    memory_end_wait(connection->front->memory);
     redis_mark_ready(connection);
     node_wake(connection->front->node);
 }
@@ -109,8 +109,8 @@ bool large_room_waits(struct client_connection *connection, struct slice request
 
 void large_room_set_limits(const struct front *front, struct resp_decoder *decoder)
 {
-    const uint64_t available = front->memory->available + front->limit->freeable;
-    decoder->size_max = client_memory_request_limit(front->node);
+    const uint64_t available = front->memory->free + front->memory->freeable;
+    decoder->size_max = memory_request_limit(front->node);
     decoder->count_max = available / ARGUMENT_COST + ARGUMENTS_MIN;
 }
 

@@ -100,9 +100,13 @@ void reply_stream_start(struct reply_stream *stream, bool is_silent)
 
 size_t reply_stream_memory(const struct reply_stream *stream)
 {
-    return stream == NULL ? 0
-                          : stream->requests.capacity + stream->out.capacity +
-                                continuation_memory(stream->continuation);
+    if (stream == NULL) {
+        return 0;
+    }
+    /* Many streams may start in one turn, before any of them has filled its send buffers. */
+    const size_t expected = stream->fiber == NULL ? 2 * UNSENT_SIZE_MAX : 0;
+    return expected + stream->requests.capacity + stream->out.capacity +
+           continuation_memory(stream->continuation);
 }
 
 /* ---- on the fiber ---- */
@@ -210,7 +214,7 @@ static void run(struct front *front, struct reply_stream *stream, int64_t *budge
     }
     if (stream->connection != NULL && !stream->is_computing) {
         continuation_limit_scratch(stream->continuation,
-                                   (REPLY_COPIES - 1) * client_memory_reply_room(front->memory));
+                                   (REPLY_COPIES - 1) * memory_reply_room(front->memory));
     }
     stream->pauser.budget = *budget;
     stream->is_computing = false;
@@ -235,7 +239,11 @@ static bool can_run(struct reply_stream *stream)
     if (connection != NULL && (connection->stream == NULL || connection->closing)) {
         cancel(connection);
     }
-    return stream->connection == NULL || send_buffer_size_ahead(&connection->out) < UNSENT_SIZE_MAX;
+    if (stream->connection == NULL) {
+        return true;
+    }
+    const bool is_tight = memory_is_tight(connection->front->memory);
+    return send_buffer_size_ahead(&connection->out) < UNSENT_SIZE_MAX / (is_tight ? 4 : 1);
 }
 
 /*

@@ -33,10 +33,9 @@ struct redis_uploads *upload_begin(struct client_connection *connection, size_t 
 size_t upload_part_size(const struct client_connection *connection)
 {
     const size_t chosen = redis_of(connection)->part_size;
-    return chosen != 0
-               ? chosen
-               : memory_limit_share(connection->front->limit, PARTS_PER_SHARE * VALUE_SIZE_MAX) /
-                     PARTS_PER_SHARE;
+    return chosen != 0 ? chosen
+                       : memory_share(connection->front->memory, PARTS_PER_SHARE * VALUE_SIZE_MAX) /
+                             PARTS_PER_SHARE;
 }
 
 static void send_part(struct client_connection *connection);

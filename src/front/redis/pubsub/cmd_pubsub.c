@@ -118,7 +118,7 @@ static bool has_memory(const struct front *front, const struct slice *names, siz
     for (size_t i = 0; i < count; i++) {
         size += names[i].size;
     }
-    return size / SHARES <= memory_limit_share(front->limit, UINT64_MAX);
+    return size / SHARES <= memory_share(front->memory, UINT64_MAX);
 }
 
 static void subscribe(struct client_connection *connection, enum channel_kind kind,

@@ -18,7 +18,7 @@
 enum {
     BEHIND_SIZE = 1024 * 1024, /* Clients with more unread bytes than this are looked at, */
     CHECK_MS = 100,            /* so often. */
-    SHARES = 8, /* All of them together may use so many shares of the memory (memory_limit.h). */
+    SHARES = 8, /* All of them together may use so many shares of the memory (memory/account.h). */
     COPIED_MAX = 1024,            /* Larger messages are stored once for all subscribers. */
     TEXT_CAPACITY = 16 * 1024,    /* bytes that buffers keep when they are empty */
     LARGE_SIZE = 2 * 1024 * 1024, /* A message above this, or above an output limit, is large. */
@@ -229,7 +229,7 @@ static size_t own_size(const struct pubsub_client *client)
 static size_t fair_share(const struct front *front)
 {
     const struct pubsub *pubsub = pubsub_of(front);
-    const uint64_t most = memory_limit_share(front->limit, UNREAD_ALL_MAX / SHARES) * SHARES;
+    const uint64_t most = memory_share(front->memory, UNREAD_ALL_MAX / SHARES) * SHARES;
     uint64_t size = 0;
     for (const struct list *at = pubsub->behind.next; at != &pubsub->behind; at = at->next) {
         size += own_size(CONTAINER_OF(at, struct pubsub_client, behind));
@@ -339,8 +339,8 @@ static bool overflows(struct pubsub_client *client, size_t size)
 {
     struct front *front = client->redis->connection->front;
     if (size <= COPIED_MAX ||
-        (client_memory_pressure(front->memory) != PRESSURE_CRITICAL &&
-         (size <= LARGE_SIZE || size <= client_memory_request_room(front->memory)))) {
+        (memory_pressure(front->memory) != PRESSURE_CRITICAL &&
+         (size <= LARGE_SIZE || size <= memory_request_room(front->memory)))) {
         return false;
     }
     note_unsent(pubsub_of(front), client);

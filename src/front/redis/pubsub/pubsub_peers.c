@@ -366,7 +366,7 @@ static bool add_part(struct front *front, struct pubsub_remote *remote,
         return false;
     }
     if (remote->parts.bytes.size > PUBLICATION_SIZE_MAX &&
-        client_memory_request_room(front->memory) < cost_of(part)) {
+        memory_request_room(front->memory) < cost_of(part)) {
         TRACE(front->trace, TRACE_WARN,
               "subscribers miss a large message from node %" PRIu64
               ", since this server has no memory for it: publish smaller messages, or add memory",

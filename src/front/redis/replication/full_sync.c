@@ -57,8 +57,7 @@ static bool discard_bytes(struct dump_file *file, struct slice bytes)
 static bool admits(struct dump_file *file, uint64_t weight)
 {
     const struct full_sync *copy = CONTAINER_OF(file, struct full_sync, file);
-    return !copy->is_stopped &&
-           weight <= client_memory_request_room(copy->front->memory) / VALUE_COPIES;
+    return !copy->is_stopped && weight <= memory_request_room(copy->front->memory) / VALUE_COPIES;
 }
 
 static bool write_with_size(struct full_sync *copy)

@@ -157,7 +157,7 @@ static const char *find_problem(struct replica *replica)
         return "it is too far behind. Raise the replica class of client-output-buffer-limit, or "
                "give this server more memory";
     }
-    if (client_memory_is_needed(front->node) &&
+    if (memory_is_needed(front->node) &&
         (replica->copy != NULL || unsent_size(replica) > backlog_size_max(front))) {
         return "memory is short, and its full sync or a large write for it takes memory";
     }
@@ -172,7 +172,7 @@ static const char *find_problem(struct replica *replica)
 
 static size_t room_of(const struct replica *replica)
 {
-    const uint64_t window = memory_limit_share(replica->connection->front->limit, WINDOW_SIZE);
+    const uint64_t window = memory_share(replica->connection->front->memory, WINDOW_SIZE);
     return minus(window, send_buffer_size(&replica->connection->out));
 }
 

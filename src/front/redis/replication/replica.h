@@ -78,11 +78,6 @@ struct replication {
     uint64_t dropped;
 };
 
-static inline uint64_t larger(uint64_t one, uint64_t other)
-{
-    return one > other ? one : other;
-}
-
 #define REPLICA_OF(at) CONTAINER_OF(at, struct replica, link)
 
 /* Returns the connection's struct, which is created if it has none. */

@@ -10,7 +10,7 @@
 enum {
     CHECKPOINT_MS = 1000,
     CHECKPOINT_WAIT_MS = 3 * CHECKPOINT_MS,
-    BACKLOG_SHARES = 4, /* of memory_limit_share */
+    BACKLOG_SHARES = 4, /* of memory_share */
     EFFECTS_COPIES = 4, /* in free memory: their growing buffer, and the values that are written */
     EFFECTS_SIZE_MAX = 1024 * 1024 * 1024,
     ADOPTED_SIZE_MIN = LIMIT(1024 * 1024, 4096),
@@ -27,7 +27,7 @@ static struct replication_stream *stream_at(const struct front *front)
 
 static uint64_t within_memory(const struct front *front, uint64_t size)
 {
-    const uint64_t share = memory_limit_share(front->limit, UINT64_MAX / BACKLOG_SHARES);
+    const uint64_t share = memory_share(front->memory, UINT64_MAX / BACKLOG_SHARES);
     return least(size, BACKLOG_SHARES * share);
 }
 
@@ -46,8 +46,7 @@ uint64_t backlog_size_max(const struct front *front)
  * checkpoint tells them the offset after a write that they have missed. */
 static size_t effects_limit(const struct front *front)
 {
-    const uint64_t room =
-        replication_count(front) > 0 ? client_memory_request_room(front->memory) : 0;
+    const uint64_t room = replication_count(front) > 0 ? memory_request_room(front->memory) : 0;
     return least(larger(backlog_size_max(front), room / EFFECTS_COPIES), EFFECTS_SIZE_MAX);
 }
 

@@ -1,0 +1,201 @@
+#include "node/memory/account.h"
+
+#include "base/memory.h"
+#include "node/node.h"
+
+enum {
+    KEPT_MAX = 32 * 1024 * 1024,
+    STEP_MIN = 512 * 1024,
+    PRESSED_INTERVAL_US = 2 * 1000,
+    SOCKETS_INTERVAL_US = 20 * 1000,
+    LARGE_HEAP = 1024 * 1024 * 1024, /* Trimming it may take longer than an election timeout. */
+};
+
+void memory_init(struct memory_account *memory, struct kvapp_node *node)
+{
+    *memory = (struct memory_account){
+        .node = node, .available_if_empty = UINT64_MAX, .used_idle = UINT64_MAX};
+    memory->members.nearest.memory.state_max = UINT64_MAX;
+    memory_judge_pressure(memory);
+    memory_judge_capacity(memory, &memory->system, 0);
+}
+
+void memory_step(struct kvapp_node *node)
+{
+    struct memory_account *memory = &node->memory;
+    const uint64_t now_us = io_now_us(node->io);
+    const uint64_t state = memory_measure_state(memory);
+    if (memory_report_is_due(memory, now_us, state) ||
+        memory->max != memory_configured_max(memory)) {
+        memory_read(memory);
+        memory_report(memory, state);
+    } else if (memory->allocated >= memory->step || now_us >= memory->read_us) {
+        memory_read(memory);
+    }
+    if (memory->is_cache) {
+        memory_reports_hear_held(&memory->members, now_us, node->config.id, memory->held);
+        memory_reports_find_room(&memory->members, now_us);
+    }
+    if (memory->refused_us != 0) {
+        memory_check_recovery(memory);
+    }
+}
+
+/* ---- readings ---- */
+
+static uint64_t critical_line(const struct memory_account *memory)
+{
+    return memory->kept / 4 * 3;
+}
+
+void memory_judge_pressure(struct memory_account *memory)
+{
+    const uint64_t buffers = memory->clients.buffers;
+    memory->limit = io_memory_smallest(&memory->system);
+    memory->free = least(io_memory_available(&memory->system), UINT64_MAX / 16);
+    memory->kept = least(memory_reserve_of(memory->limit) / 2, KEPT_MAX);
+    /* Buffers grow by doubling, and the kernel does not see their untouched pages. */
+    const int64_t spare = (int64_t)memory->free - (int64_t)(memory->kept + buffers / 2);
+    const int64_t guaranteed = CLIENT_MEMORY_MIN - (int64_t)buffers;
+    memory->spare = spare > guaranteed ? spare : guaranteed;
+    if (memory->spare >= 0) {
+        memory->pressure = PRESSURE_NONE;
+    } else if (memory->free < critical_line(memory) || (uint64_t)-memory->spare > memory->kept) {
+        memory->pressure = PRESSURE_CRITICAL;
+    } else {
+        memory->pressure = PRESSURE_SHORT;
+    }
+    memory->allocated = 0;
+    memory->step = memory->spare / 2 > STEP_MIN ? (uint64_t)memory->spare / 2 : STEP_MIN;
+}
+
+/* Returns the most that trimming the heap can gain. New keys can use the holes that deleted ones
+ * have left, so those only count if whole pages are needed. */
+static uint64_t unused(const struct memory_account *memory)
+{
+    const uint64_t used = memory->system.used;
+    const uint64_t holes = memory_reusable(memory, used, memory->trees);
+    const bool needs_pages = memory->demand != 0 ||
+                             memory->free < memory_reserve_of(memory->limit) ||
+                             (memory->is_cache && holes > memory->free / 4) ||
+                             (memory->max != 0 && used > memory->max + memory->share);
+    return minus(used, memory->trees + (needs_pages ? 0 : holes));
+}
+
+bool memory_should_trim(struct memory_account *memory, uint64_t now_us)
+{
+    const uint64_t used = memory->system.used;
+    const uint64_t gain = unused(memory);
+    const uint64_t room = least(minus(memory->own.state_max, memory->state), memory->free);
+    const bool is_large = used > LARGE_HEAP;
+    const bool is_urgent = !is_large && (memory->pressure != PRESSURE_NONE || memory->demand != 0 ||
+                                         memory->free < memory->kept + memory->kept / 2);
+    /* A cache far above its limit is about to free much more. */
+    const bool is_shrinking =
+        memory->makes_room && minus(memory->state, memory->own.state_max) > 2 * memory->share;
+    memory->unused_min = least(memory->unused_min, gain);
+    if (used < MEMORY_OVERHEAD / 2 || (!is_urgent && gain < room / 2) ||
+        (is_large && memory->demand == 0 && (gain < used / 5 || is_shrinking))) {
+        return false;
+    }
+    /* The pause is a multiple of the last trim's duration, which bounds the share of CPU time. */
+    const bool is_promising = is_urgent || gain - memory->unused_min >= used / 32;
+    const uint64_t factor = is_urgent && memory->free < memory->kept ? 1 : is_promising ? 10 : 1000;
+    return now_us >= memory->trimmed_us + factor * memory->trim_took_us;
+}
+
+static void ask_kernel(struct memory_account *memory)
+{
+    io_memory(memory->node->io, &memory->system);
+    memory_judge_pressure(memory);
+}
+
+static uint64_t interval_us(const struct memory_account *memory)
+{
+    if (memory_is_needed(memory->node) || memory->demand != 0 || memory->waits_for_snapshot ||
+        memory->clients.forwarded > 0) {
+        return PRESSED_INTERVAL_US;
+    }
+    return memory->clients.sockets_max > memory->step ? SOCKETS_INTERVAL_US : MEMORY_INTERVAL_US;
+}
+
+void memory_read(struct memory_account *memory)
+{
+    struct kvapp_node *node = memory->node;
+    const bool was_pressed = memory->pressure != PRESSURE_NONE;
+    memory->clients = node->shared.callbacks->measure_clients(node);
+    ask_kernel(memory);
+    const uint64_t now_us = io_clock_us(node->io);
+    if (memory->demand != 0 && now_us >= memory->large_until_us) {
+        memory_end_wait(memory);
+    }
+    if (memory_should_trim(memory, now_us)) {
+        const uint64_t used = memory->system.used;
+        memory_trim();
+        ask_kernel(memory);
+        memory->trimmed_us = io_clock_us(node->io);
+        memory->trim_took_us = memory->trimmed_us - now_us;
+        memory->unused_min = unused(memory);
+        if (minus(used, memory->system.used) >= memory->share) {
+            memory_refresh(memory);
+        }
+    }
+    memory->waits_for_snapshot =
+        memory->held > CLIENT_MEMORY_MIN && memory->free < memory->kept + memory->kept / 4;
+    memory->read_us = now_us + interval_us(memory);
+    const bool is_pressed = memory->pressure != PRESSURE_NONE;
+    if (is_pressed && !was_pressed) {
+        memory->pressed_us = now_us;
+        memory_refresh(memory); /* A cache starts to evict immediately. */
+    }
+    node->shared.more_work = node->shared.more_work || is_pressed != was_pressed;
+}
+
+bool memory_is_needed(const struct kvapp_node *node)
+{
+    return node->memory.pressure != PRESSURE_NONE || !starved_reads_none(&node->reads.starved);
+}
+
+uint64_t memory_configured_max(const struct memory_account *memory)
+{
+    const struct kvapp_node *node = memory->node;
+    const uint64_t of_cluster = (uint64_t)kv_setting(node->machine.kv, SETTING_MAXMEMORY)->number;
+    return of_cluster != 0 ? of_cluster : node->options.memory_max;
+}
+
+struct memory_usage memory_usage_now(const struct kvapp_node *node)
+{
+    const struct client_totals totals = node->shared.callbacks->measure_clients(node);
+    struct memory_usage usage = node->memory.usage;
+    memory_usage_measure(&usage, node->machine.kv);
+    usage.bytes[MEMORY_CLIENTS] = totals.buffers + totals.connections;
+    return usage;
+}
+
+/* ---- waiting for memory ---- */
+
+uint64_t memory_request_room(struct memory_account *memory)
+{
+    (void)memory_pressure(memory);
+    return minus(memory->free, critical_line(memory) + memory->allocated);
+}
+
+bool memory_demand(struct memory_account *memory, uint64_t needed)
+{
+    memory->large_until_us = io_now_us(memory->node->io) + MEMORY_INTERVAL_US;
+    if (!memory->is_cache || needed <= memory_request_room(memory)) {
+        return true;
+    }
+    if (needed + critical_line(memory) > memory->demand) {
+        memory->demand = needed + critical_line(memory);
+        memory_refresh(memory);
+        memory->node->shared.more_work = true;
+    }
+    return false;
+}
+
+void memory_end_wait(struct memory_account *memory)
+{
+    memory->demand = 0; /* Other requests that wait set it again. */
+    memory_refresh(memory);
+}

@@ -1,0 +1,218 @@
+/*
+ * A server's memory account. It reads the kernel's figures, and tells everything else how much it
+ * may take. README.md explains the whole design.
+ *
+ *     free memory   0 ─── critical ───┬─── short ───┬─── enough ───┬─── the data may grow ───►
+ *                                 3/4 kept         kept         reserve
+ *
+ * Sizes are in bytes, and UINT64_MAX means that there is no limit.
+ */
+#ifndef NODE_MEMORY_ACCOUNT_H
+#define NODE_MEMORY_ACCOUNT_H
+
+#include "base/amounts.h"
+#include "io/io.h"
+#include "node/memory/memory_usage.h"
+#include "node/memory/reports.h"
+
+struct kvapp_node;
+
+enum {
+    MEMORY_OVERHEAD = 32 * 1024 * 1024,  /* what a server needs beside its data and clients */
+    CLIENT_MEMORY_MIN = 2 * 1024 * 1024, /* Clients may always hold this much. */
+    MEMORY_INTERVAL_US = 1000 * 1000,    /* the longest time between two readings */
+    RESERVE_PARTS = 10,                  /* of the smallest limit */
+    /* A reply is in the state machine's page, in the reply to its batch, and in the send buffer. */
+    REPLY_COPIES = 3,
+    REQUEST_PARTS = 8,            /* of the free memory, for a request that is held as a whole */
+    REPLY_ROOM_MIN = 1280 * 1024, /* Without memory pressure, every single value fits. */
+    LARGE_REPLY_SIZE = 32 * 1024, /* see memory_note_large_reply */
+};
+
+enum memory_pressure {
+    PRESSURE_NONE,
+    PRESSURE_SHORT,    /* Only small requests and replies proceed. */
+    PRESSURE_CRITICAL, /* No client is read. */
+};
+
+struct client_totals {
+    uint64_t buffers;     /* requests and replies, also in the kernel */
+    uint64_t forwarded;   /* the part of them that other servers have yet to read */
+    uint64_t connections; /* the fixed cost of the connections */
+    uint64_t sockets_max; /* what the kernel may charge for them without the server noticing */
+};
+
+struct memory_account {
+    struct kvapp_node *node;
+    uint64_t allocated; /* by the main thread since the last reading; frees do not count */
+    uint64_t trees;     /* all trees of this server: tree/tree_memory.h */
+
+    /* The last reading: */
+    struct io_memory system;
+    struct client_totals clients;
+    uint64_t limit; /* the smallest limit of the system */
+    uint64_t free;  /* what the system's limits leave; safe to add to */
+    uint64_t kept;  /* the part of it that clients must leave */
+    int64_t spare;  /* what clients may still allocate; negative: they hold too much */
+    enum memory_pressure pressure;
+    uint64_t pressed_us; /* when the pressure began */
+    uint64_t step;       /* The next reading is due when `allocated` reaches this, */
+    uint64_t read_us;    /* or at this time. */
+
+    /* The last report (capacity.c): */
+    struct peer_memory own;      /* without regard to the disk */
+    struct memory_usage usage;   /* of the state */
+    uint64_t max;                /* memory_configured_max */
+    uint64_t cluster_max;        /* the setting `maxmemory` */
+    uint64_t share;              /* see memory_share */
+    uint64_t available;          /* what the nearest limit leaves, which may be `max` */
+    uint64_t available_if_empty; /* the same after giving back what is `freeable` */
+    uint64_t used_idle;          /* the least that the process has used beside its state */
+    uint64_t state;              /* the size of the state, */
+    uint64_t state_peak;         /* its largest size, */
+    uint64_t used_at_peak;       /* and what the process used then */
+    bool is_exhausted;           /* see memory_is_exhausted */
+    uint64_t exhausted_weight;   /* of the state when that began, or 0 */
+    uint64_t report_us;          /* when the next report is due */
+    struct memory_reports members;
+
+    /* Of a cache; otherwise 0: */
+    bool is_cache;
+    bool makes_room;       /* leader: Writes wait for evictions instead of being refused. */
+    uint64_t freeable;     /* evictable keys and buffers */
+    uint64_t beside_state; /* trees that only frozen roots keep alive */
+    uint64_t held;         /* the same, if a snapshot or a lazy free is going to release them */
+    uint64_t state_min;    /* the size of the state that `max` always allows */
+
+    /* Reactions to pressure: */
+    uint64_t demand;         /* the free memory for which a request or a reply waits */
+    uint64_t large_until_us; /* a second after the last large request; then `demand` lapses */
+    uint64_t trimmed_us;     /* when the heap was last trimmed, */
+    uint64_t trim_took_us;   /* how long that took, */
+    uint64_t unused_min;     /* and the least unused memory since then */
+    uint64_t large_reply_us; /* see memory_note_large_reply; 0: that was long ago */
+    bool waits_for_snapshot; /* see memory_delays_apply */
+    uint64_t refused_us;     /* leader: when it last refused a write; 0: writes are accepted */
+};
+
+/* ---- account.c: readings and pressure ---- */
+
+void memory_init(struct memory_account *memory, struct kvapp_node *node);
+
+/* Call it once a turn. */
+void memory_step(struct kvapp_node *node);
+
+/* Takes a reading now. */
+void memory_read(struct memory_account *memory);
+
+/* The two halves of a reading that use no other part of the node: computing the pressure from
+ * `system` and `clients`, and deciding whether to return the heap's free pages. */
+void memory_judge_pressure(struct memory_account *memory);
+bool memory_should_trim(struct memory_account *memory, uint64_t now_us);
+
+/* Makes the next turn take a reading and report it, because much memory was taken or freed. */
+static inline void memory_refresh(struct memory_account *memory)
+{
+    memory->report_us = 0;
+}
+
+static inline enum memory_pressure memory_pressure(struct memory_account *memory)
+{
+    if (__builtin_expect(memory->allocated >= memory->step, 0)) {
+        memory_read(memory);
+    }
+    return memory->pressure;
+}
+
+/* Whether memory is short, or a read waits for it. */
+bool memory_is_needed(const struct kvapp_node *node);
+
+/* Returns how much one request may allocate before memory is critical. */
+uint64_t memory_request_room(struct memory_account *memory);
+
+/* Returns true if a request may allocate `needed` more bytes, or if waiting would not help.
+ * Otherwise this cache evicts keys for it: ask again soon, and finally call memory_end_wait. */
+bool memory_demand(struct memory_account *memory, uint64_t needed);
+void memory_end_wait(struct memory_account *memory);
+
+/* Returns the `maxmemory` of the cluster, or else this server's --memory-max; 0: neither is set. */
+uint64_t memory_configured_max(const struct memory_account *memory);
+
+/* Returns what the server's memory is used for now. */
+struct memory_usage memory_usage_now(const struct kvapp_node *node);
+
+/* ---- capacity.c: what the data may take ---- */
+
+/* Returns the reserve of a server whose smallest limit of the system has this size. */
+uint64_t memory_reserve_of(uint64_t size);
+
+/* Returns the size of the state, in a cache with the trees beside it. Call it once a turn. */
+uint64_t memory_measure_state(struct memory_account *memory);
+
+/* Whether a second has passed since the last report, or the state has changed by a share. */
+bool memory_report_is_due(const struct memory_account *memory, uint64_t now_us, uint64_t state);
+
+/* Turns the last reading into this server's report. */
+void memory_report(struct memory_account *memory, uint64_t state);
+
+/* Call it after a member's report has changed. */
+void memory_compare_members(struct memory_account *memory);
+
+/* The part of memory_report that uses no other part of the node: sets `own` to the limit that
+ * leaves the state the least room. */
+void memory_judge_capacity(struct memory_account *memory, const struct io_memory *system,
+                           uint64_t state);
+
+/* Returns what the state has freed and the process, which uses `used`, still has for new keys. */
+uint64_t memory_reusable(const struct memory_account *memory, uint64_t used, uint64_t state);
+
+/* Whether the cluster is a cache, and has keys that its policy may evict. */
+bool memory_can_evict(const struct memory_account *memory);
+
+/* Whether a member has so little left that not even scripts with allow-oom may use it. */
+bool memory_is_exhausted(const struct memory_account *memory);
+
+/* ---- allowances.c: what clients may take ---- */
+
+/* Returns how much the buffers of one kind may take: `most`, or less on a small server. */
+static inline uint64_t memory_share(const struct memory_account *memory, uint64_t most)
+{
+    return least(memory->share, most);
+}
+
+/* Returns how large the reply to a read may be now. */
+size_t memory_reply_room(struct memory_account *memory);
+
+/* Frees the state machine's buffers if the last reply has left them large. */
+void memory_release_reply(struct kvapp_node *node);
+
+/* Returns how large a request or transaction may be that this server holds as a whole. For a cache
+ * it does not matter how full it is, so the request must call memory_demand. */
+size_t memory_request_limit(const struct kvapp_node *node);
+
+/* The same for bytes that cannot wait for evictions, such as the changes of a script. */
+size_t memory_request_max(const struct kvapp_node *node);
+
+/* Whether so little memory is spare that connections should not read ahead (io_receive). */
+bool memory_is_tight(const struct memory_account *memory);
+
+/* Whether a new connection of this fixed cost fits. If so, it is counted. */
+bool memory_admits(struct memory_account *memory, size_t cost);
+
+/* Returns io_accept.buffer_size for the ports of clients. */
+size_t memory_socket_size(const struct memory_account *memory);
+
+/* The size of a write's reply is only known once the write is applied, and then it cannot wait. So
+ * under pressure, the next writes wait a moment after each reply above LARGE_REPLY_SIZE. */
+void memory_note_large_reply(struct memory_account *memory);
+bool memory_holds_writes(struct memory_account *memory);
+
+/* Whether committed entries must wait: for that reason, or because a cache's snapshot keeps evicted
+ * keys in memory while a follower catches up. */
+static inline bool memory_delays_apply(struct memory_account *memory)
+{
+    return memory->waits_for_snapshot ||
+           (memory->large_reply_us != 0 && memory_holds_writes(memory));
+}
+
+#endif

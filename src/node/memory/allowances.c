@@ -1,0 +1,109 @@
+/* What requests, replies and connections may take. The functions are declared in account.h. */
+#include "node/memory/account.h"
+
+#include "commands/store.h"
+#include "node/node.h"
+#include "redis/resp_decode.h"
+
+enum {
+    TIGHT_SPARE = 512 * 1024 * 1024,
+    /* Under pressure, the limit for replies falls from this fraction of what is left to the
+     * minimum, so that thousands of small replies fit. */
+    PRESSED_ROOM_PARTS = 256,
+    PRESSED_ROOM_MIN = 1024,
+    CONNECTION_PARTS = 3, /* of the limit, for the fixed cost of connections */
+    SOCKET_PARTS = 2048,  /* of a container, for each direction of a socket */
+    HOLD_US = 100 * 1000, /* less than an election timeout */
+};
+
+/* ---- replies ---- */
+
+size_t memory_reply_room(struct memory_account *memory)
+{
+    if (memory_pressure(memory) != PRESSURE_NONE) {
+        const uint64_t left = minus(memory->kept / 2, (uint64_t)-memory->spare);
+        return left / PRESSED_ROOM_PARTS + PRESSED_ROOM_MIN;
+    }
+    return larger(minus((uint64_t)memory->spare, memory->allocated) / REPLY_COPIES, REPLY_ROOM_MIN);
+}
+
+static void release(struct buf *buf)
+{
+    if (buf->capacity > CLIENT_MEMORY_MIN) {
+        buf_done(buf);
+    }
+}
+
+void memory_release_reply(struct kvapp_node *node)
+{
+    struct store *store = kv_store(node->machine.kv);
+    release(&store->page);
+    release(&store->replies);
+}
+
+void memory_note_large_reply(struct memory_account *memory)
+{
+    memory->large_reply_us = io_now_us(memory->node->io);
+}
+
+bool memory_holds_writes(struct memory_account *memory)
+{
+    const uint64_t since_us = io_now_us(memory->node->io) - memory->large_reply_us;
+    if (memory->large_reply_us == 0 || since_us >= MEMORY_INTERVAL_US) {
+        memory->large_reply_us = 0;
+        return false;
+    }
+    return (memory_pressure(memory) != PRESSURE_NONE && since_us < HOLD_US) ||
+           (memory->clients.forwarded > 0 && memory->free < 4 * memory->kept);
+}
+
+/* ---- requests ---- */
+
+static size_t request_max_of(const struct memory_account *memory, uint64_t available)
+{
+    /* Even a server whose memory is full has its reserve. */
+    const uint64_t size = larger(available / REQUEST_PARTS, 2 * memory->share);
+    return least(larger(size, RESP_REQUEST_SIZE_MAX), STRING_SIZE_MAX);
+}
+
+size_t memory_request_limit(const struct kvapp_node *node)
+{
+    return request_max_of(&node->memory, node->memory.available_if_empty);
+}
+
+size_t memory_request_max(const struct kvapp_node *node)
+{
+    return request_max_of(&node->memory, least(node->memory.available_if_empty, node->memory.free));
+}
+
+/* ---- connections ---- */
+
+bool memory_is_tight(const struct memory_account *memory)
+{
+    return memory->spare < TIGHT_SPARE;
+}
+
+bool memory_admits(struct memory_account *memory, size_t cost)
+{
+    const uint64_t all = memory->clients.connections + cost;
+    if (all > CLIENT_MEMORY_MIN &&
+        (all > memory->limit / CONNECTION_PARTS || memory_request_room(memory) < cost)) {
+        return false;
+    }
+    memory->clients.connections += cost;
+    memory->allocated += cost; /* Most of it is allocated by the kernel, OpenSSL or a thread. */
+    return true;
+}
+
+size_t memory_socket_size(const struct memory_account *memory)
+{
+    struct io_memory system; /* The ports open before the first reading. */
+    io_memory(memory->node->io, &system);
+    uint64_t container = UINT64_MAX;
+    for (size_t i = 0; i < system.limit_count; i++) {
+        if (system.limits[i].kind == IO_MEMORY_GROUP) {
+            container = least(container, system.limits[i].size);
+        }
+    }
+    return container == UINT64_MAX ? 0 : container / SOCKET_PARTS;
+}

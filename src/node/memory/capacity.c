@@ -1,0 +1,300 @@
+/* How large the state may become on this server. The functions are declared in account.h. */
+#include "node/memory/account.h"
+
+#include "base/memory.h"
+#include "commands/large/uploads.h"
+#include "node/node.h"
+#include "values/victims.h"
+
+enum {
+    UNTOUCHED_PARTS = 4, /* of the reserve, which the state never uses */
+    SHARE_PARTS = 80,    /* of the limit. The reserve has room for eight kinds of buffers. */
+    SHARE_MIN = 256 * 1024,
+    /* At a follower, a reply of 4 MiB to a write is in six buffers at once. */
+    SMALL_RESERVE = 32 * 1024 * 1024,
+};
+
+uint64_t memory_reserve_of(uint64_t size)
+{
+    return larger(size / RESERVE_PARTS, least(SMALL_RESERVE, minus(size, MEMORY_OVERHEAD) / 3));
+}
+
+uint64_t memory_reusable(const struct memory_account *memory, uint64_t used, uint64_t state)
+{
+    const uint64_t returned = minus(memory->used_at_peak, used);
+    return minus(minus(memory->state_peak, state), returned);
+}
+
+/*
+ * While the system has less than the reserve, the state can only use memory that it has freed. But
+ * those holes may be too small for new values, or a snapshot may still use them. So the state grows
+ * in steps for which the system has enough memory anyway.
+ */
+static uint64_t state_max(const struct io_memory_limit *one, uint64_t reserve, uint64_t freed,
+                          uint64_t state)
+{
+    if (one->available >= reserve) {
+        return state + freed + (one->available - reserve);
+    }
+    const uint64_t missing = reserve - one->available;
+    /* A reserve that was raised for clients must stay theirs, except for its last quarter. */
+    const bool is_raised = reserve > one->size / RESERVE_PARTS;
+    const uint64_t quarter = reserve / UNTOUCHED_PARTS;
+    const uint64_t step = minus(one->available, is_raised ? reserve - quarter : quarter);
+    return step == 0 || freed <= missing ? minus(state, missing)
+                                         : state + least(freed - missing, step);
+}
+
+static bool is_exhausted(const struct peer_memory *report, uint64_t reserve)
+{
+    return report->kind != PEER_MEMORY_OPTION && report->kind != PEER_MEMORY_DISK &&
+           report->available < reserve / UNTOUCHED_PARTS;
+}
+
+bool memory_is_exhausted(const struct memory_account *memory)
+{
+    /* A report does not tell the member's reserve, so this assumes the largest that it may be. */
+    const struct peer_memory *nearest = &memory->members.nearest.memory;
+    return memory->is_exhausted || is_exhausted(nearest, nearest->size / RESERVE_PARTS);
+}
+
+static void lower(struct peer_memory *nearest, struct peer_memory other)
+{
+    *nearest = other.state_max < nearest->state_max ? other : *nearest;
+}
+
+static uint64_t smallest_limit(const struct io_memory *system, uint64_t max)
+{
+    return least(io_memory_smallest(system), max == 0 ? UINT64_MAX : max);
+}
+
+void memory_judge_capacity(struct memory_account *memory, const struct io_memory *system,
+                           uint64_t state)
+{
+    static const enum peer_memory_kind kinds[] = {
+        [IO_MEMORY_MACHINE] = PEER_MEMORY_MACHINE,
+        [IO_MEMORY_GROUP] = PEER_MEMORY_GROUP,
+        [IO_MEMORY_PROCESS] = PEER_MEMORY_PROCESS,
+    };
+    const uint64_t freed = memory_reusable(memory, system->used, state);
+    if (freed == 0) {
+        memory->state_peak = state;
+        memory->used_at_peak = system->used;
+    }
+    const uint64_t smallest = smallest_limit(system, memory->max);
+    const uint64_t tenth = smallest / RESERVE_PARTS;
+    memory->own =
+        (struct peer_memory){.size = UINT64_MAX, .available = UINT64_MAX, .state_max = UINT64_MAX};
+    memory->is_exhausted = false;
+    for (size_t i = 0; i < system->limit_count; i++) {
+        const struct io_memory_limit *one = &system->limits[i];
+        const uint64_t of_size = memory_reserve_of(one->size);
+        const uint64_t reserve = of_size > one->size / RESERVE_PARTS ? of_size : tenth;
+        /* If other programs use nearly all memory, deleting a small state would not help. */
+        const uint64_t harmless = one->available / RESERVE_PARTS;
+        const struct peer_memory report = {
+            .kind = kinds[one->kind],
+            .size = one->size,
+            .available = one->available,
+            .state_max = larger(state_max(one, reserve, freed, state), harmless),
+        };
+        memory->is_exhausted = memory->is_exhausted || is_exhausted(&report, tenth);
+        lower(&memory->own, report);
+    }
+    if (memory->max != 0) {
+        const uint64_t used = minus(system->used, freed);
+        const struct peer_memory report = {
+            .kind = PEER_MEMORY_OPTION,
+            .size = memory->max,
+            .available = minus(memory->max, used),
+            .state_max = larger(minus(state + memory->max, used), memory->state_min),
+        };
+        lower(&memory->own, report);
+    }
+    memory->state = state;
+    memory->share = larger(smallest / SHARE_PARTS, SHARE_MIN);
+    memory->available = memory->own.available;
+}
+
+bool memory_report_is_due(const struct memory_account *memory, uint64_t now_us, uint64_t state)
+{
+    const uint64_t change = minus(state, memory->state) + minus(memory->state, state);
+    return now_us >= memory->report_us || change >= memory->share;
+}
+
+/* ---- caches ---- */
+
+static uint64_t state_size(const struct kvapp_node *node)
+{
+    return kv_memory(node->machine.kv) + snapshot_load_memory(&node->load);
+}
+
+uint64_t memory_measure_state(struct memory_account *memory)
+{
+    const struct kvapp_node *node = memory->node;
+    const uint64_t state = state_size(node);
+    if (memory->is_cache != (kv_policy(node->machine.kv) != POLICY_NOEVICTION)) {
+        memory->is_cache = !memory->is_cache;
+        memory_refresh(memory);
+    }
+    const uint64_t lasting = memory->beside_state - memory->held; /* of replies and full syncs */
+    memory->beside_state = 0;
+    memory->held = 0;
+    if (memory->is_cache && !node->load.has_dropped_state) {
+        const struct map *map = kv_map(node->machine.kv);
+        const bool is_temporary = node->snapshot.frozen != NULL ||
+                                  node->snapshot.releasing != NULL || map == NULL ||
+                                  map->garbage.count > 0;
+        memory->beside_state = minus(memory->trees, state);
+        memory->held = is_temporary ? minus(memory->beside_state, lasting) : 0;
+    }
+    return state + memory->beside_state;
+}
+
+bool memory_can_evict(const struct memory_account *memory)
+{
+    const struct kv *kv = memory->node->machine.kv;
+    const bool needs_expiry = policy_needs_expiry(kv_policy(kv));
+    uint64_t count = 0;
+    for (unsigned i = 0; i < DATABASES && memory->is_cache; i++) {
+        const struct kv_key_counts counts = kv_database_counts(kv, i);
+        count += needs_expiry ? counts.expiring : counts.stored;
+    }
+    const bool counts_stream = !needs_expiry && memory->usage.bytes[MEMORY_CHANGE_STREAM] > 0;
+    return count > (counts_stream ? 1 : 0);
+}
+
+/* Finds out how much would be free if the cache had evicted all keys, and its clients were idle.
+ * That does not change while the cache fills, unlike the sum of free memory and keys. */
+static void look_at_empty_cache(struct memory_account *memory, const struct io_memory *system)
+{
+    const struct kv *kv = memory->node->machine.kv;
+    const uint64_t keys = memory_can_evict(memory) ? memory->usage.bytes[MEMORY_KEYS] : 0;
+    const uint64_t used_if_empty = memory->used_idle + minus(kv_memory(kv), keys);
+    memory->freeable = minus(system->used, used_if_empty);
+    memory->available_if_empty = least(
+        memory->max == 0 ? UINT64_MAX : minus(memory->max, used_if_empty),
+        system->limit_count == 0 ? UINT64_MAX : io_memory_available(system) + memory->freeable);
+    /* Large buffers are short-lived, and exceeding `maxmemory` causes no OOM kill. So they displace
+     * at most an eighth of the cache. Other overhead leaves the keys at least a quarter. */
+    const uint64_t now_us = io_now_us(memory->node->io);
+    const uint64_t eighth = memory->available_if_empty / 8;
+    const bool has_upload = kv_map(kv) != NULL && uploads_memory(kv_map(kv)) > 0;
+    if ((has_upload || memory->clients.buffers > eighth) && memory->demand == 0) {
+        memory->large_until_us = now_us + MEMORY_INTERVAL_US;
+    }
+    memory->state_min = eighth * (now_us < memory->large_until_us ? 7 : 2);
+}
+
+/* Returns the size to which a cache must shrink for the demand. What a snapshot holds will be free
+ * without evictions. The state keeps room for the requests that clients have sent already, or the
+ * leader would refuse them as larger than the cache. */
+static uint64_t size_for_demand(const struct memory_account *memory, const struct io_memory *system)
+{
+    const uint64_t missing =
+        minus(minus(memory->demand, io_memory_available(system)), memory->held);
+    if (missing == 0 || !memory_can_evict(memory)) {
+        return UINT64_MAX;
+    }
+    const uint64_t sent =
+        least(memory->clients.buffers, memory->available_if_empty / REQUEST_PARTS);
+    return larger(minus(state_size(memory->node), missing), sent + sent / 4);
+}
+
+/* ---- the report ---- */
+
+/* The default log cache would take too much of a small `maxmemory`. */
+static uint64_t log_cache_size(const struct memory_account *memory)
+{
+    const uint64_t size = memory->node->options.cache_size;
+    const bool adapts = memory->cluster_max != 0 && size == LOG_CACHE_SIZE_DEFAULT;
+    return adapts ? larger(size / 4, least(size, memory->cluster_max / 128)) : size;
+}
+
+/* Returns the last reading as it will soon be: the log's cache fills up, and copies of a value
+ * share their memory only until one of them changes or a snapshot is loaded. */
+static struct io_memory expected(const struct memory_account *memory)
+{
+    const struct kvapp_node *node = memory->node;
+    struct storage_stats stats;
+    storage_stats(node->core.storage, &stats);
+    const uint64_t promised =
+        minus(log_cache_size(memory), stats.cache_bytes) + minus(state_size(node), memory->trees);
+    struct io_memory system = memory->system;
+    system.used += promised;
+    for (size_t i = 0; i < system.limit_count; i++) {
+        system.limits[i].available = minus(system.limits[i].available, promised);
+    }
+    return system;
+}
+
+/* Retunes malloc when the limit changes, because malloc_trim() does not shrink the arenas of other
+ * threads. That affects the whole process, so only a node that also handles signals does it. */
+static void read_max(struct memory_account *memory)
+{
+    const uint64_t max = memory_configured_max(memory);
+    if (max != memory->max && memory->node->options.handle_signals) {
+        memory_keep_freed(smallest_limit(&memory->system, max));
+    }
+    memory->max = max;
+    const int64_t cluster_max = kv_setting(memory->node->machine.kv, SETTING_MAXMEMORY)->number;
+    if (memory->cluster_max != (uint64_t)cluster_max) {
+        memory->cluster_max = (uint64_t)cluster_max;
+        memory_reports_forget_options(&memory->members);
+        storage_resize_cache(memory->node->core.storage, log_cache_size(memory));
+    }
+}
+
+static struct peer_memory with_disk(struct peer_memory report, const struct small_disk *disk)
+{
+    if (disk->state_max != 0) {
+        lower(&report, (struct peer_memory){.kind = PEER_MEMORY_DISK,
+                                            .size = disk->capacity,
+                                            .available = least(disk->free, disk->capacity),
+                                            .state_max = disk->state_max});
+    }
+    return report;
+}
+
+void memory_report(struct memory_account *memory, uint64_t state)
+{
+    const struct kvapp_node *node = memory->node;
+    const uint64_t now_us = io_now_us(node->io);
+    read_max(memory);
+    const struct io_memory system = expected(memory);
+    memory->report_us = now_us + MEMORY_INTERVAL_US;
+    memory->used_idle = least(memory->used_idle, minus(system.used, state));
+    memory->freeable = 0;
+    memory->state_min = 0;
+    memory_usage_measure(&memory->usage, node->machine.kv);
+    if (memory->is_cache) {
+        look_at_empty_cache(memory, &system);
+    }
+    memory_judge_capacity(memory, &system, state);
+    if (!memory->is_cache) {
+        memory->available_if_empty = memory->available;
+    }
+    if (memory->own.state_max != UINT64_MAX) {
+        /* A slow reply or a full sync keeps evicted keys in memory, so evicting for all that it
+         * holds would empty the cache. If memory runs short, that client is disconnected. */
+        const uint64_t most =
+            memory->own.kind == PEER_MEMORY_OPTION ? 0 : memory->own.state_max / 4;
+        memory->own.state_max -= least(memory->beside_state - memory->held, most);
+        memory->own.state_max = least(memory->own.state_max, size_for_demand(memory, &system));
+        const struct peer_memory report = with_disk(memory->own, &node->small_disk);
+        memory_reports_hear(&memory->members, now_us, node->config.id, &report);
+    }
+    memory_compare_members(memory);
+}
+
+void memory_compare_members(struct memory_account *memory)
+{
+    const struct kvapp_node *node = memory->node;
+    memory_reports_compare(&memory->members, io_now_us(node->io),
+                           &raft_membership(node->core.raft)->membership);
+    if (!memory_is_exhausted(memory)) {
+        memory->exhausted_weight = 0;
+    } else if (memory->exhausted_weight == 0) {
+        memory->exhausted_weight = kv_weight(node->machine.kv);
+    }
+}

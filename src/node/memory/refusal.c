@@ -1,0 +1,249 @@
+#include "node/memory/refusal.h"
+
+#include "base/mutation.h"
+#include "commands/large/uploads.h"
+#include "node/node.h"
+#include "values/victims.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+enum {
+    CAUSE_SIZE = 120,
+    ADVICE_SIZE = 100,
+    LOW_PARTS = 10,    /* Memory is low when less than this part of the state's room is left. */
+    SPARED_PARTS = 40, /* of a full member's limit are for uploads that may free memory, */
+    SPARED_MIN = 4 * 1024 * 1024, /* or at least so many bytes */
+    RECOVERED_US = 10 * MEMORY_INTERVAL_US,
+};
+
+bool memory_is_full(const struct memory_account *account)
+{
+    const uint64_t most =
+        account->is_cache ? account->members.room : account->members.nearest.memory.state_max;
+    /* Open requests will soon be part of the state. */
+    return !MUTATION(fill_memory) && !account->makes_room &&
+           kv_memory(account->node->machine.kv) + account->node->shared.waiting_bytes >= most;
+}
+
+bool memory_spares(const struct memory_account *account, struct slice write)
+{
+    struct command command;
+    CHECK(command_decode(write, &command) == 0);
+    const bool may_free = (command.options & OPTION_MAY_FREE) != 0;
+    if (!may_free || command.operation == OPERATION_JOIN) {
+        return may_free;
+    }
+    const struct peer_memory *nearest = &account->members.nearest.memory;
+    const struct map *map = kv_map(account->node->machine.kv);
+    const uint64_t part = nearest->size / SPARED_PARTS;
+    /* Only those bytes of uploads count that are above the limit. */
+    const uint64_t above = minus(kv_memory(account->node->machine.kv), nearest->state_max);
+    const uint64_t uploads = map == NULL ? 0 : uploads_memory(map);
+    const uint64_t used = uploads < above ? uploads : above;
+    return !memory_is_exhausted(account) &&
+           used + command.value.size <= (part > SPARED_MIN ? part : SPARED_MIN);
+}
+
+uint64_t memory_growth_left(const struct memory_account *account)
+{
+    return minus(account->members.nearest.memory.state_max, kv_memory(account->node->machine.kv));
+}
+
+uint64_t memory_system_left(const struct memory_account *account)
+{
+    uint64_t left = account->free;
+    for (size_t i = 0; i < MEMBERS_MAX; i++) {
+        const struct memory_report *report = &account->members.all[i];
+        if (report->is_counted && report->memory.kind != PEER_MEMORY_OPTION &&
+            report->memory.kind != PEER_MEMORY_DISK) {
+            left = least(left, report->memory.available);
+        }
+    }
+    return left;
+}
+
+/* ---- explaining ---- */
+
+/* Returns what memory a member has left now that the state has this size. */
+static uint64_t left_now(const struct peer_memory *memory, uint64_t state)
+{
+    const uint64_t reserve =
+        memory->kind == PEER_MEMORY_OPTION ? 0 : memory_reserve_of(memory->size);
+    const uint64_t left = reserve + minus(memory->state_max, state);
+    return left < memory->available ? left : memory->available;
+}
+
+/* Writes, for example, "node 3 has 3.9 MiB of memory left of the 40 MiB of its control group". */
+static void put_cause(const struct memory_account *account, char *text, size_t size)
+{
+    static const char *const of[] = {
+        [PEER_MEMORY_MACHINE] = "its machine",
+        [PEER_MEMORY_GROUP] = "its control group",
+        [PEER_MEMORY_PROCESS] = "its ulimit",
+        /* Outside a cache, CONFIG SET maxmemory changes this option. */
+        [PEER_MEMORY_OPTION] = "its --memory-max (maxmemory)",
+    };
+    const struct memory_report *report = &account->members.nearest;
+    const uint64_t state = kv_memory(account->node->machine.kv);
+    const bool is_of_cluster =
+        report->memory.kind == PEER_MEMORY_OPTION &&
+        kv_setting(account->node->machine.kv, SETTING_MAXMEMORY)->number != 0;
+    char available[SIZE_TEXT];
+    char all[SIZE_TEXT];
+    if (report->memory.kind == PEER_MEMORY_DISK) {
+        (void)snprintf(text, size, "the %s of node %" PRIu64 "'s disk hold snapshots of only %s",
+                       memory_size_text(report->memory.size, all), report->id,
+                       memory_size_text(report->memory.state_max, available));
+        return;
+    }
+    (void)snprintf(text, size, "node %" PRIu64 " has %s of memory left of the %s of %s", report->id,
+                   memory_size_text(left_now(&report->memory, state), available),
+                   memory_size_text(report->memory.size, all),
+                   is_of_cluster ? "maxmemory" : of[report->memory.kind]);
+}
+
+/* Returns what fills the memory of the member that has the least. */
+static struct memory_usage usage_of_nearest(const struct memory_account *account)
+{
+    const struct peer_memory *memory = &account->members.nearest.memory;
+    struct memory_usage usage = account->usage;
+    memory_usage_measure(&usage, account->node->machine.kv);
+    if (account->members.nearest.id == account->node->config.id) {
+        /* Every server has a few clients, and disconnecting those would not help. */
+        const uint64_t bytes = account->clients.buffers + account->clients.connections;
+        usage.bytes[MEMORY_CLIENTS] = bytes > CLIENT_MEMORY_MIN ? bytes : 0;
+    } else if (memory->kind == PEER_MEMORY_GROUP || memory->kind == PEER_MEMORY_OPTION) {
+        /* Reports do not include the clients, but little else can use so much of such a limit. */
+        const uint64_t known = kv_memory(account->node->machine.kv) + MEMORY_OVERHEAD;
+        usage.bytes[MEMORY_CLIENTS] = minus(memory->size - memory->available, known);
+    }
+    return usage;
+}
+
+/* Whether the configured limit leaves no room for any state, so that deleting would not help. */
+static bool is_below_overhead(const struct memory_account *account,
+                              const struct memory_usage *usage)
+{
+    const struct peer_memory *memory = &account->members.nearest.memory;
+    return memory->kind == PEER_MEMORY_OPTION && memory->state_max == 0 &&
+           memory_usage_largest(usage) != MEMORY_CLIENTS;
+}
+
+/* Returns a sentence to append that says why no keys are evicted, or "" if that would not help. */
+static const char *policy_hint(const struct memory_account *account)
+{
+    const struct memory_usage usage = usage_of_nearest(account);
+    if (memory_usage_largest(&usage) != MEMORY_KEYS || is_below_overhead(account, &usage)) {
+        return "";
+    }
+    if (!account->is_cache) {
+        return ". For a cache, set maxmemory-policy";
+    }
+    return policy_needs_expiry(kv_policy(account->node->machine.kv))
+               ? ". maxmemory-policy evicts only keys with a TTL"
+               : ". maxmemory-policy could not make room";
+}
+
+static void put_advice(const struct memory_account *account, char text[ADVICE_SIZE])
+{
+    const struct memory_usage usage = usage_of_nearest(account);
+    if (account->members.nearest.memory.kind == PEER_MEMORY_DISK &&
+        memory_usage_largest(&usage) == MEMORY_KEYS) {
+        (void)snprintf(text, ADVICE_SIZE, "delete keys or add disk space");
+    } else if (is_below_overhead(account, &usage)) {
+        (void)snprintf(text, ADVICE_SIZE,
+                       "the server needs more than that even without keys: raise the limit");
+    } else {
+        memory_usage_advise(&usage, text, ADVICE_SIZE);
+    }
+}
+
+enum memory_left memory_look(const struct memory_account *account, uint64_t *ret_member, char *text,
+                             size_t size)
+{
+    const struct memory_report *nearest = &account->members.nearest;
+    const uint64_t state = kv_memory(account->node->machine.kv);
+    /* A full cache is healthy, unless etcd's history has pushed most of its keys out. */
+    const bool is_cache = memory_can_evict(account) && account->refused_us == 0 &&
+                          account->usage.bytes[MEMORY_ETCD_HISTORY] <= state / 2;
+    if (nearest->memory.state_max == UINT64_MAX || is_cache ||
+        minus(nearest->memory.state_max, state) > nearest->memory.state_max / LOW_PARTS) {
+        return MEMORY_ENOUGH;
+    }
+    char cause[CAUSE_SIZE];
+    char advice[ADVICE_SIZE];
+    const bool refuses =
+        account->refused_us != 0 || (memory_is_full(account) && !memory_can_evict(account));
+    put_cause(account, cause, sizeof cause);
+    put_advice(account, advice);
+    (void)snprintf(text, size, "%s: puts %s; %s%s", cause,
+                   refuses ? "are refused" : "will soon be refused", advice,
+                   account->is_cache ? policy_hint(account) : "");
+    *ret_member = nearest->id;
+    return refuses ? MEMORY_FULL : MEMORY_LOW;
+}
+
+void memory_refuse(struct memory_account *account, const struct request *request)
+{
+    char cause[CAUSE_SIZE];
+    char advice[ADVICE_SIZE];
+    char sentence[CAUSE_SIZE + ADVICE_SIZE + 80];
+    put_cause(account, cause, sizeof cause);
+    put_advice(account, advice);
+    if (account->refused_us == 0) {
+        TRACE(&account->node->trace, TRACE_WARN,
+              "%s: puts are refused, reads and deletes still work; %s; puts then resume "
+              "automatically",
+              cause, advice);
+    }
+    account->refused_us = io_now_us(account->node->io);
+    /* A server that forwards the reply keeps 255 bytes, see OUT_OF_MEMORY_SIZE. */
+    (void)snprintf(sentence, sizeof sentence, "%s: puts are refused; %s%s", cause, advice,
+                   policy_hint(account));
+    const struct result result = {
+        .reply.status = KV_ERR_FULL,
+        .sentence = sentence,
+        .is_out_of_memory = true,
+    };
+    request_finish(request, &result);
+}
+
+void memory_refuse_size(const struct memory_account *account, const struct request *request,
+                        const char *what, uint64_t bytes)
+{
+    char cause[CAUSE_SIZE];
+    char size[SIZE_TEXT];
+    char sentence[220];
+    put_cause(account, cause, sizeof cause);
+    (void)snprintf(sentence, sizeof sentence, "%s needs %s, and %s", what,
+                   memory_size_text(bytes, size), cause);
+    const struct result result = {
+        .reply.status = KV_ERR_FULL, .sentence = sentence, .is_out_of_memory = true};
+    request_finish(request, &result);
+}
+
+bool memory_rejects_growth(const struct memory_account *account, const struct request *request,
+                           uint64_t growth)
+{
+    if (growth == 0 || growth <= memory_growth_left(account)) {
+        return false;
+    }
+    if (growth == UINT64_MAX) {
+        request_fail(request, KV_ERR_BUSY, NULL);
+    } else {
+        memory_refuse_size(account, request, "the result", growth);
+    }
+    return true;
+}
+
+void memory_check_recovery(struct memory_account *account)
+{
+    if (account->node->core.role != RAFT_LEADER) {
+        account->refused_us = 0;
+    } else if (!memory_is_full(account) &&
+               io_now_us(account->node->io) >= account->refused_us + RECOVERED_US) {
+        account->refused_us = 0;
+        TRACE(&account->node->trace, TRACE_INFO, "there is memory again: puts go on");
+    }
+}
