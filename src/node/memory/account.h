@@ -42,6 +42,12 @@ struct client_totals {
     uint64_t sockets_max; /* what the kernel may charge for them without the server noticing */
 };
 
+/* The largest size of the state, and what the process used then. */
+struct state_peak {
+    uint64_t state;
+    uint64_t used;
+};
+
 struct memory_account {
     struct kvapp_node *node;
     uint64_t allocated; /* by the main thread since the last reading; frees do not count */
@@ -68,12 +74,12 @@ struct memory_account {
     uint64_t available;          /* what the nearest limit leaves, which may be `max` */
     uint64_t available_if_empty; /* the same after giving back what is `freeable` */
     uint64_t used_idle;          /* the least that the process has used beside its state */
-    uint64_t state;              /* the size of the state, */
-    uint64_t state_peak;         /* its largest size, */
-    uint64_t used_at_peak;       /* and what the process used then */
-    bool is_exhausted;           /* see memory_is_exhausted */
-    uint64_t exhausted_weight;   /* of the state when that began, or 0 */
-    uint64_t report_us;          /* when the next report is due */
+    uint64_t state;              /* memory_measure_state */
+    struct state_peak peak;
+    struct state_peak ulimit_peaks[IO_MEMORY_LIMITS_MAX];
+    bool is_exhausted;         /* see memory_is_exhausted */
+    uint64_t exhausted_weight; /* of the state when that began, or 0 */
+    uint64_t report_us;        /* when the next report is due */
     struct memory_reports members;
 
     /* Of a cache; otherwise 0: */

@@ -19,10 +19,24 @@ uint64_t memory_reserve_of(uint64_t size)
     return larger(size / RESERVE_PARTS, least(SMALL_RESERVE, minus(size, MEMORY_OVERHEAD) / 3));
 }
 
+static uint64_t holes_since(const struct state_peak *peak, uint64_t used, uint64_t state)
+{
+    const uint64_t returned = minus(peak->used, used);
+    return minus(minus(peak->state, state), returned);
+}
+
 uint64_t memory_reusable(const struct memory_account *memory, uint64_t used, uint64_t state)
 {
-    const uint64_t returned = minus(memory->used_at_peak, used);
-    return minus(minus(memory->state_peak, state), returned);
+    return holes_since(&memory->peak, used, state);
+}
+
+static uint64_t track_holes(struct state_peak *peak, uint64_t used, uint64_t state)
+{
+    const uint64_t holes = holes_since(peak, used, state);
+    if (holes == 0) {
+        *peak = (struct state_peak){.state = state, .used = used};
+    }
+    return holes;
 }
 
 /*
@@ -76,11 +90,7 @@ void memory_judge_capacity(struct memory_account *memory, const struct io_memory
         [IO_MEMORY_GROUP] = PEER_MEMORY_GROUP,
         [IO_MEMORY_PROCESS] = PEER_MEMORY_PROCESS,
     };
-    const uint64_t freed = memory_reusable(memory, system->used, state);
-    if (freed == 0) {
-        memory->state_peak = state;
-        memory->used_at_peak = system->used;
-    }
+    const uint64_t freed = track_holes(&memory->peak, system->used, state);
     const uint64_t smallest = smallest_limit(system, memory->max);
     const uint64_t tenth = smallest / RESERVE_PARTS;
     memory->own =
@@ -90,13 +100,18 @@ void memory_judge_capacity(struct memory_account *memory, const struct io_memory
         const struct io_memory_limit *one = &system->limits[i];
         const uint64_t of_size = memory_reserve_of(one->size);
         const uint64_t reserve = of_size > one->size / RESERVE_PARTS ? of_size : tenth;
+        /* `ulimit` counts addresses, which a trimmed heap keeps. */
+        const uint64_t holes =
+            one->kind == IO_MEMORY_PROCESS
+                ? track_holes(&memory->ulimit_peaks[i], one->size - one->available, state)
+                : freed;
         /* If other programs use nearly all memory, deleting a small state would not help. */
         const uint64_t harmless = one->available / RESERVE_PARTS;
         const struct peer_memory report = {
             .kind = kinds[one->kind],
             .size = one->size,
             .available = one->available,
-            .state_max = larger(state_max(one, reserve, freed, state), harmless),
+            .state_max = larger(state_max(one, reserve, holes, state), harmless),
         };
         memory->is_exhausted = memory->is_exhausted || is_exhausted(&report, tenth);
         lower(&memory->own, report);

@@ -73,6 +73,22 @@ static void deleted_keys_make_room_even_if_the_process_keeps_their_memory(void *
     assert_int_equal(room(&machine, 850), 0);
 }
 
+static void a_trimmed_heap_can_be_refilled_under_ulimit(void **context)
+{
+    (void)context;
+    struct memory_account account;
+    struct io_memory system = {
+        .used = 880 * MIB,
+        .limit_count = 1,
+        .limits = {{.kind = IO_MEMORY_PROCESS, .size = 1000 * MIB, .available = 100 * MIB}},
+    };
+    memory_init(&account, NULL);
+    memory_judge_capacity(&account, &system, 850 * MIB);
+    system.used = 30 * MIB;
+    memory_judge_capacity(&account, &system, 0);
+    assert_int_equal(account.own.state_max, 850 * MIB);
+}
+
 static void memory_is_read_again_when_the_state_has_changed_much(void **context)
 {
     (void)context;
@@ -262,6 +278,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_tenth_of_the_machine_stays_free),
         cmocka_unit_test(deleted_keys_make_room_even_if_the_process_keeps_their_memory),
+        cmocka_unit_test(a_trimmed_heap_can_be_refilled_under_ulimit),
         cmocka_unit_test(memory_is_read_again_when_the_state_has_changed_much),
         cmocka_unit_test(unused_memory_is_returned_at_once_after_deletes),
         cmocka_unit_test(the_heap_is_rarely_trimmed_in_vain),
