@@ -310,12 +310,16 @@ static bool fail_over(struct source *source, struct feed *stand_in)
     return conclude_failover(source, stand_in);
 }
 
-/* If the source refuses PUBSUB, we rely on the operator. */
-static bool has_sentinels(struct shard *shard)
+/* Returns false if the source does not reply. If it refuses PUBSUB, we rely on the operator. */
+static bool find_sentinels(struct shard *shard, bool *ret_has_sentinels)
 {
     struct response reply;
-    return shard_call(shard, WORDS("PUBSUB", "NUMSUB", "__sentinel__:hello"), &reply) &&
-           reply.type == '*' && response_field(reply, "__sentinel__:hello").number > 0;
+    if (!shard_call(shard, WORDS("PUBSUB", "NUMSUB", "__sentinel__:hello"), &reply)) {
+        return false;
+    }
+    *ret_has_sentinels =
+        reply.type == '*' && response_field(reply, "__sentinel__:hello").number > 0;
+    return true;
 }
 
 bool source_cut_over(struct source *source)
@@ -330,8 +334,12 @@ bool source_cut_over(struct source *source)
         return migrate_fail("%s is a replica; follow its primary, and cut over there",
                             shard->address);
     }
+    bool has_sentinels = false;
+    if (!source->is_kvapp && !find_sentinels(shard, &has_sentinels)) {
+        return false;
+    }
     /* Sentinel replaces a primary that has become a replica, so both sides would accept writes. */
-    if (!source->is_kvapp && has_sentinels(shard)) {
+    if (has_sentinels) {
         migrate_say(
             "Warning: Sentinel monitors %s, so the cut-over is one-way. Stop all Sentinels now: if "
             "they promote a replica, it accepts writes that the cluster never gets.",
