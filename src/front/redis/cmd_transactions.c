@@ -22,7 +22,7 @@
 #include "redis/message_limit.h"
 
 enum {
-    /* Between streamed replies, EXEC holds the replies to all administrative commands. */
+    /* EXEC cannot pause between administrative commands, and holds all their replies. */
     QUEUED_ADMIN_MAX = 1024,
     ADMIN_REPLY_SIZE = 8 * 1024, /* an estimate */
     QUEUED_SLACK = 1024 * 1024,  /* bytes of text that a queue may have beyond the request limit */

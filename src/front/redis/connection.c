@@ -61,7 +61,6 @@ static void open_state(struct client_connection *connection)
 static void close_state(struct client_connection *connection)
 {
     struct redis_connection *redis = redis_of(connection);
-    redis_abandon_replies(connection);
     list_remove(&redis->waiting);
     list_remove(&redis->ready);
     hash_table_remove(&connection->front->redis->ids, &redis->by_id);
@@ -198,9 +197,7 @@ void redis_stop(struct kvapp_node *node)
     for (struct list *at = list_pop(waiting); at != NULL; at = list_pop(waiting)) {
         struct redis_connection *redis = CONTAINER_OF(at, struct redis_connection, waiting);
         redis->wait = NULL;
-        if (redis->paused_replies != NULL) {
-            connection_abort(redis->connection);
-        } else if (redis->connection->stream != NULL && !redis->connection->closing) {
+        if (redis->connection->stream != NULL && !redis->connection->closing) {
             redis_reply_without_store(redis->connection, KV_ERR_STOPPED);
         }
     }
@@ -399,8 +396,8 @@ static size_t memory(const struct client_connection *connection)
            redis->name.capacity + redis->library.capacity + redis->library_version.capacity +
            (uploads == NULL ? 0 : uploads->part.capacity + uploads->head.capacity) +
            (redis->pubsub == NULL ? 0 : redis->pubsub->held.capacity) +
-           redis_paused_memory(redis->paused_replies) + library_loader_memory(redis->library_job) +
-           large_publish_memory(redis) + large_replies_memory(connection);
+           library_loader_memory(redis->library_job) + large_publish_memory(redis) +
+           large_replies_memory(connection);
 }
 
 static void shrink(struct client_connection *connection)

@@ -110,13 +110,12 @@ struct redis_connection {
     const struct command_row *row_before; /* of the newest request with another command */
     struct pipeline_batch batch;
     struct sent_batch sent;
-    struct paused_replies *paused_replies; /* NULL: no reply to EXEC is half written */
-    struct timeline timeline;              /* of the batch */
-    uint64_t active_us;      /* when the batch began, or when its replies were written */
-    uint64_t write_index;    /* of the newest write that was answered */
-    bool is_executing_local; /* A queued request is executed within EXEC. */
-    int64_t local_number;    /* `form.number` of that request */
-    uint64_t sleep_us;       /* of such a DEBUG SLEEP, which counts for the batch's duration */
+    struct timeline timeline; /* of the batch */
+    uint64_t active_us;       /* when the batch began, or when its replies were written */
+    uint64_t write_index;     /* of the newest write that was answered */
+    bool is_executing_local;  /* A queued request is executed within EXEC. */
+    int64_t local_number;     /* `form.number` of that request */
+    uint64_t sleep_us;        /* of such a DEBUG SLEEP, which counts for the batch's duration */
 
     /* What the client has set, and what CLIENT LIST tells. */
     unsigned version; /* of the protocol */
@@ -334,12 +333,6 @@ void redis_reply(struct client_connection *connection, const struct request *req
 /* Sends the replies to a pipeline batch that needs nothing from the store. With a status other than
  * 0, requests that need the store get it as an error. */
 void redis_reply_without_store(struct client_connection *connection, int status);
-
-/* The connection is closed. If its EXEC has paused, publishes the remaining messages. */
-void redis_abandon_replies(struct client_connection *connection);
-
-/* Returns the bytes that a paused EXEC keeps. Takes NULL. */
-size_t redis_paused_memory(const struct paused_replies *paused);
 
 /* ---- clients/large_replies.c ---- */
 

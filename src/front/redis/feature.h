@@ -34,7 +34,6 @@ struct redis_answered {
     const struct request *request; /* to the store, which is ending; NULL: none */
     uint64_t now_us;
     uint64_t duration_us; /* of the batch, without what its client chose to wait */
-    bool has_paused;      /* The replies took several turns, so `request` is NULL. */
 };
 
 struct redis_feature {

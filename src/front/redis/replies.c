@@ -2,23 +2,12 @@
  * Writes the replies to a pipeline batch: for each request its ready reply, or a value rendered
  * from as many of the store's replies as the request has commands. Each reply uses the protocol
  * version that the connection spoke when the request came.
- *
- * EXEC also executes its commands without keys here. If they take long, or their replies fill the
- * memory, the batch pauses: the replies so far are sent, and the rest follows in later turns.
- * Meanwhile, messages for the client are held, or they would land inside the reply to EXEC.
  */
-#include "base/memory.h"
 #include "commands/executor/continuation.h"
 #include "front/front.h"
 #include "front/redis/connection.h"
 #include "front/redis/execute.h"
 #include "front/redis/large/reply_stream.h"
-#include "redis/message_limit.h"
-
-#include <stdlib.h>
-
-/* Limits for the commands without keys that transactions execute in one turn. */
-enum { SHORT_EXEC_MAX = 16, TURN_LOCAL_MAX = LIMIT(16 * 1024, 2), TURN_US = 20 * 1000 };
 
 /* Requests of a batch that followed each other and ended alike. */
 struct counted {
@@ -38,18 +27,6 @@ struct writing {
     struct counted newest;       /* These are not in the statistics yet. */
     struct buf gaps;             /* struct reply_gap */
     struct reply_stream *stream; /* renders the store's replies later; or NULL */
-    uint32_t local_count;        /* in this turn */
-    /* During a pause: the index of the EXEC, and how many of its requests have their replies. */
-    uint32_t exec_index;
-    uint32_t queued_done;
-};
-
-/* A batch that has paused, with copies of what it had borrowed. */
-struct paused_replies {
-    struct writing writing;
-    struct reply reply;
-    struct buf data;
-    struct buf sentence;
 };
 
 /* ---- statistics ---- */
@@ -174,8 +151,7 @@ static void put_reply(struct writing *writing, const struct redis_request *reque
     } else if (request->kind == REPLY_SCRIPT) {
         const struct reply reply = store_replies_next(&writing->replies);
         if (reply.status == 0) {
-            const struct request *sent = writing->answered.request;
-            put_script_reply(sent == NULL ? NULL : sent->prepared, reply.data, writer->out);
+            put_script_reply(writing->answered.request->prepared, reply.data, writer->out);
         } else {
             redis_error_of_command(reply.status, writer);
         }
@@ -200,49 +176,22 @@ static void put_exec_error(const struct writing *writing, const struct resp_writ
     buf_done(&error);
 }
 
-static bool has_room_for(struct client_connection *connection, size_t unsent_size)
+/* Replaces the large reply of a command such as CLIENT LIST, which starts at `begin`, with an error
+ * if a transaction's replies have used up the memory. Such commands have no effect. */
+static void limit_local_reply(const struct writing *writing, size_t begin,
+                              const struct resp_writer *writer)
 {
-    return unsent_size <= REPLY_ROOM_MIN ||
-           unsent_size <= memory_reply_room(connection->front->memory);
-}
-
-/* Call it after each command without keys. The clock never interrupts a short transaction. */
-static bool is_pause_due(struct writing *writing, const struct redis_request *exec)
-{
-    struct client_connection *connection = writing->answered.connection;
-    if (writing->stream != NULL && exec->is_silent) {
-        return false; /* Dropping the replies would move the stream's position. */
+    struct memory_account *memory = writing->answered.connection->front->memory;
+    if (writer->out->size > begin + LARGE_REPLY_SIZE && writer->out->size > REPLY_ROOM_MIN &&
+        writer->out->size > memory_reply_room(memory)) {
+        writer->out->size = begin;
+        resp_error(writer,
+                   "OOM this server has no memory left for the reply: split the transaction");
     }
-    return ++writing->local_count >= TURN_LOCAL_MAX ||
-           (exec->queued_count > SHORT_EXEC_MAX &&
-            io_clock_us(connection->front->io) > writing->answered.now_us + TURN_US) ||
-           !has_room_for(connection, send_buffer_size(&connection->out));
 }
 
-/* Writes the replies to the requests of an executed transaction. Sets `queued_done` to pause. */
-static void put_queued(struct writing *writing, const struct redis_request *exec, struct buf *out)
-{
-    for (uint32_t i = writing->queued_done + 1; i <= exec->queued_count; i++) {
-        /* A HELLO in the transaction changes the version for the requests after it. */
-        const struct resp_writer writer = {
-            .out = out, .version = redis_of(writing->answered.connection)->version};
-        const size_t begin = out->size;
-        put_reply(writing, &exec[i], &writer);
-        count_request(writing, &exec[i], out, begin);
-        if (exec[i].kind == REPLY_LOCAL) {
-            out->size = exec->is_silent ? begin : out->size;
-            if (is_pause_due(writing, exec)) {
-                writing->queued_done = i;
-                return;
-            }
-        }
-    }
-    writing->queued_done = 0;
-}
-
-/* Writes the beginning of the reply to EXEC. Returns whether the transaction was executed. */
-static bool begin_exec(struct writing *writing, struct redis_request *exec,
-                       const struct resp_writer *writer)
+static void put_exec(struct writing *writing, struct redis_request *exec,
+                     const struct resp_writer *writer)
 {
     const bool has_failed = writing->answered.reply == NULL && exec->form.count > 0;
     bool is_executed = !has_failed;
@@ -256,225 +205,25 @@ static bool begin_exec(struct writing *writing, struct redis_request *exec,
     } else {
         resp_null_array(writer);
     }
-    for (uint32_t i = 1; !is_executed && i <= exec->queued_count; i++) {
-        exec[i].is_uncounted = true;
-        skip_replies(writing, &exec[i], writer);
+    for (struct redis_request *queued = exec + 1; queued <= exec + exec->queued_count; queued++) {
+        if (!is_executed) {
+            queued->is_uncounted = true;
+            skip_replies(writing, queued, writer);
+            continue;
+        }
+        /* A HELLO in the transaction changes the version for the requests after it. */
+        const struct resp_writer current = {
+            .out = writer->out, .version = redis_of(writing->answered.connection)->version};
+        const size_t begin = writer->out->size;
+        put_reply(writing, queued, &current);
+        if (queued->kind == REPLY_LOCAL) {
+            limit_local_reply(writing, begin, &current);
+        }
+        count_request(writing, queued, writer->out, begin);
     }
-    return is_executed;
-}
-
-/* Begins or continues the reply to EXEC. Returns false to pause. */
-static bool put_exec(struct writing *writing, struct redis_request *exec,
-                     const struct resp_writer *writer)
-{
-    size_t error_at = writer->out->size;
-    if (writing->queued_done > 0 || begin_exec(writing, exec, writer)) {
-        put_queued(writing, exec, writer->out);
-        error_at = SIZE_MAX;
-    }
-    if (writing->queued_done == 0) {
-        count_request(writing, exec, writer->out, error_at);
-    }
-    return writing->queued_done == 0;
 }
 
 /* ---- the batch ---- */
-
-static void drop_stream(struct writing *writing)
-{
-    reply_stream_start(writing->stream, true);
-    writing->stream = NULL;
-    writing->replies = (struct store_replies){0};
-}
-
-/* Writes replies until the end of the batch or a pause. Returns true at the end. */
-static inline __attribute__((always_inline)) bool put_requests(struct writing *writing)
-{
-    const struct redis_answered *answered = &writing->answered;
-    struct client_connection *connection = answered->connection;
-    struct buf *out = send_buffer_begin(&connection->out);
-    for (size_t i = writing->exec_index, end = answered->count; i < end;
-         i += 1 + answered->requests[i].queued_count) {
-        struct redis_request *request = &answered->requests[i];
-        const struct resp_writer writer = {.out = out, .version = request->version};
-        const size_t begin = out->size;
-        const size_t gaps_size = writing->gaps.size;
-        if (request->kind != REPLY_EXEC) {
-            put_reply(writing, request, &writer);
-            count_request(writing, request, out, begin);
-        } else if (!put_exec(writing, request, &writer)) {
-            writing->exec_index = (uint32_t)i;
-            end = i;
-        }
-        if (request->is_silent) {
-            out->size = begin;
-            large_replies_drop(connection->front, &writing->gaps, gaps_size);
-            if (writing->stream != NULL && request->form.count > 0) {
-                drop_stream(writing);
-            }
-        }
-    }
-    add_counted(writing);
-    if (writing->gaps.size > 0) {
-        large_replies_add(connection, buf_slice(&writing->gaps));
-    }
-    if (writing->stream != NULL && writing->queued_done > 0) {
-        reply_stream_hold(writing->stream);
-    } else if (writing->stream != NULL) {
-        reply_stream_start(writing->stream, false);
-    }
-    buf_done(&writing->gaps);
-    send_buffer_end(&connection->out);
-    return writing->queued_done == 0;
-}
-
-static inline void end_batch(const struct redis_answered *answered)
-{
-    struct client_connection *connection = answered->connection;
-    struct redis_connection *redis = redis_of(connection);
-    const size_t end = redis->batch.answered + answered->count;
-    FEATURES_CALL(after_replies, answered)
-    /* If the batch's reply had no room even for the first request, that one is sent alone. */
-    const size_t alone_left = redis->sent.alone_count - (redis->sent.alone_count > 0);
-    pipeline_batch_advance(&redis->batch, end);
-    redis->sent.alone_count = answered->count == 0                     ? 1
-                              : pipeline_batch_is_empty(&redis->batch) ? 0
-                                                                       : alone_left;
-    connection_mark_dirty(connection);
-}
-
-/* ---- pauses ---- */
-
-/* A stream sends nothing before it has started, so the client cannot read what follows it. */
-static bool is_held_by_stream(const struct writing *writing)
-{
-    return writing->stream != NULL && writing->answered.connection->out.is_holding;
-}
-
-static bool can_continue(struct client_connection *connection)
-{
-    return is_held_by_stream(&redis_of(connection)->paused_replies->writing) ||
-           !connection_is_clogged(connection) ||
-           has_room_for(connection, send_buffer_size(&connection->out));
-}
-
-/* Starts the stream before the end of the batch. Fails if a later request needs the stream. */
-static bool start_stream_early(struct writing *writing)
-{
-    const struct redis_answered *answered = &writing->answered;
-    for (size_t i = writing->exec_index + writing->queued_done + 1; i < answered->count; i++) {
-        if (answered->requests[i].form.count > 0) {
-            return false;
-        }
-    }
-    reply_stream_start(writing->stream, false);
-    writing->stream = NULL;
-    writing->replies = (struct store_replies){0};
-    return true;
-}
-
-static void continue_batch(struct client_connection *connection);
-
-static void wait_for_turn(struct client_connection *connection)
-{
-    static const struct redis_wait wait = {
-        .is_over = can_continue, .end = continue_batch, .delays_stop = true, .is_uploading = true};
-    redis_wait(connection, &wait, 0);
-    connection_mark_dirty(connection);
-    node_wake(connection->front->node);
-}
-
-static void pause_batch(const struct writing *borrowing)
-{
-    struct paused_replies *paused = memory_new(1, sizeof *paused);
-    struct writing *writing = &paused->writing;
-    *writing = *borrowing;
-    writing->answered.request = NULL;
-    writing->answered.has_paused = true;
-    if (writing->sentence != NULL) {
-        buf_append(&paused->sentence, writing->sentence, strlen(writing->sentence) + 1);
-        writing->sentence = (const char *)paused->sentence.data;
-    }
-    if (writing->answered.reply != NULL) {
-        struct store_replies *replies = &writing->replies;
-        buf_append_slice(&paused->data, slice_of(replies->reader.at, replies->reader.left));
-        paused->reply = *writing->answered.reply;
-        paused->reply.data = buf_slice(&paused->data);
-        writing->answered.reply = &paused->reply;
-        replies->reader = reader_of(paused->reply.data);
-        replies->alone = replies->alone == NULL ? NULL : &paused->reply;
-    }
-    redis_of(writing->answered.connection)->paused_replies = paused;
-    wait_for_turn(writing->answered.connection);
-}
-
-static void free_paused(struct redis_connection *redis)
-{
-    buf_done(&redis->paused_replies->data);
-    buf_done(&redis->paused_replies->sentence);
-    free(redis->paused_replies);
-    redis->paused_replies = NULL;
-}
-
-static void continue_batch(struct client_connection *connection)
-{
-    struct redis_connection *redis = redis_of(connection);
-    struct writing *writing = &redis->paused_replies->writing;
-    if (is_held_by_stream(writing) &&
-        !has_room_for(connection,
-                      connection->out.held.size + reply_stream_pending(writing->stream)) &&
-        !start_stream_early(writing)) {
-        TRACE(connection->front->trace, TRACE_WARN,
-              "closing a connection because the replies to its transaction do not fit in memory");
-        connection_abort(connection);
-        return;
-    }
-    writing->local_count = 0;
-    writing->answered.now_us = io_clock_us(connection->front->io);
-    redis->active_us = io_now_us(connection->front->io);
-    connection->active_us = redis->active_us;
-    if (!put_requests(writing)) {
-        wait_for_turn(connection);
-        return;
-    }
-    end_batch(&writing->answered);
-    free_paused(redis);
-    if (redis->pubsub != NULL && redis->pubsub->held.size > 0) {
-        pubsub_send_held(redis->pubsub);
-    }
-    redis_mark_ready(connection);
-    node_wake(connection->front->node);
-}
-
-void redis_abandon_replies(struct client_connection *connection)
-{
-    struct redis_connection *redis = redis_of(connection);
-    if (redis->paused_replies == NULL) {
-        return;
-    }
-    struct writing *writing = &redis->paused_replies->writing;
-    const struct redis_request *exec = &writing->answered.requests[writing->exec_index];
-    struct buf unused = {0};
-    if (writing->stream != NULL) {
-        drop_stream(writing);
-    }
-    for (uint32_t i = writing->queued_done + 1;
-         i <= exec->queued_count && view_is_serving(connection->front->node); i++) {
-        if (exec[i].kind == REPLY_LOCAL && redis_publishes(exec[i].form.row)) {
-            put_local(writing, &exec[i], &(struct resp_writer){.out = &unused, .version = 2});
-            buf_clear(&unused);
-        }
-    }
-    buf_done(&unused);
-    free_paused(redis);
-}
-
-size_t redis_paused_memory(const struct paused_replies *paused)
-{
-    return paused == NULL ? 0 : paused->data.size + reply_stream_memory(paused->writing.stream);
-}
-
-/* ---- results ---- */
 
 /* Writes the replies to the requests before `end`. */
 static void put_batch(struct client_connection *connection, struct writing *writing, size_t end)
@@ -492,11 +241,42 @@ static void put_batch(struct client_connection *connection, struct writing *writ
     writing->now_ms = view_time_ms(front->node);
     redis->active_us = io_now_us(front->io);
     FEATURES_CALL(before_replies, answered)
-    if (put_requests(writing)) {
-        end_batch(answered);
-    } else {
-        pause_batch(writing);
+    struct buf *out = send_buffer_begin(&connection->out);
+    bool is_stream_silent = false;
+    for (size_t i = 0; i < answered->count; i += 1 + answered->requests[i].queued_count) {
+        struct redis_request *request = &answered->requests[i];
+        const struct resp_writer writer = {.out = out, .version = request->version};
+        const size_t begin = out->size;
+        const size_t gaps_size = writing->gaps.size;
+        if (request->kind == REPLY_EXEC) {
+            put_exec(writing, request, &writer);
+        } else {
+            put_reply(writing, request, &writer);
+        }
+        count_request(writing, request, out, begin);
+        if (request->is_silent) {
+            out->size = begin;
+            large_replies_drop(front, &writing->gaps, gaps_size);
+            is_stream_silent |= request->form.count > 0;
+        }
     }
+    add_counted(writing);
+    if (writing->gaps.size > 0) {
+        large_replies_add(connection, buf_slice(&writing->gaps));
+    }
+    if (writing->stream != NULL) {
+        reply_stream_start(writing->stream, is_stream_silent);
+    }
+    buf_done(&writing->gaps);
+    send_buffer_end(&connection->out);
+    FEATURES_CALL(after_replies, answered)
+    /* If the batch's reply had no room even for the first request, that one is sent alone. */
+    const size_t alone_left = redis->sent.alone_count - (redis->sent.alone_count > 0);
+    pipeline_batch_advance(&redis->batch, end);
+    redis->sent.alone_count = answered->count == 0                     ? 1
+                              : pipeline_batch_is_empty(&redis->batch) ? 0
+                                                                       : alone_left;
+    connection_mark_dirty(connection);
 }
 
 bool redis_is_from_store(int status)

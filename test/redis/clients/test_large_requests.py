@@ -15,7 +15,6 @@ sys.path.insert(0, os.path.join(HERE, ".."))
 import resp
 import small_disk
 from cluster import Environment
-from control_group import containers
 from differential import RedisServer
 from tap import case, expect, expect_equal, release_of, run, wait_until
 
@@ -199,7 +198,7 @@ def the_command_that_exceeds_a_limit_of_a_transaction_gets_the_error(env: Enviro
 @case(timeout=180)
 def a_long_exec_keeps_its_replies_and_messages_in_order(env: Environment) -> None:
     cluster = env.cluster(size=2)
-    page, pings = ONE[:MIB // 2], [("PING",)] * 17000  # EXEC pauses among that many.
+    page, pings = ONE[:MIB // 2], [("PING",)] * 17000
     for server in cluster.wait_settled(), cluster.followers()[0]:
         with connect(server) as connection:
             connection.pipeline([("FLUSHALL",), ("SET", "small", 1), ("SET", "large", page * 3),
@@ -215,38 +214,18 @@ def a_long_exec_keeps_its_replies_and_messages_in_order(env: Environment) -> Non
                                    for one in cluster.servers), 20, "the end of the subscription")
 
 
-@case(timeout=180)
-def the_replies_to_commands_without_keys_may_exceed_the_memory(env: Environment) -> None:
-    cluster = env.cluster(size=1, start=False, binary=release_of(env))
-    requests = [("MULTI",), ("INCR", "n"), ("PUBLISH", "c", "first"), *[("CLIENT", "LIST")] * 160,
-                ("PUBLISH", "c", "last"), ("EXEC",)]
-
-    def count_lists(transaction: list[tuple]) -> int:
-        with connect(cluster.servers[0]) as connection:
-            connection.send(b"".join(resp.encode(*words) for words in [*transaction, ("QUIT",)]))
-            with connection.socket.makefile("rb") as replies:
-                return replies.read().count(b"\r\nid=")
-
-    with containers(cluster, 128), contextlib.ExitStack() as stack:
-        cluster.start()
-        server = cluster.wait_settled()
-        clients = [stack.enter_context(connect(server)) for _ in range(200)]
-        for client in clients:
-            expect_equal(client.ask("CLIENT", "SETNAME", "n" * 4000), b"OK", "SETNAME")
-        expect_equal(count_lists(requests), 160, "complete replies")
-        for _ in range(10):
-            clients[0].ask("RPUSH", "list", ONE[:MIB // 2])
-        streamed = [("MULTI",), ("LRANGE", "list", 0, -1)]
-        expect_equal(count_lists(streamed + requests[2:]), 160, "after a streamed reply")
-        clients[0].ask("SUBSCRIBE", "c")
+@case(timeout=60)
+def a_transaction_is_executed_whole_if_its_client_leaves(env: Environment) -> None:
+    server = env.cluster(size=1).wait_settled()
+    requests = [("MULTI",), ("SET", "k", 1), *[("COMMAND", "DOCS")] * 50,
+                ("SCRIPT", "LOAD", "return 1"), ("EXEC",)]
+    with connect(server) as connection:
+        sha = connection.ask("SCRIPT", "LOAD", "return 1")
+        connection.ask("SCRIPT", "FLUSH")
         with connect(server) as leaving:
             leaving.send(b"".join(resp.encode(*request) for request in requests))
-            expect_equal(clients[0].receive()[2], b"first", "the first message")
-        expect_equal(clients[0].receive()[2], b"last", "the message of a client that has left")
-        with contextlib.suppress(ConnectionError):
-            count_lists(streamed + [("CLIENT", "LIST"), ("GET", "n")] * 160 + [("EXEC",)])
-        wait_until(lambda: "do not fit in memory" in server.log(), 20, "between streamed replies")
-        expect_equal(clients[2].ask("GET", "n"), b"2", "the server continues")
+            wait_until(lambda: connection.ask("GET", "k") == b"1", 30, "the write")
+        expect_equal(connection.ask("SCRIPT", "EXISTS", sha), [1], "the last command")
 
 
 @case(timeout=90)

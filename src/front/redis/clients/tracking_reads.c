@@ -211,10 +211,6 @@ void tracking_after_replies(const struct redis_answered *answered)
     if (redis->tracking == NULL) {
         return;
     }
-    if (answered->has_paused) { /* Any key that it has read may have changed since. */
-        tracking_tell(redis->tracking, slice_of(NULL, 0));
-        return;
-    }
     struct front *front = answered->connection->front;
     const struct tracking *tracking = tracking_of(front);
     const uint64_t applied = kv_applied_index(view_keys(front->node));

@@ -22,9 +22,8 @@ struct reply_stream {
     /* For each request: struct reply_form │ RESP version u8 │ notes │ the ready replies that
      * precede its own. The last two have their size in front. */
     struct buf requests;
-    size_t ready_size; /* of the ready replies in `requests` */
-    size_t at;         /* where the stream belongs in the connection's send buffer */
-    uint64_t now_ms;   /* cluster time when the request was executed */
+    size_t at;       /* where the stream belongs in the connection's send buffer */
+    uint64_t now_ms; /* cluster time when the request was executed */
 
     struct fiber *fiber; /* NULL: not started */
     struct pauser pauser;
@@ -68,20 +67,7 @@ void reply_stream_add(struct reply_stream *stream, const struct reply_form *form
     buf_put_sized(&stream->requests, notes);
     (void)buf_reserve(out, 1); /* An empty buffer has no address. */
     buf_put_sized(&stream->requests, slice_of(out->data + stream->at, out->size - stream->at));
-    stream->ready_size += out->size - stream->at;
     out->size = stream->at;
-}
-
-size_t reply_stream_pending(const struct reply_stream *stream)
-{
-    return stream->ready_size;
-}
-
-void reply_stream_hold(struct reply_stream *stream)
-{
-    if (stream->requests.size > 0) {
-        stream->at = send_buffer_hold(&stream->connection->out, stream->at);
-    }
 }
 
 void reply_stream_start(struct reply_stream *stream, bool is_silent)
@@ -91,8 +77,8 @@ void reply_stream_start(struct reply_stream *stream, bool is_silent)
         free_stream(connection->front, stream);
         return;
     }
-    CHECK(!connection->out.is_holding || stream->at == 0);
-    reply_stream_hold(stream);
+    CHECK(!connection->out.is_holding);
+    (void)send_buffer_hold(&connection->out, stream->at);
     redis_of(connection)->reply_stream = stream;
     list_push(&connection->front->redis->reply_streams, &stream->link);
     node_wake(connection->front->node);

@@ -23,12 +23,6 @@ struct reply_stream *reply_stream_new(struct client_connection *connection,
 void reply_stream_add(struct reply_stream *stream, const struct reply_form *form,
                       struct slice notes, const struct resp_writer *writer);
 
-/* Returns the bytes of other replies that reply_stream_add has taken from the writer. */
-size_t reply_stream_pending(const struct reply_stream *stream);
-
-/* Call it before send_buffer_end if more requests will be added in a later turn. */
-void reply_stream_hold(struct reply_stream *stream);
-
 /* Call it before send_buffer_end. The stream frees itself. With `is_silent` it sends nothing. */
 void reply_stream_start(struct reply_stream *stream, bool is_silent);
 

@@ -315,8 +315,7 @@ static void hold_message(struct pubsub_client *client, const struct encoded_mess
 /* Whether messages would now stand before a confirmation or within the reply to an EXEC. */
 static bool must_hold(const struct pubsub_client *client)
 {
-    return client->held.size > 0 || client->redis->is_executing_local ||
-           client->redis->paused_replies != NULL;
+    return client->held.size > 0 || client->redis->is_executing_local;
 }
 
 static bool is_gone(const struct pubsub_client *client)
@@ -468,8 +467,8 @@ static void send_messages(struct front *front)
             cut(front, client);
             continue;
         }
-        if (client->held.size > 0 && !client->is_waiting && client->redis->paused_replies == NULL &&
-            !connection->closing && connection->stream != NULL) {
+        if (client->held.size > 0 && !client->is_waiting && !connection->closing &&
+            connection->stream != NULL) {
             pubsub_send_held(client);
         }
         size += send_buffer_size(&connection->out);
