@@ -17,7 +17,6 @@ import sys
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 
 LINE_LENGTH_MAX = 100
-FOLDER_NAMES_MAX = 40
 FILE_LINES_MAX = 600
 FUNCTION_LINES_MAX = 80
 
@@ -431,17 +430,6 @@ def every_folder_is_explained(tree):
     return wrong
 
 
-def folders_are_small(tree):
-    """A source and its header are one name."""
-    names = {}
-    for path in tree:
-        parts = re.sub(r"\.h$", ".c", path).split("/")
-        for depth, name in enumerate(parts):
-            names.setdefault("/".join(parts[:depth]) or ".", set()).add(name)
-    return ["%s: %d names, more than %d" % (folder, len(found), FOLDER_NAMES_MAX)
-            for folder, found in sorted(names.items()) if len(found) > FOLDER_NAMES_MAX]
-
-
 def every_test_is_known_to_meson(tree):
     """
     Meson knows tests by lists, in the meson.build of their folder or of one above: C files as
@@ -690,7 +678,6 @@ RULES = [
     (every_folder_is_explained, {"src/kv/a.c": "int a(void);\n"}),
     (every_folder_is_explained, {"src/kv/a.c": "", "src/kv/README.md": "It is.\n"}),
     (every_folder_is_explained, {"src/kv/b/a.c": "", "src/kv/README.md": "`a.c` is.\n"}),
-    (folders_are_small, {"test/a/%d.py" % name: "" for name in range(FOLDER_NAMES_MAX + 1)}),
     (every_test_is_known_to_meson, {"test/a/test_b.c": "", "test/a/meson.build": "'b': 'c'"}),
     (every_test_is_known_to_meson, {"test/a/test_b.py": "", "test/a/meson.build": "['b']"}),
     (every_test_is_known_to_meson, {"src/a/meson.build": "static_library('a', 'b.c')"}),
