@@ -82,13 +82,15 @@ struct memory_account {
     uint64_t report_us;        /* when the next report is due */
     struct memory_reports members;
 
-    /* Of a cache; otherwise 0: */
-    bool is_cache;
-    bool makes_room;       /* leader: Writes wait for evictions instead of being refused. */
-    uint64_t freeable;     /* evictable keys and buffers */
+    /* Of a cache, or during a snapshot; otherwise 0: */
     uint64_t beside_state; /* trees that only frozen roots keep alive */
     uint64_t held;         /* the same, if a snapshot or a lazy free is going to release them */
-    uint64_t state_min;    /* the size of the state that `max` always allows */
+
+    /* Of a cache; otherwise 0: */
+    bool is_cache;
+    bool makes_room;    /* leader: Writes wait for evictions instead of being refused. */
+    uint64_t freeable;  /* evictable keys and buffers */
+    uint64_t state_min; /* the size of the state that `max` always allows */
 
     /* Reactions to pressure: */
     uint64_t demand;         /* the free memory for which a request or a reply waits */
@@ -152,7 +154,7 @@ struct memory_usage memory_usage_now(const struct kvapp_node *node);
 /* Returns the reserve of a server whose smallest limit of the system has this size. */
 uint64_t memory_reserve_of(uint64_t size);
 
-/* Returns the size of the state, in a cache with the trees beside it. Call it once a turn. */
+/* Returns the size of the state plus `beside_state`. Call it once a turn. */
 uint64_t memory_measure_state(struct memory_account *memory);
 
 /* Whether a second has passed since the last report, or the state has changed by a share. */
@@ -213,8 +215,8 @@ size_t memory_socket_size(const struct memory_account *memory);
 void memory_note_large_reply(struct memory_account *memory);
 bool memory_holds_writes(struct memory_account *memory);
 
-/* Whether committed entries must wait: for that reason, or because a cache's snapshot keeps evicted
- * keys in memory while a follower catches up. */
+/* Whether committed entries must wait: for that reason, or because a snapshot keeps so much
+ * replaced data that memory is nearly short. */
 static inline bool memory_delays_apply(struct memory_account *memory)
 {
     return memory->waits_for_snapshot ||

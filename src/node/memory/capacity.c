@@ -137,8 +137,6 @@ bool memory_report_is_due(const struct memory_account *memory, uint64_t now_us, 
     return now_us >= memory->report_us || change >= memory->share;
 }
 
-/* ---- caches ---- */
-
 static uint64_t state_size(const struct kvapp_node *node)
 {
     return kv_memory(node->machine.kv) + snapshot_load_memory(&node->load);
@@ -155,16 +153,17 @@ uint64_t memory_measure_state(struct memory_account *memory)
     const uint64_t lasting = memory->beside_state - memory->held; /* of replies and full syncs */
     memory->beside_state = 0;
     memory->held = 0;
-    if (memory->is_cache && !node->load.has_dropped_state) {
+    const bool has_snapshot = node->snapshot.frozen != NULL || node->snapshot.releasing != NULL;
+    if ((memory->is_cache || has_snapshot) && !node->load.has_dropped_state) {
         const struct map *map = kv_map(node->machine.kv);
-        const bool is_temporary = node->snapshot.frozen != NULL ||
-                                  node->snapshot.releasing != NULL || map == NULL ||
-                                  map->garbage.count > 0;
+        const bool is_temporary = has_snapshot || map == NULL || map->garbage.count > 0;
         memory->beside_state = minus(memory->trees, state);
         memory->held = is_temporary ? minus(memory->beside_state, lasting) : 0;
     }
     return state + memory->beside_state;
 }
+
+/* ---- caches ---- */
 
 bool memory_can_evict(const struct memory_account *memory)
 {
@@ -260,6 +259,18 @@ static void read_max(struct memory_account *memory)
     }
 }
 
+/* A cache reports what its snapshot holds separately, because writes can wait for that. Evicting
+ * for all that a slow reply or a full sync holds would empty the cache, since they also keep the
+ * evicted keys. If memory runs short, that client is disconnected. */
+static uint64_t cost_of_frozen_roots(const struct memory_account *memory)
+{
+    if (memory->own.kind == PEER_MEMORY_OPTION) {
+        return 0;
+    }
+    return memory->is_cache ? least(memory->beside_state - memory->held, memory->own.state_max / 4)
+                            : memory->beside_state;
+}
+
 static struct peer_memory with_disk(struct peer_memory report, const struct small_disk *disk)
 {
     if (disk->state_max != 0) {
@@ -290,12 +301,8 @@ void memory_report(struct memory_account *memory, uint64_t state)
         memory->available_if_empty = memory->available;
     }
     if (memory->own.state_max != UINT64_MAX) {
-        /* A slow reply or a full sync keeps evicted keys in memory, so evicting for all that it
-         * holds would empty the cache. If memory runs short, that client is disconnected. */
-        const uint64_t most =
-            memory->own.kind == PEER_MEMORY_OPTION ? 0 : memory->own.state_max / 4;
-        memory->own.state_max -= least(memory->beside_state - memory->held, most);
-        memory->own.state_max = least(memory->own.state_max, size_for_demand(memory, &system));
+        const uint64_t rest = minus(memory->own.state_max, cost_of_frozen_roots(memory));
+        memory->own.state_max = least(rest, size_for_demand(memory, &system));
         const struct peer_memory report = with_disk(memory->own, &node->small_disk);
         memory_reports_hear(&memory->members, now_us, node->config.id, &report);
     }

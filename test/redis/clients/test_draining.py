@@ -29,8 +29,7 @@ GROW = "redis.call('DEL', 'none') for i = 1, ARGV[1] do redis.call('SETBIT', 'b'
 
 
 def limited(env: Environment, by_ulimit: bool) -> Cluster:
-    """A snapshot keeps consumed jobs in memory, which would use up the reserve of a ulimit."""
-    options = ["--snapshot-bytes", "1G"] if by_ulimit else ["--memory-max", "80M"]
+    options = [] if by_ulimit else ["--memory-max", "80M"]
     cluster = env.cluster(binary=release_with_ulimit(env, 200) if by_ulimit else release_of(env),
                           arguments=["--cache-size", "4M", *options])
     cluster.wait_settled()
