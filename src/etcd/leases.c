@@ -277,6 +277,7 @@ enum etcd_error etcd_execute_end_leases(struct writer *writer, struct slice requ
     struct etcd_lease lease;
     for (uint64_t work = 0;
          work < work_max && first_to_end(map, &lease) && lease.end_ms <= map->time_ms;) {
+        (void)etcd_lease_find(map, lease.id, &lease); /* for its TTL */
         work += 1 + revoke(writer, &lease);
         if (writer->store->budget.work_max != 0 && writer_exceeds_budget(writer)) {
             break;

@@ -119,6 +119,18 @@ def a_lease_whose_deletions_do_not_fit_is_revoked_in_steps(env: Environment) -> 
     cluster.wait_equal()
 
 
+@case(timeout=120)
+def a_large_lease_that_fits_expires_in_one_revision(env: Environment) -> None:
+    client = Client(env.cluster(size=1, arguments=["--etcd-max-txn-ops", "500"]).wait_settled())
+    lease = client.grant(5)
+    for first in range(0, 10000, 500):
+        client.stream("Lease/LeaseKeepAlive", {1: lease}).receive()
+        puts = [{2: {1: b"e/%d" % (first + i), 3: lease}} for i in range(500)]
+        before = client.call("KV/Txn", {2: puts}).revision
+    wait_until(lambda: count(client, b"e/") == 0, 60, "the expiry")
+    expect_equal(client.call("KV/Range", {1: b"none"}).revision, before + 1, "the revision")
+
+
 def start_on_small_disks(cluster):
     """Waits until each log has prepared its third segment, from when on their layout is final."""
     cluster.start()
