@@ -176,11 +176,12 @@ enum peer_disk {
  * once a second. */
 struct peer_memory {
     enum peer_memory_kind kind;
-    uint64_t size;       /* size of the limit */
-    uint64_t available;  /* how much of `size` is left */
-    uint64_t state_max;  /* the largest state that fits; the leader rejects puts when its own state
-                            is larger */
-    enum peer_disk disk; /* LEVEL_FULL_DISKS: older servers must not get another value than 0 */
+    uint64_t size;        /* size of the limit */
+    uint64_t available;   /* how much of `size` is left */
+    uint64_t state_max;   /* the largest state that fits; the leader rejects puts when its own state
+                             is larger */
+    enum peer_disk disk;  /* LEVEL_FULL_DISKS: older servers must not get another value than 0 */
+    uint64_t system_free; /* LEVEL_WORK: what the limits of the system leave; 0: not reported */
 };
 
 void peer_memory_encode(const struct peer_memory *memory, struct buf *out);

@@ -69,15 +69,25 @@ void memory_judge_pressure(struct memory_account *memory)
     memory->step = memory->spare / 2 > STEP_MIN ? (uint64_t)memory->spare / 2 : STEP_MIN;
 }
 
+/* Whether a large request waits, here or possibly at another member. Every member needs whole pages
+ * for it, but the others only see that the cache shrinks. */
+static bool is_demanded(const struct memory_account *memory)
+{
+    const uint64_t holes = memory_reusable(memory, memory->system.used, memory->trees);
+    const uint64_t needed_max =
+        least(memory->available_if_empty, (uint64_t)REQUEST_PARTS * STRING_SIZE_MAX);
+    return memory->demand != 0 ||
+           (memory->is_cache && memory->free < needed_max && holes / 3 >= memory->share);
+}
+
 /* Returns the most that trimming the heap can gain. New keys can use the holes that deleted ones
  * have left, so those only count if whole pages are needed. */
 static uint64_t unused(const struct memory_account *memory)
 {
     const uint64_t used = memory->system.used;
     const uint64_t holes = memory_reusable(memory, used, memory->trees);
-    const bool needs_pages = memory->demand != 0 ||
+    const bool needs_pages = is_demanded(memory) ||
                              memory->free < memory_reserve_of(memory->limit) ||
-                             (memory->is_cache && holes > memory->free / 4) ||
                              (memory->max != 0 && used > memory->max + memory->share);
     return minus(used, memory->trees + (needs_pages ? 0 : holes));
 }
@@ -94,8 +104,8 @@ bool memory_should_trim(struct memory_account *memory, uint64_t now_us)
     const bool is_shrinking =
         memory->makes_room && minus(memory->state, memory->own.state_max) > 2 * memory->share;
     memory->unused_min = least(memory->unused_min, gain);
-    if (used < MEMORY_OVERHEAD / 2 || (!is_urgent && gain < room / 2) ||
-        (is_large && memory->demand == 0 && (gain < used / 5 || is_shrinking))) {
+    if (used < MEMORY_OVERHEAD / 2 || (!is_urgent && !is_demanded(memory) && gain < room / 2) ||
+        (is_large && !is_demanded(memory) && (gain < used / 5 || is_shrinking))) {
         return false;
     }
     /* The pause is a multiple of the last trim's duration, which bounds the share of CPU time. */
@@ -182,16 +192,16 @@ uint64_t memory_request_room(struct memory_account *memory)
 
 bool memory_demand(struct memory_account *memory, uint64_t needed)
 {
-    memory->large_until_us = io_now_us(memory->node->io) + MEMORY_INTERVAL_US;
-    if (!memory->is_cache || needed <= memory_request_room(memory)) {
-        return true;
+    const bool fits = !memory->is_cache || needed <= memory_request_room(memory);
+    if (!fits || memory->demand == 0) { /* A request that fits does not prolong another's demand. */
+        memory->large_until_us = io_now_us(memory->node->io) + MEMORY_INTERVAL_US;
     }
-    if (needed + critical_line(memory) > memory->demand) {
+    if (!fits && needed + critical_line(memory) > memory->demand) {
         memory->demand = needed + critical_line(memory);
         memory_refresh(memory);
         memory->node->shared.more_work = true;
     }
-    return false;
+    return fits;
 }
 
 void memory_end_wait(struct memory_account *memory)

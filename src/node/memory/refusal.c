@@ -55,9 +55,14 @@ uint64_t memory_system_left(const struct memory_account *account)
     uint64_t left = account->free;
     for (size_t i = 0; i < MEMBERS_MAX; i++) {
         const struct memory_report *report = &account->members.all[i];
-        if (report->is_counted && report->memory.kind != PEER_MEMORY_OPTION &&
-            report->memory.kind != PEER_MEMORY_DISK) {
-            left = least(left, report->memory.available);
+        const struct peer_memory *memory = &report->memory;
+        if (!report->is_counted) {
+            continue;
+        }
+        if (memory->kind != PEER_MEMORY_OPTION && memory->kind != PEER_MEMORY_DISK) {
+            left = least(left, memory->available);
+        } else if (memory->system_free != 0) {
+            left = least(left, memory->system_free);
         }
     }
     return left;

@@ -32,8 +32,8 @@ bool memory_spares(const struct memory_account *account, struct slice write);
 /* Leader: returns the bytes by which the state may still grow. */
 uint64_t memory_growth_left(const struct memory_account *account);
 
-/* Leader: returns the least free memory of any member, without regard to `maxmemory`. A member that
- * reports only that limit is assumed to have as much as this server. */
+/* Leader: returns the least free memory of any member, without regard to `maxmemory`. An older
+ * member that reports only that limit is assumed to have as much as this server. */
 uint64_t memory_system_left(const struct memory_account *account);
 
 /* Leader: rejects a write whose result is too large for the memory that is left, and returns true.
