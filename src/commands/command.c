@@ -551,6 +551,8 @@ struct slice command_encode_around(enum operation operation, uint32_t options, u
     return slice_of(at, (size_t)(commands - at) + size);
 }
 
+STATIC_CHECK(sizeof(struct command) <= 256, "gcc would call memset for each command");
+
 bool command_next(struct reader *commands, struct command *ret_command)
 {
     if (commands->left == 0) {

@@ -220,8 +220,11 @@ struct entry_budget {
  */
 struct command {
     enum operation operation;
-    uint8_t database; /* that of the keys, below DATABASES; for CLEAR also ALL_DATABASES. A batch
-                         has 0, and its commands have their own. */
+    uint8_t database;  /* that of the keys, below DATABASES; for CLEAR also ALL_DATABASES. A batch
+                          has 0, and its commands have their own. */
+    bool has_expected; /* Execute the command only if the key's modify revision is
+                          expected_revision. */
+    uint64_t expected_revision; /* 0: the key must not exist */
 
     /* For writes that are applied once even if they are retried: session.h. Session 0 means none.
      * Sequence numbers begin at 1. The client has the replies up to `acknowledged`. */
@@ -229,16 +232,12 @@ struct command {
     uint64_t sequence;
     uint64_t acknowledged;
 
-    bool has_expected;          /* Execute the command only if the key's modify revision is
-                                   expected_revision. */
-    uint64_t expected_revision; /* 0: the key must not exist */
-
-    uint32_t limit;
     struct slice key;
     struct slice value;
     struct slice end;
     struct slice prefix;
 
+    uint32_t limit;
     uint32_t options; /* bits of enum command_option */
     struct expiry expiry;
     int64_t number;

@@ -98,6 +98,15 @@ bool translation_add(struct translation *translation, const struct command *comm
     return true;
 }
 
+/* Not inlined, so that the fast path needs no stack frame for a command. */
+static __attribute__((noinline)) bool add_unusual(struct translation *translation,
+                                                  enum operation operation, struct slice key,
+                                                  struct slice value)
+{
+    return translation_add(translation,
+                           &(struct command){.operation = operation, .key = key, .value = value});
+}
+
 bool translation_add_plain(struct translation *translation, enum operation operation,
                            struct slice key, struct slice value)
 {
@@ -107,8 +116,7 @@ bool translation_add_plain(struct translation *translation, enum operation opera
         translation->form.count++;
         return true;
     }
-    return translation_add(translation,
-                           &(struct command){.operation = operation, .key = key, .value = value});
+    return add_unusual(translation, operation, key, value);
 }
 
 uint32_t translation_large_option(const struct translation *translation)
@@ -289,7 +297,7 @@ bool translate_no_key(struct translation *translation)
     return translation_add(translation, &command);
 }
 
-bool translate_each_key(struct translation *translation)
+__attribute__((flatten)) bool translate_each_key(struct translation *translation)
 {
     for (size_t i = 1; i < translation->count; i++) {
         if (!translation_add_plain(translation, translation->row->operation,

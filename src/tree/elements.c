@@ -59,7 +59,7 @@ bool elements_find(const struct elements *elements, struct slice key,
     unsigned depth = 0;
     for (; node != NULL && node->level > 0; depth++) {
         ret_place->nodes[depth] = node;
-        const size_t slot = inner_search(inner_of(node), key, true);
+        const size_t slot = inner_search(inner_of(node), key);
         ret_place->slots[depth] = (uint16_t)slot;
         node = inner_of(node)->children[slot];
     }
@@ -103,7 +103,7 @@ void elements_prefetch(const struct elements *elements, const struct slice keys[
     for (unsigned level = elements->root == NULL ? 0 : elements->root->level; level > 0; level--) {
         for (size_t i = 0; i < count; i++) {
             const struct elements_inner *inner = inner_of(nodes[i]);
-            children[i] = &inner->children[inner_search(inner, keys[i], false)];
+            children[i] = &inner->children[inner_guess(inner, keys[i])];
             __builtin_prefetch(children[i]);
         }
         for (size_t i = 0; i < count; i++) {

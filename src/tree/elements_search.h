@@ -86,10 +86,17 @@ static inline size_t find_head(const struct elements_inner *inner, uint64_t head
     return (size_t)(at - inner->heads);
 }
 
-/* Returns the child that the key belongs to. Unless `is_exact`, it reads only this node, and may
- * return a later child with the same head. */
+/* Guesses the key's child, for a prefetch. Assumes that the key has the node's prefix. */
+static inline size_t inner_guess(const struct elements_inner *inner, struct slice key)
+{
+    return inner->node.count == 1 || key.size < inner->prefix_size
+               ? 0
+               : find_head(inner, head_of(inner, key));
+}
+
+/* Returns the child that the key belongs to. */
 static inline __attribute__((always_inline)) size_t inner_search(const struct elements_inner *inner,
-                                                                 struct slice key, bool is_exact)
+                                                                 struct slice key)
 {
     const int order = inner->node.count == 1 ? -1 : compare_with_prefix(inner, key);
     if (order != 0) {
@@ -97,7 +104,7 @@ static inline __attribute__((always_inline)) size_t inner_search(const struct el
     }
     const uint64_t head = head_of(inner, key);
     size_t to = find_head(inner, head);
-    if (!is_exact || to == 0 || inner->heads[to] != head) {
+    if (to == 0 || inner->heads[to] != head) {
         return to;
     }
     size_t from = to - 1; /* The key is in one of the children from `from` to `to`. */
