@@ -445,7 +445,7 @@ uint64_t script_runner_batch(struct kvapp_node *node, uint64_t first, uint64_t t
 {
     struct script_runner *runner = node->scripts;
     if (room < SERIES_COUNT_MAX ||
-        (!node->proposer.is_script_running && memory_holds_writes(&node->memory))) {
+        (!node->proposer.is_script_running && memory_delays_scripts(&node->memory))) {
         return 0;
     }
     if (runner->fiber == NULL) {

@@ -52,7 +52,10 @@ void memory_judge_pressure(struct memory_account *memory)
 {
     const uint64_t buffers = memory->clients.buffers;
     memory->limit = io_memory_smallest(&memory->system);
-    memory->free = least(io_memory_available(&memory->system), UINT64_MAX / 16);
+    memory->free = UINT64_MAX / 16;
+    for (size_t i = 0; i < memory->system.limit_count; i++) {
+        memory->free = least(memory->free, memory_usable(memory, &memory->system, i));
+    }
     memory->kept = least(memory_reserve_of(memory->limit) / 2, KEPT_MAX);
     /* Buffers grow by doubling, and the kernel does not see their untouched pages. */
     const int64_t spare = (int64_t)memory->free - (int64_t)(memory->kept + buffers / 2);
@@ -150,8 +153,8 @@ void memory_read(struct memory_account *memory)
             memory_refresh(memory);
         }
     }
-    memory->waits_for_snapshot =
-        memory->held > CLIENT_MEMORY_MIN && memory->free < memory->kept + memory->kept / 4;
+    const uint64_t low = memory->kept / 4 * (memory->is_cache ? 5 : 7);
+    memory->waits_for_snapshot = memory->held > CLIENT_MEMORY_MIN && memory->free < low;
     memory->read_us = now_us + interval_us(memory);
     const bool is_pressed = memory->pressure != PRESSURE_NONE;
     if (is_pressed && !was_pressed) {

@@ -99,7 +99,7 @@ struct memory_account {
     uint64_t trim_took_us;   /* how long that took, */
     uint64_t unused_min;     /* and the least unused memory since then */
     uint64_t large_reply_us; /* see memory_note_large_reply; 0: that was long ago */
-    bool waits_for_snapshot; /* see memory_delays_apply */
+    bool waits_for_snapshot; /* A snapshot holds memory that is nearly short. */
     uint64_t refused_us;     /* leader: when it last refused a write; 0: writes are accepted */
 };
 
@@ -174,6 +174,10 @@ void memory_judge_capacity(struct memory_account *memory, const struct io_memory
 /* Returns what the state has freed and the process, which uses `used`, still has for new keys. */
 uint64_t memory_reusable(const struct memory_account *memory, uint64_t used, uint64_t state);
 
+/* Returns what buffers may use of the system's limit with this index. */
+uint64_t memory_usable(const struct memory_account *memory, const struct io_memory *system,
+                       size_t index);
+
 /* Whether the cluster is a cache, and has keys that its policy may evict. */
 bool memory_can_evict(const struct memory_account *memory);
 
@@ -215,12 +219,19 @@ size_t memory_socket_size(const struct memory_account *memory);
 void memory_note_large_reply(struct memory_account *memory);
 bool memory_holds_writes(struct memory_account *memory);
 
-/* Whether committed entries must wait: for that reason, or because a snapshot keeps so much
- * replaced data that memory is nearly short. */
+/* Whether committed entries must wait: for that reason, or because a cache's snapshot keeps evicted
+ * keys in memory while a follower catches up. */
 static inline bool memory_delays_apply(struct memory_account *memory)
 {
-    return memory->waits_for_snapshot ||
+    return (memory->waits_for_snapshot && memory->is_cache) ||
            (memory->large_reply_us != 0 && memory_holds_writes(memory));
+}
+
+/* Leader: whether the next scripts must wait. Unlike other writes, they may rewrite data in a full
+ * store, which takes memory until the snapshot has passed the old copy. */
+static inline bool memory_delays_scripts(struct memory_account *memory)
+{
+    return memory->waits_for_snapshot || memory_holds_writes(memory);
 }
 
 #endif

@@ -30,6 +30,20 @@ uint64_t memory_reusable(const struct memory_account *memory, uint64_t used, uin
     return holes_since(&memory->peak, used, state);
 }
 
+uint64_t memory_usable(const struct memory_account *memory, const struct io_memory *system,
+                       size_t index)
+{
+    const struct io_memory_limit *one = &system->limits[index];
+    if (one->kind != IO_MEMORY_PROCESS) {
+        return one->available;
+    }
+    /* No trim makes holes available under `ulimit`. They may be too small for a buffer, so they
+     * only count up to the size of the emergency reserve (base/memory.h). */
+    const uint64_t used = one->size - one->available;
+    const uint64_t holes = holes_since(&memory->ulimit_peaks[index], used, memory->trees);
+    return one->available + least(least(holes, used), SMALL_RESERVE);
+}
+
 static uint64_t track_holes(struct state_peak *peak, uint64_t used, uint64_t state)
 {
     const uint64_t holes = holes_since(peak, used, state);
@@ -51,8 +65,9 @@ static uint64_t state_max(const struct io_memory_limit *one, uint64_t reserve, u
         return state + freed + (one->available - reserve);
     }
     const uint64_t missing = reserve - one->available;
-    /* A reserve that was raised for clients must stay theirs, except for its last quarter. */
-    const bool is_raised = reserve > one->size / RESERVE_PARTS;
+    /* A reserve that was raised for clients must stay theirs, except for its last quarter.
+     * Under `ulimit`, they can also use the holes. */
+    const bool is_raised = reserve > one->size / RESERVE_PARTS && one->kind != IO_MEMORY_PROCESS;
     const uint64_t quarter = reserve / UNTOUCHED_PARTS;
     const uint64_t step = minus(one->available, is_raised ? reserve - quarter : quarter);
     return step == 0 || freed <= missing ? minus(state, missing)
@@ -110,7 +125,7 @@ void memory_judge_capacity(struct memory_account *memory, const struct io_memory
         const struct peer_memory report = {
             .kind = kinds[one->kind],
             .size = one->size,
-            .available = one->available,
+            .available = memory_usable(memory, system, i),
             .state_max = larger(state_max(one, reserve, holes, state), harmless),
         };
         memory->is_exhausted = memory->is_exhausted || is_exhausted(&report, tenth);
