@@ -250,6 +250,21 @@ static uint64_t transfers_us(const struct cluster *cluster)
     return 2 * size * 1000 * 1000 / cluster->snapshot_rate;
 }
 
+/* Whether entries can commit without the servers that are receiving a snapshot. */
+static bool quorum_needs_no_transfer(struct simulation *simulation)
+{
+    const struct cluster *cluster = simulation->cluster;
+    uint32_t receiving = 0;
+    for (size_t i = 0; i < cluster->count; i++) {
+        const struct kvapp_node *node = cluster->servers[i].node;
+        if (node != NULL && node->peers->snapshot_receive.state != SNAPSHOT_RECEIVE_IDLE) {
+            receiving |= UINT32_C(1) << i;
+        }
+    }
+    return receiving == 0 || quorums_has_majority(simulation->reference_log->membership->membership,
+                                                  ~(receiving | quorums_broken_disks(cluster)));
+}
+
 static bool any_storage(const struct cluster *cluster, bool (*holds)(const struct storage *storage))
 {
     for (size_t i = 0; i < cluster->count; i++) {
@@ -322,6 +337,7 @@ void liveness_check(struct simulation *simulation)
                         LEADER_ELECTIONS);
         return;
     }
+    (void)advance_until(simulation, quorum_needs_no_transfer, transfers_us(cluster));
     workload->mark = workload->order;
     workload_probe(workload);
     /* A client gives up a dead connection after two request timeouts. */
