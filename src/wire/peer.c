@@ -322,7 +322,7 @@ void peer_memory_encode(const struct peer_memory *memory, struct buf *out)
     buf_put_u64(out, memory->size);
     buf_put_u64(out, memory->available);
     buf_put_u64(out, memory->state_max);
-    if (memory->disk != PEER_DISK_HAS_SPACE) {
+    if (memory->disk != PEER_DISK_HAS_SPACE || memory->system_free != 0) {
         buf_put_u8(out, (uint8_t)memory->disk);
     }
     if (memory->system_free != 0) {
@@ -341,9 +341,9 @@ int peer_memory_decode(struct slice payload, struct peer_memory *ret_memory)
         .available = reader_u64(&reader),
         .state_max = reader_u64(&reader),
     };
-    if (!reader.failed && reader.left % sizeof(uint64_t) != 0) {
+    if (!reader.failed && reader.left > 0) {
         const uint8_t disk = reader_u8(&reader);
-        if (disk == PEER_DISK_HAS_SPACE || disk >= PEER_DISK_COUNT) {
+        if ((disk == PEER_DISK_HAS_SPACE && reader.left == 0) || disk >= PEER_DISK_COUNT) {
             return KV_ERR_MALFORMED;
         }
         memory.disk = (enum peer_disk)disk;

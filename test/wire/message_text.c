@@ -500,11 +500,11 @@ static void peer_text(const struct message *message, struct buf *out)
         NUMBER(&message->memory, size);
         NUMBER(&message->memory, available);
         NUMBER(&message->memory, state_max);
+        if (message->memory.disk != 0 || message->memory.system_free != 0) {
+            NUMBER(&message->memory, disk);
+        }
         if (message->memory.system_free != 0) {
             NUMBER(&message->memory, system_free);
-        }
-        if (message->memory.disk != 0) {
-            NUMBER(&message->memory, disk);
         }
         return;
     case MESSAGE_SUBSCRIPTIONS:
