@@ -89,6 +89,7 @@ bool translation_add(struct translation *translation, const struct command *comm
     }
     struct buf *commands = translation->commands;
     const size_t database_at = commands->size + sizeof(uint32_t) + DATABASE_OFFSET;
+    pause_point(command->arguments.size + command->value.size);
     buf_prefault(commands, command->arguments.size);
     command_encode_into_batch(command, commands);
     if (command->database != ALL_DATABASES) {

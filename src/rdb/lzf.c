@@ -1,5 +1,7 @@
 #include "rdb/lzf.h"
 
+#include "base/pause.h"
+
 enum {
     LITERALS_MAX = 32,
     DISTANCE_MAX = 8192,
@@ -23,6 +25,7 @@ bool lzf_decompress(struct slice compressed, uint8_t *out, size_t size)
                 return false;
             }
             memcpy(out + at, literals.data, literals.size);
+            pause_point(literals.size);
             at += literals.size;
             continue;
         }
@@ -32,6 +35,7 @@ bool lzf_decompress(struct slice compressed, uint8_t *out, size_t size)
         if (reader.failed || distance > at || count > size - at) {
             return false;
         }
+        pause_point(count);
         for (; count > 0; count--, at++) { /* The match may overlap itself. */
             out[at] = out[at - distance];
         }

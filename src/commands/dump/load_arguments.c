@@ -1,7 +1,7 @@
 #include "commands/dump/load.h"
 
 #include "base/limits.h"
-#include "base/pause.h"
+#include "base/prefault.h"
 #include "commands/dump/dump.h"
 
 enum {
@@ -101,7 +101,7 @@ static bool take(struct rdb_sink *sink, const struct slice *strings, size_t coun
 {
     struct load_arguments *load = CONTAINER_OF(sink, struct load_arguments, sink);
     const size_t size = measure(load, strings, count);
-    pause_point(DUMP_ELEMENT_WORK);
+    pause_point(DUMP_ELEMENT_WORK + size);
     if (load->strict != NULL && (load->too_large > 0 || load->strict->skipped > 0)) {
         return false;
     }
@@ -113,6 +113,7 @@ static bool take(struct rdb_sink *sink, const struct slice *strings, size_t coun
         return false;
     }
     for (size_t i = 0; i < count; i++) {
+        buf_prefault(&load->arguments, strings[i].size);
         buf_put_sized(&load->arguments, strings[i]);
     }
     if (load->kind == RDB_KIND_STREAM) {

@@ -11,6 +11,7 @@
 
 #include "base/limits.h"
 #include "base/number.h"
+#include "base/prefault.h"
 #include "rdb/file.h"
 #include "rdb/foreign.h"
 #include "rdb/write.h"
@@ -159,6 +160,7 @@ struct restoring {
 static bool keep_part(struct load_arguments *load)
 {
     struct restoring *restoring = CONTAINER_OF(load, struct restoring, load);
+    buf_prefault(&restoring->calls, load->arguments.size);
     buf_put_sized(&restoring->calls, buf_slice(&load->arguments));
     return restoring->calls.size <= restoring->size_max;
 }
