@@ -111,6 +111,9 @@ bool memory_should_trim(struct memory_account *memory, uint64_t now_us)
         (is_large && !is_demanded(memory) && (gain < used / 5 || is_shrinking))) {
         return false;
     }
+    if (!is_large && gain - memory->unused_min >= used / 4) {
+        return true; /* A large request has ended. The next report must not count its memory. */
+    }
     /* The pause is a multiple of the last trim's duration, which bounds the share of CPU time. */
     const bool is_promising = is_urgent || gain - memory->unused_min >= used / 32;
     const uint64_t factor = is_urgent && memory->free < memory->kept ? 1 : is_promising ? 10 : 1000;

@@ -117,6 +117,19 @@ static void unused_memory_is_returned_at_once_after_deletes(void **context)
     assert_int_equal(room(&machine, 450), 220);
 }
 
+static void the_memory_of_an_undone_request_is_returned_without_a_pause(void **context)
+{
+    (void)context;
+    struct machine machine = {.used = 20, .memory_max = 100};
+    memory_init(&machine.account, NULL);
+    assert_int_equal(room(&machine, 0), 80);
+    machine.account.trim_took_us = SECOND_US;
+    machine.used = 100;
+    machine.unused = 80;
+    (void)room(&machine, 0);
+    assert_int_equal(machine.used, 20);
+}
+
 static void the_heap_is_rarely_trimmed_in_vain(void **context)
 {
     (void)context;
@@ -281,6 +294,7 @@ int main(void)
         cmocka_unit_test(a_trimmed_heap_can_be_refilled_under_ulimit),
         cmocka_unit_test(memory_is_read_again_when_the_state_has_changed_much),
         cmocka_unit_test(unused_memory_is_returned_at_once_after_deletes),
+        cmocka_unit_test(the_memory_of_an_undone_request_is_returned_without_a_pause),
         cmocka_unit_test(the_heap_is_rarely_trimmed_in_vain),
         cmocka_unit_test(a_state_grows_in_steps_while_the_system_has_little),
         cmocka_unit_test(a_small_state_may_grow_while_other_programs_use_nearly_all_memory),
