@@ -234,8 +234,7 @@ static void report_unsettled(struct simulation *simulation)
                     text);
 }
 
-/* Returns how long the present snapshot transfer and the next one may take at the run's rate. */
-static uint64_t transfers_us(const struct cluster *cluster)
+uint64_t liveness_transfers_us(const struct cluster *cluster)
 {
     uint64_t size = 0;
     for (size_t i = 0; i < cluster->count; i++) {
@@ -337,7 +336,7 @@ void liveness_check(struct simulation *simulation)
                         LEADER_ELECTIONS);
         return;
     }
-    (void)advance_until(simulation, quorum_needs_no_transfer, transfers_us(cluster));
+    (void)advance_until(simulation, quorum_needs_no_transfer, liveness_transfers_us(cluster));
     workload->mark = workload->order;
     workload_probe(workload);
     /* A client gives up a dead connection after two request timeouts. */
@@ -357,7 +356,7 @@ void liveness_check(struct simulation *simulation)
                         workload_open(workload));
         return;
     }
-    uint64_t rest_us = ANSWER_ELECTIONS * election_us + transfers_us(cluster);
+    uint64_t rest_us = ANSWER_ELECTIONS * election_us + liveness_transfers_us(cluster);
     if (!happens_in_time(simulation, etcd_is_finished, QUIET_US_MAX + rest_us)) {
         simulation_fail(simulation, "liveness", "for etcd's clients, %s after the last fault",
                         workload->lock_clients != NULL

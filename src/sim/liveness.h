@@ -12,4 +12,7 @@
 
 void liveness_check(struct simulation *simulation);
 
+/* Returns how long the present snapshot transfer and the next one may take at the run's rate. */
+uint64_t liveness_transfers_us(const struct cluster *cluster);
+
 #endif

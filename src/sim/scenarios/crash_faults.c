@@ -4,6 +4,7 @@
 #include "io/fiber.h"
 #include "node/quarantine/voiding.h"
 #include "sim/cluster.h"
+#include "sim/liveness.h"
 #include "sim/reference_log.h"
 
 #include <inttypes.h>
@@ -239,10 +240,11 @@ void crash_faults_decided(struct crash_faults *faults, const struct decision *de
 void crash_faults_heal(struct crash_faults *faults)
 {
     struct simulation *simulation = faults->simulation;
-    int seconds = 0;
+    uint64_t seconds = 0;
     faults->help_us = 0;
     while ((faults->is_open || faults->victims != 0) && !simulation_failed(simulation)) {
-        if (seconds++ == HEAL_SECONDS) {
+        /* A server that is receiving a snapshot has not tried the entry yet. */
+        if (seconds++ >= HEAL_SECONDS + liveness_transfers_us(simulation->cluster) / SECOND_US) {
             simulation_fail(simulation, "liveness",
                             "entry %" PRIu64 " is neither applied nor voided after the last fault",
                             faults->index);
