@@ -261,7 +261,8 @@ const struct option option_table[OPTION_COUNT] = {
             .initial = "60000",
             .help = "The server aborts when one command has used this much more CPU time than its "
                     "work explains, or a sixth of it without a pause, so that the command is "
-                    "quarantined. 0: never.",
+                    "quarantined. A value below both the default and the initial "
+                    "--command-time-limit applies to all CPU time. 0: never.",
             .other_owners = OWNER_VERIFY | OWNER_RECOVER,
             .other_help = "An entry that uses this much CPU time is treated as an infinite loop. "
                           "0: no limit.",

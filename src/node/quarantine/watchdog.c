@@ -8,6 +8,7 @@ enum {
     GROWTH_MIN = 8 * 1024 * 1024,   /* A call that has allocated this much may cause an OOM kill. */
     WARNING_TURN_SHARE = 4,         /* of the time for which a command may block the server */
     TICK_GROWTH = 32 * 1024 * 1024, /* what a call can allocate between two ticks */
+    DEFAULT_MS = 60 * 1000,         /* of --watchdog */
     WARNING_MS = 20 * 1000,         /* for how long the others refuse a request after a warning */
 };
 
@@ -152,8 +153,9 @@ static const char *on_tick(struct io_guard *guard, uint32_t ms, bool is_blocked)
     const bool has_finished_before =
         record->running_index != 0 && record->running_index <= record->finished_index;
     /* Work that is counted ends at --command-time-limit, with an error instead of a crash. */
-    const uint64_t explained_ms =
-        is_in_machine(quarantine) ? kv_explained_ms(quarantine->machine->kv) : 0;
+    const uint64_t explained_ms = is_in_machine(quarantine) && !watchdog->is_strict
+                                      ? kv_explained_ms(quarantine->machine->kv)
+                                      : 0;
     const char *reason = NULL;
     if (limit_ms != 0 && watchdog->turn_ms >= limit_ms / WATCHDOG_TURN_SHARE) {
         reason = "a command has blocked the server for a sixth of --watchdog";
@@ -186,6 +188,8 @@ void watchdog_start(struct quarantine *quarantine)
 {
     struct watchdog *watchdog = &quarantine->watchdog;
     watchdog->guard = (struct io_guard){.on_tick = on_tick, .on_fault = on_fault};
+    const struct kvapp_node_options *options = quarantine->shared->options;
+    watchdog->is_strict = options->watchdog_ms < least(DEFAULT_MS, options->command_time_limit_ms);
     watchdog->is_started = true;
     if (!io_guard_start(&watchdog->guard)) {
         TRACE(quarantine->shared->trace, TRACE_WARN,

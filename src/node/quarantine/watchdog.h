@@ -17,6 +17,7 @@ enum { WATCHDOG_TURN_SHARE = 6 };
 struct watchdog {
     struct io_guard guard;
     bool is_started;
+    bool is_strict; /* The operator has lowered it, so counted work gets no extra time. */
     volatile bool has_fired;
     volatile uint32_t turn_ms; /* time in commands during this turn */
     uint64_t resident_before;  /* memory of the process at the first tick of the present call */

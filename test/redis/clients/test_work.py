@@ -98,9 +98,10 @@ def the_time_limit_applies_to_commands_and_transactions(env: Environment) -> Non
 
 @case(timeout=60)
 def the_watchdog_spares_a_transaction_within_the_time_limit(env: Environment) -> None:
-    server = env.cluster(size=1, binary=release_of(env),
-                         arguments=["--watchdog", "1500"]).wait_settled()
+    options = ["--watchdog", "1500", "--command-time-limit", "1500"]
+    server = env.cluster(size=1, binary=release_of(env), arguments=options).wait_settled()
     with connect(server) as client:
+        expect_equal(client.ask("CONFIG", "SET", "command-time-limit", 60000), b"OK", "CONFIG SET")
         client.ask("RPUSH", "list", *range(100_000))
         count, used = 250, 0.0
         while used < 1.8:
