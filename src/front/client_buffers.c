@@ -8,7 +8,7 @@
 
 enum {
     CHECK_US = 10 * 1000,
-    SOCKET_CHECK_US = 5, /* more for each socket that is measured */
+    SOCKET_CHECK_US = 5, /* added to CHECK_US for each socket that is measured */
     PRESSED_US_MAX = 10 * 1000 * 1000,
     TLS_SEND_SIZE = 128 * 1024, /* bytes that TLS keeps encrypted beside the send buffer */
 };

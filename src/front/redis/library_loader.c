@@ -13,7 +13,7 @@
 
 enum {
     TURN_BUDGET = LIMIT(1000 * 1000, 20 * 1000),
-    LIBRARY_WORK_MS_MAX = 10 * 1000, /* Ends a loop of a few, but very slow instructions. */
+    LIBRARY_WORK_MS_MAX = 10 * 1000, /* Stops a loop whose instructions are very slow. */
     MEMORY_MIN = 8 * 1024 * 1024,    /* for the largest library, with its garbage */
     /* All records that the state can hold, with their names. */
     RESTORED_SIZE_MAX = LIBRARIES_SIZE_MAX + LIBRARIES_MAX * (FUNCTION_NAME_SIZE_MAX + 8),
@@ -156,7 +156,7 @@ static void begin_job(const struct front *front, struct library_loader *loader)
 {
     const uint64_t room = memory_request_room(front->memory);
     loader->running = CONTAINER_OF(loader->jobs.next, struct library_job, link);
-    loader->interpreter.memory_max = room > MEMORY_MIN ? room : MEMORY_MIN;
+    loader->interpreter.memory_max = larger(room, MEMORY_MIN);
     loader->fiber = fiber_new();
     loader->pauser = (struct pauser){.pause = on_pause, .allocations = INT64_MAX};
     loader->work = 0;

@@ -37,8 +37,8 @@ uint64_t memory_usable(const struct memory_account *memory, const struct io_memo
     if (one->kind != IO_MEMORY_PROCESS) {
         return one->available;
     }
-    /* No trim makes holes available under `ulimit`. They may be too small for a buffer, so they
-     * only count up to the size of the emergency reserve (base/memory.h). */
+    /* `ulimit` counts freed heap blocks as used, even after a trim. They may be too small for a
+     * buffer, so we rely on no more of them than the emergency reserve (base/memory.h) covers. */
     const uint64_t used = one->size - one->available;
     const uint64_t holes = holes_since(&memory->ulimit_peaks[index], used, memory->trees);
     return one->available + least(least(holes, used), SMALL_RESERVE);
@@ -115,7 +115,7 @@ void memory_judge_capacity(struct memory_account *memory, const struct io_memory
         const struct io_memory_limit *one = &system->limits[i];
         const uint64_t of_size = memory_reserve_of(one->size);
         const uint64_t reserve = of_size > one->size / RESERVE_PARTS ? of_size : tenth;
-        /* `ulimit` counts addresses, which a trimmed heap keeps. */
+        /* `ulimit` limits address space, which trimming the heap does not release. */
         const uint64_t holes =
             one->kind == IO_MEMORY_PROCESS
                 ? track_holes(&memory->ulimit_peaks[i], one->size - one->available, state)

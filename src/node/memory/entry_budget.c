@@ -20,8 +20,7 @@ static struct entry_budget choose(const struct kvapp_node *node)
     const uint64_t unlimited = UINT64_MAX / 4;
     const uint64_t left = memory_growth_left(&node->memory);
     const uint64_t share = memory_share(&node->memory, unlimited);
-    const uint64_t growth =
-        (left < unlimited ? left : unlimited) + (share > LARGEST_WRITE ? share : LARGEST_WRITE);
+    const uint64_t growth = least(left, unlimited) + larger(share, LARGEST_WRITE);
     const uint64_t most = eviction_room_max(node);
     return (struct entry_budget){.weight_max = kv_weight(node->machine.kv) + growth,
                                  .evictable = most > growth ? most - growth : 0};
@@ -36,7 +35,7 @@ static uint64_t scratch_of(const struct kvapp_node *node)
     return left >= useful ? 0 : least(minus(memory_system_left(&node->memory), left) / 3, useful);
 }
 
-/* A cache evicts keys instead. */
+/* Returns the scratch memory of a transaction or script. A cache grants none, and evicts keys. */
 static uint64_t rollback_scratch_of(const struct kvapp_node *node)
 {
     const uint64_t scratch = scratch_of(node);
@@ -51,7 +50,7 @@ static void stop_growth_if_exhausted(const struct kvapp_node *node, struct entry
         /* A worker records that it has taken a job before it can delete the job. */
         const uint64_t weight = kv_weight(node->machine.kv);
         const uint64_t most = least(weight, node->memory.exhausted_weight) + VALUE_SIZE_MAX / 4;
-        budget->weight_max = most > weight ? most : weight;
+        budget->weight_max = larger(most, weight);
     }
 }
 

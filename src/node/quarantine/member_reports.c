@@ -9,7 +9,7 @@ enum {
     LEVEL_CLEARED = 9, /* A report can clear a suspect. */
     HELD_PERIOD_MS = 100,
     SUSPECTS_PERIOD_MS = 1000,
-    CLEARED_MS = 5000,         /* A success is repeated, since reports in flight may undo it. */
+    CLEARED_MS = 5000,         /* how long to report a success, since older reports may undo it */
     VALID_MS = 2000,           /* A member that has not reported for this long counts as absent. */
     SNAPSHOT_PERIOD_MS = 5000, /* between two offers to a held member */
 };
