@@ -3,6 +3,7 @@
 #include "base/amounts.h"
 #include "base/memory.h"
 #include "front/front.h"
+#include "node/memory/refusal.h"
 
 #include <stdlib.h>
 

@@ -213,8 +213,7 @@ static void check_memory(const struct kvapp_node *node, struct health *health)
             text);
     } else if (memory->pressure != PRESSURE_NONE &&
                io_now_us(node->io) >= memory->pressed_us + 1000 * PRESSED_MS) {
-        const struct memory_usage usage = {.bytes[MEMORY_CLIENTS] = memory->clients.buffers};
-        memory_usage_advise(&usage, text, sizeof text);
+        memory_advise(MEMORY_CLIENTS, memory->clients.buffers, text, sizeof text);
         add(health, HEALTH_MEMORY_LOW, node->config.id,
             "node %" PRIu64
             " has no memory for large requests and replies, so they are delayed; %s",

@@ -40,9 +40,9 @@ void submit_here(const struct request *request, struct slice command)
         return;
     }
     if (request->is_script) {
-        request_queue_put(&proposer->scripts, request, command);
+        request_queue_put(&proposer->scripts, request, command, caller->keeps_writes);
     } else {
-        request_queue_put(&proposer->writes, request, command);
+        request_queue_put(&proposer->writes, request, command, caller->keeps_writes);
         proposer->writes_queued++;
     }
     if (!request->is_read && !caller->has_many_clients) {

@@ -56,7 +56,7 @@ void reads_done(struct reads *reads)
     }
     buf_done(&reads->answering);
     buf_done(&reads->resumed);
-    buf_done(&reads->starved.records);
+    buf_done(&reads->starved.queue.records);
 }
 
 /* Whether no client's read is open. Empty batches and questions of followers do not count. */
@@ -64,7 +64,7 @@ bool reads_none(const struct kvapp_node *node)
 {
     const struct reads *reads = &node->reads;
     if (reads->answered < reads->answering.size || reads->resumed.size > 0 ||
-        !starved_reads_none(&reads->starved)) {
+        reads->starved.queue.size > 0) {
         return false;
     }
     for (size_t kind = 0; kind < READ_REMOTE; kind++) {
@@ -472,7 +472,8 @@ static void stop_answering(struct reads *reads)
     buf_append(&left, reads->answering.data + reads->answered,
                reads->answering.size - reads->answered);
     reads->answered = reads->answering.size;
-    starved_reads_take_all(&reads->starved, &left);
+    while (starved_reads_resume(reads)) {
+    }
     fail_records(&left, KV_ERR_STOPPED);
     fail_records(&reads->resumed, KV_ERR_STOPPED);
     buf_clear(&reads->resumed);

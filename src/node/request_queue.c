@@ -15,9 +15,8 @@ static struct record first_record(const struct request_queue *queue)
 }
 
 void request_queue_put(struct request_queue *queue, const struct request *request,
-                       struct slice command)
+                       struct slice command, bool is_kept)
 {
-    const bool is_kept = request->caller->keeps_writes;
     const struct record record = {.request = *request, .kept = is_kept ? command.data : NULL};
     CHECK(request->size == command.size);
     buf_append(&queue->records, &record, sizeof record);

@@ -1,6 +1,6 @@
 /*
- * Requests that wait for the next batch of writes, one behind the other in one buffer. The bytes of
- * a command follow its request, unless the caller keeps them.
+ * Requests that wait for the next batch of writes or for memory, in one buffer. The bytes of a
+ * command follow its request, unless the caller keeps them.
  */
 #ifndef NODE_REQUEST_QUEUE_H
 #define NODE_REQUEST_QUEUE_H
@@ -19,8 +19,9 @@ static inline size_t request_queue_size(const struct request_queue *queue)
     return queue->size;
 }
 
+/* `is_kept`: the command's bytes stay where they are until the request ends. */
 void request_queue_put(struct request_queue *queue, const struct request *request,
-                       struct slice command);
+                       struct slice command, bool is_kept);
 
 /* Shows the first request; false: the queue is empty. */
 bool request_queue_peek(const struct request_queue *queue, struct request *ret_request,

@@ -31,7 +31,7 @@ static bool is_due(struct defragment *defragment, const struct kvapp_node *node)
         node->snapshot.taken_count != defragment->snapshots || state < peak / 4 * 3;
     return has_holes && peak >= STATE_MIN && written < peak / CALM_CHECKS &&
            node->snapshot.state == SNAPSHOT_IDLE && node->snapshot.releasing == NULL &&
-           node->load.kv == NULL && node->memory.available >= state / 4;
+           node->load.kv == NULL && node->memory.own.available >= state / 4;
 }
 
 static void check(struct defragment *defragment, const struct kvapp_node *node)
@@ -62,7 +62,7 @@ static void end_packing(struct defragment *defragment, const struct kvapp_node *
     }
     const uint64_t holes = least(memory.used - needed, defragment->state_peak);
     relocation_draw_line(&defragment->relocation, needed + node->options.cache_size,
-                         least(holes, node->memory.available / 2));
+                         least(holes, node->memory.own.available / 2));
     defragment->cursor = (struct kv_pack_cursor){0};
     defragment->phase = DEFRAGMENT_MOVING;
 }

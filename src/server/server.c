@@ -170,7 +170,7 @@ static struct client_totals measure_clients(const struct kvapp_node *node)
     struct client_totals totals = client_buffers_measure(node->front);
     totals.forwarded = peers_response_backlog(node->peers);
     totals.buffers +=
-        totals.forwarded + node->reads.starved.records.size + pubsub_memory(node->front);
+        totals.forwarded + node->reads.starved.queue.size + pubsub_memory(node->front);
     return totals;
 }
 

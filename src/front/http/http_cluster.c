@@ -40,8 +40,8 @@ static void put_resources(const struct front *front, struct buf *out)
     if (view_of(front->node).has_keys) {
         json_put_number(out, "state_bytes", kv_memory(view_keys(front->node)));
     }
-    if (front->memory->available != UINT64_MAX) {
-        json_put_number(out, "memory_available", front->memory->available);
+    if (front->memory->own.available != UINT64_MAX) {
+        json_put_number(out, "memory_available", front->memory->own.available);
     }
     if (front->process == NULL) {
         return; /* In the simulator, the process and the disk are not those of the server. */

@@ -178,10 +178,10 @@ static void write_cache(const struct kvapp_node *node, struct buf *out)
 static void write_keys(const struct kvapp_node *node, struct buf *out)
 {
     const struct key_counts *keys = &node->apply.keys;
-    if (node->memory.available != UINT64_MAX) {
+    if (node->memory.own.available != UINT64_MAX) {
         metric_gauge(out, "kvapp_memory_available_bytes",
                      "Memory still available to this server under its tightest limit.",
-                     node->memory.available);
+                     node->memory.own.available);
     }
     metric_counter(out, "kvapp_key_hits_total", "Key reads that found the key.", keys->hits);
     metric_counter(out, "kvapp_key_misses_total", "Key reads that did not find the key.",

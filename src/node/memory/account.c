@@ -2,6 +2,7 @@
 
 #include "base/memory.h"
 #include "node/node.h"
+#include "values/changes.h"
 
 enum {
     KEPT_MAX = 32 * 1024 * 1024,
@@ -15,7 +16,7 @@ void memory_init(struct memory_account *memory, struct kvapp_node *node)
 {
     *memory = (struct memory_account){
         .node = node, .available_if_empty = UINT64_MAX, .used_idle = UINT64_MAX};
-    memory->members.nearest.memory.state_max = UINT64_MAX;
+    memory_reports_compare(&memory->members, 0, &(struct raft_membership){0});
     memory_judge_pressure(memory);
     memory_judge_capacity(memory, &memory->system, 0);
 }
@@ -24,17 +25,13 @@ void memory_step(struct kvapp_node *node)
 {
     struct memory_account *memory = &node->memory;
     const uint64_t now_us = io_now_us(node->io);
-    const uint64_t state = memory_measure_state(memory);
-    if (memory_report_is_due(memory, now_us, state) ||
-        memory->max != memory_configured_max(memory)) {
-        memory_read(memory);
-        memory_report(memory, state);
-    } else if (memory->allocated >= memory->step || now_us >= memory->read_us) {
+    memory_report_if_due(memory);
+    if (memory->allocated >= memory->step || now_us >= memory->read_us) {
         memory_read(memory);
     }
     if (memory->is_cache) {
         memory_reports_hear_held(&memory->members, now_us, node->config.id, memory->held);
-        memory_reports_find_room(&memory->members, now_us);
+        memory_compare_members(memory);
     }
     if (memory->refused_us != 0) {
         memory_check_recovery(memory);
@@ -169,7 +166,7 @@ void memory_read(struct memory_account *memory)
 
 bool memory_is_needed(const struct kvapp_node *node)
 {
-    return node->memory.pressure != PRESSURE_NONE || !starved_reads_none(&node->reads.starved);
+    return node->memory.pressure != PRESSURE_NONE || node->reads.starved.queue.size > 0;
 }
 
 uint64_t memory_configured_max(const struct memory_account *memory)
@@ -179,11 +176,23 @@ uint64_t memory_configured_max(const struct memory_account *memory)
     return of_cluster != 0 ? of_cluster : node->options.memory_max;
 }
 
+struct memory_usage memory_usage_of_state(const struct memory_account *memory)
+{
+    const struct map *map = kv_map(memory->node->machine.kv);
+    if (map == NULL) {
+        return memory->usage;
+    }
+    const uint64_t history = kv_history_bytes(map);
+    const uint64_t stream = changes_size(map).memory;
+    const uint64_t keys = minus(kv_memory(memory->node->machine.kv), history + stream);
+    return (struct memory_usage){
+        {[MEMORY_KEYS] = keys, [MEMORY_ETCD_HISTORY] = history, [MEMORY_CHANGE_STREAM] = stream}};
+}
+
 struct memory_usage memory_usage_now(const struct kvapp_node *node)
 {
     const struct client_totals totals = node->shared.callbacks->measure_clients(node);
-    struct memory_usage usage = node->memory.usage;
-    memory_usage_measure(&usage, node->machine.kv);
+    struct memory_usage usage = memory_usage_of_state(&node->memory);
     usage.bytes[MEMORY_CLIENTS] = totals.buffers + totals.connections;
     return usage;
 }

@@ -12,7 +12,6 @@
 
 #include "base/amounts.h"
 #include "io/io.h"
-#include "node/memory/memory_usage.h"
 #include "node/memory/reports.h"
 
 struct kvapp_node;
@@ -33,6 +32,18 @@ enum memory_pressure {
     PRESSURE_NONE,
     PRESSURE_SHORT,    /* Only small requests and replies proceed. */
     PRESSURE_CRITICAL, /* No client is read. */
+};
+
+enum memory_consumer {
+    MEMORY_KEYS,          /* the state without the next two; includes etcd's current keys */
+    MEMORY_ETCD_HISTORY,  /* older revisions, which a compaction frees */
+    MEMORY_CHANGE_STREAM, /* values/changes.h */
+    MEMORY_CLIENTS,       /* the only consumer that differs between servers */
+    MEMORY_CONSUMERS,
+};
+
+struct memory_usage {
+    uint64_t bytes[MEMORY_CONSUMERS];
 };
 
 struct client_totals {
@@ -71,14 +82,13 @@ struct memory_account {
     uint64_t max;                /* memory_configured_max */
     uint64_t cluster_max;        /* the setting `maxmemory` */
     uint64_t share;              /* see memory_share */
-    uint64_t available;          /* what the nearest limit leaves, which may be `max` */
-    uint64_t available_if_empty; /* the same after giving back what is `freeable` */
+    uint64_t available_if_empty; /* `own.available` after giving back what is `freeable` */
     uint64_t used_idle;          /* the least that the process has used beside its state */
-    uint64_t state;              /* memory_measure_state */
+    uint64_t state;              /* its size, including `beside_state` */
     struct state_peak peak;
     struct state_peak ulimit_peaks[IO_MEMORY_LIMITS_MAX];
-    bool is_exhausted;         /* see memory_is_exhausted */
-    uint64_t exhausted_weight; /* of the state when that began, or 0 */
+    bool is_exhausted; /* So little is left that not even scripts with allow-oom may grow. */
+    uint64_t exhausted_weight; /* of the state when any member became exhausted; 0: none is */
     uint64_t report_us;        /* when the next report is due */
     struct memory_reports members;
 
@@ -146,7 +156,9 @@ void memory_end_wait(struct memory_account *memory);
 /* Returns the `maxmemory` of the cluster, or else this server's --memory-max; 0: neither is set. */
 uint64_t memory_configured_max(const struct memory_account *memory);
 
-/* Returns what the server's memory is used for now. */
+/* Returns what the memory is used for. The first function omits the clients, which are costly to
+ * measure. While a command is suspended, the state's figures are those of the last report. */
+struct memory_usage memory_usage_of_state(const struct memory_account *memory);
 struct memory_usage memory_usage_now(const struct kvapp_node *node);
 
 /* ---- capacity.c: what the data may take ---- */
@@ -154,19 +166,16 @@ struct memory_usage memory_usage_now(const struct kvapp_node *node);
 /* Returns the reserve of a server whose smallest limit of the system has this size. */
 uint64_t memory_reserve_of(uint64_t size);
 
-/* Returns the size of the state plus `beside_state`. Call it once a turn. */
-uint64_t memory_measure_state(struct memory_account *memory);
+/* Measures the state, and takes a reading and reports it if that is due. Call it once a turn. */
+void memory_report_if_due(struct memory_account *memory);
 
 /* Whether a second has passed since the last report, or the state has changed by a share. */
 bool memory_report_is_due(const struct memory_account *memory, uint64_t now_us, uint64_t state);
 
-/* Turns the last reading into this server's report. */
-void memory_report(struct memory_account *memory, uint64_t state);
-
 /* Call it after a member's report has changed. */
 void memory_compare_members(struct memory_account *memory);
 
-/* The part of memory_report that uses no other part of the node: sets `own` to the limit that
+/* The part of a report that uses no other part of the node: sets `own` to the limit that
  * leaves the state the least room. */
 void memory_judge_capacity(struct memory_account *memory, const struct io_memory *system,
                            uint64_t state);
@@ -180,9 +189,6 @@ uint64_t memory_usable(const struct memory_account *memory, const struct io_memo
 
 /* Whether the cluster is a cache, and has keys that its policy may evict. */
 bool memory_can_evict(const struct memory_account *memory);
-
-/* Whether a member has so little left that not even scripts with allow-oom may use it. */
-bool memory_is_exhausted(const struct memory_account *memory);
 
 /* ---- allowances.c: what clients may take ---- */
 

@@ -80,13 +80,6 @@ static bool is_exhausted(const struct peer_memory *report, uint64_t reserve)
            report->available < reserve / UNTOUCHED_PARTS;
 }
 
-bool memory_is_exhausted(const struct memory_account *memory)
-{
-    /* A report does not tell the member's reserve, so this assumes the largest that it may be. */
-    const struct peer_memory *nearest = &memory->members.nearest.memory;
-    return memory->is_exhausted || is_exhausted(nearest, nearest->size / RESERVE_PARTS);
-}
-
 static void lower(struct peer_memory *nearest, struct peer_memory other)
 {
     *nearest = other.state_max < nearest->state_max ? other : *nearest;
@@ -143,7 +136,6 @@ void memory_judge_capacity(struct memory_account *memory, const struct io_memory
     }
     memory->state = state;
     memory->share = larger(smallest / SHARE_PARTS, SHARE_MIN);
-    memory->available = memory->own.available;
 }
 
 bool memory_report_is_due(const struct memory_account *memory, uint64_t now_us, uint64_t state)
@@ -157,7 +149,8 @@ static uint64_t state_size(const struct kvapp_node *node)
     return kv_memory(node->machine.kv) + snapshot_load_memory(&node->load);
 }
 
-uint64_t memory_measure_state(struct memory_account *memory)
+/* Returns the size of the state plus `beside_state`. */
+static uint64_t measure_state(struct memory_account *memory)
 {
     const struct kvapp_node *node = memory->node;
     const uint64_t state = state_size(node);
@@ -297,23 +290,29 @@ static struct peer_memory with_disk(struct peer_memory report, const struct smal
     return report;
 }
 
-void memory_report(struct memory_account *memory, uint64_t state)
+void memory_report_if_due(struct memory_account *memory)
 {
     const struct kvapp_node *node = memory->node;
     const uint64_t now_us = io_now_us(node->io);
+    const uint64_t state = measure_state(memory);
+    if (!memory_report_is_due(memory, now_us, state) &&
+        memory->max == memory_configured_max(memory)) {
+        return;
+    }
+    memory_read(memory);
     read_max(memory);
     const struct io_memory system = expected(memory);
     memory->report_us = now_us + MEMORY_INTERVAL_US;
     memory->used_idle = least(memory->used_idle, minus(system.used, state));
     memory->freeable = 0;
     memory->state_min = 0;
-    memory_usage_measure(&memory->usage, node->machine.kv);
+    memory->usage = memory_usage_of_state(memory);
     if (memory->is_cache) {
         look_at_empty_cache(memory, &system);
     }
     memory_judge_capacity(memory, &system, state);
     if (!memory->is_cache) {
-        memory->available_if_empty = memory->available;
+        memory->available_if_empty = memory->own.available;
     }
     if (memory->own.state_max != UINT64_MAX) {
         const uint64_t rest = minus(memory->own.state_max, cost_of_frozen_roots(memory));
@@ -329,9 +328,11 @@ void memory_compare_members(struct memory_account *memory)
     const struct kvapp_node *node = memory->node;
     memory_reports_compare(&memory->members, io_now_us(node->io),
                            &raft_membership(node->core.raft)->membership);
-    if (!memory_is_exhausted(memory)) {
+    /* A report does not tell the member's reserve, so this assumes the largest that it may be. */
+    const struct peer_memory *nearest = &memory->members.nearest.memory;
+    if (!memory->is_exhausted && !is_exhausted(nearest, nearest->size / RESERVE_PARTS)) {
         memory->exhausted_weight = 0;
     } else if (memory->exhausted_weight == 0) {
-        memory->exhausted_weight = kv_weight(node->machine.kv);
+        memory->exhausted_weight = larger(kv_weight(node->machine.kv), 1);
     }
 }

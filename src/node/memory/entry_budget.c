@@ -46,7 +46,7 @@ static uint64_t rollback_scratch_of(const struct kvapp_node *node)
  */
 static void stop_growth_if_exhausted(const struct kvapp_node *node, struct entry_budget *budget)
 {
-    if (memory_is_exhausted(&node->memory)) {
+    if (node->memory.exhausted_weight != 0) {
         /* A worker records that it has taken a job before it can delete the job. */
         const uint64_t weight = kv_weight(node->machine.kv);
         const uint64_t most = least(weight, node->memory.exhausted_weight) + VALUE_SIZE_MAX / 4;

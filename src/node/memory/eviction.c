@@ -47,8 +47,7 @@ static uint64_t state_max(const struct kvapp_node *node)
 /* Returns the room for what other members have taken since they last told the leader. */
 static uint64_t margin(const struct kvapp_node *node)
 {
-    const uint64_t lowest = state_max(node) / 8 < MARGIN_MIN ? state_max(node) / 8 : MARGIN_MIN;
-    return state_max(node) / MARGIN_PARTS > lowest ? state_max(node) / MARGIN_PARTS : lowest;
+    return larger(state_max(node) / MARGIN_PARTS, least(state_max(node) / 8, MARGIN_MIN));
 }
 
 static uint64_t size_to_keep(const struct kvapp_node *node)
@@ -84,20 +83,21 @@ static uint64_t waited_ms(const struct kvapp_node *node)
 
 /* ---- choosing ---- */
 
-static void add_victim(const struct victim *victim, struct buf *arguments, struct buf *commands)
+/* Returns the call whose arguments are these words and an integer. It refers to `arguments`. */
+static struct command call_of(int64_t number, uint8_t database, const struct slice *words,
+                              size_t count, uint64_t integer, struct buf *arguments)
 {
     char text[INTEGER_TEXT_SIZE_MAX];
-    const char *revision = number_write_before(text + sizeof text, (int64_t)victim->revision);
+    const char *digits = number_write_before(text + sizeof text, (int64_t)integer);
     buf_clear(arguments);
-    buf_put_sized(arguments, victim->key);
-    buf_put_sized(arguments, slice_of(revision, (size_t)(text + sizeof text - revision)));
-    const struct command call = {
-        .operation = OPERATION_CALL,
-        .database = victim->database,
-        .number = EVICT_NUMBER,
-        .arguments = buf_slice(arguments),
-    };
-    command_encode_into_batch(&call, commands);
+    for (size_t i = 0; i < count; i++) {
+        buf_put_sized(arguments, words[i]);
+    }
+    buf_put_sized(arguments, slice_of(digits, (size_t)(text + sizeof text - digits)));
+    return (struct command){.operation = OPERATION_CALL,
+                            .database = database,
+                            .number = number,
+                            .arguments = buf_slice(arguments)};
 }
 
 /* Makes the command that frees so many bytes, or a part of them. Returns false if no key may go. */
@@ -118,7 +118,9 @@ static bool choose(struct kvapp_node *node, uint64_t bytes, bool is_for_snapshot
     struct buf arguments = {0};
     struct buf commands = {0};
     for (size_t i = 0; i < count && commands.size < COMMANDS_SIZE_MAX; i++) {
-        add_victim(&victims[i], &arguments, &commands);
+        const struct command call = call_of(EVICT_NUMBER, victims[i].database, &victims[i].key, 1,
+                                            victims[i].revision, &arguments);
+        command_encode_into_batch(&call, &commands);
         eviction->freeing += victims[i].memory;
     }
     if (count > 0) {
@@ -145,17 +147,12 @@ static bool trim_stream(struct kvapp_node *node, uint64_t bytes, uint64_t kept)
     const uint64_t wanted = least(bytes, stream.memory - kept) + state_max(node) / AHEAD_PARTS;
     const uint64_t count = least(least(wanted / entry_size + 1, TRIMMED_MAX), stream.length);
     /* Entries on their way lengthen the stream, so MAXLEN may remove that many more. */
-    struct buf length = {0};
+    const struct slice words[] = {changes_name(map), slice_of_string("MAXLEN")};
     struct buf arguments = {0};
-    number_format((int64_t)(stream.length - count), &length);
-    buf_put_sized(&arguments, changes_name(map));
-    buf_put_sized(&arguments, slice_of_string("MAXLEN"));
-    buf_put_sized(&arguments, buf_slice(&length));
-    const struct command trim = {
-        .operation = OPERATION_CALL, .number = XTRIM_NUMBER, .arguments = buf_slice(&arguments)};
+    const struct command trim =
+        call_of(XTRIM_NUMBER, 0, words, 2, stream.length - count, &arguments);
     command_encode(&trim, &node->eviction.command);
     buf_done(&arguments);
-    buf_done(&length);
     node->eviction.freeing += count * entry_size;
     if (!node->eviction.has_trimmed) {
         char size[SIZE_TEXT];
@@ -167,14 +164,6 @@ static bool trim_stream(struct kvapp_node *node, uint64_t bytes, uint64_t kept)
               memory_size_text(stream.memory, size));
     }
     return true;
-}
-
-/* Makes the command that frees so many bytes, or a part of them. Returns false if nothing may go.
- */
-static bool reclaim(struct kvapp_node *node, uint64_t bytes)
-{
-    return trim_stream(node, bytes, size_to_keep(node) / STREAM_PARTS) ||
-           choose(node, bytes, false) || trim_stream(node, bytes, STREAM_KEPT);
 }
 
 /* A new leader first applies what its predecessor has evicted. */
@@ -192,7 +181,10 @@ static void search(struct kvapp_node *node)
     const uint64_t size_beside_snapshot = minus(size_to_wait(node), margin(node));
     if (size > size_to_keep(node)) {
         eviction->searched_index = eviction->seen_index;
-        eviction->found_nothing = !reclaim(node, size - size_to_keep(node));
+        const uint64_t excess = size - size_to_keep(node);
+        eviction->found_nothing = !trim_stream(node, excess, size_to_keep(node) / STREAM_PARTS) &&
+                                  !choose(node, excess, false) &&
+                                  !trim_stream(node, excess, STREAM_KEPT);
     } else if (eviction->takes_new_keys && size > size_beside_snapshot) {
         eviction->searched_index = eviction->seen_index;
         (void)choose(node, size - size_beside_snapshot, true);
@@ -346,9 +338,7 @@ uint64_t eviction_room_max(const struct kvapp_node *node)
 void eviction_make_room(struct kvapp_node *node, uint64_t bytes)
 {
     struct eviction *eviction = &node->eviction;
-    const uint64_t most = eviction_room_max(node);
-    const uint64_t wanted = bytes < most / 2 ? 2 * bytes : most;
-    eviction->reserved = wanted > eviction->reserved ? wanted : eviction->reserved;
+    eviction->reserved = larger(eviction->reserved, 2 * least(bytes, eviction_room_max(node) / 2));
     eviction->reserved_until_ms = shared_now_ms(&node->shared) + RESERVED_MS;
     node->shared.more_work = true;
 }

@@ -21,9 +21,7 @@ enum {
 /* A follower's clock may be behind the entries that it has applied. */
 static uint64_t now_ms(struct kvapp_node *node)
 {
-    const uint64_t clock_ms = cluster_clock_now_ms(&node->clock);
-    const uint64_t applied_ms = kv_time_ms(node->machine.kv);
-    return clock_ms > applied_ms ? clock_ms : applied_ms;
+    return larger(cluster_clock_now_ms(&node->clock), kv_time_ms(node->machine.kv));
 }
 
 const struct usage *key_uses_now(struct kvapp_node *node)

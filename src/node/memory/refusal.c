@@ -19,11 +19,10 @@ enum {
 
 bool memory_is_full(const struct memory_account *account)
 {
-    const uint64_t most =
-        account->is_cache ? account->members.room : account->members.nearest.memory.state_max;
     /* Open requests will soon be part of the state. */
-    return !MUTATION(fill_memory) && !account->makes_room &&
-           kv_memory(account->node->machine.kv) + account->node->shared.waiting_bytes >= most;
+    const uint64_t size =
+        kv_memory(account->node->machine.kv) + account->node->shared.waiting_bytes;
+    return !MUTATION(fill_memory) && !account->makes_room && size >= account->members.room;
 }
 
 bool memory_spares(const struct memory_account *account, struct slice write)
@@ -36,13 +35,11 @@ bool memory_spares(const struct memory_account *account, struct slice write)
     }
     const struct peer_memory *nearest = &account->members.nearest.memory;
     const struct map *map = kv_map(account->node->machine.kv);
-    const uint64_t part = nearest->size / SPARED_PARTS;
     /* Only those bytes of uploads count that are above the limit. */
     const uint64_t above = minus(kv_memory(account->node->machine.kv), nearest->state_max);
-    const uint64_t uploads = map == NULL ? 0 : uploads_memory(map);
-    const uint64_t used = uploads < above ? uploads : above;
-    return !memory_is_exhausted(account) &&
-           used + command.value.size <= (part > SPARED_MIN ? part : SPARED_MIN);
+    const uint64_t used = map == NULL ? 0 : least(uploads_memory(map), above);
+    return account->exhausted_weight == 0 &&
+           used + command.value.size <= larger(nearest->size / SPARED_PARTS, SPARED_MIN);
 }
 
 uint64_t memory_growth_left(const struct memory_account *account)
@@ -52,31 +49,44 @@ uint64_t memory_growth_left(const struct memory_account *account)
 
 uint64_t memory_system_left(const struct memory_account *account)
 {
-    uint64_t left = account->free;
-    for (size_t i = 0; i < MEMBERS_MAX; i++) {
-        const struct memory_report *report = &account->members.all[i];
-        const struct peer_memory *memory = &report->memory;
-        if (!report->is_counted) {
-            continue;
-        }
-        if (memory->kind != PEER_MEMORY_OPTION && memory->kind != PEER_MEMORY_DISK) {
-            left = least(left, memory->available);
-        } else if (memory->system_free != 0) {
-            left = least(left, memory->system_free);
-        }
-    }
-    return left;
+    return least(account->free, account->members.system_free);
 }
 
 /* ---- explaining ---- */
+
+const char *memory_size_text(uint64_t bytes, char text[SIZE_TEXT])
+{
+    const uint64_t tenths = bytes / (1024 * 1024 / 10);
+    if (tenths < 100) {
+        (void)snprintf(text, SIZE_TEXT, "%" PRIu64 ".%" PRIu64 " MiB", tenths / 10, tenths % 10);
+    } else {
+        (void)snprintf(text, SIZE_TEXT, "%" PRIu64 " MiB", tenths / 10);
+    }
+    return text;
+}
+
+void memory_advise(enum memory_consumer consumer, uint64_t bytes, char *text, size_t size)
+{
+    static const char *const advice[MEMORY_CONSUMERS][2] = {
+        [MEMORY_KEYS] = {"keys take", "delete keys or add memory"},
+        [MEMORY_ETCD_HISTORY] = {"etcd's history takes",
+                                 "run `etcdctl compact`, and lower --etcd-history"},
+        [MEMORY_CHANGE_STREAM] = {"the change stream takes",
+                                  "XTRIM it, and lower changes-stream-length"},
+        [MEMORY_CLIENTS] = {"clients take",
+                            "find them with CLIENT LIST on that node, or add memory"},
+    };
+    char amount[SIZE_TEXT];
+    (void)snprintf(text, size, "%s %s: %s", advice[consumer][0], memory_size_text(bytes, amount),
+                   advice[consumer][1]);
+}
 
 /* Returns what memory a member has left now that the state has this size. */
 static uint64_t left_now(const struct peer_memory *memory, uint64_t state)
 {
     const uint64_t reserve =
         memory->kind == PEER_MEMORY_OPTION ? 0 : memory_reserve_of(memory->size);
-    const uint64_t left = reserve + minus(memory->state_max, state);
-    return left < memory->available ? left : memory->available;
+    return least(reserve + minus(memory->state_max, state), memory->available);
 }
 
 /* Writes, for example, "node 3 has 3.9 MiB of memory left of the 40 MiB of its control group". */
@@ -112,8 +122,7 @@ static void put_cause(const struct memory_account *account, char *text, size_t s
 static struct memory_usage usage_of_nearest(const struct memory_account *account)
 {
     const struct peer_memory *memory = &account->members.nearest.memory;
-    struct memory_usage usage = account->usage;
-    memory_usage_measure(&usage, account->node->machine.kv);
+    struct memory_usage usage = memory_usage_of_state(account);
     if (account->members.nearest.id == account->node->config.id) {
         /* Every server has a few clients, and disconnecting those would not help. */
         const uint64_t bytes = account->clients.buffers + account->clients.connections;
@@ -126,42 +135,32 @@ static struct memory_usage usage_of_nearest(const struct memory_account *account
     return usage;
 }
 
-/* Whether the configured limit leaves no room for any state, so that deleting would not help. */
-static bool is_below_overhead(const struct memory_account *account,
-                              const struct memory_usage *usage)
+/* Writes the remedy for the largest consumer. Returns a sentence that says why no keys are evicted,
+ * or "" if evicting would not help. */
+static const char *put_advice(const struct memory_account *account, char text[ADVICE_SIZE])
 {
     const struct peer_memory *memory = &account->members.nearest.memory;
-    return memory->kind == PEER_MEMORY_OPTION && memory->state_max == 0 &&
-           memory_usage_largest(usage) != MEMORY_CLIENTS;
-}
-
-/* Returns a sentence to append that says why no keys are evicted, or "" if that would not help. */
-static const char *policy_hint(const struct memory_account *account)
-{
     const struct memory_usage usage = usage_of_nearest(account);
-    if (memory_usage_largest(&usage) != MEMORY_KEYS || is_below_overhead(account, &usage)) {
+    enum memory_consumer largest = MEMORY_KEYS;
+    for (enum memory_consumer one = MEMORY_KEYS; one < MEMORY_CONSUMERS; one++) {
+        largest = usage.bytes[one] > usage.bytes[largest] ? one : largest;
+    }
+    if (memory->kind == PEER_MEMORY_OPTION && memory->state_max == 0 && largest != MEMORY_CLIENTS) {
+        (void)snprintf(text, ADVICE_SIZE,
+                       "the server needs more than that even without keys: raise the limit");
         return "";
     }
-    if (!account->is_cache) {
-        return ". For a cache, set maxmemory-policy";
+    if (memory->kind == PEER_MEMORY_DISK && largest == MEMORY_KEYS) {
+        (void)snprintf(text, ADVICE_SIZE, "delete keys or add disk space");
+    } else {
+        memory_advise(largest, usage.bytes[largest], text, ADVICE_SIZE);
+    }
+    if (largest != MEMORY_KEYS || !account->is_cache) {
+        return largest == MEMORY_KEYS ? ". For a cache, set maxmemory-policy" : "";
     }
     return policy_needs_expiry(kv_policy(account->node->machine.kv))
                ? ". maxmemory-policy evicts only keys with a TTL"
                : ". maxmemory-policy could not make room";
-}
-
-static void put_advice(const struct memory_account *account, char text[ADVICE_SIZE])
-{
-    const struct memory_usage usage = usage_of_nearest(account);
-    if (account->members.nearest.memory.kind == PEER_MEMORY_DISK &&
-        memory_usage_largest(&usage) == MEMORY_KEYS) {
-        (void)snprintf(text, ADVICE_SIZE, "delete keys or add disk space");
-    } else if (is_below_overhead(account, &usage)) {
-        (void)snprintf(text, ADVICE_SIZE,
-                       "the server needs more than that even without keys: raise the limit");
-    } else {
-        memory_usage_advise(&usage, text, ADVICE_SIZE);
-    }
 }
 
 enum memory_left memory_look(const struct memory_account *account, uint64_t *ret_member, char *text,
@@ -181,12 +180,19 @@ enum memory_left memory_look(const struct memory_account *account, uint64_t *ret
     const bool refuses =
         account->refused_us != 0 || (memory_is_full(account) && !memory_can_evict(account));
     put_cause(account, cause, sizeof cause);
-    put_advice(account, advice);
+    const char *hint = put_advice(account, advice);
     (void)snprintf(text, size, "%s: puts %s; %s%s", cause,
                    refuses ? "are refused" : "will soon be refused", advice,
-                   account->is_cache ? policy_hint(account) : "");
+                   account->is_cache ? hint : "");
     *ret_member = nearest->id;
     return refuses ? MEMORY_FULL : MEMORY_LOW;
+}
+
+static void refuse(const struct request *request, const char *sentence)
+{
+    const struct result result = {
+        .reply.status = KV_ERR_FULL, .sentence = sentence, .is_out_of_memory = true};
+    request_finish(request, &result);
 }
 
 void memory_refuse(struct memory_account *account, const struct request *request)
@@ -195,7 +201,7 @@ void memory_refuse(struct memory_account *account, const struct request *request
     char advice[ADVICE_SIZE];
     char sentence[CAUSE_SIZE + ADVICE_SIZE + 80];
     put_cause(account, cause, sizeof cause);
-    put_advice(account, advice);
+    const char *hint = put_advice(account, advice);
     if (account->refused_us == 0) {
         TRACE(&account->node->trace, TRACE_WARN,
               "%s: puts are refused, reads and deletes still work; %s; puts then resume "
@@ -204,14 +210,8 @@ void memory_refuse(struct memory_account *account, const struct request *request
     }
     account->refused_us = io_now_us(account->node->io);
     /* A server that forwards the reply keeps 255 bytes, see OUT_OF_MEMORY_SIZE. */
-    (void)snprintf(sentence, sizeof sentence, "%s: puts are refused; %s%s", cause, advice,
-                   policy_hint(account));
-    const struct result result = {
-        .reply.status = KV_ERR_FULL,
-        .sentence = sentence,
-        .is_out_of_memory = true,
-    };
-    request_finish(request, &result);
+    (void)snprintf(sentence, sizeof sentence, "%s: puts are refused; %s%s", cause, advice, hint);
+    refuse(request, sentence);
 }
 
 void memory_refuse_size(const struct memory_account *account, const struct request *request,
@@ -223,9 +223,7 @@ void memory_refuse_size(const struct memory_account *account, const struct reque
     put_cause(account, cause, sizeof cause);
     (void)snprintf(sentence, sizeof sentence, "%s needs %s, and %s", what,
                    memory_size_text(bytes, size), cause);
-    const struct result result = {
-        .reply.status = KV_ERR_FULL, .sentence = sentence, .is_out_of_memory = true};
-    request_finish(request, &result);
+    refuse(request, sentence);
 }
 
 bool memory_rejects_growth(const struct memory_account *account, const struct request *request,

@@ -46,24 +46,24 @@ void memory_reports_compare(struct memory_reports *reports, uint64_t now_us,
                             const struct raft_membership *membership)
 {
     reports->nearest = (struct memory_report){.memory = {.state_max = UINT64_MAX}};
-    for (size_t i = 0; i < MEMBERS_MAX; i++) {
-        struct memory_report *report = &reports->all[i];
-        report->is_counted = report->id != 0 && now_us - report->heard_us <= FORGET_US &&
-                             raft_find_member(membership, report->id) != NULL;
-        if (report->is_counted && report->memory.state_max < reports->nearest.memory.state_max) {
-            reports->nearest = *report;
-        }
-    }
-}
-
-void memory_reports_find_room(struct memory_reports *reports, uint64_t now_us)
-{
-    reports->room = UINT64_MAX;
+    reports->room = reports->system_free = UINT64_MAX;
     for (size_t i = 0; i < MEMBERS_MAX; i++) {
         const struct memory_report *report = &reports->all[i];
+        const struct peer_memory *memory = &report->memory;
+        if (report->id == 0 || now_us - report->heard_us > FORGET_US ||
+            raft_find_member(membership, report->id) == NULL) {
+            continue;
+        }
+        if (memory->state_max < reports->nearest.memory.state_max) {
+            reports->nearest = *report;
+        }
         const uint64_t held = now_us - report->held_us <= MEMORY_INTERVAL_US ? report->held : 0;
-        const uint64_t room = minus(report->memory.state_max, held);
-        reports->room = report->is_counted && room < reports->room ? room : reports->room;
+        reports->room = least(reports->room, minus(memory->state_max, held));
+        if (memory->kind != PEER_MEMORY_OPTION && memory->kind != PEER_MEMORY_DISK) {
+            reports->system_free = least(reports->system_free, memory->available);
+        } else if (memory->system_free != 0) {
+            reports->system_free = least(reports->system_free, memory->system_free);
+        }
     }
 }
 

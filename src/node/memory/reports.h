@@ -17,7 +17,6 @@ struct memory_report {
     uint64_t id; /* 0: this slot is free */
     uint64_t heard_us;
     struct peer_memory memory;
-    bool is_counted;  /* It is recent, and from a member. */
     uint64_t held;    /* see struct memory_account */
     uint64_t held_us; /* when the member reported that */
 };
@@ -26,6 +25,7 @@ struct memory_reports {
     struct memory_report all[MEMBERS_MAX];
     struct memory_report nearest; /* the one with the smallest limit for the state */
     uint64_t room;                /* how large a cache may be beside what members hold */
+    uint64_t system_free; /* the least free memory that is reported, regardless of `maxmemory` */
 };
 
 /* Notes the report of a member, or of this server. It counts for ten seconds. */
@@ -39,12 +39,9 @@ void memory_reports_hear_held(struct memory_reports *reports, uint64_t now_us, u
 /* Drops the reports that are based on `maxmemory` or --memory-max, after that limit changed. */
 void memory_reports_forget_options(struct memory_reports *reports);
 
-/* Sets `nearest`. */
+/* Sets `nearest`, `room` and `system_free` from the recent reports of members. */
 void memory_reports_compare(struct memory_reports *reports, uint64_t now_us,
                             const struct raft_membership *membership);
-
-/* Sets `room`. */
-void memory_reports_find_room(struct memory_reports *reports, uint64_t now_us);
 
 /* Call it before a message to a member is encoded: a new report precedes a reply to the leader.
  * *told_us is the time of the report that the member got last. */

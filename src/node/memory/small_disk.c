@@ -63,11 +63,10 @@ static void find_state_max(struct kvapp_node *node, const struct storage_stats *
     }
     uint64_t most = minus(disk->capacity, SPARE_SEGMENTS * segment) / STATE_PARTS;
     /* The log has filled the disk already: only a snapshot that fits the rest can truncate it. */
-    if (node->disk_full.is_full && node->snapshot.has_failed && disk->free >= 2 * STATE_MIN &&
-        disk->free / 4 * 3 < most) {
-        most = disk->free / 4 * 3;
+    if (node->disk_full.is_full && node->snapshot.has_failed && disk->free >= 2 * STATE_MIN) {
+        most = least(most, disk->free / 4 * 3);
     }
-    disk->state_max = most > STATE_MIN ? most : STATE_MIN;
+    disk->state_max = larger(most, STATE_MIN);
 }
 
 static void read_space(struct kvapp_node *node, const struct storage_stats *stats)

@@ -51,21 +51,17 @@ static uint64_t next_room(uint64_t failed_room)
     return failed_room + failed_room / 4;
 }
 
-static uint64_t wanted_max(const struct kvapp_node *node)
-{
-    const uint64_t keys = node->memory.usage.bytes[MEMORY_KEYS];
-    return memory_can_evict(&node->memory) ? least(node->memory.limit / EVICTED_PARTS, keys) : 0;
-}
-
 /* Returns the most room that waiting can bring. */
 static uint64_t room_max(const struct kvapp_node *node)
 {
     const struct memory_account *memory = &node->memory;
-    const uint64_t drained = memory->free + memory->clients.buffers;
-    const uint64_t evictable = wanted_max(node);
-    const uint64_t evicted = evictable == 0 ? 0 : memory_reserve_of(memory->limit) + evictable;
-    const uint64_t room = minus(drained > evicted ? drained : evicted, memory->kept) / REPLY_COPIES;
-    return room > REPLY_ROOM_MIN ? room : REPLY_ROOM_MIN;
+    uint64_t free = memory->free + memory->clients.buffers;
+    if (memory_can_evict(memory)) {
+        const uint64_t keys =
+            least(memory->usage.bytes[MEMORY_KEYS], memory->limit / EVICTED_PARTS);
+        free = larger(free, memory_reserve_of(memory->limit) + keys);
+    }
+    return larger(minus(free, memory->kept) / REPLY_COPIES, REPLY_ROOM_MIN);
 }
 
 struct result starved_reads_error(struct kvapp_node *node, size_t room, char *sentence, size_t size)
@@ -112,42 +108,32 @@ void starved_reads_add(struct kvapp_node *node, const struct request *request, s
         return;
     }
     const struct request parked = request_park(request);
-    request_append(&starved->records, &parked, command);
+    request_queue_put(&starved->queue, &parked, command, false);
     starved->failed_room = room;
     starved->retry_us = now_us + RETRY_US;
     node->memory.read_us = 0;
     ask_for_room(node, room);
 }
 
-void starved_reads_step(struct kvapp_node *node)
+bool starved_reads_resume(struct reads *reads)
 {
-    struct starved_reads *starved = &node->reads.starved;
-    if (starved_reads_none(starved) || node->reads.resumed.size > 0 ||
-        (memory_reply_room(&node->memory) < next_room(starved->failed_room) &&
-         io_now_us(node->io) < starved->retry_us)) {
-        return;
-    }
     struct request request;
     struct slice command;
-    struct reader records = reader_of(buf_slice(&starved->records));
-    (void)reader_bytes(&records, starved->first);
-    CHECK(request_next(&records, &request, &command));
-    request_append(&node->reads.resumed, &request, command);
-    starved->first = starved->records.size - records.left;
-    if (starved->first >= records.left) {
-        buf_consume(&starved->records, starved->first);
-        buf_shrink(&starved->records, 0);
-        starved->first = 0;
+    if (!request_queue_peek(&reads->starved.queue, &request, &command)) {
+        return false;
     }
-    node->shared.more_work = true;
+    request_append(&reads->resumed, &request, command);
+    request_queue_take(&reads->starved.queue);
+    request_queue_tidy(&reads->starved.queue);
+    return true;
 }
 
-void starved_reads_take_all(struct starved_reads *starved, struct buf *out)
+void starved_reads_step(struct kvapp_node *node)
 {
-    if (!starved_reads_none(starved)) {
-        buf_append(out, starved->records.data + starved->first,
-                   starved->records.size - starved->first);
+    const struct starved_reads *starved = &node->reads.starved;
+    if (starved->queue.size > 0 && node->reads.resumed.size == 0 &&
+        (memory_reply_room(&node->memory) >= next_room(starved->failed_room) ||
+         io_now_us(node->io) >= starved->retry_us)) {
+        node->shared.more_work = starved_reads_resume(&node->reads);
     }
-    buf_done(&starved->records);
-    starved->first = 0;
 }

@@ -12,22 +12,17 @@
 #ifndef NODE_MEMORY_STARVED_READS_H
 #define NODE_MEMORY_STARVED_READS_H
 
-#include "node/request.h"
+#include "node/request_queue.h"
 
 struct kvapp_node;
+struct reads;
 
 struct starved_reads {
-    struct buf records; /* request_append; the oldest first */
-    size_t first;       /* offset of the first record that still waits */
+    struct request_queue queue;
     size_t failed_room; /* the room with which a read last failed */
     uint64_t retry_us;  /* when to try the first read again even without more room */
     uint64_t refused;   /* reads that have got OOM since the start */
 };
-
-static inline bool starved_reads_none(const struct starved_reads *starved)
-{
-    return starved->records.size == 0;
-}
 
 /* Whether `reply` to `command` is incomplete because it had only `room` bytes. */
 bool starved_reads_lacked_room(const struct command *command, const struct reply *reply,
@@ -41,10 +36,10 @@ void starved_reads_add(struct kvapp_node *node, const struct request *request, s
 struct result starved_reads_error(struct kvapp_node *node, size_t room, char *sentence,
                                   size_t size);
 
-/* Call it once a turn. Moves the first read to reads.resumed when it is due. */
-void starved_reads_step(struct kvapp_node *node);
+/* Moves the oldest waiting read to `reads->resumed`. Returns false if there is none. */
+bool starved_reads_resume(struct reads *reads);
 
-/* Moves all waiting reads to `out`. */
-void starved_reads_take_all(struct starved_reads *starved, struct buf *out);
+/* Resumes that read when it is due. Call it once a turn. */
+void starved_reads_step(struct kvapp_node *node);
 
 #endif
