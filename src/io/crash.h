@@ -12,7 +12,7 @@ enum { IO_MAPPING_SIZE_MAX = 4080 };
 
 /* Memory that is copied to a file, which is never synced. Stores never block. They survive the
  * process, even SIGKILL, but not a reboot. The first 8 bytes are an id, which must not change after
- * the first IO_SAVE_NOW. */
+ * the first io_mapping_unseal. */
 struct io_mapping {
     void *bytes;
     size_t size;
@@ -25,18 +25,19 @@ struct io_mapping {
 
 /* Maps the first `size` bytes of a file, which is created or extended with zeros if necessary.
  * Blocks. Returns 0, or a negative errno after removing the file, which would become stale.
- * Initialize the bytes, and then save them with IO_SAVE_NOW. */
+ * Initialize the bytes, and then call io_mapping_unseal. */
 int io_map(struct io *io, const char *path, size_t size, struct io_mapping *ret_mapping);
 void io_unmap(struct io *io, struct io_mapping *mapping);
 
-enum io_save {
-    IO_SAVE_SOON,   /* in the background, which also happens once a second */
-    IO_SAVE_NOW,    /* blocks */
-    IO_SAVE_SEALED, /* blocks; the file counts as up to date until the next IO_SAVE_NOW */
-};
+/* A thread copies the bytes to the file once a second, unless the file is sealed. A sealed file
+ * counts as up to date. These functions wait at most `wait_ms` for that thread, since the volume
+ * may be frozen. The guard's callbacks may call them. Only a dying process may seal a file twice.
+ */
+void io_mapping_save_soon(const struct io_mapping *mapping);
+void io_mapping_seal(const struct io_mapping *mapping, uint32_t wait_ms);
 
-/* Copies the bytes to the file. The guard's callbacks may call it. */
-void io_mapping_save(const struct io_mapping *mapping, enum io_save how);
+/* Returns false if the file may still be sealed. In that case, call it again. */
+bool io_mapping_unseal(const struct io_mapping *mapping, uint32_t wait_ms);
 
 /* Both callbacks run in a signal handler, on the thread that started the guard. */
 struct io_guard {

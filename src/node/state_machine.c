@@ -151,6 +151,14 @@ static void note_memory(struct state_machine *machine)
     }
 }
 
+/* A call that has returned counts as paused until the watchdog's alarm about it has ended. */
+static bool may_end(struct state_machine *machine)
+{
+    struct quarantine *quarantine = &CONTAINER_OF(machine, struct kvapp_node, machine)->quarantine;
+    machine->has_returned = quarantine->watchdog.is_alarmed && !watchdog_end_alarm(quarantine);
+    return !machine->has_returned;
+}
+
 /* Runs the present call until it pauses or ends. `function` is NULL if the call has begun. The call
  * gets no memory while the reserve is not full, because the rest of the server needs the reserve.
  */
@@ -171,12 +179,8 @@ static bool run(struct state_machine *machine, void (*function)(void *context))
     if (is_entry) {
         machine->record->running_index = 0;
     }
-    struct quarantine *quarantine = &CONTAINER_OF(machine, struct kvapp_node, machine)->quarantine;
-    if (quarantine->watchdog.is_alarmed && has_ended) {
-        watchdog_end_alarm(quarantine);
-    }
     machine->pauser.allocations = has_reserve ? machine->pauser.allocations : allocations;
-    return has_ended;
+    return has_ended && may_end(machine);
 }
 
 static bool start(struct state_machine *machine, enum state_call call,
@@ -226,7 +230,7 @@ bool state_machine_go_on(struct state_machine *machine, struct reply *ret_reply)
 {
     CHECK(machine->present != STATE_CALL_NONE);
     kv_suspend(machine->kv, false);
-    const bool has_ended = run(machine, NULL);
+    const bool has_ended = machine->has_returned ? may_end(machine) : run(machine, NULL);
     kv_suspend(machine->kv, !has_ended);
     note_memory(machine);
     give_up_read(machine);

@@ -40,6 +40,7 @@ struct state_machine {
     struct loans loans;
     bool has_figures;        /* kv_keep_figures was called in this turn. */
     enum state_call present; /* the call that has paused */
+    bool has_returned;       /* It only waits for watchdog_end_alarm. */
     bool is_query;           /* The newest call is a query. */
     uint64_t turn_ms;        /* when the last turn began */
     uint64_t busy_ms;        /* how long all calls together have taken more than a turn */

@@ -17,13 +17,33 @@
 #include <time.h>
 #include <unistd.h>
 
-enum { CHUNK_SIZE = 1024 * 1024, CHUNKS_MAX = 1024 /* in case a test forgets its memory limit */ };
+enum {
+    CHUNK_SIZE = 1024 * 1024,
+    CHUNKS_MAX = 1024, /* in case a test forgets its memory limit */
+    HOARDED_CHUNKS = 160,
+};
 
 static bool names(struct slice bytes, const char *place, const char *kind)
 {
     char word[64];
     const int size = snprintf(word, sizeof word, "%s:%s", place, kind);
     return bytes.size > 0 && memmem(bytes.data, bytes.size, word, (size_t)size) != NULL;
+}
+
+static void spin(clock_t ticks)
+{
+    for (const clock_t until = clock() + ticks; clock() < until;) {
+    }
+}
+
+/* Holds much memory for two seconds, and then succeeds. */
+static void hoard(void)
+{
+    spin(CLOCKS_PER_SEC / 10);
+    void *volatile bytes = memory_new(HOARDED_CHUNKS, CHUNK_SIZE);
+    memset(bytes, 1, (size_t)HOARDED_CHUNKS * CHUNK_SIZE);
+    spin(2 * CLOCKS_PER_SEC);
+    free(bytes);
 }
 
 static void set_off(struct slice bytes, const char *place)
@@ -35,8 +55,10 @@ static void set_off(struct slice bytes, const char *place)
         *(volatile int *)unmapped = 1;
     }
     if (names(bytes, place, "slow")) {
-        for (const clock_t until = clock() + CLOCKS_PER_SEC; clock() < until;) {
-        }
+        spin(CLOCKS_PER_SEC);
+    }
+    if (names(bytes, place, "hoard")) {
+        hoard();
     }
     while (names(bytes, place, "loop") && forever) {
     }

@@ -7,14 +7,15 @@ import os
 import signal
 import subprocess
 import sys
-from typing import Optional
+from typing import Iterator, Optional
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
 # pylint: disable=wrong-import-position
 import resp
-from cluster import Environment, Server
+from cluster import Cluster, Environment, Server
 from container import make_group
+from control_group import containers
 from small_disk import fill, small_disks
 from tap import Skip, case, expect, expect_equal, release_of, run, wait_until
 
@@ -170,32 +171,71 @@ def an_oom_kill_is_blamed_although_shared_memory_is_lost(env: Environment) -> No
         wait_until(is_removed, WAIT_S, "the container stops")
 
 
-@case(timeout=120)
-def a_follower_on_a_frozen_volume_keeps_serving(env: Environment) -> None:
-    cluster = env.cluster(start=False)
-    other, _, frozen = cluster.servers
-    path = frozen.data
+@contextlib.contextmanager
+def follower_on_own_volume(cluster: Cluster) -> Iterator[Server]:
+    leader, _, follower = cluster.servers
+    path = follower.data
     need(f"mkdir {path} && truncate -s 1G {path}.img && mkfs.ext4 -q {path}.img && "
          f"mount -o loop {path}.img {path}")
     try:
-        other.arguments = other.arguments + ["--priority", "9"]
+        leader.arguments = leader.arguments + ["--priority", "9"]
         cluster.start()
-        wait_until(lambda: cluster.wait_leader() is other, WAIT_S, "the preferred leader")
-        wait_for_writes(frozen)
-        # The shell thaws the volume when its input closes, even if this test is killed.
-        with subprocess.Popen(f"fsfreeze -f {path} && echo && read line; fsfreeze -u {path}",
-                              shell=True, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
-                              start_new_session=True) as freezer:
-            expect(freezer.stdout.readline(), "the volume is frozen")
-            for number in range(1, 50):
-                expect_equal(ask(frozen, "INCR", "count"), number)
-                expect_equal(ask(frozen, "GET", "count"), b"%d" % number)
-            expect_equal(status_of(frozen.http_address, "/health/live"), 200)
+        wait_until(lambda: cluster.wait_leader() is leader, WAIT_S, "the preferred leader")
+        wait_for_writes(follower)
+        yield follower
         cluster.stop()
         expect_equal(glob.glob("/dev/shm/kvapp-%x-%x" % (
             os.stat(path).st_dev, os.stat(path + "/CRASHES").st_ino)), [], "leftovers")
     finally:
         subprocess.run(["umount", "--lazy", path], check=False)
+
+
+@contextlib.contextmanager
+def frozen(server: Server) -> Iterator[None]:
+    """The shell thaws the volume when its input closes, even if this test is killed."""
+    path = server.data
+    with subprocess.Popen(f"fsfreeze -f {path} && echo && read line; fsfreeze -u {path}",
+                          shell=True, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+                          start_new_session=True) as freezer:
+        expect(freezer.stdout.readline(), "the volume is frozen")
+        yield
+
+
+@case(timeout=120)
+def a_follower_on_a_frozen_volume_keeps_serving(env: Environment) -> None:
+    with follower_on_own_volume(env.cluster(start=False)) as server, frozen(server):
+        for number in range(1, 50):
+            expect_equal(ask(server, "INCR", "count"), number)
+            expect_equal(ask(server, "GET", "count"), b"%d" % number)
+        expect_equal(status_of(server.http_address, "/health/live"), 200)
+
+
+def is_sealed(server: Server) -> bool:
+    with open(os.path.join(server.data, "CRASHES"), "rb") as file:
+        return any(file.read()[-8:])
+
+
+@case(timeout=120)
+def so_it_does_during_a_write_that_nearly_exhausts_its_memory(env: Environment) -> None:
+    """Such a write seals the crash record, and may only be seen after the seal is removed."""
+    cluster = env.cluster(start=False, binary=release_of(env))
+    cluster.servers[-1].binary = planted(release_of(env))
+    need("test -x " + cluster.servers[-1].binary)
+    with containers(cluster, 256), follower_on_own_volume(cluster) as server:
+        leader = cluster.wait_leader()
+        with frozen(server):
+            expect_equal(ask(leader, "HSET", "key", "first", "execute:hoard"), 1)
+            expect_equal(ask(server, "HLEN", "key"), 1)
+        expect_equal(ask(leader, "HSET", "key", "second", "execute:hoard"), 1)
+        wait_until(lambda: is_sealed(server), WAIT_S, "the seal")
+        index = leader.status().applied
+        with frozen(server):
+            expect_equal(ask(server, "HLEN", "key"), 2)
+            expect_equal(status_of(server.http_address, "/health/live"), 200)
+            expect(not (server.status().applied >= index and is_sealed(server)),
+                   "the write only counts as applied without the seal")
+        wait_until(lambda: server.status().applied >= index, WAIT_S, "the write is applied")
+        expect(not is_sealed(server), "the seal is removed")
 
 
 def expect_routed_when_full(server: Server) -> None:

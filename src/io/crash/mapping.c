@@ -4,6 +4,11 @@
  *
  * The next process prefers that page. If the page is gone, as after Docker has restarted the
  * container, it uses the file, which is up to date only if it was sealed.
+ *
+ *     OPEN ◄──► WANTED ──► SEALING ──► SEALED ──► OPENING ──► OPEN
+ *
+ * Only the thread writes the file. It makes an ordinary copy before it leaves WANTED, so it blocks
+ * there if the volume is frozen, and the seal can still be canceled.
  */
 #include "io/crash.h"
 
@@ -16,7 +21,9 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <poll.h>
 #include <semaphore.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/mman.h>
@@ -30,6 +37,8 @@ struct page {
     uint64_t is_sealed;
 };
 
+enum seal { SEAL_OPEN, SEAL_WANTED, SEAL_SEALING, SEAL_SEALED, SEAL_OPENING };
+
 struct mirror {
     int file;
     int memory;
@@ -37,9 +46,9 @@ struct mirror {
     char memory_path[64];
     pthread_t thread;
     sem_t wake;
-    sem_t lock; /* for the fields below; not a mutex, because signal handlers take it */
-    bool is_stopping;
-    struct page saved; /* the content of the file */
+    atomic_int seal; /* enum seal */
+    atomic_bool is_stopping;
+    struct page saved; /* the content of the file; belongs to the thread */
 };
 
 static bool read_page(int fd, struct page *ret_page)
@@ -55,10 +64,9 @@ static bool write_page(int fd, const struct page *page)
 
 /* ---- copying to the file ---- */
 
-static void lock(struct mirror *mirror)
+static bool advance(struct mirror *mirror, int from, int to)
 {
-    while (sem_wait(&mirror->lock) != 0) {
-    }
+    return atomic_compare_exchange_strong(&mirror->seal, &from, to);
 }
 
 static void save(struct mirror *mirror, bool is_sealed)
@@ -77,31 +85,64 @@ static void save(struct mirror *mirror, bool is_sealed)
 static void *run_mirror(void *context)
 {
     struct mirror *mirror = context;
-    for (bool is_stopping = false; !is_stopping;) {
+    while (!mirror->is_stopping) {
         struct timespec until;
         (void)clock_gettime(CLOCK_REALTIME, &until);
         until.tv_sec++;
         (void)sem_timedwait(&mirror->wake, &until);
-        lock(mirror);
-        is_stopping = mirror->is_stopping;
-        if (is_stopping || !mirror->saved.is_sealed) {
-            save(mirror, is_stopping);
+        const int seal = mirror->seal;
+        if (seal != SEAL_SEALED) {
+            save(mirror, false);
         }
-        (void)sem_post(&mirror->lock);
+        if (seal == SEAL_OPENING) {
+            (void)advance(mirror, SEAL_OPENING, SEAL_OPEN);
+        } else if (seal == SEAL_WANTED && advance(mirror, SEAL_WANTED, SEAL_SEALING)) {
+            save(mirror, true);
+            (void)advance(mirror, SEAL_SEALING, SEAL_SEALED);
+        }
     }
+    save(mirror, true);
     return NULL;
 }
 
-void io_mapping_save(const struct io_mapping *mapping, enum io_save how)
+/* Polls, because a signal handler cannot wait for a semaphore. */
+static bool wait_for(struct mirror *mirror, int seal, uint32_t wait_ms)
+{
+    for (uint32_t ms = 0; ms < wait_ms && mirror->seal != seal; ms++) {
+        (void)poll(NULL, 0, 1);
+    }
+    return mirror->seal == seal;
+}
+
+void io_mapping_save_soon(const struct io_mapping *mapping)
 {
     struct mirror *mirror = mapping->backend;
-    if (mirror != NULL && how == IO_SAVE_SOON) {
+    if (mirror != NULL) {
         (void)sem_post(&mirror->wake);
-    } else if (mirror != NULL) {
-        lock(mirror);
-        save(mirror, how == IO_SAVE_SEALED);
-        (void)sem_post(&mirror->lock);
     }
+}
+
+void io_mapping_seal(const struct io_mapping *mapping, uint32_t wait_ms)
+{
+    struct mirror *mirror = mapping->backend;
+    if (mirror != NULL) {
+        mirror->seal = SEAL_WANTED;
+        io_mapping_save_soon(mapping);
+        (void)wait_for(mirror, SEAL_SEALED, wait_ms);
+    }
+}
+
+bool io_mapping_unseal(const struct io_mapping *mapping, uint32_t wait_ms)
+{
+    struct mirror *mirror = mapping->backend;
+    if (mirror == NULL) {
+        return true;
+    }
+    if (advance(mirror, SEAL_WANTED, SEAL_OPEN) || advance(mirror, SEAL_SEALING, SEAL_OPENING) ||
+        advance(mirror, SEAL_SEALED, SEAL_OPENING)) {
+        io_mapping_save_soon(mapping);
+    }
+    return wait_for(mirror, SEAL_OPEN, wait_ms);
 }
 
 /* ---- opening and closing ---- */
@@ -157,7 +198,6 @@ static void mirror_free(struct mirror *mirror, void *bytes)
         (void)close(mirror->file);
     }
     (void)sem_destroy(&mirror->wake);
-    (void)sem_destroy(&mirror->lock);
     free(mirror->path);
     free(mirror);
 }
@@ -169,7 +209,6 @@ int posix_map(struct io *io, const char *path, size_t size, struct io_mapping *r
     struct io_mapping mapping = {.bytes = MAP_FAILED, .size = size, .backend = mirror};
     struct stat file = {0};
     (void)sem_init(&mirror->wake, 0, 0);
-    (void)sem_init(&mirror->lock, 0, 1);
     mirror->path = memory_copy_string(path);
     mirror->memory = -1;
     mirror->file = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
@@ -182,7 +221,8 @@ int posix_map(struct io *io, const char *path, size_t size, struct io_mapping *r
     if (mirror->memory >= 0) {
         mapping.is_outdated = !load(mirror);
         mirror->saved.token = posix_random(io) | 1;
-        mirror->saved.is_sealed = true; /* Keeps the thread idle until the first IO_SAVE_NOW. */
+        mirror->saved.is_sealed = true;
+        mirror->seal = SEAL_SEALED; /* Keeps the thread idle until the bytes are initialized. */
         if (write_page(mirror->memory, &mirror->saved)) {
             mapping.bytes = mmap(NULL, sizeof(struct page), PROT_READ | PROT_WRITE, MAP_SHARED,
                                  mirror->memory, 0);
@@ -204,9 +244,7 @@ void posix_unmap(struct io *io, struct io_mapping *mapping)
 {
     (void)io;
     struct mirror *mirror = mapping->backend;
-    lock(mirror);
     mirror->is_stopping = true;
-    (void)sem_post(&mirror->lock);
     (void)sem_post(&mirror->wake);
     (void)pthread_join(mirror->thread, NULL);
     mirror_free(mirror, mapping->bytes);

@@ -76,7 +76,7 @@ int quarantine_start(struct quarantine *quarantine, const struct storage_recover
     struct crash_record *record = quarantine->record;
     record->doubts |= quarantine->mapping.is_outdated ? DOUBTS_ALL : 0;
     crash_record_open(record, &start);
-    io_mapping_save(&quarantine->mapping, IO_SAVE_NOW);
+    (void)io_mapping_unseal(&quarantine->mapping, UINT32_MAX);
     quarantine->knows_own_past = recovered->is_new || (record->doubts & DOUBT_OWN) == 0;
     quarantine->removal_ms = shared_now_ms(shared);
     if (record->has_news) {

@@ -10,6 +10,7 @@ enum {
     TICK_GROWTH = 32 * 1024 * 1024, /* what a call can allocate between two ticks */
     DEFAULT_MS = 60 * 1000,         /* of --watchdog */
     WARNING_MS = 20 * 1000,         /* for how long the others refuse a request after a warning */
+    SEAL_WAIT_MS = 200,
 };
 
 /* Decodes the entry or read that the state machine executes. Returns false if it has no command. */
@@ -107,20 +108,21 @@ static void raise_alarm(struct quarantine *quarantine)
                         io_wall_ms(quarantine->shared->io) + WARNING_MS);
         quarantine_send_warning(quarantine, &suspects);
     } else {
-        io_mapping_save(&quarantine->mapping, IO_SAVE_SEALED);
+        io_mapping_seal(&quarantine->mapping, SEAL_WAIT_MS);
     }
 }
 
-void watchdog_end_alarm(struct quarantine *quarantine)
+bool watchdog_end_alarm(struct quarantine *quarantine)
 {
-    quarantine->watchdog.is_alarmed = false;
     quarantine->record->has_sample = false;
     if (quarantine->machine->is_query) {
         quarantine->record->request = (struct crash){0};
         quarantine_clear(quarantine, &quarantine->watchdog.alarm);
-    } else {
-        io_mapping_save(&quarantine->mapping, IO_SAVE_NOW);
+    } else if (!io_mapping_unseal(&quarantine->mapping, 1)) {
+        return false;
     }
+    quarantine->watchdog.is_alarmed = false;
+    return true;
 }
 
 static const char *on_tick(struct io_guard *guard, uint32_t ms, bool is_blocked)
@@ -145,7 +147,7 @@ static const char *on_tick(struct io_guard *guard, uint32_t ms, bool is_blocked)
         __atomic_signal_fence(__ATOMIC_SEQ_CST);
         record->has_sample = true;
         raise_alarm(quarantine);
-        io_mapping_save(&quarantine->mapping, IO_SAVE_SOON);
+        io_mapping_save_soon(&quarantine->mapping);
     } else if (limit_ms != 0 && quarantine->machine->is_query &&
                watchdog->turn_ms >= limit_ms / WATCHDOG_TURN_SHARE / WARNING_TURN_SHARE) {
         raise_alarm(quarantine);
@@ -179,7 +181,7 @@ static void on_fault(struct io_guard *guard, int number)
                                                                       : CRASH_SIGNAL;
         quarantine_on_death(quarantine, cause, &evidence);
     }
-    io_mapping_save(&quarantine->mapping, IO_SAVE_SEALED);
+    io_mapping_seal(&quarantine->mapping, UINT32_MAX); /* The guard limits this wait. */
 }
 
 /* ---- start and stop ---- */

@@ -28,8 +28,9 @@ struct watchdog {
 void watchdog_start(struct quarantine *quarantine);
 void watchdog_stop(struct watchdog *watchdog);
 
-/* Call it if `is_alarmed` when the call ends, before its effect is visible. */
-void watchdog_end_alarm(struct quarantine *quarantine);
+/* Call it if `is_alarmed` when the call ends, and again in each turn until it returns true. Until
+ * then the call's effect must stay invisible, because the sealed crash record denies it. */
+bool watchdog_end_alarm(struct quarantine *quarantine);
 
 /* Returns what the state machine is executing, or has paused in. */
 struct evidence watchdog_paused_evidence(const struct quarantine *quarantine);
