@@ -157,6 +157,26 @@ def the_largest_request_evicts_less_than_a_third_of_the_cache(env: Environment) 
         expect(after > before * 2 // 3, "the keys before and after", before, after)
 
 
+@case(timeout=90)
+def in_a_container_the_log_says_how_to_achieve_that(env: Environment) -> None:
+    for options in (), ("--maxmemory", "85mb"):
+        cluster = env.cluster(size=1, binary=release_of(env), start=False,
+                              arguments=("--maxmemory-policy", "allkeys-lru", *options))
+        with containers(cluster, 128):
+            cluster.start()
+            server = cluster.wait_settled()
+            with connect(server) as redis:
+                fill(redis)
+                before = redis.ask("DBSIZE")
+                size = request_limit(redis) * 9 // 10
+                expect_equal(redis.ask("EVAL", "return #ARGV[1]", 0, b"v" * size), size, "reply")
+                after = redis.ask("DBSIZE")
+            has_warned = "evicts most of the cache" in server.log()
+            expect(has_warned == (after < before // 2), "the warning", has_warned, before, after)
+            expect(not (options and has_warned), "the advice works", before, after)
+            print("#", options, before, after, size)
+
+
 @case(timeout=180)
 def maxmemory_holds_nine_tenths_of_what_redis_holds(env: Environment) -> None:
     """The counts are those of Redis 7.0.15."""

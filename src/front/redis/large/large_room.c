@@ -12,6 +12,7 @@
 #include "base/amounts.h"
 #include "front/front.h"
 #include "front/redis/execute.h"
+#include "node/memory/refusal.h"
 
 enum {
     /* An argument takes up to 128 bytes beside its own: in the decoder, as a command, and as a
@@ -87,6 +88,20 @@ static void end_wait(struct client_connection *connection)
     node_wake(connection->front->node);
 }
 
+/* Refusing such a request instead would break applications that work with an empty cache. */
+static void warn_of_flush(const struct client_connection *connection)
+{
+    const struct memory_account *memory = connection->front->memory;
+    const uint64_t missing = minus(memory->demand, memory->free + memory->held);
+    if (memory_can_evict(memory) && missing > memory->usage.bytes[MEMORY_KEYS] / 2) {
+        char size[SIZE_TEXT];
+        TRACE(connection->front->trace, TRACE_WARN,
+              "a request of %s evicts most of the cache: split such requests, or set maxmemory "
+              "to two thirds of this server's memory",
+              memory_size_text(request_size(redis_of(connection)), size));
+    }
+}
+
 bool large_room_waits(struct client_connection *connection, struct slice request)
 {
     static const struct redis_wait wait = {
@@ -103,6 +118,7 @@ bool large_room_waits(struct client_connection *connection, struct slice request
     if (has_room(connection)) {
         return false;
     }
+    warn_of_flush(connection);
     redis_wait(connection, &wait, front_now_ms(connection->front) + WAIT_MS_MAX);
     return true;
 }
