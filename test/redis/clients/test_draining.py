@@ -6,13 +6,14 @@ server exits. KVAPP_SEED chooses other random requests.
 import os
 import random
 import sys
-from typing import Any
+from typing import Any, Callable, NamedTuple
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "lib"))
 
 import resp
 from cluster import Cluster, Environment
-from tap import case, expect, expect_equal, release_of, release_with_ulimit, run
+from control_group import containers
+from tap import case, expect, expect_equal, release_of, release_with_ulimit, run, wait_until
 
 MIB = 1024 * 1024
 JOB = b"j" * 10_000
@@ -84,6 +85,88 @@ def requests_without_net_growth_work_under_maxmemory(env: Environment) -> None:
 @case(timeout=180)
 def requests_without_net_growth_work_under_a_ulimit(env: Environment) -> None:
     check_random_requests(limited(env, by_ulimit=True), 150)
+
+
+Request = tuple[Any, ...]
+
+
+class Queue(NamedTuple):
+    """Jobs in another type than a list. The functions take the jobs' numbers."""
+    size: Request
+    add: Callable[[range], list[Request]]
+    takes: list[Callable[[range], list[Request]]]
+
+
+def job(number: int) -> bytes:
+    return b"%08d" % number + JOB
+
+
+def scripted(requests: list[Request]) -> list[Request]:
+    script = """local at = 1 while at <= #ARGV do
+                    redis.call(unpack(ARGV, at + 1, at + ARGV[at])) at = at + ARGV[at] + 1 end"""
+    return [("EVAL", script, 0, *[word for one in requests for word in (len(one), *one)])]
+
+
+QUEUES = [
+    Queue(("ZCARD", "jobs"), lambda jobs: [("ZADD", "jobs", i, job(i)) for i in jobs],
+          [lambda jobs: [("ZPOPMIN", "jobs", len(jobs))],
+           lambda jobs: [("ZMPOP", 1, "jobs", "MIN", "COUNT", len(jobs))],
+           lambda jobs: [("ZRANGE", "jobs", 0, len(jobs) - 1),
+                         ("ZREMRANGEBYSCORE", "jobs", jobs[0], jobs[-1])]]),
+    Queue(("SCARD", "jobs"), lambda jobs: [("SADD", "jobs", job(i)) for i in jobs],
+          [lambda jobs: [("SREM", "jobs", job(i)) for i in jobs],
+           lambda jobs: [("SMOVE", "jobs", "active", job(i)) for i in jobs]]),
+    Queue(("HLEN", "jobs"), lambda jobs: [("HSET", "jobs", i, JOB) for i in jobs],
+          [lambda jobs: [("HMGET", "jobs", *jobs), ("HDEL", "jobs", *jobs)]]),
+    Queue(("XLEN", "jobs"), lambda jobs: [("XADD", "jobs", i + 1, "job", JOB) for i in jobs],
+          [lambda jobs: [("XDEL", "jobs", *[i + 1 for i in jobs])],
+           lambda jobs: [("XRANGE", "jobs", "-", jobs.stop),
+                         ("XTRIM", "jobs", "MINID", jobs.stop + 1)]]),
+    Queue(("DBSIZE",), lambda jobs: [("SET", i, JOB) for i in jobs],
+          [lambda jobs: [("GETDEL", i) for i in jobs], lambda jobs: [("UNLINK", *jobs)],
+           lambda jobs: [("EXPIRE", i, 0) for i in jobs],
+           lambda jobs: [("RENAME", i, "active") for i in jobs]])]
+
+
+def check_queue(one: resp.Connection, queue: Queue, generator: random.Random) -> None:
+    first = end = 0
+    capacity = sys.maxsize
+    for percent in 100, 90, 50:
+        for _ in range(8):
+            while percent == 100 or end - first < capacity * percent // 100:
+                if errors_in(one.pipeline([("MULTI",), *queue.add(range(end, end + 20)),
+                                           ("EXEC",)])):
+                    capacity = end - first
+                    break
+                end += 20
+            excess = end - first - capacity * percent // 100
+            for start in range(first, first + excess - 100, 100):
+                one.pipeline(queue.takes[0](range(start, first := start + 100)))
+            jobs = range(first, first := first + generator.randint(1, 100))
+            requests = generator.choice(queue.takes)(jobs)
+            requests = generator.choice([requests, [("MULTI",), *requests, ("EXEC",)],
+                                         scripted(requests)])
+            what = f"{len(jobs)} jobs at {percent}% with {requests[:2]}"[:200]
+            expect_equal(errors_in(one.pipeline(requests)), [], what)
+            one.ask("DEL", "active")
+            expect_equal(one.ask(*queue.size), end - first, what)
+
+
+@case(timeout=240)
+def so_they_do_for_every_type_in_a_container(env: Environment) -> None:
+    print(f"# seed {SEED}", flush=True)
+    generator = random.Random(SEED)
+    cluster = env.cluster(binary=release_of(env), start=False)
+    with containers(cluster, 96):
+        cluster.start()
+        cluster.wait_settled()
+        with connect(cluster) as one:
+            for queue in QUEUES:
+                check_queue(one, queue, generator)
+                one.ask("FLUSHALL")
+                wait_until(lambda: one.ask("SET", "probe", 1, "PXAT", 1) == b"OK", 30, "room")
+        cluster.wait_equal()
+        expect_equal(len(cluster.running), 3, "servers that run")
 
 
 @case(timeout=120)
