@@ -2,6 +2,9 @@
 The container tests on a kernel with cgroup v2, which also charges socket buffers to a container.
 Debian's kernel runs under QEMU without a network, and sees this machine's files read-only.
 
+Emulation is about 15 times slower than the host, which would trip the timeouts of the server and of
+the tests. So the guest's clock counts instructions instead of following the host's.
+
 KVAPP_GUEST_COMMAND runs another shell command in the guest instead, such as a single case.
 """
 # packages: qemu-system-x86 busybox-static cpio kmod e2fsprogs
@@ -24,6 +27,9 @@ from tap import Skip, case, expect, run
 
 PROGRAMS = ("test_containers.py", "test_full_cache.py")
 MODULES = ("virtio_pci", "virtio_blk", "9pnet_virtio", "9p", "crc32c_generic", "ext4")
+# The last three turn off protections that are very slow under emulation.
+KERNEL_OPTIONS = ("console=ttyS0 quiet panic=-1 "
+                  "mitigations=off init_on_alloc=0 hardened_usercopy=off")
 # The data directories are on a disk, because the files of a tmpfs would count as memory.
 INIT = """#!/busybox sh
 for module in /*.ko; do /busybox insmod $module; done
@@ -82,9 +88,10 @@ def run_in_guest(env: Environment, command: str) -> str:
     disk, lines = os.path.join(env.folder, "disk"), []
     output("/sbin/mkfs.ext4", "-q", disk, "16G")
     with subprocess.Popen(
-            ["qemu-system-x86_64", "-accel", "tcg", "-cpu", "Westmere", "-smp", "2",
-             "-m", "4G", "-nodefaults", "-nic", "none", "-display", "none", "-serial", "stdio",
-             "-no-reboot", "-kernel", kernel, "-append", "console=ttyS0 quiet panic=-1",
+            ["qemu-system-x86_64", "-accel", "tcg", "-cpu", "Westmere",
+             "-icount", "shift=0", "-m", "4G", "-nodefaults", "-nic", "none",
+             "-display", "none", "-serial", "stdio", "-no-reboot", "-kernel", kernel,
+             "-append", KERNEL_OPTIONS,
              "-initrd", make_initramfs(env.folder, modules, command),
              "-drive", f"file={disk},format=raw,if=virtio,cache=unsafe", "-virtfs",
              "local,path=/,mount_tag=host,security_model=none,readonly=on,multidevs=remap"],
@@ -96,14 +103,15 @@ def run_in_guest(env: Environment, command: str) -> str:
     return "".join(lines)
 
 
-@case(timeout=3600)
+@case(timeout=3 * 3600)
 def the_container_tests_pass_under_cgroup_v2(env: Environment) -> None:
     if platform.machine() != "x86_64":
         raise Skip("the guest runs this machine's programs, and its kernel is for x86-64")
     binary = os.path.abspath(env.binary)
-    command = " && ".join(
+    command = "status=0; " + "".join(
         shlex.join([sys.executable, os.path.join(TESTS, "redis", "clients", program),
-                    "--kvapp", binary, "--release", binary]) for program in PROGRAMS)
+                    "--kvapp", binary, "--release", binary]) + " || status=1; "
+        for program in PROGRAMS) + "exit $status"
     text = run_in_guest(env, os.environ.get("KVAPP_GUEST_COMMAND", command))
     expect("the guest's status: 0" in text and "# SKIP" not in text, "every case runs and passes")
 
