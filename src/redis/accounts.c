@@ -153,6 +153,10 @@ void accounts_done(struct accounts *accounts)
 bool accounts_update(struct accounts *accounts, const struct map *map)
 {
     const uint64_t digest = users_digest(map);
+    if (digest == accounts->digest && users_have_moved(map, &accounts->stored)) {
+        release(&accounts->stored); /* A loaded snapshot has its own copy of the same users. */
+        accounts->stored = users_freeze(map);
+    }
     if (digest == accounts->digest && !accounts->is_stale) {
         return false;
     }

@@ -16,6 +16,14 @@ static struct stored_user user_of(const struct item *item)
     };
 }
 
+bool users_have_moved(const struct map *map, const struct items *frozen)
+{
+    const struct elements_node *root = map->database_count > USERS_DATABASE
+                                           ? map->databases[USERS_DATABASE].items.elements.root
+                                           : NULL;
+    return root != NULL && root != frozen->elements.root;
+}
+
 struct items users_freeze(const struct map *map)
 {
     const struct items users =

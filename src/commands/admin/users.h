@@ -27,6 +27,9 @@ struct stored_user {
  * only if somebody has changed it. */
 bool user_next(const struct map *map, struct slice after, struct stored_user *ret_user);
 
+/* Whether the map has users, and stores them elsewhere than this result of users_freeze. */
+bool users_have_moved(const struct map *map, const struct items *frozen);
+
 /* Returns the users as they are now. The caller owns a reference to the root. */
 struct items users_freeze(const struct map *map);
 
