@@ -260,8 +260,13 @@ static bool quorum_needs_no_transfer(struct simulation *simulation)
             receiving |= UINT32_C(1) << i;
         }
     }
-    return receiving == 0 || quorums_has_majority(simulation->reference_log->membership->membership,
-                                                  ~(receiving | quorums_broken_disks(cluster)));
+    /* A leader uses its newest membership, even if that is not committed yet. */
+    const struct server *leader = cluster_leader(simulation->cluster);
+    const struct raft_membership *members =
+        leader != NULL ? &raft_membership(leader->node->core.raft)->membership
+                       : simulation->reference_log->membership->membership;
+    return receiving == 0 ||
+           quorums_has_majority(members, ~(receiving | quorums_broken_disks(cluster)));
 }
 
 static bool any_storage(const struct cluster *cluster, bool (*holds)(const struct storage *storage))
