@@ -4,6 +4,7 @@ import random
 
 from at_scale import Comparison, Trial  # puts test/lib into the path
 from datasets import Size
+from sides import encode
 
 from cluster import Environment
 from tap import case, expect_equal, run
@@ -18,6 +19,16 @@ def large_collections_give_the_same_replies_and_data(env: Environment) -> None:
     comparison.run(Size(10_000, 500), ("lrange", "lpop"))  # The replies exceed a peer frame.
     comparison.run(Size(10_000, 16), ("hgetall", "sadd", "zpopmin", "xack", "bitop"))
     expect_equal(comparison.counts, {"compared": 28}, "the results")
+
+
+@case(timeout=60)
+def zintercard_reaches_its_limit_as_soon_as_in_redis(env: Environment) -> None:
+    """Only the highest members of `a` are in `b`. Starting with the lowest would take minutes."""
+    comparison = Comparison(env, env.cluster(arguments=ELECTIONS), 0)
+    requests = [["ZINTERCARD", 2, "a", "b", "LIMIT", limit] for limit in [1] * 20_000 + [30_000]]
+    for side in comparison.redis, comparison.kvapp:
+        side.restore("sorted-set", ["a", "b"], Size(40_000, 16))
+        expect_equal(side.exchange(encode(requests)), b":1\r\n" * 20_000 + b":20000\r\n", "counts")
 
 
 @case()

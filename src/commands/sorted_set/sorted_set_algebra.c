@@ -132,6 +132,8 @@ static bool begin(struct store *store, struct algebra *algebra, struct reader *a
     if (!parse_options(store, algebra, arguments)) {
         return false;
     }
+    /* The order decides how soon the limit is reached, so it must be Redis's. */
+    combination->descends = algebra->limit != 0;
     return combination_begin(store, combination, reply);
 }
 

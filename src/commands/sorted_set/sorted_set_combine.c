@@ -43,6 +43,7 @@ bool combination_add(struct store *store, struct combination *combination, struc
     const bool is_small = !is_set && found.members.root == NULL;
     combination->sets[combination->count] = (struct combined_set){
         .elements = is_set || is_small ? found.elements : found.members,
+        .by_score = found.elements,
         .count = elements_count(&found.elements),
         .weight = 1,
         .number = (uint32_t)combination->count,
@@ -308,9 +309,12 @@ static bool next_of_first(struct combination *combination, struct scored_member 
     const struct combined_set *first = &combination->sets[0];
     struct element element;
     while (combination->reply->status == 0 &&
-           elements_next(&first->elements, &combination->first_next, &element)) {
+           (combination->descends
+                ? elements_walk_next(&combination->descent, &element)
+                : elements_next(&first->elements, &combination->first_next, &element))) {
         note_new_work(combination->store, WORK_ELEMENT_READ / 4);
-        struct scored_member member = decode(first, &element);
+        struct scored_member member =
+            combination->descends ? sorted_set_decode(&element) : decode(first, &element);
         if (belongs(combination, &member)) {
             *ret_member = member;
             return true;
@@ -353,11 +357,15 @@ bool combination_begin(struct store *store, struct combination *combination, str
     if (!spend_in_advance(combination)) {
         return false;
     }
-    combination->is_behind_score = combination->sets[0].is_small;
+    const struct combined_set *first = &combination->sets[0];
+    combination->descends = combination->descends && first->has_scores && !first->is_small;
+    combination->is_behind_score = first->is_small || combination->descends;
     if (combination->merges) {
         begin_merge(combination);
+    } else if (combination->descends) {
+        elements_walk_begin(&first->by_score, first->count, true, &combination->descent);
     } else {
-        elements_seek(&combination->sets[0].elements, 0, &combination->first_next);
+        elements_seek(&first->elements, 0, &combination->first_next);
     }
     return true;
 }

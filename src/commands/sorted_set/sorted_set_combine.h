@@ -18,6 +18,7 @@ enum aggregate { AGGREGATE_SUM, AGGREGATE_MIN, AGGREGATE_MAX, AGGREGATE_COUNT };
 /* A set that takes part. */
 struct combined_set {
     struct elements elements; /* by member, except those of a small sorted set */
+    struct elements by_score; /* of a sorted set */
     uint64_t count;
     double weight;
     uint32_t number;       /* its place among the arguments */
@@ -34,6 +35,8 @@ struct combination {
     struct store *store;
     struct reply *reply; /* Its status is set if the searches run out of work. */
     bool merges; /* All sets are read in order; otherwise the first one, and the others searched. */
+    bool
+        descends; /* An intersection reads its first set from the highest score down, like Redis. */
     enum set_operation operation;
     enum aggregate aggregate;
     struct combined_set *sets;
@@ -41,6 +44,7 @@ struct combination {
     struct member_heap heap;          /* for a union: the next members of all sets */
     uint16_t *orders;                 /* for a union: those of all small sorted sets */
     struct elements_place first_next; /* otherwise: that of the first set's next member */
+    struct elements_walk descent;     /* the same with `descends` */
     bool is_behind_score; /* The bytes of the member that was returned last follow its score, in an
                              element of a small sorted set. Otherwise they are a whole key. */
 };
@@ -57,7 +61,7 @@ bool combination_add(struct store *store, struct combination *combination, struc
 bool combination_begin(struct store *store, struct combination *combination, struct reply *reply);
 
 /* Returns the next member, or false behind the last one. They are in order of their bytes if there
- * are many. */
+ * are many, unless the combination descends. */
 bool combination_next(struct combination *combination, struct scored_member *ret_member);
 
 /* Frees everything. The members that were returned are still valid. */
