@@ -42,11 +42,12 @@ class Process:
 class Redis(Process):
     """A server without persistence."""
 
-    def __init__(self, env: Environment, *arguments: str) -> None:
-        self.port = env.ports.take()
+    def __init__(self, env: Environment, *arguments: str, port: int = 0, config: str = "") -> None:
+        self.port = port or env.ports.take()
         self.address = f"{HOST}:{self.port}"
         self.url = f"redis://{self.address}"
-        super().__init__(env, ["redis-server", "--port", str(self.port), "--bind", HOST, "--save",
+        super().__init__(env, ["redis-server", *([config] if config else []),
+                               "--port", str(self.port), "--bind", HOST, "--save",
                                "", "--hz", "100", "--repl-diskless-sync-delay", "0",
                                "--repl-backlog-size", "64mb", "--enable-debug-command", "yes",
                                *arguments], SERVER)

@@ -2,7 +2,9 @@
 foreach file : [
     'test_etcd.py',
     'test_effects.py',
+    'test_fencing.py',
     'test_follow.py',
+    'test_guards.py',
     'test_redis.py',
     'test_source.py',
 ]

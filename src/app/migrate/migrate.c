@@ -62,6 +62,10 @@ static bool read_mode(struct migration *migration)
     if (migration->replaces && migration->mode > MIGRATE_CHECK) {
         return migrate_fail("--replace only applies to the start of a migration");
     }
+    if (options_number(migration->options, OPTION_FORCE) != 0 &&
+        migration->mode != MIGRATE_ROLL_BACK) {
+        return migrate_fail("--force needs --roll-back");
+    }
     return options_number(migration->options, OPTION_ONE_WAY) == 0 ||
            migration->mode == MIGRATE_CUT_OVER || migrate_fail("--one-way needs --cut-over");
 }

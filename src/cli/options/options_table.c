@@ -916,9 +916,10 @@ const struct option option_table[OPTION_COUNT] = {
     [OPTION_FORCE] =
         {
             .type = OPTION_FLAG,
-            .owners = OWNER_MEMBER | OWNER_BACKUP | OWNER_EXPORT,
+            .owners = OWNER_MEMBER | OWNER_BACKUP | OWNER_EXPORT | OWNER_MIGRATE,
             .name = "force",
-            .help = "Make the change even if the cluster would lose its quorum.",
+            .help = "Do it despite the risk: change the members even if the cluster would lose its "
+                    "quorum, or roll a migration back even if writes may be lost.",
             .other_owners = OWNER_BACKUP | OWNER_EXPORT,
             .other_help = "Overwrite an existing file.",
         },

@@ -86,6 +86,7 @@ bool applier_fail(struct applier *applier, const char *format, ...)
 #define PHASE_CONNECTING "connecting"
 #define PHASE_COPYING "copying"
 #define PHASE_FOLLOWING "following"
-#define PHASE_FAILED "failed" /* The copy differs from the source. */
+#define PHASE_DIVERGED "diverged" /* The cluster may have writes that the source lacks. */
+#define PHASE_FAILED "failed"     /* The copy differs from the source. */
 
 #endif

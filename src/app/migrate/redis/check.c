@@ -298,10 +298,11 @@ bool source_check(struct source *source)
             return false;
         }
     }
-    if (!check_cluster(&check)) {
+    if (!check_cluster(&check) || !source_compare_settings(source)) {
         return false;
     }
     if (!source->is_cluster && !source->is_kvapp && !source->uses_scan) {
+        (void)source_can_replicate(source);
         (void)source_can_log_in(source, source->migration->target.channel.address);
     }
     migrate_say("Checked %" PRIu64 " keys (%" PRIu64 " MiB): %" PRIu64 " do not fit, %" PRIu64

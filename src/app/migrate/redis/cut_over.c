@@ -8,6 +8,7 @@
  */
 #include "app/migrate/redis/source.h"
 
+#include "app/migrate/redis/fence.h"
 #include "app/migrate/redis/mirror.h"
 #include "app/migrate/redis/position.h"
 #include "app/migrate/redis/stand_in.h"
@@ -17,10 +18,7 @@
 
 #include <stdlib.h>
 
-enum { POLL_MS = 5, SETTING_SIZE = 24 };
-
-static const char source_is_blocked[] =
-    "The source's writes are blocked until it restarts. It gets no new data.";
+enum { POLL_MS = 5 };
 
 static bool check_links(struct source *source)
 {
@@ -41,7 +39,8 @@ static bool check_links(struct source *source)
         if (position_parse(link->position).id[0] == '\0' && mirror_token(link->position) == NULL) {
             return migrate_fail("the full sync is not finished; wait until it has caught up");
         }
-        if (!shard_await_cluster(source, &source->shards[i])) {
+        if ((mirror_token(link->position) != NULL && !mirror_is_possible(source)) ||
+            !shard_await_cluster(source, &source->shards[i])) {
             return false;
         }
     }
@@ -62,92 +61,24 @@ static void announce(const struct source *source, const char *old_state)
 
 /* ---- one way ---- */
 
-/* How a primary's writes were blocked. */
-struct block {
-    enum { BLOCK_NONE, BLOCK_BY_SETTING, BLOCK_BY_PAUSE, BLOCK_BY_LINK } kind;
-    char replicas[SETTING_SIZE]; /* the previous min-replicas-to-write */
-};
-
-/* A primary that requires more replicas than it has replies NOREPLICAS to all writes. That is
- * better than a pause, in which clients hang. The setting only works with a maximum lag. */
-static bool block_writes(struct shard *shard, struct block *block)
-{
-    struct response reply;
-    if (!shard_call(shard, WORDS("CONFIG", "GET", "min-replicas-*"), &reply)) {
-        return false;
-    }
-    const struct slice replicas = response_field(reply, "min-replicas-to-write").text;
-    (void)snprintf(block->replicas, sizeof block->replicas, "%.*s", SHOWN(replicas));
-    if (replicas.size > 0 &&
-        !slice_is_word(response_field(reply, "min-replicas-max-lag").text, "0")) {
-        if (!shard_call(shard, WORDS("CONFIG", "SET", "min-replicas-to-write", "1000000"),
-                        &reply)) {
-            return false;
-        }
-        if (reply.type == '+') {
-            block->kind = BLOCK_BY_SETTING;
-            return true;
-        }
-    }
-    if (!shard_call(shard, WORDS("CLIENT", "PAUSE", "31536000000", "WRITE"), &reply)) {
-        return false;
-    }
-    block->kind = reply.type == '+' ? BLOCK_BY_PAUSE : BLOCK_NONE;
-    return reply.type == '+' ||
-           migrate_fail("%s allows neither CONFIG SET nor CLIENT PAUSE, so its writes cannot be "
-                        "blocked. Stop your applications, run --verify, and send KV.FOLLOW STOP to "
-                        "the cluster.",
-                        shard->address);
-}
-
-#define BLOCKING_LINK "cut-over"
-
-/* A kvapp cluster refuses writes while it has a link. The read makes this server apply the link, so
- * that its offset includes all writes. */
-static bool block_kvapp(struct shard *shard, struct block *block)
-{
-    struct response reply = {0};
-    block->kind = BLOCK_BY_LINK;
-    return shard_demand(shard, WORDS("KV.FOLLOW", "START", BLOCKING_LINK, "REDIS", "none"),
-                        &reply) &&
-           shard_demand(shard, WORDS("KV.FOLLOWING"), &reply) &&
-           (reply.number == 1 ||
-            migrate_fail("%s follows a source of its own; finish that migration first",
-                         shard->address));
-}
-
-static bool unblock_writes(struct shard *shard, const struct block *block)
-{
-    struct response reply;
-    interrupt_forget();
-    return block->kind != BLOCK_NONE &&
-           shard_demand(shard,
-                        block->kind == BLOCK_BY_LINK ? WORDS("KV.FOLLOW", "STOP", BLOCKING_LINK)
-                        : block->kind == BLOCK_BY_PAUSE
-                            ? WORDS("CLIENT", "UNPAUSE")
-                            : WORDS("CONFIG", "SET", "min-replicas-to-write", block->replicas),
-                        &reply);
-}
-
 /* Makes the cluster writable instead of the source. Returns how its first shard is blocked. */
-static bool hand_over(struct source *source, struct block *ret_block)
+static bool hand_over(struct source *source, struct fence *ret_fence)
 {
-    struct block *blocks = memory_new(source->count, sizeof *blocks);
+    struct fence *fences = memory_new(source->count, sizeof *fences);
     bool is_drained = true;
     for (size_t i = 0; i < source->count && is_drained; i++) {
-        is_drained =
-            (source->is_kvapp ? block_kvapp : block_writes)(&source->shards[i], &blocks[i]);
+        is_drained = fence_raise(source, &source->shards[i], &fences[i]);
     }
     for (size_t i = 0; i < source->count && is_drained; i++) {
         is_drained = shard_await_cluster(source, &source->shards[i]);
     }
     for (size_t i = 0; i < source->count && !is_drained; i++) {
-        if (unblock_writes(&source->shards[i], &blocks[i])) {
+        if (fence_lift(&source->shards[i], &fences[i])) {
             migrate_say("%s accepts writes again", source->shards[i].address);
         }
     }
-    const struct block first = blocks[0];
-    free(blocks);
+    const struct fence first = fences[0];
+    free(fences);
     if (!is_drained) {
         return false;
     }
@@ -158,18 +89,32 @@ static bool hand_over(struct source *source, struct block *ret_block)
                                 source->migration->target.channel.error);
         }
     }
-    *ret_block = first;
+    *ret_fence = first;
     return true;
+}
+
+static void announce_fence(struct source *source, const struct fence *fence)
+{
+    bool is_lasting = fence->kind == FENCE_BY_SETTING;
+    for (size_t i = 0; i < source->count && fence->kind == FENCE_BY_SETTING; i++) {
+        is_lasting = fence_persist(&source->shards[i]) && is_lasting;
+    }
+    announce(source, fence->kind == FENCE_BY_LINK
+                         ? "The source's writes are blocked until it gets KV.FOLLOW STOP. It gets "
+                           "no new data."
+                     : is_lasting
+                         ? "The source's writes are blocked, even after a restart. It gets no new "
+                           "data."
+                         : "The source's writes are blocked until it restarts. It gets no new "
+                           "data.");
 }
 
 static bool cut_over_one_way(struct source *source)
 {
-    struct block block = {0};
-    const bool succeeded = hand_over(source, &block);
+    struct fence fence = {0};
+    const bool succeeded = hand_over(source, &fence);
     if (succeeded) {
-        announce(source, source->is_kvapp ? "The source's writes are blocked until it gets "
-                                            "KV.FOLLOW STOP. It gets no new data."
-                                          : source_is_blocked);
+        announce_fence(source, &fence);
     }
     return succeeded;
 }
@@ -190,34 +135,42 @@ static bool await_full_sync(struct source *source)
     return replicates;
 }
 
-/* A Redis older than 7.0 would delete its data, and then fail to load the cluster's RDB file. */
-static bool make_replica(struct shard *shard, const char *server)
+/* An old Redis does not keep the role, because a restart may cause a full sync that empties it. */
+static bool announce_replica(struct source *source, const char *old_state)
 {
-    struct response reply;
-    char host[ADDRESS_SIZE_MAX];
-    const char *port;
-    uint64_t major = 0;
-    if (!shard_demand(shard, WORDS("INFO", "server"), &reply)) {
+    struct shard *shard = &source->shards[0];
+    if (!fence_check_replica(shard)) {
+        announce(source, "The source is not a read-only replica.");
         return false;
     }
-    struct slice version = info_field(reply.text, "redis_version");
-    address_host_and_port(server, host, &port);
-    return number_parse_digits(text_split(&version, '.'), &major) && major >= 7 &&
-           shard_demand(shard, WORDS("REPLICAOF", host, port), &reply);
+    const bool is_reliable = source_can_replicate(source);
+    if (!is_reliable || !fence_persist(shard)) {
+        migrate_say("Warning: the source's new role is not in its configuration file, so it "
+                    "accepts writes again if it restarts.");
+    }
+    announce(source, is_reliable ? old_state : "The source is now its read-only replica.");
+    return true;
 }
 
 static bool cut_over_with_full_sync(struct source *source, const char *server)
 {
-    struct block block = {0};
-    if (!hand_over(source, &block)) {
+    struct shard *shard = &source->shards[0];
+    struct fence fence = {0};
+    struct response reply;
+    char host[ADDRESS_SIZE_MAX];
+    const char *port;
+    address_host_and_port(server, host, &port);
+    if (!hand_over(source, &fence)) {
         return false;
     }
-    if (!make_replica(&source->shards[0], server)) {
-        announce(source, source_is_blocked);
+    if (source->major_version < 7 || !shard_demand(shard, WORDS("REPLICAOF", host, port), &reply)) {
+        announce_fence(source, &fence);
         return true;
     }
-    (void)unblock_writes(&source->shards[0], &block);
-    announce(source, "The source is now its read-only replica.");
+    (void)fence_lift(shard, &fence);
+    if (!announce_replica(source, "The source is now its read-only replica.")) {
+        return false;
+    }
     migrate_say(
         "%s",
         await_full_sync(source)
@@ -261,6 +214,16 @@ static bool settle_links(struct source *source)
             (source_load_links(source) && source->link_count == 0));
 }
 
+/* The cluster has taken over, but the source has aborted its FAILOVER. Returns false. */
+static bool fence_too_late(struct source *source)
+{
+    struct fence fence;
+    (void)fence_raise(source, &source->shards[0], &fence);
+    announce(source, "The source did not become its replica.");
+    return migrate_fail("the source missed the cluster's reply to FAILOVER, and may have accepted "
+                        "writes that the cluster lacks");
+}
+
 static bool conclude_failover(struct source *source, struct feed *stand_in)
 {
     bool is_replica = false;
@@ -275,15 +238,9 @@ static bool conclude_failover(struct source *source, struct feed *stand_in)
             "--one-way.",
             stand_in->stands_in_for);
     }
-    if (!is_replica) {
-        struct block block = {0};
-        (void)block_writes(&source->shards[0], &block);
-        announce(source, "The source did not become its replica.");
-        return migrate_fail("the source missed the cluster's reply to FAILOVER, and may have "
-                            "accepted writes that the cluster lacks");
-    }
-    announce(source, "The source is now its read-only replica, so --roll-back is possible.");
-    return true;
+    return is_replica ? announce_replica(source, "The source is now its read-only replica, so "
+                                                 "--roll-back is possible.")
+                      : fence_too_late(source);
 }
 
 static bool fail_over(struct source *source, struct feed *stand_in)
@@ -310,6 +267,43 @@ static bool fail_over(struct source *source, struct feed *stand_in)
     return conclude_failover(source, stand_in);
 }
 
+/* ---- choosing a way ---- */
+
+static bool is_failing_over_to_cluster(const struct source *source, struct slice info)
+{
+    const struct address_list *servers = &source->migration->target.servers;
+    for (size_t i = 0; i < servers->count; i++) {
+        char host[ADDRESS_SIZE_MAX];
+        const char *port;
+        address_host_and_port(servers->at[i].address, host, &port);
+        if (slice_is_word(info_field(info, "master_host"), host) &&
+            slice_is_word(info_field(info, "master_port"), port)) {
+            return slice_is_word(info_field(info, "master_failover_state"), "failover-in-progress");
+        }
+    }
+    return false;
+}
+
+/* A cut-over that was killed may have left the source in a state in which it cannot be followed. */
+static bool undo_killed_attempt(struct source *source)
+{
+    struct shard *shard = &source->shards[0];
+    struct response reply;
+    if (mirror_token(shard->link.position) != NULL && !source->is_kvapp) {
+        return shard_call(shard, WORDS("CLIENT", "UNPAUSE"), &reply);
+    }
+    if (!shard_demand(shard, WORDS("INFO", "replication"), &reply)) {
+        return false;
+    }
+    if (source->link_count == 0 || !is_failing_over_to_cluster(source, reply.text)) {
+        return true;
+    }
+    migrate_say("An earlier cut-over did not finish. Sending FAILOVER ABORT to %s.",
+                shard->address);
+    return shard_demand(shard, WORDS("FAILOVER", "ABORT"), &reply) && settle_links(source) &&
+           (source->link_count > 0 || fence_too_late(source));
+}
+
 /* Returns false if the source does not reply. If it refuses PUBSUB, we rely on the operator. */
 static bool find_sentinels(struct shard *shard, bool *ret_has_sentinels)
 {
@@ -326,7 +320,8 @@ bool source_cut_over(struct source *source)
 {
     struct shard *shard = &source->shards[0];
     struct response reply;
-    if (!check_links(source) || !source_copy_users(source) ||
+    if (!undo_killed_attempt(source) || !check_links(source) || !source_copy_users(source) ||
+        !source_compare_settings(source) ||
         !shard_demand(shard, WORDS("INFO", "replication"), &reply)) {
         return false;
     }
@@ -355,6 +350,9 @@ bool source_cut_over(struct source *source)
     if (!source_can_log_in(source, server)) {
         return migrate_fail("the cut-over was not started, and the source still accepts writes. "
                             "Fix its login, or add --one-way.");
+    }
+    if (!fence_prepare_replica(shard)) {
+        return false;
     }
     struct feed stand_in;
     if (!stand_in_connect(&stand_in, source, server)) {

@@ -51,6 +51,11 @@ static bool check_resumable(struct source *source)
             return migrate_fail("the cluster follows a source with other shards; start again with "
                                 "--replace");
         }
+        if (strcmp(link->phase, PHASE_DIVERGED) == 0) {
+            return migrate_fail("after the forced rollback, the cluster may have writes that the "
+                                "source lacks; save them with `kvapp export`, and start again "
+                                "with --replace");
+        }
         if (link->error[0] != '\0' || strcmp(link->phase, PHASE_FAILED) == 0) {
             return migrate_fail("a write of the source has failed%s%s; fix the cause, and start "
                                 "again with --replace",

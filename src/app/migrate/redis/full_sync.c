@@ -5,6 +5,7 @@
  */
 #include "app/migrate/redis/follower.h"
 
+#include "app/migrate/redis/copy_guard.h"
 #include "cli/escape.h"
 #include "commands/dump/load.h"
 #include "rdb/file.h"
@@ -155,31 +156,16 @@ static bool load(struct copy *copy)
 
 /* ---- replacing a complete copy ---- */
 
-/* If either INFO request fails, the feed is marked as broken so that the follower reconnects. */
+/* If the keys cannot be counted, the feed is marked as broken so that the follower reconnects. */
 static bool check_source_has_keys(struct follower *follower)
 {
     struct channel *feed = &follower->feed.channel;
-    struct target *target = follower->applier.target;
-    struct response info = {0};
-    if (!target_demand(target, WORDS("INFO", "keyspace"), &info)) {
-        return channel_fail(feed, "%s", target->channel.error);
-    }
-    const uint64_t at_cluster = source_count_keys(info.text);
     struct channel source = source_channel(follower->migration, feed->timeout_ms);
-    const bool is_counted = channel_open(&source, follower->address) &&
-                            channel_demand(&source, WORDS("INFO", "keyspace"), &info);
-    const uint64_t at_source = is_counted ? source_count_keys(info.text) : 0;
+    const bool is_allowed =
+        channel_open(&source, follower->address) && copy_guard_allows(&follower->applier, &source);
     channel_close(&source);
-    if (!is_counted) {
-        return channel_fail(feed, "%s", source.error);
-    }
-    return 2 * at_source >= at_cluster ||
-           applier_fail(&follower->applier,
-                        "the source may have lost its data: its replication id has changed, and it "
-                        "has %" PRIu64 " keys, while the cluster has %" PRIu64 ". To keep the "
-                        "cluster's keys and accept writes there, send it KV.FOLLOW STOP. To delete "
-                        "them and copy the source, start again with --replace.",
-                        at_source, at_cluster);
+    return is_allowed ||
+           (follower->applier.end == LINK_RUNS && channel_fail(feed, "%s", source.error));
 }
 
 /* If the source fails, the cluster's copy may be the only one left. Keep a complete copy until the

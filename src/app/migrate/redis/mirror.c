@@ -1,5 +1,6 @@
 #include "app/migrate/redis/mirror.h"
 
+#include "app/migrate/redis/copy_guard.h"
 #include "app/migrate/redis/scan.h"
 #include "base/number.h"
 
@@ -11,7 +12,6 @@ enum {
     RETRY_MS = 1000,
     PIPELINED_KEYS = 100,
     UNREAD_SIZE_MAX = 256 * 1024 * 1024, /* of events */
-    TOKEN_SIZE = 24,
 };
 
 struct changed_key {
@@ -30,9 +30,11 @@ struct mirror {
     uint64_t transaction_count;
     uint64_t key_count;
     bool is_scanned;
+    bool has_copy; /* The cluster has keys of this source, which --replace has not given up. */
     char token[TOKEN_SIZE]; /* the latest one whose keys have been given to the applier */
 };
 
+static const char connecting[] = PHASE_CONNECTING;
 static const char copying[] = PHASE_COPYING;
 static const char following[] = PHASE_FOLLOWING;
 
@@ -254,15 +256,36 @@ static bool subscribe(struct mirror *mirror, const char *address)
     return events->is_refused && applier_fail(&mirror->applier, "the source: %s", events->error);
 }
 
-/* Returns when the link has ended, or a connection to the source was lost. */
-static void mirror_once(struct mirror *mirror, struct shard *shard)
+/* A source that has restarted may have forgotten its settings, or its keys. */
+static bool connect_source(struct mirror *mirror, struct source *source)
 {
+    struct shard *shard = &source->shards[0];
+    mirror->applier.phase = connecting;
+    if (!subscribe(mirror, shard->address) || !channel_open(&mirror->dumps, shard->address) ||
+        !channel_open(&shard->channel, shard->address)) {
+        return false;
+    }
+    if (!mirror->has_copy) {
+        return true;
+    }
+    if (!mirror_is_possible(source)) {
+        return channel_is_up(&shard->channel) && applier_end(&mirror->applier, LINK_FAILED);
+    }
+    return applier_drain(&mirror->applier) && copy_guard_allows(&mirror->applier, &shard->channel);
+}
+
+/* Returns when the link has ended, or a connection to the source was lost. */
+static void mirror_once(struct mirror *mirror, struct source *source)
+{
+    struct shard *shard = &source->shards[0];
+    if (!connect_source(mirror, source)) {
+        return;
+    }
+    mirror->has_copy = true;
     mirror->is_scanned = false;
     mirror->key_count = 0;
     mirror->applier.phase = copying;
-    if (!submit(mirror) || !subscribe(mirror, shard->address) ||
-        !channel_open(&mirror->dumps, shard->address) ||
-        !channel_open(&shard->channel, shard->address)) {
+    if (!submit(mirror)) {
         return;
     }
     applier_add_flush(&mirror->applier);
@@ -307,6 +330,7 @@ enum link_end mirror_run(struct source *source)
         .scan = {.channel = &shard->channel, .on_page = on_page},
         .events = source_channel(migration, SOURCE_TIMEOUT_MS),
         .dumps = source_channel(migration, SOURCE_TIMEOUT_MS),
+        .has_copy = source->link_count > 0 && !migration->replaces,
     };
     migrate_say(
         "With --scan, transactions are not atomic, and these are missed: FLUSHALL, FLUSHDB, "
@@ -314,11 +338,11 @@ enum link_end mirror_run(struct source *source)
     mirror.events.on_wait = on_events_wait;
     mirror.dumps.on_wait = on_dumps_wait;
     applier_init(&mirror.applier, &migration->target, &shard->link);
-    mirror_once(&mirror, shard);
+    mirror_once(&mirror, source);
     while (applier_poll(&mirror.applier)) {
         migrate_say("%s: the connection was lost; starting a full sync", shard->address);
         (void)channel_sleep(migration->io, RETRY_MS);
-        mirror_once(&mirror, shard);
+        mirror_once(&mirror, source);
     }
     applier_done(&mirror.applier);
     channel_close(&mirror.events);

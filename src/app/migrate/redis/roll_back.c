@@ -1,14 +1,17 @@
 /*
  * --roll-back. A new link stops the cluster's writes. When the old Redis has replicated all of
  * them, it is promoted, and the cluster follows it from the offset of the promotion.
+ *
+ * With --force, the source gets its writes back in any state, even while the cluster is down.
  */
 #include "app/migrate/redis/source.h"
 
 #include "app/migrate/redis/applier.h"
+#include "app/migrate/redis/fence.h"
 #include "app/migrate/redis/position.h"
 #include "cli/interrupt.h"
 
-enum { POLL_MS = 5 };
+enum { POLL_MS = 5, RETRY_MS = 100 };
 
 static bool check_no_errors(struct shard *shard)
 {
@@ -28,9 +31,10 @@ static bool check_replica(struct source *source)
         return false;
     }
     if (!replicates || source->is_cluster) {
-        return migrate_fail("%s is not a replica of this cluster; make it one with REPLICAOF, and "
-                            "wait until it is in sync",
-                            shard->address);
+        return migrate_fail(
+            "%s is not a replica of this cluster; make it one with REPLICAOF, and "
+            "wait until it is in sync. --force rolls back without the writes that it lacks.",
+            shard->address);
     }
     /* An interrupted rollback leaves a link without a position. */
     const bool is_own_link = shard->link.epoch[0] != '\0' && shard->link.position[0] == '\0';
@@ -102,17 +106,106 @@ static bool give_up(struct source *source)
     return false;
 }
 
+static bool start_link(struct source *source)
+{
+    struct target_link *link = &source->shards[0].link;
+    (void)snprintf(link->source, sizeof link->source, "%.*s", TARGET_TEXT_SIZE - 1,
+                   source->migration->url.shown);
+    return target_start(&source->migration->target, link, true);
+}
+
+/* ---- --force ---- */
+
+/* A link with a position means that there was no cut-over, so the cluster has no writes of its own.
+ */
+static bool is_followed(const struct shard *shard)
+{
+    return shard->link.epoch[0] != '\0' && shard->link.position[0] != '\0';
+}
+
+/* Makes the cluster refuse writes. Prints nothing. */
+static bool fence_cluster(struct source *source)
+{
+    struct target *target = &source->migration->target;
+    struct shard *shard = &source->shards[0];
+    struct response reply;
+    return target_find(target, &shard->link) &&
+           (is_followed(shard) ||
+            (start_link(source) && target_note(target, &shard->link, PHASE_DIVERGED, 0, &reply)));
+}
+
+static bool say_what_is_lost(struct shard *shard)
+{
+    struct response info;
+    if (!shard_demand(shard, WORDS("INFO", "replication"), &info)) {
+        return false;
+    }
+    const struct slice down = info_field(info.text, "master_link_down_since_seconds");
+    if (!slice_is_word(info_field(info.text, "role"), "slave")) {
+        migrate_say("Warning: the source is not a replica, so it lacks all writes that the cluster "
+                    "has accepted since a cut-over.");
+    } else if (down.size > 0 && down.data[0] != '-') {
+        migrate_say("Warning: the source lost its connection to the cluster %.*s seconds ago, and "
+                    "lacks all writes since then.",
+                    SHOWN(down));
+    } else {
+        migrate_say("Warning: the source may lack the cluster's most recent writes.");
+    }
+    return true;
+}
+
+static bool force(struct source *source)
+{
+    struct migration *migration = source->migration;
+    struct shard *shard = &source->shards[0];
+    const bool is_fenced = fence_cluster(source);
+    bool replicates = false;
+    if (!is_fenced && (migration->target.channel.is_refused || interrupt_pending())) {
+        return migrate_fail_at_target(migration);
+    }
+    const bool is_complete =
+        is_fenced &&
+        (is_followed(shard) || (shard_replicates_cluster(source, shard, &replicates) &&
+                                replicates && await_replica(source) && check_no_errors(shard)));
+    if (!is_complete && !say_what_is_lost(shard)) {
+        return false;
+    }
+    for (size_t i = 0; i < source->count; i++) {
+        if (!fence_lift_all(source, &source->shards[i])) {
+            return false;
+        }
+    }
+    migrate_say("The source accepts writes. Point your applications at %s now.", shard->address);
+    if (!is_fenced) {
+        migrate_say("The cluster is unavailable, and accepts writes when it returns. Keep this "
+                    "command running to block them.");
+    }
+    while (!fence_cluster(source)) {
+        if (migration->target.channel.is_refused || !channel_sleep(migration->io, RETRY_MS)) {
+            migrate_say("The cluster may still accept writes. Run --roll-back --force again.");
+            return migrate_fail_at_target(migration);
+        }
+    }
+    migrate_say("The cluster refuses writes, and keeps its data.");
+    return true;
+}
+
 bool source_roll_back(struct source *source)
 {
     struct migration *migration = source->migration;
     struct shard *shard = &source->shards[0];
     struct response reply;
+    if (options_number(migration->options, OPTION_FORCE) != 0) {
+        return force(source);
+    }
+    if (!source_load_links(source)) {
+        return migrate_fail("nothing was rolled back. If the cluster is down, add --force, which "
+                            "may lose its most recent writes.");
+    }
     if (!check_replica(source) || !check_no_errors(shard)) {
         return false;
     }
-    (void)snprintf(shard->link.source, sizeof shard->link.source, "%.*s", TARGET_TEXT_SIZE - 1,
-                   migration->url.shown);
-    if (!target_start(&migration->target, &shard->link, true)) {
+    if (!start_link(source)) {
         (void)migrate_fail_at_target(migration);
         return give_up(source);
     }
@@ -127,6 +220,7 @@ bool source_roll_back(struct source *source)
         (void)migrate_fail("REPLICAOF failed: %.*s", SHOWN(reply.text));
         return give_up(source);
     }
+    (void)fence_persist(shard);
     migrate_say("The source has all data and accepts writes. The cluster refuses them.\nPoint your "
                 "applications at %s now.",
                 shard->address);

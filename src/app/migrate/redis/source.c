@@ -66,15 +66,23 @@ bool shard_demand(struct shard *shard, const char *const *words, struct response
 /* The state of a primary that the cluster must reach: an offset, or a token with --scan. */
 struct goal {
     struct position position;
-    char token[24];
+    char token[TOKEN_SIZE];
 };
+
+void shard_make_token(const struct shard *shard, char ret_token[TOKEN_SIZE])
+{
+    (void)snprintf(ret_token, TOKEN_SIZE, "%" PRIu64, io_random(shard->channel.io) >> 1);
+}
 
 static bool set_goal(struct shard *shard, struct goal *goal)
 {
     struct response reply = {0};
+    if (shard->last_token[0] != '\0') {
+        memcpy(goal->token, shard->last_token, sizeof goal->token);
+        return true;
+    }
     if (mirror_token(shard->link.position) != NULL) {
-        (void)snprintf(goal->token, sizeof goal->token, "%" PRIu64,
-                       io_random(shard->channel.io) >> 1);
+        shard_make_token(shard, goal->token);
         return shard_demand(shard, WORDS("PUBLISH", MIRROR_CHANNEL, goal->token), &reply);
     }
     if (!shard_demand(shard, WORDS("INFO", "replication"), &reply)) {
@@ -138,6 +146,16 @@ bool shard_replicates_cluster(struct source *source, struct shard *shard, bool *
     *ret_replicates =
         is_replica && slice_is_word(info_field(info.text, "master_replid"), stream.id);
     return true;
+}
+
+bool source_can_replicate(const struct source *source)
+{
+    if (source->major_version < 7) {
+        migrate_say("Warning: do not rely on a rollback to Redis before 7.0. It rejects some "
+                    "stream commands, and if it ever needs a full sync, it deletes its keys and "
+                    "cannot load the cluster's. With --cut-over --one-way, it keeps them.");
+    }
+    return source->major_version >= 7;
 }
 
 bool source_find_change_stream(struct channel *channel, struct buf *name)
@@ -302,6 +320,8 @@ static bool open_source(struct source *source)
     if (!shard_demand(&source->shards[0], WORDS("INFO"), &info)) {
         return false;
     }
+    struct slice version = info_field(info.text, "redis_version");
+    (void)number_parse_digits(text_split(&version, '.'), &source->major_version);
     source->is_kvapp = info_field(info.text, "kvapp_version").size > 0;
     source->is_cluster =
         !source->is_kvapp && response_info_number(info.text, "cluster_enabled") == 1;
@@ -312,7 +332,8 @@ static bool open_source(struct source *source)
     if (source->is_cluster && !discover(source, &source->shards[0])) {
         return shard_fail(&source->shards[0]);
     }
-    return source_load_links(source);
+    /* A rollback may be needed because the cluster is down. */
+    return source->migration->mode == MIGRATE_ROLL_BACK || source_load_links(source);
 }
 
 typedef bool (*mode_fn)(struct source *source);

@@ -4,19 +4,23 @@
 
 #include "app/migrate/migrate.h"
 
+enum { TOKEN_SIZE = 24 };
+
 /* A primary. A source without cluster mode has one. */
 struct shard {
     char address[ADDRESS_SIZE_MAX];
-    struct channel channel;  /* for ordinary commands; opened on demand */
-    struct target_link link; /* Its epoch is empty if the cluster does not follow the shard. */
+    struct channel channel;      /* for ordinary commands; opened on demand */
+    struct target_link link;     /* Its epoch is empty if the cluster does not follow the shard. */
+    char last_token[TOKEN_SIZE]; /* --scan: was published when writes were paused; may be empty */
 };
 
 struct source {
     struct migration *migration;
-    bool is_cluster;      /* a Redis Cluster */
-    bool is_kvapp;        /* another kvapp cluster, which counts as one primary */
-    bool uses_scan;       /* --scan */
-    struct shard *shards; /* ordered by their first slot */
+    bool is_cluster;        /* a Redis Cluster */
+    bool is_kvapp;          /* another kvapp cluster, which counts as one primary */
+    bool uses_scan;         /* --scan */
+    uint64_t major_version; /* of Redis, or the one that the source claims to be */
+    struct shard *shards;   /* ordered by their first slot */
     size_t count;
     size_t link_count; /* of all Redis links, including those that match no shard */
 };
@@ -53,6 +57,9 @@ bool shard_call(struct shard *shard, const char *const *words, struct response *
 bool shard_demand(struct shard *shard, const char *const *words, struct response *ret_reply);
 bool shard_fail(const struct shard *shard);
 
+/* With --scan, a published token marks a place among the source's events (mirror.h). */
+void shard_make_token(const struct shard *shard, char ret_token[TOKEN_SIZE]);
+
 /* Waits until the cluster has committed everything that the primary has executed so far. */
 bool shard_await_cluster(struct source *source, struct shard *shard);
 
@@ -68,5 +75,14 @@ bool source_roll_back(struct source *source);
 
 /* users.c: creates the source's users that the cluster lacks. */
 bool source_copy_users(struct source *source);
+
+/* settings.c: warns of the source's settings that the cluster lacks. */
+bool source_compare_settings(struct source *source);
+
+/* functions.c: prints the libraries that differ. */
+bool source_compare_functions(struct source *source, uint64_t *ret_different_count);
+
+/* Returns false, with a warning, if the source is too old to be a reliable replica of kvapp. */
+bool source_can_replicate(const struct source *source);
 
 #endif

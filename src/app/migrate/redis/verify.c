@@ -247,11 +247,17 @@ bool source_verify(struct source *source)
     }
     free(verification.suspects);
     buf_done(&verification.change_stream);
+    uint64_t library_count = 0;
+    is_complete = is_complete && source_compare_functions(source, &library_count) &&
+                  source_compare_settings(source);
     if (is_complete) {
         migrate_say("Compared %" PRIu64 " keys: %" PRIu64 " differ, %" PRIu64
                     " changed too often to compare.",
                     verification.key_count, verification.different_count,
                     verification.changing_count);
     }
-    return is_complete && verification.different_count == 0;
+    if (library_count > 0) {
+        migrate_say("Function libraries that differ: %" PRIu64 ".", library_count);
+    }
+    return is_complete && verification.different_count + library_count == 0;
 }
