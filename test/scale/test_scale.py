@@ -7,7 +7,7 @@ from datasets import Size
 from sides import encode
 
 from cluster import Environment
-from tap import case, expect_equal, run
+from tap import case, expect, expect_equal, run
 
 # A sanitizer makes the time between two pause points several times longer.
 ELECTIONS = ("--election-timeout-min", "1500", "--election-timeout-max", "2000")
@@ -22,13 +22,16 @@ def large_collections_give_the_same_replies_and_data(env: Environment) -> None:
 
 
 @case(timeout=60)
-def zintercard_reaches_its_limit_as_soon_as_in_redis(env: Environment) -> None:
-    """Only the highest members of `a` are in `b`. Starting with the lowest would take minutes."""
-    comparison = Comparison(env, env.cluster(arguments=ELECTIONS), 0)
+def counting_reads_no_more_members_than_in_redis(env: Environment) -> None:
+    """Only the highest members of `a` are in `b`. Reading from the lowest would take minutes."""
+    comparison, size = Comparison(env, env.cluster(arguments=ELECTIONS), 0), Size(40_000, 16)
     requests = [["ZINTERCARD", 2, "a", "b", "LIMIT", limit] for limit in [1] * 20_000 + [30_000]]
+    requests += [["ZLEXCOUNT", "a", "-", end] for end in size.fill("({element}", range(40_001))]
+    wanted = b"".join(b":%d\r\n" % count for count in [*[1] * 20_000, 20_000, *range(40_001)])
     for side in comparison.redis, comparison.kvapp:
-        side.restore("sorted-set", ["a", "b"], Size(40_000, 16))
-        expect_equal(side.exchange(encode(requests)), b":1\r\n" * 20_000 + b":20000\r\n", "counts")
+        side.restore("sorted-set", ["a", "b"], size)
+        found, seconds = side.measure(encode(requests), writes=False)
+        expect(found == wanted and seconds < 15, "the counts, and their CPU time", seconds)
 
 
 @case()

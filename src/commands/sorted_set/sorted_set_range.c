@@ -142,7 +142,8 @@ static bool find_members(struct store *store, const struct collection *set,
         return true;
     }
     *ret_ranks = find_run(set, &range->min, &range->max, limit);
-    return spend_work(store, rank_range_count(ret_ranks) * WORK_ELEMENT_READ, reply);
+    return limit.is_counted ||
+           spend_work(store, rank_range_count(ret_ranks) * WORK_ELEMENT_READ, reply);
 }
 
 /* ---- reading and storing ---- */
@@ -214,8 +215,9 @@ static bool find_requested(struct store *store, const struct collection *set,
                            const struct range *range, const struct range_options *options,
                            struct rank_range *ret_ranks, struct reply *reply)
 {
-    const struct run_limit limit = {options->is_reverse, (uint64_t)options->offset,
-                                    (uint64_t)options->count};
+    const struct run_limit limit = {.is_reverse = options->is_reverse,
+                                    .skipped = (uint64_t)options->offset,
+                                    .count = (uint64_t)options->count};
     struct rank_range ranks;
     if (!find_members(store, set, range, limit, &ranks, reply)) {
         return false;
@@ -348,9 +350,12 @@ static void count_range(struct store *store, struct reader *arguments, enum rang
     struct range range;
     struct collection set;
     struct rank_range ranks;
+    /* Entries of released feature levels read the run, which may give another count. */
+    const struct run_limit limit = {.count = no_limit.count,
+                                    .is_counted = executor_has_work_limit(store)};
     if (parse_range(store, kind, min, reader_sized(arguments), &range) &&
         read_collection(store, key, TYPE_SORTED_SET, &set) &&
-        find_members(store, &set, &range, no_limit, &ranks, reply)) {
+        find_members(store, &set, &range, limit, &ranks, reply)) {
         reply_put_integer(&store->page, (int64_t)rank_range_count(&ranks));
     }
 }

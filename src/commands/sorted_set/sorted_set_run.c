@@ -69,6 +69,22 @@ static uint64_t find_beginning(const struct reading *reading)
     return low;
 }
 
+/* Returns a place behind `first` where the run has ended, or the end of the set. */
+static uint64_t search_end(const struct reading *reading, uint64_t first)
+{
+    uint64_t low = first + 1;
+    uint64_t high = reading->count;
+    while (low < high) {
+        const uint64_t place = low + (high - low) / 2;
+        if (has_ended(reading, place)) {
+            high = place;
+        } else {
+            low = place + 1;
+        }
+    }
+    return low;
+}
+
 /* Whether no member at all fits between the bounds. */
 static bool is_empty(const struct bound *min, const struct bound *max)
 {
@@ -96,6 +112,9 @@ struct rank_range find_run(const struct collection *set, const struct bound *min
     const uint64_t first = find_beginning(&reading);
     if (has_ended(&reading, first)) {
         return (struct rank_range){0};
+    }
+    if (limit.is_counted && reading.count > LISTED_MAX) {
+        return (struct rank_range){.first = first, .end = search_end(&reading, first)};
     }
     const uint64_t behind =
         limit.skipped < reading.count - first ? first + limit.skipped : reading.count;

@@ -26,6 +26,7 @@ struct run_limit {
     bool is_reverse;  /* The set is read from its end. */
     uint64_t skipped; /* So many members belong to the run, whatever they are. */
     uint64_t count;   /* At most so many follow. */
+    bool is_counted;  /* Only the run's length is needed, so a large set is searched for its end. */
 };
 
 struct rank_range find_run(const struct collection *set, const struct bound *min,
