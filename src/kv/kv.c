@@ -488,7 +488,9 @@ void kv_use_table(struct kv *kv, struct usage *usage)
 void kv_note_written(struct kv *kv, enum map_waits waits, bool notes)
 {
     kv->store.map.written[waits].is_noted = notes;
-    buf_clear(&kv->store.map.written[waits].keys);
+    if (!kv->is_suspended) { /* An entry may have paused in the middle of noting a key. */
+        buf_clear(&kv->store.map.written[waits].keys);
+    }
 }
 
 struct slice kv_take_written(struct kv *kv, enum map_waits waits)
