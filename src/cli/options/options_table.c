@@ -918,8 +918,8 @@ const struct option option_table[OPTION_COUNT] = {
             .type = OPTION_FLAG,
             .owners = OWNER_MEMBER | OWNER_BACKUP | OWNER_EXPORT | OWNER_MIGRATE,
             .name = "force",
-            .help = "Do it despite the risk: change the members even if the cluster would lose its "
-                    "quorum, or roll a migration back even if writes may be lost.",
+            .help = "Make the change even if the cluster would lose its quorum, or if a "
+                    "migration's rollback would lose writes.",
             .other_owners = OWNER_BACKUP | OWNER_EXPORT,
             .other_help = "Overwrite an existing file.",
         },
