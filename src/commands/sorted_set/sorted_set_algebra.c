@@ -132,7 +132,7 @@ static bool begin(struct store *store, struct algebra *algebra, struct reader *a
     if (!parse_options(store, algebra, arguments)) {
         return false;
     }
-    /* The order decides how soon the limit is reached, so it must be Redis's. */
+    /* Scan in the same order as Redis, so that LIMIT is reached equally early. */
     combination->descends = algebra->limit != 0;
     return combination_begin(store, combination, reply);
 }

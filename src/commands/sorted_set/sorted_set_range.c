@@ -350,7 +350,8 @@ static void count_range(struct store *store, struct reader *arguments, enum rang
     struct range range;
     struct collection set;
     struct rank_range ranks;
-    /* Entries of released feature levels read the run, which may give another count. */
+    /* Log entries below LEVEL_WORK keep the linear scan, since a binary search may count
+     * differently. */
     const struct run_limit limit = {.count = no_limit.count,
                                     .is_counted = executor_has_work_limit(store)};
     if (parse_range(store, kind, min, reader_sized(arguments), &range) &&

@@ -135,7 +135,8 @@ static bool await_full_sync(struct source *source)
     return replicates;
 }
 
-/* An old Redis does not keep the role, because a restart may cause a full sync that empties it. */
+/* Checks that the source is read-only, saves its role, and announces the cut-over. The role is not
+ * saved before Redis 7.0, where a restart may cause a full sync that deletes all keys. */
 static bool announce_replica(struct source *source, const char *old_state)
 {
     struct shard *shard = &source->shards[0];
@@ -284,7 +285,7 @@ static bool is_failing_over_to_cluster(const struct source *source, struct slice
     return false;
 }
 
-/* A cut-over that was killed may have left the source in a state in which it cannot be followed. */
+/* A killed cut-over may have left the source paused, or in the middle of a FAILOVER. */
 static bool undo_killed_attempt(struct source *source)
 {
     struct shard *shard = &source->shards[0];

@@ -102,7 +102,7 @@ bool fence_lift_all(const struct source *source, struct shard *shard)
     if (source->is_kvapp) {
         return fence_lift(shard, &(struct fence){.kind = FENCE_BY_LINK});
     }
-    /* The first two fail if there is nothing to undo, or if the source forbids them. */
+    /* Errors from ABORT and UNPAUSE are ignored: there may be nothing to undo. */
     if (!shard_call(shard, WORDS("FAILOVER", "ABORT"), &reply) ||
         !shard_call(shard, WORDS("CLIENT", "UNPAUSE"), &reply) ||
         !shard_demand(shard, WORDS("INFO", "replication"), &reply) ||

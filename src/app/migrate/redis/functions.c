@@ -1,7 +1,7 @@
 /* Compares the function libraries for --verify. */
 #include "app/migrate/redis/source.h"
 
-/* Returns the code of the library with this name, which is never empty, or else an empty slice. */
+/* Returns the code of the named library, or an empty slice if there is no such library. */
 static struct slice code_of(struct response libraries, struct slice name)
 {
     while (libraries.text.size > 0) {

@@ -2,7 +2,7 @@
  * --roll-back. A new link stops the cluster's writes. When the old Redis has replicated all of
  * them, it is promoted, and the cluster follows it from the offset of the promotion.
  *
- * With --force, the source gets its writes back in any state, even while the cluster is down.
+ * --force makes the source writable from any state, even while the cluster is down.
  */
 #include "app/migrate/redis/source.h"
 
