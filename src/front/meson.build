@@ -33,7 +33,7 @@ front_redis_lib = static_library(
     'redis/info_stats.c', 'redis/login_redis.c',
     'redis/large/large_command.c', 'redis/large/large_value.c', 'redis/large/upload.c',
     'redis/large/large_room.c', 'redis/large/reply_stream.c',
-    'redis/members.c', 'redis/pipeline_batch.c', 'redis/pubsub/cmd_pubsub.c',
+    'redis/blocking_batch.c', 'redis/members.c', 'redis/pipeline_batch.c', 'redis/pubsub/cmd_pubsub.c',
     'redis/pubsub/large_publish.c', 'redis/pubsub/message_queue.c', 'redis/pubsub/pubsub_clients.c',
     'redis/pubsub/pubsub.c', 'redis/pubsub/pubsub_events.c', 'redis/pubsub/pubsub_peers.c',
     'redis/pubsub/script_messages.c', 'redis/replies.c', 'redis/script_host.c', 'redis/sentinel.c',

@@ -201,6 +201,67 @@ def the_command_after_a_push_finds_its_elements_taken(env):
             expect_equal((waiter.end(), last.end()), (b"x", [b"next", b"x"]), "the same element")
 
 
+REPEATS = 3000
+# A blocking request, the request that adds an element for it, and the element in its reply.
+REPEATED = [
+    (("BLPOP", "none", "jobs", 0), lambda n: ("RPUSH", "jobs", n), lambda reply: reply[1]),
+    (("BLMOVE", "jobs", "done", "LEFT", "LEFT", 0), lambda n: ("RPUSH", "jobs", n), bytes),
+    (("BZPOPMIN", "scores", 0), lambda n: ("ZADD", "scores", n, n), lambda reply: reply[1]),
+    (("XREADGROUP", "GROUP", "group", "me", "COUNT", 1, "BLOCK", 0, "STREAMS", "events", ">"),
+     lambda n: ("XADD", "events", "*", "n", n), lambda reply: reply[0][1][0][1][1]),
+]
+
+
+@case(timeout=120)
+def repeated_blocking_commands_share_entries_and_still_wait(env):
+    cluster = env.cluster()
+    leader = cluster.wait_leader()
+    with resp.Connection(leader.client_address, timeout=WAIT_S) as producer:
+        producer.ask("XGROUP", "CREATE", "events", "group", 0, "MKSTREAM")
+        for server in (leader, cluster.followers()[0]):
+            for words, add, element_of in REPEATED:
+                producer.pipeline([add(n) for n in range(REPEATS)])
+                before = leader.status().last_index
+                with resp.Connection(server.client_address, timeout=WAIT_S) as worker:
+                    worker.send(resp.encode(*words) * (REPEATS + 20) + resp.encode("PING"))
+                    found = [element_of(worker.receive()) for _ in range(REPEATS)]
+                    entries = leader.status().last_index - before
+                    expect(entries < REPEATS // 10, "few entries", words, entries)
+                    expect(worker.is_silent(), "the next command waits", words)
+                    for n in range(REPEATS, REPEATS + 20):
+                        producer.ask(*add(n))
+                        found.append(element_of(worker.receive()))
+                    expect_equal(worker.receive(), b"PONG", "the request after them")
+                expect_equal(found, [b"%d" % n for n in range(REPEATS + 20)], "the elements")
+
+
+@case(timeout=60)
+def each_of_many_repeated_blocking_commands_waits_for_its_whole_timeout(env):
+    with resp.Connection(env.cluster().followers()[0].client_address, timeout=WAIT_S) as connection:
+        connection.ask("RPUSH", "jobs", *range(100))
+        began = time.monotonic()
+        replies = connection.pipeline([("BLPOP", "jobs", 0.1)] * 105 + [("RPUSH", "jobs", "new")])
+        expect(time.monotonic() - began >= 0.5, "five timeouts, one after the other")
+        expect_equal(replies, [[b"jobs", b"%d" % n] for n in range(100)] + [None] * 5 + [1],
+                     "the replies")
+
+
+@case(timeout=60)
+def pipelined_stream_reads_without_block_share_entries(env):
+    cluster = env.cluster()
+    leader = cluster.wait_leader()
+    with resp.Connection(cluster.followers()[0].client_address, timeout=WAIT_S) as connection:
+        connection.ask("XGROUP", "CREATE", "events", "group", 0, "MKSTREAM")
+        before = leader.status().last_index
+        replies = connection.pipeline([request for n in range(1, REPEATS) for request in (
+            ("XREADGROUP", "GROUP", "group", "me", "STREAMS", "events", ">"),
+            ("XADD", "events", n, "n", n), ("XREAD", "STREAMS", "events", n - 1))])
+        expect(leader.status().last_index - before < REPEATS // 10, "few entries")
+    added = [[[b"events", [[b"%d-0" % n, [b"n", b"%d" % n]]]]] for n in range(1, REPEATS)]
+    expect_equal(replies[0::3], [None] + added[:-1], "the replies to XREADGROUP")
+    expect_equal(replies[2::3], added, "the replies to XREAD")
+
+
 @case(timeout=60)
 def a_client_that_loses_its_rights_gets_no_element(env):
     cluster = env.cluster()

@@ -54,6 +54,7 @@ struct sent_batch {
     struct batch_command command;
     struct retry retry;
     size_t alone_count;   /* The batch was refused as a whole: send so many requests alone. */
+    uint64_t found_count; /* blocking commands that have found elements in a row */
     const char *obstacle; /* why it cannot be sent although there is a leader; or NULL */
 };
 

@@ -8,6 +8,7 @@
 #include "commands/call.h"
 #include "front/front.h"
 
+#include "front/redis/blocking_batch.h"
 #include "front/redis/execute.h"
 #include "front/redis/large/large.h"
 #include "front/redis/library_loader.h"
@@ -146,9 +147,8 @@ static enum redis_taken take_for_store(struct client_connection *connection,
     if (redis_redirect_write(connection, row, request, writer)) {
         return REDIS_REJECTED;
     }
-    /* Commands like KEYS scan the whole map, and BLPOP may wait for long, so no other request
-     * should share a batch with them. */
-    const bool is_alone = (row->flags & (ROW_SCANS_KEYS | ROW_BLOCKING | ROW_HAS_LIBRARY)) != 0;
+    /* Commands like KEYS scan the whole map, so no other request should share their batch. */
+    const bool is_alone = (row->flags & (ROW_SCANS_KEYS | ROW_HAS_LIBRARY)) != 0;
     if (is_alone &&
         (!pipeline_batch_is_empty(batch) ||
          ((row->flags & ROW_HAS_LIBRARY) != 0 && library_loader_delays(connection, request)))) {
@@ -157,10 +157,13 @@ static enum redis_taken take_for_store(struct client_connection *connection,
     if (!redis_translate_into(connection, batch, request, writer)) {
         return REDIS_TAKEN;
     }
-    if (!redis_batch_has_room(redis, pipeline_batch_commands_size(batch))) {
+    const bool blocks = redis_request_blocks(&redis->request);
+    if (!redis_batch_has_room(redis, pipeline_batch_commands_size(batch)) ||
+        (blocks && !batch->is_blocking && !pipeline_batch_is_empty(batch))) {
         redis_untranslate(redis, batch, writer);
         return REDIS_NEXT_BATCH;
     }
+    batch->is_blocking = blocks;
     /* The next requests are subject to the new rules and settings. */
     batch->is_complete = is_alone || (redis->request.traits & TRAIT_APPLIED_HERE) != 0;
     return REDIS_TAKEN;
@@ -381,13 +384,14 @@ static void refuse_request(struct client_connection *connection, const struct re
     end_request(connection, redis_features, &(struct resp_request){0}, &writer);
 }
 
-static bool is_batch_complete(const struct redis_connection *redis)
+static bool is_batch_complete(const struct redis_connection *redis, struct slice rest)
 {
     const struct pipeline_batch *batch = &redis->batch;
     const size_t bytes_max =
         redis->connection->must_log_in ? STRANGER_BATCH_BYTES_MAX : PIPELINE_BATCH_BYTES_MAX;
     return batch->is_complete || batch->commands.size >= PIPELINE_BATCH_BYTES_MAX ||
-           batch->bytes.size >= bytes_max || redis->is_ending || redis->wait != NULL;
+           batch->bytes.size >= bytes_max || redis->is_ending || redis->wait != NULL ||
+           (batch->is_blocking && !blocking_batch_takes(redis, rest));
 }
 
 size_t redis_fill_batch(struct client_connection *connection, struct slice bytes)
@@ -405,8 +409,11 @@ size_t redis_fill_batch(struct client_connection *connection, struct slice bytes
         large_room_waits(connection, bytes)) {
         return 0;
     }
-    while (used < bytes.size && !is_batch_complete(redis)) {
+    while (used < bytes.size) {
         const struct slice rest = slice_of(bytes.data + used, bytes.size - used);
+        if (is_batch_complete(redis, rest)) {
+            break;
+        }
         struct resp_request request;
         size_t size = 0;
         redis->decoder.is_stranger = connection->must_log_in;

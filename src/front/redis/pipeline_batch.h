@@ -91,6 +91,7 @@ struct pipeline_batch {
     uint32_t store_count;   /* those of the other requests that have commands */
     uint8_t traits;         /* of the other requests */
     bool is_complete;       /* It takes no more requests, since these depend on its replies. */
+    bool is_blocking;       /* It has only copies of one blocking request: blocking_batch.h. */
     bool has_old_rights;    /* The user has changed since the requests were checked. */
 };
 

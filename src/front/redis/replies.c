@@ -5,6 +5,7 @@
  */
 #include "commands/executor/continuation.h"
 #include "front/front.h"
+#include "front/redis/blocking_batch.h"
 #include "front/redis/connection.h"
 #include "front/redis/execute.h"
 #include "front/redis/large/reply_stream.h"
@@ -298,16 +299,20 @@ bool redis_is_from_store(int status)
 }
 
 /* Returns the first request of which the store has not executed all commands. */
-static size_t find_end(const struct redis_connection *redis, const struct reply *reply)
+static size_t find_end(struct redis_connection *redis, const struct reply *reply)
 {
     const struct batch_command *command = &redis->sent.command;
-    if (!command->is_shared || reply->status != 0) {
+    if (reply->status != 0) {
         return command->end;
     }
-    /* The count in the reply to scripts is that of their effects. */
-    uint64_t executed = (command->traits & TRAITS_OF_FORK) != 0
-                            ? reader_count_sized(reader_of(reply->data))
-                            : reply->count;
+    uint64_t executed =
+        redis->batch.is_blocking ? blocking_batch_count_found(redis, reply) : reply->count;
+    if (!command->is_shared) {
+        return command->end;
+    }
+    if ((command->traits & TRAITS_OF_FORK) != 0) { /* Its count is that of the scripts' effects. */
+        executed = reader_count_sized(reader_of(reply->data));
+    }
     const struct redis_request *requests = pipeline_batch_requests(&redis->batch);
     size_t end = executed == command->count ? command->end : redis->batch.answered;
     while (end < command->end && requests[end].form.count <= executed) {

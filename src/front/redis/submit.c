@@ -17,6 +17,7 @@
 #include "commands/executor/continuation.h"
 #include "front/activity.h"
 #include "front/front.h"
+#include "front/redis/blocking_batch.h"
 #include "front/redis/large/large.h"
 #include "peers/messages.h"
 #include "scripts/script.h"
@@ -55,6 +56,7 @@ void redis_wait_for_leader(struct client_connection *connection)
 {
     static const struct redis_wait wait = {
         .is_over = may_try_again, .end = try_again, .delays_stop = true};
+    redis_of(connection)->sent.found_count = 0; /* A blocking command has its own timeout. */
     redis_wait(connection, &wait, 0);
 }
 
@@ -163,9 +165,8 @@ static void send_command(struct client_connection *connection, struct slice comm
         .takes_loans = true,
         .takes_stream = may_stream(redis),
     };
-    const struct redis_request *first = pipeline_batch_requests(&redis->batch);
-    if (first->kind == REPLY_STORE && (first->form.row->flags & ROW_BLOCKING) != 0 &&
-        first->form.number != WAITS_NOT) {
+    if (redis->batch.is_blocking && !redis->sent.command.is_shared) {
+        const struct redis_request *first = pipeline_batch_requests(&redis->batch);
         redis->sent.retry.deadline_ms = 0; /* The wait itself looks for a leader. */
         accept_request(connection, &request);
         request = request_park(&request);
@@ -195,8 +196,9 @@ static void send_batch(struct client_connection *connection)
         return;
     }
     const bool may_lend = view_level(connection->front->node) >= LEVEL_LARGE_STRINGS;
-    redis->sent.command =
-        pipeline_batch_command(&redis->batch, redis->sent.alone_count > 0, may_lend);
+    const bool is_first_alone = redis->sent.alone_count > 0 ||
+                                (redis->batch.is_blocking && !blocking_batch_is_shared(redis));
+    redis->sent.command = pipeline_batch_command(&redis->batch, is_first_alone, may_lend);
     const struct slice command = large_command_needs_upload(connection)
                                      ? large_command_upload(connection)
                                      : redis->sent.command.bytes;

@@ -85,6 +85,9 @@ bool retry_after(struct retry *retry, const struct request *request, int status)
  * `timeout_ms`, then with a null; 0: it waits for ever. */
 void waits_add(const struct request *request, struct slice command, uint64_t timeout_ms);
 
+/* Whether the reply to such a command is the null which means that it has found nothing. */
+bool waits_is_nothing(const struct reply *reply);
+
 /* The caller is gone: ends its wait in the next turn. */
 void waits_give_up(const struct caller *caller);
 

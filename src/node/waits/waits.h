@@ -77,10 +77,8 @@ uint64_t waits_next_us(const struct kvapp_node *node);
 bool waits_is_drained(const struct kvapp_node *node);
 void waits_stop(struct kvapp_node *node);
 
-/* Returns the null that a client gets when its time is up. waits_is_nothing says whether a
- * command's reply is this null. */
+/* Returns the null that a client gets when its time is up. */
 struct result waits_nothing(const struct kv *kv);
-bool waits_is_nothing(const struct reply *reply);
 
 /* Whether a command has answered with an error, such as WRONGTYPE. */
 bool waits_is_error(const struct reply *reply);
