@@ -1,12 +1,7 @@
 #include "commands/stream/read_request.h"
 
-#include "base/limits.h"
 #include "commands/executor/fork_notes.h"
 #include "commands/stream/stream_commands.h"
-
-enum {
-    DELIVERIES_MAX = LIMIT(10000, 200), /* entries of a stream that XREADGROUP delivers at once */
-};
 
 static bool fail_group_only(struct store *store, const char *option)
 {
@@ -108,9 +103,6 @@ bool read_request_parse(struct store *store, struct reader *arguments, bool is_g
     *ret_request = request;
     if (request.streams == 0) {
         return fail_syntax(store);
-    }
-    if (is_group && (request.count == 0 || request.count > DELIVERIES_MAX)) {
-        ret_request->count = DELIVERIES_MAX;
     }
     return request.has_group || !is_group || fail(store, "ERR Missing GROUP option for XREADGROUP");
 }

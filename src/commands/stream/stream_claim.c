@@ -30,10 +30,7 @@ struct claims {
     struct buf removed; /* struct stream_id: pending entries that were deleted */
 };
 
-enum {
-    ID_REPLY_SIZE = 48,   /* more than an id takes in a reply */
-    PENDING_WEIGHT = 100, /* about the weight of the two records of a pending entry */
-};
+enum { ID_REPLY_SIZE = 48 }; /* more than an id takes in a reply */
 
 bool row_delivers_entries(const struct command_row *row)
 {

@@ -122,6 +122,8 @@ enum { XAUTOCLAIM_NUMBER = 1003, XCLAIM_NUMBER = 1004 }; /* of their rows */
  * full, so that queues can drain, but they add pending entries and consumers. */
 bool row_delivers_entries(const struct command_row *row);
 
+enum { PENDING_WEIGHT = 100 }; /* about the weight of the two records of a pending entry */
+
 /* Returns the weight of so many new pending entries, and of their consumer if that is new. */
 uint64_t delivery_weight(const struct stream *stream, const struct stream_group *group,
                          struct slice consumer_name, uint64_t count);

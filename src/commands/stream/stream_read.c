@@ -4,12 +4,14 @@
  * XREADGROUP also notes what it has delivered to which consumer, stream by stream: a client may
  * name one twice. Where the reply cannot be streamed (reply_may_be_cut), both commands return as
  * many entries as fit, and clients ask again for the others. XREADGROUP is allowed when memory is
- * full, so that queues can drain, but it stops before a stream whose pending entries exceed the
- * memory budget.
+ * full, so that queues can drain. It then delivers fewer entries, and stops before a stream whose
+ * pending entries exceed the memory budget.
  */
 #include "commands/stream/stream_commands.h"
 
+#include "base/amounts.h"
 #include "base/assert.h"
+#include "base/limits.h"
 #include "base/pause.h"
 #include "commands/call.h"
 #include "commands/executor/executor.h"
@@ -23,6 +25,7 @@
 enum {
     CLAIM_PAUSE_MS = 20, /* A client that waits with CLAIM is not looked at more often. */
     WORK_NAME_BYTE = 8,  /* Names are copied and compared several times for each stream. */
+    DELIVERIES_MIN = LIMIT(10000, 200), /* XREADGROUP never lowers its COUNT to less. */
 };
 
 /* What one stream is asked for. */
@@ -319,14 +322,36 @@ static uint64_t names_work(const struct store *store, const struct read_request 
     return executor_has_budget(store) ? request->streams * size * WORK_NAME_BYTE : 0;
 }
 
+/* Returns how many entries of a stream XREADGROUP may deliver. The memory budget must not decide
+ * that for a script, whose writes are applied again with another budget. */
+static uint64_t deliveries_max(const struct store *store, const struct read_request *request,
+                               const struct wanted *wanted)
+{
+    if (reply_may_be_cut(store)) {
+        return DELIVERIES_MIN;
+    }
+    if (store->notes != NULL || store->budget.replies != REPLIES_STREAMED || !wanted->is_new ||
+        request->needs_no_ack) {
+        return UINT64_MAX;
+    }
+    /* Unlike growth_left, this is certainly the same in the continuation that writes the reply. */
+    const uint64_t left = minus(store->budget.weight_max, map_weight(&store->map));
+    const uint64_t room = left / 2 + store->budget.evictable / 2;
+    return larger(DELIVERIES_MIN, room / PENDING_WEIGHT);
+}
+
 /* Puts the entries of one stream. Returns false if not even the first one fits the reply. */
-static bool put_stream(struct store *store, const struct read_request *request,
+static bool put_stream(struct store *store, struct read_request request,
                        const struct wanted *wanted, struct buf *deliveries)
 {
+    if (request.is_group) {
+        request.count = least(request.count == 0 ? UINT64_MAX : request.count,
+                              deliveries_max(store, &request, wanted));
+    }
     buf_clear(deliveries);
     reply_put_row(&store->page);
     reply_put_bytes(&store->page, wanted->key);
-    (is_history(request, wanted) ? put_history : put_new)(store, request, wanted, deliveries);
+    (is_history(&request, wanted) ? put_history : put_new)(store, &request, wanted, deliveries);
     return !reply_is_too_large(store);
 }
 
@@ -343,7 +368,7 @@ static void read_streams(struct store *store, struct read_request request, struc
         if (!has_entries(&request, &wanted)) {
             continue;
         }
-        if (!put_stream(store, &request, &wanted, &deliveries)) {
+        if (!put_stream(store, request, &wanted, &deliveries)) {
             if (count > 0 && reply_may_be_cut(store)) {
                 store->page.size = size;
                 fork_note_cut(store);

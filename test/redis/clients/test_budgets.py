@@ -7,6 +7,7 @@ import os
 import re
 import resource
 import sys
+import time
 from typing import Any
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "lib"))
@@ -209,6 +210,60 @@ def a_script_with_large_writes_delivers_only_the_entries_that_it_saw(env: Enviro
         seen = one.ask("EVAL", script, 0)
         expect_equal(seen, 60, "entries in a reply that exceeds a frame")
         expect_equal(one.ask("XPENDING", "jobs", "g")[0], seen, "pending entries")
+
+
+def ask_for_entries(one: resp.Connection, *requests: Request) -> Any:
+    """Returns the last reply. It is parsed only once, after all of it has arrived."""
+    one.send(b"".join(resp.encode(*words) for words in (*requests, ["ECHO", "the end"])))
+    deadline = time.monotonic() + 60
+    while not one.received.endswith(b"the end\r\n"):
+        one.more(deadline)
+    return [one.receive() for _ in range(len(requests) + 1)][-2]
+
+
+def add_jobs(one: resp.Connection, count: int) -> None:
+    one.ask("XGROUP", "CREATE", "jobs", "g", 0, "MKSTREAM")
+    for _ in range(count // 50_000):
+        one.ask("EVAL", "for i = 1, 50000 do redis.call('XADD', 'jobs', '*', 'f', 'v') end", 0)
+
+
+@case(timeout=90)
+def xreadgroup_delivers_any_number_of_entries(env: Environment) -> None:
+    cluster = env.cluster(binary=release_of(env))
+    read = ["XREADGROUP", "GROUP", "g", "one", "STREAMS", "jobs"]
+    with connect(cluster.followers()[0]) as one:
+        add_jobs(one, 50_000)
+        counted = [*read[:4], "COUNT", 12_000, "BLOCK", 0, *read[4:], ">"]
+        replies = [ask_for_entries(one, counted),
+                   ask_for_entries(one, ["MULTI"], counted, ["PING"], ["EXEC"])[0],
+                   ask_for_entries(one, ["EVAL", "return redis.call(unpack(ARGV))", 0, *read, ">"]),
+                   ask_for_entries(one, [*read, 0])]
+        expect_equal([len(reply[0][1]) for reply in replies], [12_000, 12_000, 26_000, 50_000],
+                     "entries: blocking, in a transaction, in a script, and the history")
+    cluster.wait_equal()
+
+
+@case(timeout=90)
+def xreadgroup_delivers_fewer_entries_when_memory_is_full(env: Environment) -> None:
+    cluster = small_cluster(env)
+    count = 150_000  # Their pending entries would need more than the reserve.
+    with connect(cluster.followers()[0]) as one:
+        add_jobs(one, count)
+        for number in range(2 * LIMIT_MIB * 10):
+            if isinstance(reply := one.ask("SET", number, os.urandom(100_000)), resp.Error):
+                break
+        expect_refused(reply, b"OOM", "filling the store")
+        sizes: list[int] = []
+        read = ["XREADGROUP", "GROUP", "g", "one", "STREAMS", "jobs", ">"]
+        while reply := ask_for_entries(one, read):
+            expect(isinstance(reply, list), "entries", reply)
+            ids = [entry[0] for entry in reply[0][1]]
+            expect_equal(one.ask("XPENDING", "jobs", "g")[:3], [len(ids), ids[0], ids[-1]], "ids")
+            for first in range(0, len(ids), 5000):
+                one.ask("XACK", "jobs", "g", *ids[first:first + 5000])
+            sizes.append(len(ids))
+        expect(sum(sizes) == count and len(sizes) > 1, "all entries, in several replies", sizes)
+    cluster.wait_equal()
 
 
 if __name__ == "__main__":
