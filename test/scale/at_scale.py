@@ -35,6 +35,7 @@ SLOW_FACTOR = 3
 SLOW_S_MIN = 0.02  # Shorter times are mostly heartbeats and the fixed cost of replication.
 SCRIPT = "return redis.call(unpack(ARGV))"
 SCRIPT_REPEATS_MAX = 1000  # Lua unpacks fewer than 8,000 values.
+BLOCK_ENTRIES = 100  # at most, in a block of a stream
 ATTEMPTS = 200  # to find options that Redis accepts
 
 
@@ -102,6 +103,15 @@ def reply_difference(requests: list[Request], found: bytes, wanted: bytes) -> st
     return None
 
 
+def rough_trim_difference(found: bytes, wanted: bytes) -> str | None:
+    """XTRIM with `~` removes whole blocks, and the servers' blocks end at different entries."""
+    counts = [list(map(int, re.findall(rb":(\d+)", raw))) for raw in (found, wanted)]
+    if len(counts[0]) == len(counts[1]) and all(
+            abs(ours - theirs) < BLOCK_ENTRIES for ours, theirs in zip(*counts)):
+        return None
+    return f"kvapp has trimmed {counts[0][:5]} entries, Redis {counts[1][:5]}"
+
+
 class Comparison:
     """A cluster and a redis-server, and the results so far."""
 
@@ -114,6 +124,13 @@ class Comparison:
         self.commands = templates.commands(self.kvapp.address, redis.address)
         self.counts: collections.Counter[str] = collections.Counter()
         self.slow: list[tuple[float, str]] = []
+
+    def trim_alike(self) -> str | None:
+        """Removes the part of a block that only one side has kept."""
+        lengths = [side.ask("XLEN", "a") for side in (self.kvapp, self.redis)]
+        for side in self.kvapp, self.redis:
+            side.ask("XTRIM", "a", "MAXLEN", min(lengths))
+        return None if max(lengths) - min(lengths) < BLOCK_ENTRIES else f"the lengths are {lengths}"
 
     def compare(self, trial: Trial, form: str, label: str) -> str | None:
         """Returns the difference, if there is one."""
@@ -130,7 +147,11 @@ class Comparison:
         term = self.cluster.wait_leader().status().term
         self.kvapp.restore(command.kind, trial.keys, size)
         found, kvapp_s = self.kvapp.measure(encoded, writes)
-        difference = reply_difference(requests, found, wanted)
+        is_rough = ("~", False) in trial.template.parts
+        difference = (rough_trim_difference(found, wanted) if is_rough and command.name == "xtrim"
+                      else reply_difference(requests, found, wanted))
+        if is_rough:
+            difference = difference or self.trim_alike()
         if difference is None and kvapp_s > max(SLOW_S_MIN, SLOW_FACTOR * redis_s):
             self.slow.append((kvapp_s / redis_s,
                               f"{kvapp_s * 1000:8.0f} {redis_s * 1000:8.1f}  {label}"))
