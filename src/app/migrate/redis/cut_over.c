@@ -61,7 +61,7 @@ static void announce(const struct source *source, const char *old_state)
 
 /* ---- one way ---- */
 
-/* Makes the cluster writable instead of the source. Returns how its first shard is blocked. */
+/* Makes the cluster writable instead of the source. Returns the least durable fence. */
 static bool hand_over(struct source *source, struct fence *ret_fence)
 {
     struct fence *fences = memory_new(source->count, sizeof *fences);
@@ -77,7 +77,10 @@ static bool hand_over(struct source *source, struct fence *ret_fence)
             migrate_say("%s accepts writes again", source->shards[i].address);
         }
     }
-    const struct fence first = fences[0];
+    struct fence weakest = fences[0];
+    for (size_t i = 1; i < source->count && weakest.kind == FENCE_BY_SETTING; i++) {
+        weakest = fences[i];
+    }
     free(fences);
     if (!is_drained) {
         return false;
@@ -89,7 +92,7 @@ static bool hand_over(struct source *source, struct fence *ret_fence)
                                 source->migration->target.channel.error);
         }
     }
-    *ret_fence = first;
+    *ret_fence = weakest;
     return true;
 }
 
