@@ -111,6 +111,14 @@ static inline void buf_clear(struct buf *buf)
     buf->size = 0;
 }
 
+/* Replaces `to` with `from`, which becomes empty. Copies no bytes. */
+static inline void buf_move(struct buf *to, struct buf *from)
+{
+    buf_done(to);
+    *to = *from;
+    *from = (struct buf){0};
+}
+
 /* Frees the memory of an empty buffer if it has more than `kept_max` bytes. */
 static inline void buf_shrink(struct buf *buf, size_t kept_max)
 {

@@ -248,6 +248,7 @@ bool translate_call(struct translation *translation)
     for (size_t i = 1; i < translation->count; i++) {
         buf_prefault(notes, translation->arguments[i].size);
         buf_put_sized(notes, translation->arguments[i]);
+        pause_point(PAUSE_COMPARE + translation->arguments[i].size);
     }
     const struct slice arguments = slice_of(notes->data + notes_size, notes->size - notes_size);
     const struct slice value = translation->arguments[translation->row->value_at];

@@ -27,7 +27,7 @@ front_redis_lib = static_library(
     'redis/cmd_cluster.c', 'redis/cmd_connection.c', 'redis/cmd_function.c', 'redis/cmd_info.c',
     'redis/cmd_latency.c', 'redis/cmd_memory.c', 'redis/cmd_scripting.c', 'redis/cmd_sentinel.c',
     'redis/cmd_server.c', 'redis/cmd_slowlog.c', 'redis/cmd_transactions.c', 'redis/cmd_wait.c',
-    'redis/library_loader.c',
+    'redis/request_job.c',
     'redis/command_metrics.c', 'redis/connection.c', 'redis/connection_requests.c',
     'redis/execute.c', 'redis/features.c', 'redis/info_cluster.c', 'redis/info_server.c',
     'redis/info_stats.c', 'redis/login_redis.c',

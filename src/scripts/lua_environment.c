@@ -6,6 +6,7 @@
 #include "scripts/script_header.h"
 
 #include "base/amounts.h"
+#include "base/pause.h"
 
 #include <lauxlib.h>
 #include <lua-bitop.h>
@@ -14,11 +15,21 @@
 
 /* ---- functions of Lua that are replaced ---- */
 
+struct source {
+    struct reader rest;
+    size_t size;
+};
+
+/* The chunks are small, because the compiler may visit all earlier branches for each new one. */
 static const char *read_source(lua_State *lua, void *context, size_t *ret_size)
 {
-    enum { CHUNK_SIZE = 4096, BYTES_PER_STEP = 4 };
-    struct reader *rest = context;
+    enum { CHUNK_SIZE = 256, BYTES_PER_STEP = 4 };
+    struct source *source = context;
+    struct reader *rest = &source->rest;
     *ret_size = least(rest->left, CHUNK_SIZE);
+    if (run_of(lua)->state == NULL) { /* Only a running script pauses by the clock. */
+        pause_point((source->size - rest->left) / 2);
+    }
     /* The parser's stack has no room for an error, so an ended run gets no more text instead. */
     return run_continues(lua, *ret_size / BYTES_PER_STEP)
                ? (const char *)reader_bytes(rest, *ret_size).data
@@ -27,8 +38,8 @@ static const char *read_source(lua_State *lua, void *context, size_t *ret_size)
 
 int compile_text(lua_State *lua, struct slice text, const char *name)
 {
-    struct reader rest = reader_of(text);
-    const int err = lua_load(lua, read_source, &rest, name);
+    struct source source = {.rest = reader_of(text), .size = text.size};
+    const int err = lua_load(lua, read_source, &source, name);
     run_spend(lua, 0);
     return err;
 }

@@ -264,9 +264,12 @@ bool lua_interpreter_check(struct lua_interpreter *interpreter, struct slice tex
 {
     size_t before = writer->out->size;
     const struct lua_script script = {.text = text};
-    struct run run = {.interpreter = interpreter, .script = &script, .writer = writer};
+    struct run run = {
+        .interpreter = interpreter, .script = &script, .writer = writer, .steps_max = UINT64_MAX};
     if (!run_alone(&run, accept_protected)) {
-        resp_error(writer, "ERR the script is too large");
+        resp_error(writer, interpreter->stops_loading
+                               ? "ERR the script takes too long to compile: split it"
+                               : "ERR the script is too large");
     }
     return writer->out->size == before;
 }

@@ -39,7 +39,7 @@ struct lua_script {
     uint32_t seed; /* seed for math.random */
 };
 
-/* Checks that a script compiles, or appends the error. */
+/* Checks that a script compiles, or appends the error. May pause (base/pause.h). */
 bool lua_interpreter_check(struct lua_interpreter *interpreter, struct slice text,
                            const struct resp_writer *writer);
 

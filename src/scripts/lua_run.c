@@ -53,7 +53,7 @@ static void look_at_clock(struct run *run)
 {
     if (run->state != NULL) {
         run->ended = run->ended || !script_time_check(run->state, run->steps);
-    } else if (run->steps_max != 0) { /* A client loads a library. */
+    } else if (run->steps_max != 0) { /* A client loads a library or a script. */
         pause_point(minus(run->steps, run->looked_steps) * (1000 / STEPS_PER_US));
         run->ended = run->ended || run->steps > run->steps_max || run->interpreter->stops_loading;
     }

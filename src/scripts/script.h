@@ -39,7 +39,7 @@ enum {
     SCRIPT_TRANSACTION = 254, /* first byte of a request; no operation of the store has one of
                                  these numbers */
     SCRIPT_REQUEST = 255,
-    SCRIPT_TEXT_MAX = 2 * 1024 * 1024, /* bytes; the client's server compiles it without a pause */
+    SCRIPT_TEXT_MAX = 2 * 1024 * 1024, /* bytes */
 };
 
 /* The feature level of leaders that take commands and transactions in a SCRIPT_PIPELINE. */

@@ -12,7 +12,7 @@ foreach file : [
     'clients/test_key_sizes.py', 'clients/test_script_limits.py',
     'clients/test_large_messages.py', 'clients/test_large_requests.py',
     'clients/test_large_strings.py', 'clients/test_newer.py', 'clients/test_pipelines.py',
-    'clients/test_large_replies.py',
+    'clients/test_large_replies.py', 'clients/test_request_jobs.py',
     'clients/test_long_pipelines.py',
     'clients/test_draining.py',
     'clients/test_reclaim.py', 'clients/test_scaling.py', 'clients/test_sentinel.py',

@@ -7,7 +7,7 @@
 
 #include "front/front.h"
 #include "front/redis/execute.h"
-#include "front/redis/library_loader.h"
+#include "front/redis/request_job.h"
 #include "node/interface/script_host.h"
 
 /* Makes a request of the subcommand, its option unless that is empty, and the loaded libraries. It
@@ -15,8 +15,8 @@
 static bool put_request(struct client_connection *connection, struct slice option,
                         struct resp_request *request, const struct resp_writer *writer)
 {
-    struct slice libraries;
-    if (!library_loader_result(redis_of(connection), writer, &libraries)) {
+    const struct request_job *job = redis_of(connection)->job;
+    if (!request_job_succeeded(job, writer)) {
         return false;
     }
     struct buf *words = &connection->front->redis->prepared_words;
@@ -25,7 +25,7 @@ static bool put_request(struct client_connection *connection, struct slice optio
     if (option.size > 0) {
         buf_append(words, &option, sizeof option);
     }
-    struct reader reader = reader_of(libraries);
+    struct reader reader = reader_of(request_job_libraries(job));
     while (reader.left > 0) {
         const struct slice word = reader_sized(&reader);
         buf_append(words, &word, sizeof word);

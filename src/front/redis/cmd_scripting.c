@@ -5,6 +5,7 @@
  */
 #include "front/front.h"
 #include "front/redis/execute.h"
+#include "front/redis/request_job.h"
 
 #include "base/limits.h"
 #include "base/memory.h"
@@ -21,15 +22,33 @@ static bool is_fcall(const struct command_row *row)
     return redis_id(row) == REDIS_FCALL || redis_id(row) == REDIS_FCALL_RO;
 }
 
+struct slice script_source_of(const struct command_row *row, const struct resp_request *request)
+{
+    if (redis_id(row) == REDIS_EVAL || redis_id(row) == REDIS_EVAL_RO) {
+        return request->arguments[1];
+    }
+    return redis_id(row) == REDIS_SCRIPT_LOAD ? request->arguments[2] : slice_of(NULL, 0);
+}
+
+bool script_source_is_cached(const struct front *front, struct slice text)
+{
+    char digest[SCRIPT_DIGEST_SIZE + 1];
+    script_digest(text, digest);
+    return script_cache_find(&front->redis->script_cache, slice_of_string(digest), &text);
+}
+
 /* Adds a script to the cache. False: appended an error, since the text does not compile. */
-static bool cache_script(struct front *front, struct slice text,
+static bool cache_script(struct client_connection *connection, struct slice text,
                          char ret_digest[SCRIPT_DIGEST_SIZE + 1], const struct resp_writer *writer)
 {
+    struct front *front = connection->front;
+    const struct request_job *job = redis_of(connection)->job;
     struct script_cache *cache = &front->redis->script_cache;
     struct slice cached;
     script_digest(text, ret_digest);
     if (!script_cache_find(cache, slice_of_string(ret_digest), &cached)) {
-        if (!script_check(&front->redis->compiler, text, writer)) {
+        if (job != NULL ? !request_job_succeeded(job, writer)
+                        : !script_check(&front->redis->compiler, text, writer)) {
             return false;
         }
         script_cache_add(cache, text, ret_digest,
@@ -49,7 +68,7 @@ static bool find_text(struct client_connection *connection, const struct command
         return true;
     }
     if (redis_id(row) == REDIS_EVAL || redis_id(row) == REDIS_EVAL_RO) {
-        return cache_script(connection->front, *text, digest, writer);
+        return cache_script(connection, *text, digest, writer);
     }
     const bool is_cached = script_cache_find(&connection->front->redis->script_cache, *text, text);
     if (!is_cached) {
@@ -178,7 +197,7 @@ static void cmd_script_load(struct client_connection *connection,
                             const struct resp_request *request, const struct resp_writer *writer)
 {
     char digest[SCRIPT_DIGEST_SIZE + 1];
-    if (cache_script(connection->front, request->arguments[2], digest, writer)) {
+    if (cache_script(connection, request->arguments[2], digest, writer)) {
         resp_bulk_string(writer, digest);
     }
 }
@@ -358,7 +377,7 @@ static const struct command_row rows[] = {
      .complexity = "O(N), N bytes of the script",
      .summary = "Adds a script to the cache and returns its SHA-1",
      .syntax = "script",
-     .redis = HANDLER(.execute = cmd_script_load)},
+     .redis = HANDLER(.execute = cmd_script_load, .id = REDIS_SCRIPT_LOAD)},
 };
 
 const struct command_rows redis_scripting_rows = COMMAND_ROWS(rows);

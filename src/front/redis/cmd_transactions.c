@@ -18,7 +18,7 @@
 #include "front/front.h"
 #include "front/redis/execute.h"
 #include "front/redis/large/large.h"
-#include "front/redis/library_loader.h"
+#include "front/redis/request_job.h"
 #include "redis/message_limit.h"
 
 enum {
@@ -314,7 +314,7 @@ static enum redis_taken queue_request(struct client_connection *connection,
         note_queued_select(redis, row, request);
         redis->transaction.messages_size += redis_publishes(row) ? redis->request_text.size : 0;
     } else if (!redis->transaction.is_aborted) {
-        if ((row->flags & ROW_HAS_LIBRARY) != 0 && library_loader_delays(connection, request)) {
+        if (request_job_delays(redis, request)) {
             return REDIS_NEXT_BATCH;
         }
         /* If the arguments are wrong, the error becomes part of EXEC's reply, as in Redis. */
@@ -408,8 +408,7 @@ static enum redis_taken take_exec(struct client_connection *connection,
     struct buf *commands = pipeline_batch_out(batch);
     const size_t before = commands->size;
     watched_keys_put_guards(&redis->transaction.watched, queued->command_count, commands);
-    buf_append(commands, pipeline_batch_out(queued)->data + BATCH_HEADER_MAX,
-               pipeline_batch_commands_size(queued));
+    pipeline_batch_take_commands(batch, &queued->commands);
     exec->commands_size = (uint32_t)(commands->size - before);
     batch->is_complete = has_consequences(queued);
     end_transaction(redis);

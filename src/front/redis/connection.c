@@ -21,8 +21,8 @@
 #include "front/front.h"
 #include "front/redis/execute.h"
 #include "front/redis/large/large.h"
-#include "front/redis/library_loader.h"
 #include "front/redis/pubsub/large_publish.h"
+#include "front/redis/request_job.h"
 #include "wire/frame_reader.h"
 
 #include <stdlib.h>
@@ -396,7 +396,7 @@ static size_t memory(const struct client_connection *connection)
            redis->name.capacity + redis->library.capacity + redis->library_version.capacity +
            (uploads == NULL ? 0 : uploads->part.capacity + uploads->head.capacity) +
            (redis->pubsub == NULL ? 0 : redis->pubsub->held.capacity) +
-           library_loader_memory(redis->library_job) + large_publish_memory(redis) +
+           request_job_memory(redis->job) + large_publish_memory(redis) +
            large_replies_memory(connection);
 }
 

@@ -137,7 +137,7 @@ struct redis_connection {
     struct replicas_wait replicas;
     struct large_reply *large_reply;     /* NULL: no reply waits for a large string */
     struct reply_stream *reply_stream;   /* NULL: no reply is being streamed */
-    struct library_job *library_job;     /* NULL: its next request loads no library */
+    struct request_job *job;             /* NULL: its next request needs none: request_job.h */
     struct redis_uploads *uploads;       /* NULL: it has no large request */
     struct large_publish *large_publish; /* NULL: it has never published a large message */
     size_t part_size;    /* The simulator sets it, to have small requests uploaded; else 0. */
@@ -195,7 +195,7 @@ struct redis_server {
     struct script_cache script_cache; /* scripts that clients have sent */
     struct lua_interpreter interpreter;
     struct lua_interpreter compiler; /* checks new scripts, also while one has paused */
-    struct library_loader *library_loader;
+    struct job_runner *job_runner;
     struct client_pause pause;
     struct monitors *monitors;
     struct large_replies *large_replies;
@@ -299,6 +299,9 @@ bool redis_is_administrative(const struct command_row *row);
 
 /* Fills the batch with requests from the beginning of `bytes`. Returns how many bytes it used. */
 size_t redis_fill_batch(struct client_connection *connection, struct slice bytes);
+
+/* Returns what the translation of the newest request needs, except for its uploads. */
+struct translation_context redis_translation_context(struct client_connection *connection);
 
 /* Appends the commands of the newest request to a batch and its notes to the writer, and fills in
  * its record. Returns false if the writer has an error instead. redis_untranslate undoes that. */

@@ -11,8 +11,8 @@
 #include "front/redis/blocking_batch.h"
 #include "front/redis/execute.h"
 #include "front/redis/large/large.h"
-#include "front/redis/library_loader.h"
 #include "front/redis/pubsub/large_publish.h"
+#include "front/redis/request_job.h"
 #include "redis/message_limit.h"
 #include "scripts/script.h"
 
@@ -33,12 +33,35 @@ static uint8_t traits_of(const struct command_row *row, struct slice commands)
     return (uint8_t)traits;
 }
 
+static inline struct translation_context context_of(struct front *front,
+                                                    const struct redis_request *record)
+{
+    const uint32_t flags = record->form.row->flags;
+    const uint64_t time_ms = (flags & ROW_USES_TIME) != 0 ? view_time_ms(front->node) : 0;
+    const struct kv *keys = view_keys(front->node);
+    return (struct translation_context){
+        .random = (flags & ROW_USES_RANDOM) != 0 ? prng_next(&front->redis->chance) : time_ms,
+        .now_ms = kv_time_ms(keys),
+        .level = view_level(front->node),
+        .database = record->database,
+        .map = (flags & ROW_HAS_CURSOR) != 0 ? kv_map(keys) : NULL,
+        .size_max = (flags & ROW_MAY_BE_LARGE) != 0 ? memory_request_max(front->node) : 0,
+    };
+}
+
+struct translation_context redis_translation_context(struct client_connection *connection)
+{
+    return context_of(connection->front, &redis_of(connection)->request);
+}
+
 /* Appends the commands of a request, and its notes to the writer. False: that has an error. */
 static bool translate(struct client_connection *connection, const struct resp_request *request,
-                      const struct resp_writer *writer, struct buf *commands)
+                      const struct resp_writer *writer, struct pipeline_batch *batch)
 {
     struct front *front = connection->front;
-    struct redis_request *record = &redis_of(connection)->request;
+    struct redis_connection *redis = redis_of(connection);
+    struct redis_request *record = &redis->request;
+    struct buf *commands = &batch->commands;
     const struct command_row *row = record->form.row;
     if (redis_runs_script(row)) {
         return eval_translate(connection, request, writer, commands);
@@ -51,25 +74,21 @@ static bool translate(struct client_connection *connection, const struct resp_re
         ((row->flags & ROW_HAS_LIBRARY) != 0 && !function_prepare(connection, &prepared, writer))) {
         return false;
     }
-    const uint64_t time_ms = (row->flags & ROW_USES_TIME) != 0 ? view_time_ms(front->node) : 0;
-    const struct kv *keys = view_keys(front->node);
-    const struct translation_context context = {
-        .random = (row->flags & ROW_USES_RANDOM) != 0 ? prng_next(&front->redis->chance) : time_ms,
-        .now_ms = kv_time_ms(keys),
-        .level = view_level(front->node),
-        .database = record->database,
-        .map = (row->flags & ROW_HAS_CURSOR) != 0 ? kv_map(keys) : NULL,
-        .size_max = (row->flags & ROW_MAY_BE_LARGE) != 0 ? memory_request_max(front->node) : 0,
-        .references = large_value_refer(redis_of(connection)->uploads, &prepared),
-    };
+    struct translation_context context = context_of(front, record);
+    if (redis->uploads != NULL) {
+        context.references = large_value_refer(redis->uploads, &prepared);
+    }
     const size_t before = commands->size;
-    if (!redis_translate(row, &prepared, &context, writer, commands, writer->out, &record->form)) {
+    if (redis->job != NULL && (row->flags & ROW_HAS_LIBRARY) == 0
+            ? !request_job_take_translation(redis->job, batch, writer, &record->form)
+            : !redis_translate(row, &prepared, &context, writer, commands, writer->out,
+                               &record->form)) {
         return false;
     }
     record->form.row = row;
     if ((row->flags & ROW_MAY_BE_LARGE) != 0 && record->form.count > 1 &&
         view_level(front->node) < LEVEL_UPLOADS &&
-        redis_of(connection)->request_text.size < COMMAND_SIZE_MAX - 2 * SHORT_KEY_SIZE_MAX) {
+        redis->request_text.size < COMMAND_SIZE_MAX - 2 * SHORT_KEY_SIZE_MAX) {
         commands->size = before;
         buf_clear(writer->out);
         return large_translate(connection, request, writer, commands);
@@ -97,7 +116,7 @@ bool redis_translate_into(struct client_connection *connection, struct pipeline_
     const size_t before = commands->size;
     const struct raw_request words = redis_words(record->form.row, request);
     subject_set_words(&words);
-    const bool is_valid = translate(connection, request, writer, commands);
+    const bool is_valid = translate(connection, request, writer, batch);
     subject_set_words(NULL);
     if (!is_valid) {
         record->form.count = 0;
@@ -124,7 +143,7 @@ static bool leader_runs(const struct front *front, unsigned traits, unsigned oth
            view_level(front->node) >= LEVEL_SERIES;
 }
 
-bool redis_batch_has_room(const struct redis_connection *redis, size_t commands_size)
+static inline bool has_room(const struct redis_connection *redis, size_t commands_size)
 {
     const struct pipeline_batch *batch = &redis->batch;
     const struct redis_request *record = &redis->request;
@@ -137,6 +156,11 @@ bool redis_batch_has_room(const struct redis_connection *redis, size_t commands_
               !large_replies_expected(redis))));
 }
 
+bool redis_batch_has_room(const struct redis_connection *redis, size_t commands_size)
+{
+    return has_room(redis, commands_size);
+}
+
 static enum redis_taken take_for_store(struct client_connection *connection,
                                        const struct resp_request *request,
                                        const struct resp_writer *writer)
@@ -144,21 +168,19 @@ static enum redis_taken take_for_store(struct client_connection *connection,
     struct redis_connection *redis = redis_of(connection);
     struct pipeline_batch *batch = &redis->batch;
     const struct command_row *row = redis->request.form.row;
-    if (redis_redirect_write(connection, row, request, writer)) {
+    if (redis_may_write(row) && redis_redirect_write(connection, row, request, writer)) {
         return REDIS_REJECTED;
     }
     /* Commands like KEYS scan the whole map, so no other request should share their batch. */
     const bool is_alone = (row->flags & (ROW_SCANS_KEYS | ROW_HAS_LIBRARY)) != 0;
-    if (is_alone &&
-        (!pipeline_batch_is_empty(batch) ||
-         ((row->flags & ROW_HAS_LIBRARY) != 0 && library_loader_delays(connection, request)))) {
+    if ((is_alone && !pipeline_batch_is_empty(batch)) || request_job_delays(redis, request)) {
         return REDIS_NEXT_BATCH;
     }
     if (!redis_translate_into(connection, batch, request, writer)) {
         return REDIS_TAKEN;
     }
     const bool blocks = redis_request_blocks(&redis->request);
-    if (!redis_batch_has_room(redis, pipeline_batch_commands_size(batch)) ||
+    if (!has_room(redis, pipeline_batch_commands_size(batch)) ||
         (blocks && !batch->is_blocking && !pipeline_batch_is_empty(batch))) {
         redis_untranslate(redis, batch, writer);
         return REDIS_NEXT_BATCH;
@@ -257,6 +279,9 @@ static enum redis_taken handle(struct client_connection *connection,
     }
     if (redis_needs_store(form->row)) {
         return take_for_store(connection, &request, writer);
+    }
+    if (request_job_delays(redis_of(connection), &request)) {
+        return REDIS_NEXT_BATCH;
     }
     redis_execute(connection, form->row, &request, writer);
     return REDIS_TAKEN;
@@ -402,7 +427,9 @@ size_t redis_fill_batch(struct client_connection *connection, struct slice bytes
     watchers.are_known = false;
     redis->active_us = io_now_us(connection->front->io);
     timeline_begin(&redis->timeline, redis->active_us);
-    large_room_set_limits(connection->front, &redis->decoder);
+    if (redis->job == NULL) { /* Its request was accepted, and now needs the memory that it had. */
+        large_room_set_limits(connection->front, &redis->decoder);
+    }
     redis->decoder.bulk_max = connection->front->redis->kept.bulk_max;
     redis->decoder.usual_max = redis->part_size != 0 ? redis->part_size : VALUE_SIZE_MAX;
     if ((redis->decoder.expected > 0 || redis->mode == REDIS_MODE_MULTI) &&

@@ -50,11 +50,6 @@ void redis_execute(struct client_connection *connection, const struct command_ro
     subject_set_words(NULL);
 }
 
-bool redis_needs_store(const struct command_row *row)
-{
-    return redis_id(row) == REDIS_FOR_STORE || redis_runs_script(row);
-}
-
 bool redis_redirect_write(const struct client_connection *connection, const struct command_row *row,
                           const struct resp_request *request, const struct resp_writer *writer)
 {

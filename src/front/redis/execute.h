@@ -23,7 +23,10 @@ static inline struct raw_request redis_words(const struct command_row *row,
 }
 
 /* Whether a command needs the store: it reads or writes keys, or runs a script. */
-bool redis_needs_store(const struct command_row *row);
+static inline bool redis_needs_store(const struct command_row *row)
+{
+    return redis_id(row) == REDIS_FOR_STORE || redis_runs_script(row);
+}
 
 /* If this server does not lead and must not forward writes (--redis-writes), appends the error that
  * sends the client to the leader, and returns true. */
@@ -114,6 +117,10 @@ bool large_translate(struct client_connection *connection, const struct resp_req
  */
 bool stored_script_is_secret(const struct front *front, const struct resp_request *request);
 
+/* Returns the source code in an EVAL or SCRIPT LOAD, and an empty slice for other commands. */
+struct slice script_source_of(const struct command_row *row, const struct resp_request *request);
+bool script_source_is_cached(const struct front *front, struct slice text);
+
 /* ---- script_host.c ---- */
 
 void script_host_init(struct front *front);
@@ -121,7 +128,7 @@ void script_host_init(struct front *front);
 /* ---- cmd_function.c ---- */
 
 /* Replaces the libraries of a FUNCTION LOAD or RESTORE with their records for the log
- * (library_loader.h). Returns false after it has appended an error. The request is valid until the
+ * (request_job.h). Returns false after it has appended an error. The request is valid until the
  * next one. */
 bool function_prepare(struct client_connection *connection, struct resp_request *request,
                       const struct resp_writer *writer);

@@ -21,7 +21,7 @@ extern const struct redis_feature stats_feature;
 extern const struct redis_feature large_replies_feature;
 extern const struct redis_feature reply_streams_feature;
 extern const struct redis_feature key_touches_feature;
-extern const struct redis_feature library_loader_feature;
+extern const struct redis_feature request_job_feature;
 
 const struct redis_feature *const redis_features[FEATURES_MAX + 1] = {
     &rights_feature,         /* rejects what the user may not do */
@@ -44,7 +44,7 @@ const struct redis_feature *const redis_features[FEATURES_MAX + 1] = {
     &large_replies_feature,  /* sends large strings piece by piece */
     &reply_streams_feature,  /* renders large replies as fast as their clients read */
     &key_touches_feature,    /* what a cache should keep */
-    &library_loader_feature, /* FUNCTION LOAD and RESTORE */
+    &request_job_feature,    /* libraries, long scripts and large requests */
 };
 
 size_t features_listened(const struct redis_connection *redis, char ret_letters[FEATURES_MAX])

@@ -24,12 +24,15 @@ struct resp_request pipeline_batch_arguments(const struct pipeline_batch *batch,
     return arguments;
 }
 
-struct buf *pipeline_batch_out(struct pipeline_batch *batch)
+void pipeline_batch_take_commands(struct pipeline_batch *batch, struct buf *commands)
 {
-    if (batch->commands.size == 0) {
-        (void)buf_extend(&batch->commands, BATCH_HEADER_MAX);
+    if (commands->size > PIPELINE_BATCH_BYTES_MAX && pipeline_batch_commands_size(batch) == 0) {
+        buf_move(&batch->commands, commands);
+    } else if (commands->size > 0) {
+        buf_append(pipeline_batch_out(batch), commands->data + BATCH_HEADER_MAX,
+                   commands->size - BATCH_HEADER_MAX);
+        redis_clear_buffer(commands);
     }
-    return &batch->commands;
 }
 
 static void count(struct pipeline_batch *batch, const struct redis_request *request)
@@ -54,13 +57,24 @@ void pipeline_batch_add(struct pipeline_batch *batch, const struct redis_request
     count(batch, request);
 }
 
+/* Appends the bytes of a batch to another one's, and lets its records refer to them there. */
+static void append_bytes(struct pipeline_batch *to, const struct pipeline_batch *from)
+{
+    for (size_t i = 0; i < pipeline_batch_count(from); i++) {
+        pipeline_batch_requests(from)[i].at += (uint32_t)to->bytes.size;
+    }
+    buf_append_slice(&to->bytes, buf_slice(&from->bytes));
+}
+
 void pipeline_batch_move(struct pipeline_batch *to, struct pipeline_batch *queued)
 {
-    for (size_t i = 0; i < pipeline_batch_count(queued); i++) {
-        pipeline_batch_requests(queued)[i].at += (uint32_t)to->bytes.size;
+    if (queued->bytes.size > PIPELINE_BATCH_BYTES_MAX) { /* A copy could delay heartbeats. */
+        append_bytes(queued, to);
+        buf_move(&to->bytes, &queued->bytes);
+    } else {
+        append_bytes(to, queued);
     }
     buf_append_slice(&to->requests, buf_slice(&queued->requests));
-    buf_append_slice(&to->bytes, buf_slice(&queued->bytes));
     pipeline_batch_clear(queued);
 }
 

@@ -130,11 +130,20 @@ struct resp_request pipeline_batch_arguments(const struct pipeline_batch *batch,
                                              struct resp_decoder *decoder);
 
 /* Returns the buffer to which the commands of the next request are appended. */
-struct buf *pipeline_batch_out(struct pipeline_batch *batch);
+static inline struct buf *pipeline_batch_out(struct pipeline_batch *batch)
+{
+    if (batch->commands.size == 0) {
+        (void)buf_extend(&batch->commands, BATCH_HEADER_MAX);
+    }
+    return &batch->commands;
+}
 
 /* Adds a request whose commands have been appended. */
 void pipeline_batch_add(struct pipeline_batch *batch, const struct redis_request *request,
                         struct slice text, struct slice reply);
+
+/* Appends the commands of another batch's buffer, and empties that. Avoids a large copy. */
+void pipeline_batch_take_commands(struct pipeline_batch *batch, struct buf *commands);
 
 /* Moves the queued requests behind the newest one, which is their EXEC and counts their commands.
  */

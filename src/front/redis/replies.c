@@ -113,9 +113,7 @@ static void put_script_reply(struct buf *prepared, struct slice reply, struct bu
 {
     if (reply.size > REPLY_SIZE_MAX && out->size == 0 && prepared != NULL &&
         prepared->data == reply.data) {
-        buf_done(out);
-        *out = *prepared;
-        *prepared = (struct buf){0};
+        buf_move(out, prepared);
     } else {
         buf_append_slice(out, reply);
     }

@@ -111,7 +111,8 @@ bool large_room_waits(struct client_connection *connection, struct slice request
         resp_decoder_discard(&redis->decoder, request);
         return false;
     }
-    if (request_size(redis) <= RESP_REQUEST_SIZE_MAX || !pipeline_batch_is_empty(&redis->batch)) {
+    if (request_size(redis) <= RESP_REQUEST_SIZE_MAX || !pipeline_batch_is_empty(&redis->batch) ||
+        redis->job != NULL) {
         return false;
     }
     redis->is_script_large = runs_script(connection, request);

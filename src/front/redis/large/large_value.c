@@ -222,7 +222,7 @@ enum redis_taken large_value_check(struct client_connection *connection,
 
 struct slice large_value_refer(struct redis_uploads *uploads, struct resp_request *request)
 {
-    if (uploads == NULL || uploads->places.size == 0) {
+    if (uploads->places.size == 0) {
         return slice_of(NULL, 0);
     }
     buf_clear(&uploads->arguments);

@@ -1,0 +1,338 @@
+#include "front/redis/request_job.h"
+
+#include "base/amounts.h"
+#include "base/memory.h"
+#include "base/prefault.h"
+#include "commands/call.h"
+#include "commands/functions.h"
+#include "front/front.h"
+#include "front/redis/execute.h"
+#include "front/redis/large/large.h"
+#include "io/fiber.h"
+#include "scripts/library.h"
+#include "scripts/script.h"
+
+#include <stdlib.h>
+
+enum {
+    QUICK_REQUEST_SIZE_MAX = LIMIT(RESP_REQUEST_SIZE_MAX, 4096), /* translated without a job */
+    TURN_BUDGET = LIMIT(1000 * 1000, 20 * 1000),
+    LUA_WORK_MS_MAX = 10 * 1000,  /* for one library or script, however slow its steps are */
+    MEMORY_MIN = 8 * 1024 * 1024, /* for the largest library, with its garbage */
+    /* All records that the state can hold, with their names. */
+    RESTORED_SIZE_MAX = LIBRARIES_SIZE_MAX + LIBRARIES_MAX * (FUNCTION_NAME_SIZE_MAX + 8),
+};
+
+enum job_kind { JOB_NONE, JOB_LIBRARIES, JOB_SCRIPT, JOB_TRANSLATION };
+
+struct request_job {
+    struct list link;                     /* in job_runner.jobs, until the result is ready */
+    struct client_connection *connection; /* NULL: it was closed while the job was running */
+    enum job_kind kind;
+    const struct command_row *row;
+    /* The connection's receive buffer, which begins with the request. The job has it while it runs,
+     * since the connection would move or free it. */
+    struct buf received;
+    struct resp_decoder decoder;
+    struct translation_context context;
+    size_t libraries_size_max;
+
+    struct buf error;
+    struct buf result; /* the libraries, or the commands as in a pipeline batch */
+    struct buf notes;
+    struct reply_form form;
+    struct buf text_room; /* memory without page faults, for the batch's copy of the request */
+};
+
+struct job_runner {
+    struct list jobs;
+    struct request_job *running; /* the first job, or NULL */
+    struct lua_interpreter interpreter;
+    struct fiber *fiber;
+    struct pauser pauser;
+    uint64_t library; /* interpreter.load_count at the last pause */
+    uint64_t work_ns; /* of that library, or of the script */
+};
+
+/* ---- requests ---- */
+
+static enum job_kind kind_needed(struct client_connection *connection,
+                                 const struct resp_request *request)
+{
+    const struct redis_connection *redis = redis_of(connection);
+    const struct command_row *row = redis->request.form.row;
+    if ((row->flags & ROW_HAS_LIBRARY) != 0) {
+        return JOB_LIBRARIES;
+    }
+    const struct slice script = script_source_of(row, request);
+    if (script.size > QUICK_SCRIPT_SIZE_MAX &&
+        !script_source_is_cached(connection->front, script)) {
+        return JOB_SCRIPT;
+    }
+    /* The other translations use data that could change during a pause. */
+    const bool is_independent = redis_needs_store(row) && !redis_runs_script(row) &&
+                                (row->flags & (ROW_HAS_RULES | ROW_HAS_CURSOR)) == 0 &&
+                                (redis->uploads == NULL || redis->uploads->places.size == 0);
+    return is_independent && redis->request_text.size > QUICK_REQUEST_SIZE_MAX ? JOB_TRANSLATION
+                                                                               : JOB_NONE;
+}
+
+static struct request_job *new_job(struct client_connection *connection, enum job_kind kind)
+{
+    const struct redis_connection *redis = redis_of(connection);
+    struct request_job *job = memory_new(1, sizeof *job);
+    list_init(&job->link);
+    job->connection = connection;
+    job->kind = kind;
+    job->row = redis->request.form.row;
+    job->context = redis_translation_context(connection);
+    /* A dump may be compressed, so the size of the request does not limit that of its libraries. */
+    job->libraries_size_max =
+        view_level(connection->front->node) < LEVEL_LARGE_MEMBERS
+            ? VALUE_SIZE_MAX
+            : least(RESTORED_SIZE_MAX, redis->decoder.size_max + VALUE_SIZE_MAX);
+    return job;
+}
+
+static void free_job(struct request_job *job)
+{
+    list_remove(&job->link);
+    buf_done(&job->received);
+    resp_decoder_done(&job->decoder);
+    buf_done(&job->error);
+    buf_done(&job->result);
+    buf_done(&job->notes);
+    buf_done(&job->text_room);
+    free(job);
+}
+
+static bool has_result(struct client_connection *connection)
+{
+    return list_empty(&redis_of(connection)->job->link);
+}
+
+bool request_job_delays_large(struct client_connection *connection,
+                              const struct resp_request *request)
+{
+    static const struct redis_wait wait = {
+        .is_over = has_result, .end = redis_mark_ready, .delays_stop = true, .is_uploading = true};
+    struct redis_connection *redis = redis_of(connection);
+    if (redis->job != NULL) {
+        return !has_result(connection);
+    }
+    const enum job_kind kind = kind_needed(connection, request);
+    if (kind != JOB_NONE && pipeline_batch_is_empty(&redis->batch)) {
+        redis->job = new_job(connection, kind);
+        list_push(&connection->front->redis->job_runner->jobs, &redis->job->link);
+        redis_wait(connection, &wait, 0);
+        node_wake(connection->front->node);
+    }
+    return kind != JOB_NONE;
+}
+
+/* ---- results ---- */
+
+bool request_job_succeeded(const struct request_job *job, const struct resp_writer *writer)
+{
+    buf_append_slice(writer->out, buf_slice(&job->error));
+    return job->error.size == 0;
+}
+
+struct slice request_job_libraries(const struct request_job *job)
+{
+    return buf_slice(&job->result);
+}
+
+bool request_job_take_translation(struct request_job *job, struct pipeline_batch *batch,
+                                  const struct resp_writer *writer, struct reply_form *ret_form)
+{
+    if (!request_job_succeeded(job, writer)) {
+        return false;
+    }
+    pipeline_batch_take_commands(batch, &job->result);
+    if (pipeline_batch_is_empty(batch)) {
+        buf_move(&batch->bytes, &job->text_room);
+    }
+    buf_append_slice(writer->out, buf_slice(&job->notes));
+    *ret_form = job->form;
+    return true;
+}
+
+size_t request_job_memory(const struct request_job *job)
+{
+    return job == NULL ? 0
+                       : job->received.capacity + resp_decoder_memory(&job->decoder) +
+                             job->result.size + job->notes.size + job->text_room.capacity;
+}
+
+/* ---- on the fiber ---- */
+
+static void on_pause(struct pauser *pauser)
+{
+    struct job_runner *runner = CONTAINER_OF(pauser, struct job_runner, pauser);
+    if (runner->library != runner->interpreter.load_count) {
+        runner->library = runner->interpreter.load_count;
+        runner->work_ns = 0;
+    }
+    runner->work_ns += (uint64_t)(TURN_BUDGET - pausing.budget);
+    runner->interpreter.stops_loading |= runner->work_ns / 1000 / 1000 > LUA_WORK_MS_MAX;
+    pauser->busy_ms = 0; /* That limit replaces the watchdog's. */
+    fiber_pause(runner->fiber);
+}
+
+static void load_libraries(struct job_runner *runner, const struct resp_request *request,
+                           const struct resp_writer *writer)
+{
+    struct request_job *job = runner->running;
+    struct buf library = {0};
+    if (argument_is(request, 1, "restore")) {
+        (void)library_load_dump(&runner->interpreter, request->arguments[2],
+                                job->libraries_size_max, &job->result, writer);
+    } else if (library_load(&runner->interpreter, request->arguments[request->count - 1], &library,
+                            writer)) {
+        buf_put_sized(&job->result, buf_slice(&library));
+    }
+    buf_done(&library);
+}
+
+static void translate(struct request_job *job, const struct resp_request *request, size_t text_size,
+                      const struct resp_writer *writer)
+{
+    (void)buf_extend(&job->result, BATCH_HEADER_MAX);
+    const bool is_valid = redis_translate(job->row, request, &job->context, writer, &job->result,
+                                          &job->notes, &job->form);
+    buf_shrink(&job->notes, 0); /* Calls use it as scratch space. */
+    if (is_valid && job->connection != NULL &&
+        pipeline_batch_is_empty(&redis_of(job->connection)->transaction.queued)) {
+        buf_prefault(&job->text_room, text_size + job->notes.size);
+    }
+}
+
+static void run_job(void *context)
+{
+    struct job_runner *runner = context;
+    struct request_job *job = runner->running;
+    const struct resp_writer writer = {.out = &job->error, .version = 2};
+    struct resp_request request;
+    size_t text_size = 0;
+    job->decoder.size_max = SIZE_MAX;
+    CHECK(resp_decode(&job->decoder, buf_slice(&job->received), &request, &text_size) == 0);
+    const struct raw_request words = redis_words(job->row, &request);
+    subject_set_words(&words);
+    if (job->kind == JOB_LIBRARIES) {
+        load_libraries(runner, &request, &writer);
+    } else if (job->kind == JOB_SCRIPT) {
+        (void)script_check(&runner->interpreter, script_source_of(job->row, &request), &writer);
+    } else {
+        translate(job, &request, text_size, &writer);
+    }
+    subject_set_words(NULL);
+    resp_decoder_done(&job->decoder);
+}
+
+/* ---- the feature ---- */
+
+static void begin_job(const struct front *front, struct job_runner *runner)
+{
+    struct request_job *job = CONTAINER_OF(runner->jobs.next, struct request_job, link);
+    struct redis_connection *redis = redis_of(job->connection);
+    CHECK(redis->decoded_size == 0);
+    buf_move(&job->received, &redis->received);
+    resp_decoder_shrink(&redis->decoder);
+    runner->running = job;
+    runner->interpreter.memory_max = larger(memory_request_room(front->memory), MEMORY_MIN);
+    runner->fiber = fiber_new();
+    runner->pauser = (struct pauser){.pause = on_pause, .allocations = INT64_MAX};
+    runner->work_ns = 0;
+}
+
+/* Jobs are rare, so no memory is kept for the next one. */
+static void end_job(struct job_runner *runner)
+{
+    struct request_job *job = runner->running;
+    list_remove(&job->link);
+    if (job->connection == NULL) {
+        free_job(job);
+    } else {
+        struct buf *received = &redis_of(job->connection)->received;
+        buf_append_slice(&job->received, buf_slice(received));
+        buf_move(received, &job->received);
+    }
+    runner->running = NULL;
+    fiber_free(runner->fiber);
+    lua_interpreter_done(&runner->interpreter);
+}
+
+static void step(struct front *front)
+{
+    struct job_runner *runner = front->redis->job_runner;
+    if (list_empty(&runner->jobs)) {
+        return;
+    }
+    const bool is_new = runner->running == NULL;
+    if (is_new) {
+        begin_job(front, runner);
+    }
+    const uint64_t began_us = io_clock_us(front->io);
+    runner->pauser.budget = TURN_BUDGET;
+    pause_begin(&runner->pauser);
+    const bool has_ended =
+        is_new ? fiber_start(runner->fiber, run_job, runner) : fiber_resume(runner->fiber);
+    pause_end();
+    /* The estimate may be far too low. */
+    runner->work_ns += minus((io_clock_us(front->io) - began_us) * 1000, TURN_BUDGET);
+    if (has_ended) {
+        end_job(runner);
+    }
+    node_wake(front->node);
+}
+
+static void drop_job(struct client_connection *connection)
+{
+    struct job_runner *runner = connection->front->redis->job_runner;
+    struct request_job *job = redis_of(connection)->job;
+    if (job == NULL) {
+        return;
+    }
+    redis_of(connection)->job = NULL;
+    if (job == runner->running) {
+        job->connection = NULL;
+        runner->interpreter.stops_loading = true;
+    } else {
+        free_job(job);
+    }
+}
+
+static bool watches(const struct redis_connection *redis)
+{
+    return redis->job != NULL;
+}
+
+static void taken(struct client_connection *connection, const struct resp_request *request,
+                  const struct resp_writer *writer)
+{
+    (void)request;
+    (void)writer;
+    drop_job(connection);
+}
+
+static void init(struct front *front)
+{
+    front->redis->job_runner = memory_new(1, sizeof(struct job_runner));
+    list_init(&front->redis->job_runner->jobs);
+}
+
+static void done(struct front *front)
+{
+    while (front->redis->job_runner->running != NULL) {
+        step(front);
+    }
+    free(front->redis->job_runner);
+}
+
+const struct redis_feature request_job_feature = {.init = init,
+                                                  .step = step,
+                                                  .done = done,
+                                                  .closed = drop_job,
+                                                  .watches = watches,
+                                                  .taken = taken};
