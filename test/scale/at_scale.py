@@ -155,12 +155,13 @@ class Comparison:
         if difference is None and kvapp_s > max(SLOW_S_MIN, SLOW_FACTOR * redis_s):
             self.slow.append((kvapp_s / redis_s,
                               f"{kvapp_s * 1000:8.0f} {redis_s * 1000:8.1f}  {label}"))
+        states = self.cluster.wait_equal(TIMEOUT_S)  # INFO does not wait for a follower.
         if command.name == "spop":  # The remaining members are random.
             if self.kvapp.ask("SCARD", "a") != self.redis.ask("SCARD", "a"):
                 difference = difference or "the sizes of the set differ"
         elif writes:
             difference = difference or data_difference(self.kvapp, self.redis, command.kind, size)
-        if any(state.term != term for state in self.cluster.wait_equal(TIMEOUT_S)):
+        if any(state.term != term for state in states):
             return difference or "there was an election"
         return difference
 

@@ -122,7 +122,6 @@ class Side:
 
     def key_counts(self) -> list[list[bytes]]:
         """The numbers of keys and of TTLs in each database."""
-        self.ask("DBSIZE")  # INFO does not wait until a follower has caught up.
         return [line.split(b",")[:2] for line in self.ask("INFO", "keyspace").split()
                 if line.startswith(tuple(b"db%d:" % number for number in DATABASES))]
 
