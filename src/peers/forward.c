@@ -168,9 +168,13 @@ bool ask_server(const struct request *request, uint64_t to, struct slice questio
 
 static void end(struct kvapp_node *node, struct forwarded *forwarded, const struct result *result)
 {
-    const struct request client = forwarded->client;
+    struct request client = forwarded->client;
     struct buf reply = forwarded->reply;
     struct buf parts = forwarded->parts;
+    if (client.is_script && parts.size > 0 && result->reply.data.data == parts.data) {
+        client.prepared = memory_new(1, sizeof *client.prepared); /* The client may keep it. */
+        buf_move(client.prepared, &parts);
+    }
     *forwarded = (struct forwarded){0};
     node->peers->forwards.free_slots[node->peers->forwards.free_count++] =
         (uint32_t)(forwarded - node->peers->forwards.slots);

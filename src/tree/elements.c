@@ -54,7 +54,7 @@ static void enter_leaf(struct elements_place *place, unsigned depth, struct elem
 bool elements_find(const struct elements *elements, struct slice key,
                    struct elements_place *ret_place)
 {
-    pause_point(PAUSE_ELEMENTS_SEARCH);
+    pause_point(PAUSE_ELEMENTS_SEARCH + key.size);
     struct elements_node *node = elements->root;
     unsigned depth = 0;
     for (; node != NULL && node->level > 0; depth++) {

@@ -152,15 +152,17 @@ void elements_insert(struct elements *elements, struct elements_place *place,
 void elements_append_leaf(struct elements *elements, struct slice bytes, size_t count,
                           unsigned holds);
 
-/* Replaces the value of the element at the place, which does not expire any more. The new value
- * must not belong to this collection. */
-void elements_set_value(struct elements *elements, struct elements_place *place,
-                        struct slice value);
-
-/* As elements_set_value, and the element expires at this time; 0: never. The caller must have its
- * own reference to a large value. */
+/* Replaces the value of the element at the place, which expires at this time; 0: never. The new
+ * value must not belong to this collection. The caller must have its own reference to a large one.
+ */
 void elements_set_value_until(struct elements *elements, struct elements_place *place,
                               struct element_value value, uint64_t expires_ms);
+
+static inline void elements_set_value(struct elements *elements, struct elements_place *place,
+                                      struct slice value)
+{
+    elements_set_value_until(elements, place, (struct element_value){.bytes = value}, 0);
+}
 
 /* Removes the element at the place. */
 void elements_remove(struct elements *elements, struct elements_place *place);

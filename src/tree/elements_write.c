@@ -340,6 +340,7 @@ static void split_leaf(struct elements *elements, struct elements_place *path,
 void elements_insert(struct elements *elements, struct elements_place *place,
                      const struct element *element)
 {
+    pause_point(element->key.size + element->value.size); /* to hash it, and for page faults */
     own_path(elements, place, true);
     if (element->expires_ms != 0) {
         add_earliest(elements, place);
@@ -531,11 +532,6 @@ static void insert_again(struct elements *elements, struct elements_place *place
                                       .expires_ms = element->expires_ms,
                                       .is_large = element->is_large});
     buf_done(&key);
-}
-
-void elements_set_value(struct elements *elements, struct elements_place *place, struct slice value)
-{
-    elements_set_value_until(elements, place, (struct element_value){.bytes = value}, 0);
 }
 
 void elements_set_value_until(struct elements *elements, struct elements_place *place,

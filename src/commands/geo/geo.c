@@ -91,7 +91,9 @@ static void execute_geoadd(struct store *store, struct reader *arguments, struct
             char *end = text + sizeof text;
             const char *score = number_write_before(end, (int64_t)geo_score_of(&point));
             buf_put_sized(&added, slice_of(score, (size_t)(end - score)));
-            buf_put_sized(&added, reader_sized(arguments));
+            const struct slice member = reader_sized(arguments);
+            pause_point(PAUSE_COMPARE + member.size);
+            buf_put_sized(&added, member);
         }
     }
     if (is_valid) {

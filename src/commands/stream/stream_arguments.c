@@ -289,8 +289,10 @@ void put_entry_with(struct store *store, const struct stream *stream,
         struct slice name;
         struct slice value;
         const bool is_small = stream_entry_field(&rest, &name, &value);
+        pause_point(name.size / PAUSE_COPIED_BYTES);
         reply_put_bytes(&store->page, name);
         if (is_small) {
+            pause_point(value.size / PAUSE_COPIED_BYTES);
             reply_put_bytes(&store->page, value);
         } else {
             put_element_value(store, stream_entry_large_value(stream, &rest));

@@ -108,7 +108,7 @@ static void put_local(struct writing *writing, const struct redis_request *reque
     resp_decoder_done(&decoder);
 }
 
-/* On the leader, a large reply is moved from `prepared`, because a copy would delay heartbeats. */
+/* A large reply is moved from `prepared`, because a copy would block the server. */
 static void put_script_reply(struct buf *prepared, struct slice reply, struct buf *out)
 {
     if (reply.size > REPLY_SIZE_MAX && out->size == 0 && prepared != NULL &&
