@@ -259,8 +259,7 @@ static void drop_decoded(struct redis_connection *redis)
             /* The requests after a large one must not keep its memory while it is executed. */
             struct buf rest = {0};
             buf_append_slice(&rest, buf_slice(&redis->received));
-            buf_done(&redis->received);
-            redis->received = rest;
+            buf_move(&redis->received, &rest);
         }
         redis->decoded_size = 0;
     }

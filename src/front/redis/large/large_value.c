@@ -51,9 +51,7 @@ static void end_value(struct client_connection *connection)
     struct redis_connection *redis = redis_of(connection);
     struct redis_uploads *uploads = redis->uploads;
     buf_append_slice(&uploads->head, buf_slice(&redis->received));
-    buf_done(&redis->received);
-    redis->received = uploads->head;
-    uploads->head = (struct buf){0};
+    buf_move(&redis->received, &uploads->head);
     redis_mark_ready(connection);
     node_wake(connection->front->node);
 }

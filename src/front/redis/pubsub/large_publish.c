@@ -57,9 +57,7 @@ static void end_message(struct client_connection *connection)
     buf_append_slice(&large->head, buf_slice(&stand_in));
     buf_append_slice(&large->head, buf_slice(&redis->received));
     buf_done(&stand_in);
-    buf_done(&redis->received);
-    redis->received = large->head;
-    large->head = (struct buf){0};
+    buf_move(&redis->received, &large->head);
     large->is_pending = true;
     redis_mark_ready(connection);
 }
