@@ -172,7 +172,8 @@ static void end(struct kvapp_node *node, struct forwarded *forwarded, const stru
     struct buf reply = forwarded->reply;
     struct buf parts = forwarded->parts;
     if (client.is_script && parts.size > 0 && result->reply.data.data == parts.data) {
-        client.prepared = memory_new(1, sizeof *client.prepared); /* The client may keep it. */
+        /* Hand the buffer over, so that the front can send a large reply without copying it. */
+        client.prepared = memory_new(1, sizeof *client.prepared);
         buf_move(client.prepared, &parts);
     }
     *forwarded = (struct forwarded){0};

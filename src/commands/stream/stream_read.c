@@ -25,7 +25,9 @@
 enum {
     CLAIM_PAUSE_MS = 20, /* A client that waits with CLAIM is not looked at more often. */
     WORK_NAME_BYTE = 8,  /* Names are copied and compared several times for each stream. */
-    DELIVERIES_MIN = LIMIT(10000, 200), /* XREADGROUP never lowers its COUNT to less. */
+    /* The lowest cap on the entries that XREADGROUP delivers from a stream. Released feature levels
+     * always use this cap, so changing it would change the result of their log entries. */
+    DELIVERIES_MIN = LIMIT(10000, 200),
 };
 
 /* What one stream is asked for. */
@@ -334,7 +336,8 @@ static uint64_t deliveries_max(const struct store *store, const struct read_requ
         request->needs_no_ack) {
         return UINT64_MAX;
     }
-    /* Unlike growth_left, this is certainly the same in the continuation that writes the reply. */
+    /* Streaming a reply executes the command again, which must deliver the same entries. So this
+     * depends only on the data, while growth_left also counts copied nodes. */
     const uint64_t left = minus(store->budget.weight_max, map_weight(&store->map));
     const uint64_t room = left / 2 + store->budget.evictable / 2;
     return larger(DELIVERIES_MIN, room / PENDING_WEIGHT);

@@ -427,7 +427,8 @@ size_t redis_fill_batch(struct client_connection *connection, struct slice bytes
     watchers.are_known = false;
     redis->active_us = io_now_us(connection->front->io);
     timeline_begin(&redis->timeline, redis->active_us);
-    if (redis->job == NULL) { /* Its request was accepted, and now needs the memory that it had. */
+    /* A job's result uses memory, so new limits could reject the request that it has prepared. */
+    if (redis->job == NULL) {
         large_room_set_limits(connection->front, &redis->decoder);
     }
     redis->decoder.bulk_max = connection->front->redis->kept.bulk_max;

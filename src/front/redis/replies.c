@@ -308,7 +308,7 @@ static size_t find_end(struct redis_connection *redis, const struct reply *reply
     if (!command->is_shared) {
         return command->end;
     }
-    if ((command->traits & TRAITS_OF_FORK) != 0) { /* Its count is that of the scripts' effects. */
+    if ((command->traits & TRAITS_OF_FORK) != 0) { /* `count` would be the scripts' writes. */
         executed = reader_count_sized(reader_of(reply->data));
     }
     const struct redis_request *requests = pipeline_batch_requests(&redis->batch);

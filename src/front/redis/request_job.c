@@ -201,7 +201,7 @@ static void translate(struct request_job *job, const struct resp_request *reques
     (void)buf_extend(&job->result, BATCH_HEADER_MAX);
     const bool is_valid = redis_translate(job->row, request, &job->context, writer, &job->result,
                                           &job->notes, &job->form);
-    buf_shrink(&job->notes, 0); /* Calls use it as scratch space. */
+    buf_shrink(&job->notes, 0); /* translate_call has copied all arguments into it. */
     if (is_valid && job->connection != NULL &&
         pipeline_batch_is_empty(&redis_of(job->connection)->transaction.queued)) {
         buf_prefault(&job->text_room, text_size + job->notes.size);
@@ -279,7 +279,7 @@ static void step(struct front *front)
     const bool has_ended =
         is_new ? fiber_start(runner->fiber, run_job, runner) : fiber_resume(runner->fiber);
     pause_end();
-    /* The estimate may be far too low. */
+    /* Pause points only estimate the work, so add the time by which the turn ran over. */
     runner->work_ns += minus((io_clock_us(front->io) - began_us) * 1000, TURN_BUDGET);
     if (has_ended) {
         end_job(runner);

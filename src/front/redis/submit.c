@@ -56,7 +56,8 @@ void redis_wait_for_leader(struct client_connection *connection)
 {
     static const struct redis_wait wait = {
         .is_over = may_try_again, .end = try_again, .delays_stop = true};
-    redis_of(connection)->sent.found_count = 0; /* A blocking command has its own timeout. */
+    /* Retry blocking commands one by one, so that each waits for as long as its client asked. */
+    redis_of(connection)->sent.found_count = 0;
     redis_wait(connection, &wait, 0);
 }
 
