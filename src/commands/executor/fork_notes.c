@@ -98,3 +98,16 @@ void fork_note_change(struct store *store, const struct fork_mark *before, struc
     notes->work += work;
     notes->replies_size += reply_size;
 }
+
+void fork_note_replaced(struct store *store, const struct fork_mark *before, struct command call,
+                        size_t reply_size)
+{
+    struct buf bytes = {0};
+    call.arguments = buf_slice(&store->notes->arguments);
+    command_encode_into_batch(&call, &bytes);
+    if (map_digest(&store->map) != before->digest) {
+        fork_note_change(store, before, buf_slice(&bytes), reply_size);
+    }
+    buf_done(&bytes);
+    buf_done(&store->notes->arguments);
+}

@@ -14,6 +14,8 @@ struct fork_notes {
     bool is_for_script; /* A script calls the present command, so it cannot wait. */
     size_t room; /* bytes of the replies to one request, with what a script gets of its loans */
     struct buf batches; /* what kv_fork_effects returns */
+    /* If not empty, the present call is noted with these arguments instead of its own. */
+    struct buf arguments;
     uint64_t all_count;
     bool may_be_cut;      /* A noted command may have done less because its reply was full. */
     struct reply refusal; /* of the command that has exceeded a limit; status 0: none has */
@@ -44,12 +46,19 @@ static inline struct fork_mark fork_mark(const struct store *store)
 void fork_note_change(struct store *store, const struct fork_mark *before, struct slice command,
                       size_t reply_size);
 
+void fork_note_replaced(struct store *store, const struct fork_mark *before, struct command call,
+                        size_t reply_size);
+
 /* Notes the command, encoded as in a batch, if it has changed something since the mark. */
 static inline void fork_note(struct store *store, const struct fork_mark *before,
                              const struct command *command, struct slice bytes,
                              const struct reply *reply)
 {
     if (store->notes == NULL) {
+        return;
+    }
+    if (store->notes->arguments.size > 0) {
+        fork_note_replaced(store, before, *command, reply->data.size);
         return;
     }
     /* Two databases may differ only in long strings, which a fork does not hash. */

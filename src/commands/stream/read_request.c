@@ -3,6 +3,9 @@
 #include "commands/executor/fork_notes.h"
 #include "commands/stream/stream_commands.h"
 
+#include <inttypes.h>
+#include <stdio.h>
+
 static bool fail_group_only(struct store *store, const char *option)
 {
     return fail_with(store,
@@ -64,6 +67,7 @@ static bool take_claim(struct store *store, struct reader *arguments, struct rea
 
 static bool take_option(struct store *store, struct reader *arguments, struct read_request *request)
 {
+    request->options_end = arguments->at;
     const struct slice word = reader_sized(arguments);
     const bool has_value = arguments->left > 0;
     if (has_value && slice_is_word(word, "block")) {
@@ -105,4 +109,17 @@ bool read_request_parse(struct store *store, struct reader *arguments, bool is_g
         return fail_syntax(store);
     }
     return request.has_group || !is_group || fail(store, "ERR Missing GROUP option for XREADGROUP");
+}
+
+void read_request_set_count(struct read_request *request, uint64_t count, struct reader arguments,
+                            struct buf *out)
+{
+    char digits[24];
+    (void)snprintf(digits, sizeof digits, "%" PRIu64, count);
+    request->count = count;
+    /* The last COUNT wins. */
+    buf_append_slice(out, reader_bytes(&arguments, (size_t)(request->options_end - arguments.at)));
+    buf_put_sized(out, slice_of_string("COUNT"));
+    buf_put_sized(out, slice_of_string(digits));
+    buf_append(out, arguments.at, arguments.left);
 }

@@ -15,6 +15,7 @@ struct read_request {
     struct slice consumer;
     uint64_t count; /* entries of each stream; 0: all */
     size_t streams;
+    const uint8_t *options_end; /* at the word STREAMS */
     struct reader keys;
     struct reader ids; /* as many */
 };
@@ -22,5 +23,9 @@ struct read_request {
 /* Returns false with an error in store->page. The request points into the arguments. */
 bool read_request_parse(struct store *store, struct reader *arguments, bool is_group,
                         struct read_request *ret_request);
+
+/* Changes COUNT, and appends the arguments of the changed request to `out`. */
+void read_request_set_count(struct read_request *request, uint64_t count, struct reader arguments,
+                            struct buf *out);
 
 #endif

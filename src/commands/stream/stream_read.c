@@ -108,6 +108,11 @@ static bool is_history(const struct read_request *request, const struct wanted *
     return request->is_group && !wanted->is_new;
 }
 
+static bool adds_pending(const struct read_request *request, const struct wanted *wanted)
+{
+    return wanted->is_new && !request->needs_no_ack;
+}
+
 static bool has_new(const struct wanted *wanted)
 {
     return wanted->stream.length > 0 &&
@@ -285,9 +290,9 @@ static void change_stream(struct store *store, const struct read_request *reques
 static uint64_t delivery_growth(const struct read_request *request, const struct wanted *wanted,
                                 const struct buf *deliveries)
 {
-    const bool adds_pending = wanted->is_new && !request->needs_no_ack;
+    const size_t count = deliveries->size / sizeof(struct delivery);
     return delivery_weight(&wanted->stream, &wanted->group, request->consumer,
-                           adds_pending ? deliveries->size / sizeof(struct delivery) : 0);
+                           adds_pending(request, wanted) ? count : 0);
 }
 
 /* ---- all streams ---- */
@@ -324,23 +329,43 @@ static uint64_t names_work(const struct store *store, const struct read_request 
     return executor_has_budget(store) ? request->streams * size * WORK_NAME_BYTE : 0;
 }
 
-/* Returns how many entries of a stream XREADGROUP may deliver. The memory budget must not decide
- * that for a script, whose writes are applied again with another budget. */
+/* Returns how many entries may become pending in each of so many streams. Streaming a reply
+ * executes the command again, which must deliver the same entries. So this depends only on the
+ * data, while growth_left also counts copied nodes. */
+static uint64_t pending_max(const struct store *store, size_t streams)
+{
+    const uint64_t left = minus(store->budget.weight_max, map_weight(&store->map));
+    const uint64_t room = left / 2 + store->budget.evictable / 2;
+    return larger(DELIVERIES_MIN, room / streams / PENDING_WEIGHT);
+}
+
+/* Returns how many entries of a stream XREADGROUP may deliver. */
 static uint64_t deliveries_max(const struct store *store, const struct read_request *request,
                                const struct wanted *wanted)
 {
     if (reply_may_be_cut(store)) {
         return DELIVERIES_MIN;
     }
-    if (store->notes != NULL || store->budget.replies != REPLIES_STREAMED || !wanted->is_new ||
-        request->needs_no_ack) {
-        return UINT64_MAX;
+    const bool is_limited = store->notes == NULL && store->budget.replies == REPLIES_STREAMED &&
+                            adds_pending(request, wanted);
+    return is_limited ? pending_max(store, 1) : UINT64_MAX;
+}
+
+/* A script's writes are applied again with another memory budget. So if its own budget limits
+ * XREADGROUP, the command is logged with a COUNT. */
+static void limit_in_script(struct store *store, struct reader arguments,
+                            struct read_request *request)
+{
+    const uint64_t count = pending_max(store, request->streams);
+    struct read_request rest = *request;
+    struct wanted wanted = {0};
+    for (size_t i = 0; i < request->streams && (request->count == 0 || request->count > count);
+         i++) {
+        CHECK(next_wanted(store, &rest, &wanted));
+        if (adds_pending(request, &wanted) && wanted.stream.length > count) {
+            read_request_set_count(request, count, arguments, &store->notes->arguments);
+        }
     }
-    /* Streaming a reply executes the command again, which must deliver the same entries. So this
-     * depends only on the data, while growth_left also counts copied nodes. */
-    const uint64_t left = minus(store->budget.weight_max, map_weight(&store->map));
-    const uint64_t room = left / 2 + store->budget.evictable / 2;
-    return larger(DELIVERIES_MIN, room / PENDING_WEIGHT);
 }
 
 /* Puts the entries of one stream. Returns false if not even the first one fits the reply. */
@@ -412,10 +437,14 @@ void execute_xread(struct store *store, struct reader *arguments, struct reply *
 
 void execute_xreadgroup(struct store *store, struct reader *arguments, struct reply *reply)
 {
+    const struct reader all = *arguments;
     struct read_request request;
     if (read_request_parse(store, arguments, true, &request) &&
         spend_work(store, names_work(store, &request), reply) && check_streams(store, request) &&
         spend_work(store, claim_work(store, request), reply)) {
+        if (store->notes != NULL && !reply_may_be_cut(store)) {
+            limit_in_script(store, all, &request);
+        }
         /* A single stream is changed only after its reply is complete. */
         const bool may_fail_late = request.streams > 1 && !reply_may_be_cut(store);
         struct savepoint savepoint;

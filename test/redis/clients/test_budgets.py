@@ -243,8 +243,7 @@ def xreadgroup_delivers_any_number_of_entries(env: Environment) -> None:
     cluster.wait_equal()
 
 
-@case(timeout=90)
-def xreadgroup_delivers_fewer_entries_when_memory_is_full(env: Environment) -> None:
+def drain_a_full_store(env: Environment, read: Request) -> None:
     cluster = small_cluster(env)
     count = 150_000  # Their pending entries would need more than the reserve.
     with connect(cluster.followers()[0]) as one:
@@ -254,7 +253,6 @@ def xreadgroup_delivers_fewer_entries_when_memory_is_full(env: Environment) -> N
                 break
         expect_refused(reply, b"OOM", "filling the store")
         sizes: list[int] = []
-        read = ["XREADGROUP", "GROUP", "g", "one", "STREAMS", "jobs", ">"]
         while reply := ask_for_entries(one, read):
             expect(isinstance(reply, list), "entries", reply)
             ids = [entry[0] for entry in reply[0][1]]
@@ -264,6 +262,17 @@ def xreadgroup_delivers_fewer_entries_when_memory_is_full(env: Environment) -> N
             sizes.append(len(ids))
         expect(sum(sizes) == count and len(sizes) > 1, "all entries, in several replies", sizes)
     cluster.wait_equal()
+
+
+@case(timeout=90)
+def xreadgroup_delivers_fewer_entries_when_memory_is_full(env: Environment) -> None:
+    drain_a_full_store(env, ["XREADGROUP", "GROUP", "g", "one", "STREAMS", "jobs", ">"])
+
+
+@case(timeout=90)
+def so_it_does_in_a_script(env: Environment) -> None:
+    drain_a_full_store(env, ["EVAL", "return redis.call(unpack(ARGV))", 0, "XREADGROUP", "COUNT",
+                             10 ** 6, "GROUP", "g", "one", "STREAMS", "jobs", ">"])
 
 
 if __name__ == "__main__":
