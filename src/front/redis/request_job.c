@@ -17,8 +17,8 @@
 enum {
     QUICK_REQUEST_SIZE_MAX = LIMIT(RESP_REQUEST_SIZE_MAX, 4096), /* translated without a job */
     TURN_BUDGET = LIMIT(1000 * 1000, 20 * 1000),
-    LUA_WORK_MS_MAX = 10 * 1000,  /* for one library or script, however slow its steps are */
-    MEMORY_MIN = 8 * 1024 * 1024, /* for the largest library, with its garbage */
+    LUA_US_MAX = 10 * 1000 * 1000, /* for one library or script, however slow its steps are */
+    MEMORY_MIN = 8 * 1024 * 1024,  /* for the largest library, with its garbage */
     /* All records that the state can hold, with their names. */
     RESTORED_SIZE_MAX = LIBRARIES_SIZE_MAX + LIBRARIES_MAX * (FUNCTION_NAME_SIZE_MAX + 8),
 };
@@ -51,7 +51,7 @@ struct job_runner {
     struct fiber *fiber;
     struct pauser pauser;
     uint64_t library; /* interpreter.load_count at the last pause */
-    uint64_t work_ns; /* of that library, or of the script */
+    uint64_t used_us; /* CPU time of that library, or of the script */
 };
 
 /* ---- requests ---- */
@@ -172,10 +172,9 @@ static void on_pause(struct pauser *pauser)
     struct job_runner *runner = CONTAINER_OF(pauser, struct job_runner, pauser);
     if (runner->library != runner->interpreter.load_count) {
         runner->library = runner->interpreter.load_count;
-        runner->work_ns = 0;
+        runner->used_us = 0;
     }
-    runner->work_ns += (uint64_t)(TURN_BUDGET - pausing.budget);
-    runner->interpreter.stops_loading |= runner->work_ns / 1000 / 1000 > LUA_WORK_MS_MAX;
+    runner->interpreter.stops_loading |= runner->used_us > LUA_US_MAX;
     pauser->busy_ms = 0; /* That limit replaces the watchdog's. */
     fiber_pause(runner->fiber);
 }
@@ -243,7 +242,7 @@ static void begin_job(const struct front *front, struct job_runner *runner)
     runner->interpreter.memory_max = larger(memory_request_room(front->memory), MEMORY_MIN);
     runner->fiber = fiber_new();
     runner->pauser = (struct pauser){.pause = on_pause, .allocations = INT64_MAX};
-    runner->work_ns = 0;
+    runner->used_us = 0;
 }
 
 /* Jobs are rare, so no memory is kept for the next one. */
@@ -273,14 +272,16 @@ static void step(struct front *front)
     if (is_new) {
         begin_job(front, runner);
     }
-    const uint64_t began_us = io_clock_us(front->io);
+    uint64_t (*const busy_us)(void) = front->redis->interpreter.busy_us;
+    const uint64_t began_us = busy_us == NULL ? 0 : busy_us();
     runner->pauser.budget = TURN_BUDGET;
     pause_begin(&runner->pauser);
     const bool has_ended =
         is_new ? fiber_start(runner->fiber, run_job, runner) : fiber_resume(runner->fiber);
     pause_end();
-    /* Pause points only estimate the work, so add the time by which the turn ran over. */
-    runner->work_ns += minus((io_clock_us(front->io) - began_us) * 1000, TURN_BUDGET);
+    /* The simulator has no CPU time, so it uses the estimate of the pause points. */
+    runner->used_us += busy_us == NULL ? (uint64_t)(TURN_BUDGET - runner->pauser.budget) / 1000
+                                       : busy_us() - began_us;
     if (has_ended) {
         end_job(runner);
     }
