@@ -31,11 +31,11 @@ static void complain(struct log_style *style, const char *program, const char *s
     buf_done(&text);
 }
 
-static void keep_freed_memory(void)
+static void tune_heap(void)
 {
     struct io_memory memory;
     io_memory(NULL, &memory);
-    memory_keep_freed(io_memory_smallest(&memory));
+    memory_tune_heap(io_memory_smallest(&memory));
 }
 
 /*
@@ -205,7 +205,7 @@ int server_main(const struct options *options)
         return probe_main(options);
     }
     ignore_signals();
-    keep_freed_memory();
+    tune_heap();
     struct log_style style = {
         .colour = log_wants_colour(STDERR_FILENO),
         .json = options_number(options, OPTION_LOG_FORMAT) != 0,

@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/prctl.h>
 
 /* More than the C library ever takes from its heap, so the reserve is a mapping of its own. The
  * program never writes to it, so it takes addresses, but no memory. */
@@ -118,12 +119,13 @@ void *memory_make_room(void *array, size_t count, size_t *capacity, size_t size)
     return memory_grow(array, *capacity * size);
 }
 
-void memory_keep_freed(uint64_t size)
+void memory_tune_heap(uint64_t size)
 {
     const uint64_t part = least(size / FREED_KEPT_PARTS, FREED_KEPT_MAX);
     const int kept = part < FREED_KEPT_MIN ? FREED_KEPT_MIN : (int)part;
     (void)mallopt(M_MMAP_THRESHOLD, kept / 2);
     (void)mallopt(M_TRIM_THRESHOLD, kept);
+    (void)prctl(PR_SET_THP_DISABLE, 1, 0, 0, 0);
 }
 
 void memory_trim(void)

@@ -47,12 +47,14 @@ void memory_reserve_use(struct memory_reserve *reserve);
 void memory_count(uint64_t *counter);
 
 /*
- * Lets malloc keep freed memory for the next large replies. If it returned the memory each time,
- * the kernel would have to zero the pages again, which takes longer than building the reply. `size`
- * is the process's memory limit: the smaller it is, the less malloc keeps. This affects the whole
- * process.
+ * Tunes the heap of the whole process for a memory limit of `size` bytes:
+ *
+ * - malloc keeps some freed memory for the next large replies. Otherwise the kernel would have to
+ *   zero the pages again, which takes longer than building the reply.
+ * - Transparent huge pages are turned off. A cgroup is still charged for all of such a page after
+ *   most of it was trimmed, so a cache would evict all its keys without gaining memory.
  */
-void memory_keep_freed(uint64_t size);
+void memory_tune_heap(uint64_t size);
 
 /* Returns free memory that the C library holds to the system. May take long. */
 void memory_trim(void);

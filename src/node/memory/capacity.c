@@ -256,7 +256,7 @@ static void read_max(struct memory_account *memory)
 {
     const uint64_t max = memory_configured_max(memory);
     if (max != memory->max && memory->node->options.handle_signals) {
-        memory_keep_freed(smallest_limit(&memory->system, max));
+        memory_tune_heap(smallest_limit(&memory->system, max));
     }
     memory->max = max;
     const int64_t cluster_max = kv_setting(memory->node->machine.kv, SETTING_MAXMEMORY)->number;

@@ -196,5 +196,19 @@ def maxmemory_holds_nine_tenths_of_what_redis_holds(env: Environment) -> None:
         cluster.stop()
 
 
+@case()
+def the_heap_has_no_huge_pages(env: Environment) -> None:
+    """A cgroup is charged for all of such a page, even after evictions have freed most of it."""
+    cluster = env.cluster(size=1, start=False, binary=release_of(env))
+    server = cluster.servers[0]
+    # This has the effect of transparent_hugepage=always, which is Debian's default.
+    server.start(environment={"GLIBC_TUNABLES": "glibc.malloc.hugetlb=1"})
+    with connect(cluster.wait_settled()) as redis:
+        redis.pipeline([("SET", number, PAGE) for number in range(2000)])
+    with open(f"/proc/{server.process.pid}/smaps_rollup", encoding="ascii") as file:
+        huge = next(int(line.split()[1]) for line in file if line.startswith("AnonHugePages:"))
+    expect(huge * 1024 <= 2 * MIB, "only the heap's first page precedes main()", huge)
+
+
 if __name__ == "__main__":
     run()
