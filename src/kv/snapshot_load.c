@@ -87,13 +87,12 @@ static int take_state(struct kv_load *load, struct reader *reader)
     return sound && kv->sessions.clock_ms <= kv->store.map.time_ms ? 0 : KV_ERR_DAMAGED;
 }
 
-/* Whether a log up to the index `applied` can have created such an item. One entry writes a key at
- * most once for each command of a batch, and once more when its fields expire. */
+/* Whether a log up to the index `applied` can have created such an item. One entry may have all the
+ * writes of a script, but fewer than 2^32, because it has fewer bytes than that. */
 static bool facts_are_sound(const struct item_facts *facts, uint64_t applied)
 {
     return facts->create >= 1 && facts->create <= facts->modify && facts->modify <= applied &&
-           facts->version >= 1 &&
-           (facts->version - 1) / (LARGE_BATCH_COUNT_MAX + 1) <= facts->modify - facts->create &&
+           facts->version >= 1 && (facts->version - 1) >> 32 <= facts->modify - facts->create &&
            facts->expires_ms <= INT64_MAX;
 }
 

@@ -122,52 +122,52 @@ static void impossible_fields_are_damage(void **state)
 {
     (void)state;
     static const struct patch patches[] = {
-        {0, 1, 0},                                     /* an unknown kind */
-        {0, 1, 2},                                     /* items before the state */
-        {1, 1, 1},                                     /* reserved */
-        {2, 2, 0x100},                                 /* reserved */
-        {4, 4, 0},                                     /* an empty piece */
-        {4, 4, 2},                                     /* two states */
-        {STATE_AT + 4, 4, 1},                          /* reserved */
-        {STATE_AT + 8, 8, SMALL_INDEX - 1},            /* a key that is newer than the index */
-        {STATE_AT + 16, 8, SMALL_TIME_MS - 1},         /* a clock ahead of the time */
-        {ITEMS_AT, 1, 1},                              /* another state */
-        {ITEMS_AT, 1, 4},                              /* an unknown kind */
-        {ITEMS_AT + 4, 4, 0},                          /* an empty piece */
-        {ITEMS_AT + 4, 4, 3},                          /* more items than follow */
-        {ITEMS_AT + 4, 4, UINT32_MAX},                 /* far more */
-        {A_AT, 2, 0},                                  /* a key cut short */
-        {A_AT, 2, UINT16_MAX},                         /* a key too large */
-        {A_AT + 2, 2, 1},                              /* reserved */
-        {A_AT + 4, 4, VALUE_SIZE_MAX + 1},             /* a value too large */
-        {A_AT + 4, 4, UINT32_MAX},                     /* far larger than the rest */
-        {A_AT + 8, 8, 0},                              /* created by no entry */
-        {A_AT + 8, 8, 6},                              /* created after its last write */
-        {A_AT + 16, 8, SMALL_INDEX + 1},               /* written after the index */
-        {A_AT + 24, 8, 0},                             /* never written */
-        {A_AT + 24, 8, 3 * LARGE_BATCH_COUNT_MAX + 4}, /* more writes than entries can have */
-        {A_AT + 24, 8, UINT64_MAX},                    /* far more writes */
-        {A_AT + 32, 8, INT64_MAX + 1ull},              /* an expiry that is later than any time */
-        {A_AT + 40, 1, 'b'},                           /* the same key twice */
-        {A_AT + 40, 1, 'c'},                           /* keys in the wrong order */
-        {SESSIONS_AT + 4, 4, 0},                       /* an empty piece */
-        {SESSIONS_AT + 4, 4, 3},                       /* more sessions than follow */
-        {ONE_AT, 8, 0},                                /* opened by no entry */
-        {ONE_AT, 8, 5},                                /* opened after it was used */
-        {ONE_AT + 8, 8, SMALL_INDEX + 1},              /* used after the index */
-        {ONE_AT + 16, 8, SMALL_TIME_MS + 1},           /* used after the clock */
-        {ONE_AT + 24, 8, 5},                           /* a reply at the low-water mark */
-        {ONE_AT + 32, 4, 3},                           /* more replies than follow */
-        {ONE_AT + 32, 4, UINT32_MAX},                  /* far more */
-        {ONE_AT + 36, 4, 1},                           /* reserved */
-        {ONE_REPLY_AT, 8, 0},                          /* an impossible sequence number */
-        {ONE_REPLY_AT, 8, 7},                          /* a sequence number twice */
-        {ONE_REPLY_AT, 8, 8},                          /* sequence numbers in the wrong order */
-        {ONE_REPLY_AT + 8, 8, SMALL_INDEX + 1},        /* a revision after the index */
-        {ONE_REPLY_AT + 24, 4, 1},                     /* a status that is no error */
-        {ONE_REPLY_AT + 28, 4, 2},                     /* more than a flag */
-        {ONE_REPLY_AT + 28, 4, 0x100},                 /* reserved */
-        {TWO_AT, 8, 1},                                /* a session twice */
+        {0, 1, 0},                              /* an unknown kind */
+        {0, 1, 2},                              /* items before the state */
+        {1, 1, 1},                              /* reserved */
+        {2, 2, 0x100},                          /* reserved */
+        {4, 4, 0},                              /* an empty piece */
+        {4, 4, 2},                              /* two states */
+        {STATE_AT + 4, 4, 1},                   /* reserved */
+        {STATE_AT + 8, 8, SMALL_INDEX - 1},     /* a key that is newer than the index */
+        {STATE_AT + 16, 8, SMALL_TIME_MS - 1},  /* a clock ahead of the time */
+        {ITEMS_AT, 1, 1},                       /* another state */
+        {ITEMS_AT, 1, 4},                       /* an unknown kind */
+        {ITEMS_AT + 4, 4, 0},                   /* an empty piece */
+        {ITEMS_AT + 4, 4, 3},                   /* more items than follow */
+        {ITEMS_AT + 4, 4, UINT32_MAX},          /* far more */
+        {A_AT, 2, 0},                           /* a key cut short */
+        {A_AT, 2, UINT16_MAX},                  /* a key too large */
+        {A_AT + 2, 2, 1},                       /* reserved */
+        {A_AT + 4, 4, VALUE_SIZE_MAX + 1},      /* a value too large */
+        {A_AT + 4, 4, UINT32_MAX},              /* far larger than the rest */
+        {A_AT + 8, 8, 0},                       /* created by no entry */
+        {A_AT + 8, 8, 6},                       /* created after its last write */
+        {A_AT + 16, 8, SMALL_INDEX + 1},        /* written after the index */
+        {A_AT + 24, 8, 0},                      /* never written */
+        {A_AT + 24, 8, (3ull << 32) + 1},       /* more writes than entries can have */
+        {A_AT + 24, 8, UINT64_MAX},             /* far more writes */
+        {A_AT + 32, 8, INT64_MAX + 1ull},       /* an expiry that is later than any time */
+        {A_AT + 40, 1, 'b'},                    /* the same key twice */
+        {A_AT + 40, 1, 'c'},                    /* keys in the wrong order */
+        {SESSIONS_AT + 4, 4, 0},                /* an empty piece */
+        {SESSIONS_AT + 4, 4, 3},                /* more sessions than follow */
+        {ONE_AT, 8, 0},                         /* opened by no entry */
+        {ONE_AT, 8, 5},                         /* opened after it was used */
+        {ONE_AT + 8, 8, SMALL_INDEX + 1},       /* used after the index */
+        {ONE_AT + 16, 8, SMALL_TIME_MS + 1},    /* used after the clock */
+        {ONE_AT + 24, 8, 5},                    /* a reply at the low-water mark */
+        {ONE_AT + 32, 4, 3},                    /* more replies than follow */
+        {ONE_AT + 32, 4, UINT32_MAX},           /* far more */
+        {ONE_AT + 36, 4, 1},                    /* reserved */
+        {ONE_REPLY_AT, 8, 0},                   /* an impossible sequence number */
+        {ONE_REPLY_AT, 8, 7},                   /* a sequence number twice */
+        {ONE_REPLY_AT, 8, 8},                   /* sequence numbers in the wrong order */
+        {ONE_REPLY_AT + 8, 8, SMALL_INDEX + 1}, /* a revision after the index */
+        {ONE_REPLY_AT + 24, 4, 1},              /* a status that is no error */
+        {ONE_REPLY_AT + 28, 4, 2},              /* more than a flag */
+        {ONE_REPLY_AT + 28, 4, 0x100},          /* reserved */
+        {TWO_AT, 8, 1},                         /* a session twice */
     };
     struct small small = small_new();
     uint8_t bytes[SMALL_SIZE];
