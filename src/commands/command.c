@@ -474,7 +474,7 @@ static int check_commands(const struct command *batch, bool is_large)
             pause_point(PAUSE_COMPARE);
         }
     }
-    const size_t count_max = is_large ? LARGE_BATCH_COUNT_MAX : BATCH_COUNT_MAX;
+    const size_t count_max = is_large ? GUARDED_BATCH_COUNT_MAX : BATCH_COUNT_MAX;
     return count >= 1 && count <= count_max ? 0 : KV_ERR_INVALID;
 }
 

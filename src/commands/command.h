@@ -327,7 +327,7 @@ int command_check(const struct command *command);
 int command_check_logged(const struct command *command);
 
 /* As command_check, for a command that need not fit a log entry. The value of a string may have
- * STRING_SIZE_MAX bytes, and a batch LARGE_BATCH_COUNT_MAX commands. */
+ * STRING_SIZE_MAX bytes, and a batch GUARDED_BATCH_COUNT_MAX commands. */
 int command_check_large(const struct command *command);
 
 /* Whether a command that passes command_check_large is too large for one entry or message. `count`

@@ -3,7 +3,6 @@
  * begin with a savepoint, and roll back to it after an error.
  */
 #include "commands/executor/executor.h"
-#include "commands/executor/fork_notes.h"
 #include "commands/functions.h"
 
 #include "base/glob.h"
@@ -112,7 +111,7 @@ static bool add_library(struct store *store, struct slice bytes, bool replaces)
                            "FUNCTION LOAD < FILE");
     }
     if (text.size > limits_of(store)->text_size || record.size > limits_of(store)->record_size) {
-        fork_note_limit(store, KV_ERR_VALUE_TOO_LARGE);
+        note_limit(store);
         return fail(store, "ERR the library is too large");
     }
     if (replaces) {
@@ -148,7 +147,7 @@ static bool fits_limits(struct store *store)
     }
     const struct library_limits *limits = limits_of(store);
     if (count > limits->count || size > limits->total_size) {
-        fork_note_limit(store, KV_ERR_VALUE_TOO_LARGE);
+        note_limit(store);
         return fail_with(
             store, "ERR there can be %zu libraries, with %zu MiB of text together: delete one",
             limits->count, limits->total_size / 1024 / 1024);

@@ -20,6 +20,7 @@ commands_sources = files(
     'stream/stream_group_commands.c', 'stream/stream_info.c', 'stream/stream_read.c',
     'stream/stream_rows.c', 'string/lcs.c', 'string/string.c', 'string/bitfield.c',
     'string/bitmap.c', 'string/hyperloglog.c', 'string/hyperloglog_commands.c',
+    'string/set_options.c',
     'string/string_compare.c', 'string/string_lcs.c', 'string/string_numbers.c',
     'string/string_parts.c', 'large/argument_sizes.c', 'large/uploads.c', 'large/loans.c', 'large/large_elements.c',
     'executor/work.c', 'string/growth.c', 'string/string_edit.c',

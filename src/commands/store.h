@@ -31,6 +31,7 @@ struct store {
     size_t scratch_max;            /* of a read: see scratch_fits; 0: no limit */
     bool lacks_scratch;            /* scratch_fits has returned false. */
     bool can_undo;                 /* The transaction has a savepoint. */
+    bool has_met_limit;            /* A command of that transaction has called note_limit. */
     bool may_have_grown;           /* The budget applies to a command of the transaction. */
     struct work_budget work;       /* work that the command may still cause */
     struct entry_budget budget;    /* of the entry: executor.h */

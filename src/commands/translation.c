@@ -28,7 +28,7 @@ enum {
 /* Writes the error for a command that has not passed its check. */
 static bool refuse(struct translation *translation, int err)
 {
-    translation->exceeds_limit = true;
+    translation->form.flags |= FORM_EXCEEDS_LIMIT;
     switch (err) {
     case KV_ERR_KEY_TOO_LARGE:
         return translation_fail(translation,
@@ -80,8 +80,9 @@ bool translation_add(struct translation *translation, const struct command *comm
     if (err != 0) {
         return refuse(translation, err);
     }
-    if (translation->form.count == LARGE_BATCH_COUNT_MAX) {
-        translation->exceeds_limit = true;
+    const bool has_guards = (translation->form.flags & FORM_HALF_GUARDS) != 0;
+    if (translation->form.count == (has_guards ? GUARDED_BATCH_COUNT_MAX : LARGE_BATCH_COUNT_MAX)) {
+        translation->form.flags |= FORM_EXCEEDS_LIMIT;
         return translation_fail(translation,
                                 "ERR the command takes more than %d steps, which kvapp does not "
                                 "allow",

@@ -35,6 +35,12 @@ struct reply_form {
     int64_t number; /* a number that `translate` passes to `render` */
 };
 
+/* Flags that mean the same for all rows. */
+enum {
+    FORM_HALF_GUARDS = 1 << 29,   /* Half of the commands are guards, and count toward no limit. */
+    FORM_EXCEEDS_LIMIT = 1 << 30, /* The translation has failed at a limit that Redis lacks. */
+};
+
 /* A request that is being translated. */
 struct translation {
     const struct command_row *row;
@@ -45,7 +51,6 @@ struct translation {
     struct buf *notes;      /* to which `translate` may append what `render` needs */
     struct reply_form form; /* the result, besides `commands` and `notes` */
     struct buf error;       /* if the request is wrong: why, in the words of redis-server */
-    bool exceeds_limit;     /* The error is about a limit that Redis does not have. */
 };
 
 /* Translates a request into commands that command_check_large accepts. Returns false if the request

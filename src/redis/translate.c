@@ -26,6 +26,7 @@ bool redis_translate(const struct command_row *row, const struct resp_request *r
     if (is_translated) {
         *ret_form = translation.form;
     } else {
+        ret_form->flags = translation.form.flags & FORM_EXCEEDS_LIMIT;
         resp_error(writer, "%.*s", (int)translation.error.size,
                    (const char *)translation.error.data);
         buf_done(&translation.error);

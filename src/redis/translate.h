@@ -10,7 +10,8 @@
 #include "redis/command_table.h"
 
 /* As command_translate. The request has passed redis_check. Appends the commands and the notes, and
- * sets *ret_form. Returns false if the request is wrong; then it has only appended an error. */
+ * sets *ret_form. Returns false if the request is wrong; then it has only appended an error,
+ * and set the form's flags to FORM_EXCEEDS_LIMIT or 0. */
 bool redis_translate(const struct command_row *row, const struct resp_request *request,
                      const struct translation_context *context, const struct resp_writer *writer,
                      struct buf *commands, struct buf *notes, struct reply_form *ret_form);

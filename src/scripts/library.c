@@ -94,6 +94,7 @@ bool library_load(struct lua_interpreter *interpreter, struct slice text, struct
                   const struct resp_writer *writer)
 {
     if (text.size > LIBRARY_TEXT_MAX) {
+        interpreter->has_met_limit = true;
         resp_error(writer, "ERR a library can have at most %d bytes", LIBRARY_TEXT_MAX);
         return false;
     }
@@ -102,6 +103,7 @@ bool library_load(struct lua_interpreter *interpreter, struct slice text, struct
     bool is_loaded = put_name(text, record, writer) &&
                      lua_interpreter_load(interpreter, text, &functions, writer);
     if (is_loaded && text.size + functions.size + sizeof(uint32_t) > LIBRARY_SIZE_MAX) {
+        interpreter->has_met_limit = true;
         is_loaded = fail(writer, "the descriptions of the functions are too long");
     }
     if (is_loaded) {
@@ -128,6 +130,7 @@ static bool load_next(struct lua_interpreter *interpreter, struct rdb_input *inp
     } else if (input->has_error) {
         (void)fail(writer, "Failed loading library payload");
     } else if (input->skipped > 0) {
+        interpreter->has_met_limit = true;
         resp_error(writer, "ERR a library can have at most %d bytes", LIBRARY_TEXT_MAX);
     } else {
         is_loaded = library_load(interpreter, text, &library, writer);

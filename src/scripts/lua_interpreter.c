@@ -267,6 +267,7 @@ bool lua_interpreter_check(struct lua_interpreter *interpreter, struct slice tex
     struct run run = {
         .interpreter = interpreter, .script = &script, .writer = writer, .steps_max = UINT64_MAX};
     if (!run_alone(&run, accept_protected)) {
+        interpreter->has_met_limit = true;
         resp_error(writer, interpreter->stops_loading
                                ? "ERR the script takes too long to compile: split it"
                                : "ERR the script is too large");

@@ -23,6 +23,7 @@ struct lua_interpreter {
     struct buf reply;     /* the reply to that request */
     struct buf functions; /* what a library registers when it is loaded for a call */
     uint64_t load_count;  /* calls of lua_interpreter_load */
+    bool has_met_limit;   /* A script or library was refused for its size, memory or time. */
     bool stops_loading;   /* A pauser may set it. Then loading fails with a timeout. */
 };
 

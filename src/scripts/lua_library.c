@@ -263,9 +263,13 @@ bool lua_interpreter_load(struct lua_interpreter *interpreter, struct slice text
     interpreter->load_count++;
     lua_State *lua = run_begin(&run, false);
     const int err = lua_cpcall(lua, load_library, NULL);
-    if (run.ended || interpreter->stops_loading) {
+    const bool is_late = run.ended || interpreter->stops_loading;
+    const bool is_large =
+        err == LUA_ERRMEM || run.exceeds_size || run.memory.used > LOAD_MEMORY_MAX;
+    interpreter->has_met_limit |= is_late || is_large;
+    if (is_late) {
         resp_error(writer, "ERR Error registering functions: ERR FUNCTION LOAD timeout");
-    } else if (err == LUA_ERRMEM || run.exceeds_size || run.memory.used > LOAD_MEMORY_MAX) {
+    } else if (is_large) {
         resp_error(writer,
                    "ERR Error registering functions: ERR the library takes more than %d "
                    "MiB of memory",

@@ -161,6 +161,7 @@ bool script_check(struct lua_interpreter *interpreter, struct slice text,
                   const struct resp_writer *writer)
 {
     if (text.size > SCRIPT_TEXT_MAX) {
+        interpreter->has_met_limit = true;
         resp_error(writer, "ERR a script can have at most %d bytes", SCRIPT_TEXT_MAX);
         return false;
     }

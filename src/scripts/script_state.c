@@ -313,7 +313,7 @@ static void execute(struct script_state *state, const struct command_row *row,
         const size_t begin = writer->out->size;
         resp_error(writer, "%.*s", (int)translation.error.size,
                    (const char *)translation.error.data);
-        if (translation.exceeds_limit) {
+        if ((translation.form.flags & FORM_EXCEEDS_LIMIT) != 0) {
             stop_with_error(state, writer, begin);
         }
         buf_done(&translation.error);

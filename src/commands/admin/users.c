@@ -3,6 +3,7 @@
 #include "access/user.h"
 #include "commands/arguments.h"
 #include "commands/call.h"
+#include "commands/executor/executor.h"
 
 enum { USERS_MAX = 10000 };
 
@@ -129,8 +130,11 @@ static bool apply_rules(struct store *store, struct user *user, struct reader ru
     }
     buf_clear(&store->value);
     user_put_rules(user, NULL, &store->value);
-    return store->value.size <= USER_RULES_SIZE_MAX ||
-           fail(store, "ERR The user has too many rules");
+    if (store->value.size > USER_RULES_SIZE_MAX) {
+        note_limit(store);
+        return fail(store, "ERR The user has too many rules");
+    }
+    return true;
 }
 
 /* Creates or changes a user, or puts an error. */
@@ -140,6 +144,7 @@ static bool change_user(struct store *store, struct slice name, struct reader ru
     struct item_place place;
     const struct item *item = map_locate(&store->map, name, &place);
     if (item == NULL && items_count(&store->map.database->items) >= USERS_MAX) {
+        note_limit(store);
         return fail(store, "ERR There are too many users");
     }
     struct user *user = present_user(name, item);

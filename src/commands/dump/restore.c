@@ -191,7 +191,7 @@ static bool decode(struct translation *translation, struct restoring *restoring)
     const bool is_whole = rdb_read_value(&input, type, &load->sink);
     const bool has_members = load->kind != RDB_KIND_STRING && !load_has_large_elements(load->kind);
     if (load->too_large > 0 || (input.skipped > MEMBER_SIZE_MAX && has_members)) {
-        translation->exceeds_limit = true;
+        translation->form.flags |= FORM_EXCEEDS_LIMIT;
         return translation_fail(
             translation,
             "ERR the value has an element of %llu bytes; kvapp allows %d for members and field "
@@ -200,7 +200,7 @@ static bool decode(struct translation *translation, struct restoring *restoring)
             MEMBER_SIZE_MAX);
     }
     if (input.skipped > 0 || (!is_whole && !input.has_error)) {
-        translation->exceeds_limit = true;
+        translation->form.flags |= FORM_EXCEEDS_LIMIT;
         return translation_fail(translation,
                                 "ERR the value is larger than %zu MiB: use `kvapp "
                                 "import`, which adds it in parts",

@@ -232,6 +232,9 @@ static struct reply execute_all(struct run *run)
         const struct slice bytes = slice_of(from, (size_t)(run->commands.at - from));
         struct reply one = {0};
         execute(run, &command, bytes, &one);
+        if (store->has_met_limit && !run->may_end_early && !run->is_alone) {
+            return (struct reply){.status = KV_ERR_VALUE_TOO_LARGE};
+        }
         if (one.status != 0) {
             const bool ends_at_limit =
                 run->may_end_early || (run->is_alone && store->budget.replies == REPLIES_STREAMED);

@@ -115,6 +115,12 @@ bool reply_exceeds_limit(const struct reply *reply)
            reply_lacks_memory(reply);
 }
 
+void note_limit(struct store *store)
+{
+    fork_note_limit(store, KV_ERR_VALUE_TOO_LARGE);
+    store->has_met_limit = store->can_undo && executor_has_work_limit(store);
+}
+
 /* ---- memory ---- */
 
 /* Returns the weight of the state, with what it has replaced but cannot free yet, and without what
@@ -382,7 +388,8 @@ run_transaction(struct store *store, const struct command *batch, struct reply *
         effects_begin_transaction(store);
     }
     batch_execute(store, batch, reply);
-    if (reply_exceeds_limit(reply) || (limits_growth && !net_growth_fits(store, reply))) {
+    if (reply_exceeds_limit(reply) || reply->status == KV_ERR_VALUE_TOO_LARGE ||
+        (limits_growth && !net_growth_fits(store, reply))) {
         savepoint_rollback(&savepoint, &store->map);
         if (store->effects != NULL) {
             effects_roll_back(store);
@@ -392,6 +399,7 @@ run_transaction(struct store *store, const struct command *batch, struct reply *
     }
     store->map.keeps_old_root = false;
     store->can_undo = false;
+    store->has_met_limit = false;
 }
 
 /* Executes a call of etcd with its uploaded request in place. The upload is gone afterwards. */

@@ -69,6 +69,10 @@ void executor_free_garbage(struct map *map);
 /* Whether the reply says that the command has exceeded one of the executor's limits. */
 bool reply_exceeds_limit(const struct reply *reply);
 
+/* Notes that the present command fails at a limit on functions or users, which Redis does not have.
+ * Its script is undone, and from LEVEL_WORK on its transaction, too. */
+void note_limit(struct store *store);
+
 /* Returns the work that a single command may do on this state. */
 uint64_t executor_single_work(const struct store *store);
 

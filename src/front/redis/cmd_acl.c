@@ -323,6 +323,8 @@ bool acl_prepare(struct client_connection *connection, struct resp_request *requ
     const struct slice rules = buf_slice(&server->prepared);
     char error[ACL_ERROR_SIZE];
     if (!acl_check_rules(connection, name, rules, error)) {
+        redis_of(connection)->request.form.flags |=
+            rules.size > USER_RULES_SIZE_MAX ? FORM_EXCEEDS_LIMIT : 0;
         resp_error(writer, "ERR %s", error);
         return false;
     }

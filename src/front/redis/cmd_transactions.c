@@ -20,6 +20,7 @@
 #include "front/redis/large/large.h"
 #include "front/redis/request_job.h"
 #include "redis/message_limit.h"
+#include "scripts/script.h"
 
 enum {
     /* EXEC cannot pause between administrative commands, and holds all their replies. */
@@ -97,7 +98,8 @@ static bool check_queue(struct redis_connection *redis, const struct resp_writer
         resp_error(writer, TOO_LARGE "%zu bytes of keys and values on this server: split it",
                    transaction->size_max);
     } else if (pipeline_batch_count(queued) > LARGE_BATCH_COUNT_MAX ||
-               queued->command_count + transaction->watched.count > LARGE_BATCH_COUNT_MAX) {
+               queued->command_count - transaction->guard_count + transaction->watched.count >
+                   LARGE_BATCH_COUNT_MAX) {
         resp_error(writer, TOO_LARGE "%d commands or keys, including watched keys: split it",
                    LARGE_BATCH_COUNT_MAX);
     } else if (transaction->admin_count > QUEUED_ADMIN_MAX) {
@@ -307,6 +309,11 @@ static enum redis_taken queue_request(struct client_connection *connection,
     if (redis_redirect_write(connection, row, request, writer)) {
         return REDIS_REJECTED;
     }
+    const struct slice script = needs_store ? slice_of(NULL, 0) : script_source_of(row, request);
+    if (script.size > SCRIPT_TEXT_MAX &&
+        !script_check(&connection->front->redis->compiler, script, writer)) {
+        return REDIS_REJECTED;
+    }
     if (!needs_store) {
         redis->request.kind = REPLY_LOCAL;
         redis->request.traits = (row->flags & ROW_PUBSUB) != 0 ? TRAIT_MESSAGE : 0;
@@ -317,11 +324,15 @@ static enum redis_taken queue_request(struct client_connection *connection,
         if (request_job_delays(redis, request)) {
             return REDIS_NEXT_BATCH;
         }
-        /* If the arguments are wrong, the error becomes part of EXEC's reply, as in Redis. */
+        /* If the arguments are wrong, the error becomes part of EXEC's reply, as in Redis. But the
+         * other commands must not run without one that Redis would have executed. */
+        const struct reply_form *form = &redis->request.form;
         if (!redis_translate_into(connection, &redis->transaction.queued, request, writer) &&
-            is_followed(&redis->transaction)) {
+            ((form->flags & FORM_EXCEEDS_LIMIT) != 0 || is_followed(&redis->transaction))) {
             return REDIS_REJECTED;
         }
+        redis->transaction.guard_count +=
+            (form->flags & FORM_HALF_GUARDS) != 0 ? form->count / 2 : 0;
     }
     return enqueue(redis, writer);
 }

@@ -62,6 +62,7 @@ struct sent_batch {
 struct redis_transaction {
     struct pipeline_batch queued;
     size_t messages_size; /* bytes of the queued PUBLISH and SPUBLISH requests */
+    uint32_t guard_count; /* of the queued commands: see FORM_HALF_GUARDS */
     uint32_t admin_count; /* queued requests for which redis_is_administrative holds */
     uint8_t database;     /* that of the next queued request, which follows those in the queue */
     struct watched_keys watched;

@@ -127,6 +127,7 @@ bool redis_translate_into(struct client_connection *connection, struct pipeline_
         return true;
     }
     redis_untranslate(redis_of(connection), batch, writer);
+    record->form.flags = FORM_EXCEEDS_LIMIT;
     resp_error(writer, "ERR the request is too large: it may have %d bytes of keys and values",
                LARGE_COMMANDS_SIZE_MAX);
     return false;

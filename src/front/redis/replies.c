@@ -164,10 +164,16 @@ static void put_exec_error(const struct writing *writing, const struct resp_writ
 {
     struct buf error = {0};
     const struct resp_writer inner = {.out = &error, .version = writer->version};
-    redis_error_of(writing->status, writing->sentence, &inner);
+    const bool is_noted = writing->status == KV_ERR_VALUE_TOO_LARGE && writing->sentence == NULL;
+    if (is_noted) { /* by note_limit */
+        resp_error(&inner, "ERR a command exceeds a limit on functions or users: send it alone to "
+                           "see which");
+    } else {
+        redis_error_of(writing->status, writing->sentence, &inner);
+    }
     if (writing->status == KV_ERR_FULL || writing->status == KV_ERR_REFUSED ||
         writing->status == KV_ERR_UPLOAD_GONE || writing->status == KV_ERR_TOO_MUCH_WORK ||
-        writing->status == KV_ERR_REPLY_TOO_LARGE) {
+        writing->status == KV_ERR_REPLY_TOO_LARGE || is_noted) {
         transaction_put_aborted(buf_slice(&error), writer);
     } else {
         buf_append_slice(writer->out, buf_slice(&error));
@@ -346,8 +352,10 @@ void redis_reply(struct client_connection *connection, const struct request *req
         redis->write_index = reply->revision;
     }
     /* A batch that has failed as a whole has no replies to its commands. */
-    const bool is_undone = redis->sent.command.is_list && (reply->status == KV_ERR_TOO_MUCH_WORK ||
-                                                           reply->status == KV_ERR_REPLY_TOO_LARGE);
+    const bool is_undone =
+        redis->sent.command.is_list &&
+        (reply->status == KV_ERR_TOO_MUCH_WORK || reply->status == KV_ERR_REPLY_TOO_LARGE ||
+         reply->status == KV_ERR_VALUE_TOO_LARGE);
     struct writing writing = {
         .answered = {.reply = redis_is_from_store(reply->status) && !is_undone ? reply : NULL,
                      .request = request},

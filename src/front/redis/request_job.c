@@ -134,6 +134,7 @@ bool request_job_delays_large(struct client_connection *connection,
 
 bool request_job_succeeded(const struct request_job *job, const struct resp_writer *writer)
 {
+    redis_of(job->connection)->request.form.flags |= job->form.flags & FORM_EXCEEDS_LIMIT;
     buf_append_slice(writer->out, buf_slice(&job->error));
     return job->error.size == 0;
 }
@@ -225,6 +226,7 @@ static void run_job(void *context)
     } else {
         translate(job, &request, text_size, &writer);
     }
+    job->form.flags |= runner->interpreter.has_met_limit ? FORM_EXCEEDS_LIMIT : 0;
     subject_set_words(NULL);
     resp_decoder_done(&job->decoder);
 }

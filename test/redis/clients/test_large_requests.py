@@ -4,6 +4,7 @@ and import. They are logged in parts, and must look to clients as they do in red
 """
 
 import contextlib
+import itertools
 import os
 import random
 import sys
@@ -193,6 +194,57 @@ def the_command_that_exceeds_a_limit_of_a_transaction_gets_the_error(env: Enviro
         expect_at_fault([("INFO",)] * 1024, ("INFO",), "1024 administrative commands")
         expect_at_fault([("MGET", *keys)], ("MGET", *keys), "1048576 commands or keys")
         expect_equal(connection.ask("DBSIZE"), 0, "keys")
+
+
+@case(timeout=90)
+def no_command_of_a_transaction_runs_if_one_is_too_large(env: Environment) -> None:
+    cluster = env.cluster(size=2, binary=release_of(env))
+    key, member, comment = "k" * 70000, "m" * (33 * MIB), "--" + "x" * (2 * MIB)
+    library = "#!lua name=a\nredis.register_function('a', function() end)\n"
+    too_large = [
+        ("SET", key, 1), ("GET", key), ("RENAME", "job", key), ("SADD", "set", member),
+        ("XADD", "stream", "*", member, 1), ("KEYS", "a" * 200000),
+        ("BLPOP", *[key[:60000]] * 30, 0), ("EVAL", comment, 0), ("SCRIPT", "LOAD", comment),
+        ("FUNCTION", "LOAD", library + comment),
+        ("FUNCTION", "LOAD", library + "while true do end"),
+        ("ACL", "SETUSER", "app", "~" + "x" * 40000),
+        ("ACL", "SETUSER", "half", "~" + "y" * 20000)]
+    wrong = [("SET", "a", 1, "EX", "soon"), ("EVAL", comment[:50000] + "\nif", 0), ("INCR", "list"),
+             ("FUNCTION", "LOAD", library + "if"), ("SETRANGE", "a", 512 * MIB, "x")]
+    with connect(cluster.followers()[0]) as connection:
+        connection.pipeline([("RPUSH", "list", 1), ("ACL", "SETUSER", "half", "~" + "x" * 20000)])
+        for request, is_pipelined in itertools.product(too_large + wrong, (False, True)):
+            requests = [("MSET", "job", 1, "other", 1), ("MULTI",), ("DEL", "other"), request,
+                        ("DEL", "job"), ("EXEC",), ("EXISTS", "job", "other")]
+            replies = (connection.pipeline(requests) if is_pipelined
+                       else [connection.ask(*words) for words in requests])
+            if request in too_large:
+                expect_error(replies[-2], "EXECABORT")
+            else:
+                expect(isinstance(replies[-2][1], resp.Error), "an error in EXEC's reply", replies)
+            expect_equal(replies[-1], 2 * (request in too_large), f"keys after {request[0]}")
+    cluster.wait_equal()
+
+
+@case(timeout=180, only="uring")
+def a_key_that_one_entry_writes_a_million_times_survives_a_restart(env: Environment) -> None:
+    cluster = env.cluster(size=1, arguments=["--script-time-limit", "120s"], binary=release_of(env))
+    count = 1_100_000
+    with resp.Connection(cluster.wait_settled().client_address, timeout=120) as connection:
+        replies = connection.pipeline([
+            ("EVAL", "for i = 1, ARGV[1] do redis.call('INCR', 'n') end", 0, count), ("SAVE",)])
+        expect_equal(replies, [None, b"OK"], "the script and the snapshot")
+    cluster.stop()
+    expect_equal(resp.ask(cluster.start().wait_settled().client_address, "GET", "n"), b"%d" % count)
+
+
+@case(timeout=120, only="uring")
+def msetnx_takes_as_many_keys_as_mset(env: Environment) -> None:
+    request = ("MSETNX", *range(1_200_000))
+    with connect(env.cluster(size=1, binary=release_of(env)).wait_settled()) as connection:
+        replies = connection.pipeline([request, ("MULTI",), request, ("DEL", 0), ("EXEC",),
+                                       ("DBSIZE",)])
+        expect_equal((replies[0], *replies[-2:]), (1, [0, 1], 599_999), "the replies")
 
 
 @case(timeout=180)

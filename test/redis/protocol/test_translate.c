@@ -349,6 +349,8 @@ static void a_request_that_exceeds_a_batch_is_an_error(void **state)
     words[0] = slice_of_string("msetnx");
     assert_taken(&scene, words, 1 + LARGE_BATCH_COUNT_MAX, LARGE_BATCH_COUNT_MAX);
     assert_refused(&scene, words, 3 + LARGE_BATCH_COUNT_MAX, error);
+    scene.context.level = LEVEL_WORK;
+    assert_taken(&scene, words, 3 + LARGE_BATCH_COUNT_MAX, 2 + LARGE_BATCH_COUNT_MAX);
     free(words);
     scene_done(&scene);
 }
