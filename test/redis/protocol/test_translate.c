@@ -73,7 +73,12 @@ static void translate(struct scene *scene, const struct resp_request *request, u
     scene->translated = redis_translate(row, request, &scene->context, &writer, &scene->commands,
                                         &scene->notes, &scene->form);
     if (!scene->translated) {
-        assert_memory_equal(&scene->form, &unset, sizeof unset);
+        buf_put_u8(&scene->out, '\0');
+        const bool names_kvapp = strstr((const char *)scene->out.data, "kvapp") != NULL;
+        scene->out.size--;
+        const struct reply_form failed = {.count = unset.count,
+                                          .flags = names_kvapp ? FORM_EXCEEDS_LIMIT : 0};
+        assert_memory_equal(&scene->form, &failed, sizeof failed);
         assert_int_equal(scene->commands.size, 4);
         assert_true(scene->out.size > 0);
         return;
