@@ -193,7 +193,7 @@ struct kvapp_node_options {
     enum kvapp_log_level log_level; /* [info] */
     /* The cluster rejects puts while this process uses more bytes of memory [0: no limit]. Without
      * a limit, it still rejects them when the memory of a machine or control group is nearly full.
-     * In a container, call prctl(PR_SET_THP_DISABLE) first, or freed memory may stay charged.
+     * In a container, disable transparent huge pages, or freed memory still counts as used.
      */
     uint64_t memory_max;
     /*

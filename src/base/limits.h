@@ -51,7 +51,7 @@ enum {
     /* commands in one batch, and in a batch that is logged in parts */
     BATCH_COUNT_MAX = LIMIT(16384, 32),
     LARGE_BATCH_COUNT_MAX = LIMIT(1024 * 1024, 256),
-    /* the same with the guards of MSETNX, which do not count from LEVEL_WORK on */
+    /* MSETNX adds a guard for each key. From LEVEL_WORK on, guards may double a large batch. */
     GUARDED_BATCH_COUNT_MAX = 2 * LARGE_BATCH_COUNT_MAX,
     /* bytes and number of the batches that are applied as one step */
     SERIES_SIZE_MAX = LIMIT(16 * 1024 * 1024, 32 * 1024),

@@ -51,8 +51,8 @@ void memory_count(uint64_t *counter);
  *
  * - malloc keeps some freed memory for the next large replies. Otherwise the kernel would have to
  *   zero the pages again, which takes longer than building the reply.
- * - Transparent huge pages are turned off. A cgroup is still charged for all of such a page after
- *   most of it was trimmed, so a cache would evict all its keys without gaining memory.
+ * - Transparent huge pages are turned off. A cgroup stays charged for a whole huge page after most
+ *   of it was trimmed, so a cache would evict all its keys without gaining memory.
  */
 void memory_tune_heap(uint64_t size);
 

@@ -37,8 +37,8 @@ struct reply_form {
 
 /* Flags that mean the same for all rows. */
 enum {
-    FORM_HALF_GUARDS = 1 << 29,   /* Half of the commands are guards, and count toward no limit. */
-    FORM_EXCEEDS_LIMIT = 1 << 30, /* The translation has failed at a limit that Redis lacks. */
+    FORM_HALF_GUARDS = 1 << 29,   /* One guard per key, not counted toward the command limit. */
+    FORM_EXCEEDS_LIMIT = 1 << 30, /* The request exceeds a limit that Redis does not have. */
 };
 
 /* A request that is being translated. */

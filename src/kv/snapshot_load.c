@@ -87,8 +87,8 @@ static int take_state(struct kv_load *load, struct reader *reader)
     return sound && kv->sessions.clock_ms <= kv->store.map.time_ms ? 0 : KV_ERR_DAMAGED;
 }
 
-/* Whether a log up to the index `applied` can have created such an item. One entry may have all the
- * writes of a script, but fewer than 2^32, because it has fewer bytes than that. */
+/* Whether a log up to the index `applied` can have created such an item. A script can write a key
+ * many times in one entry, but fewer than 2^32 times, because its changes are below 4 GiB. */
 static bool facts_are_sound(const struct item_facts *facts, uint64_t applied)
 {
     return facts->create >= 1 && facts->create <= facts->modify && facts->modify <= applied &&

@@ -69,8 +69,8 @@ void executor_free_garbage(struct map *map);
 /* Whether the reply says that the command has exceeded one of the executor's limits. */
 bool reply_exceeds_limit(const struct reply *reply);
 
-/* Notes that the present command fails at a limit on functions or users, which Redis does not have.
- * Its script is undone, and from LEVEL_WORK on its transaction, too. */
+/* Call this when a command exceeds a limit on functions or users, which Redis does not have. It
+ * rolls back the enclosing script, and from LEVEL_WORK on also the enclosing transaction. */
 void note_limit(struct store *store);
 
 /* Returns the work that a single command may do on this state. */

@@ -351,8 +351,8 @@ static uint64_t deliveries_max(const struct store *store, const struct read_requ
     return is_limited ? pending_max(store, 1) : UINT64_MAX;
 }
 
-/* A script's writes are applied again with another memory budget. So if its own budget limits
- * XREADGROUP, the command is logged with a COUNT. */
+/* Caps COUNT in a script when memory is short. The command is logged with that COUNT, because
+ * servers apply a script's writes with a different memory budget. */
 static void limit_in_script(struct store *store, struct reader arguments,
                             struct read_request *request)
 {

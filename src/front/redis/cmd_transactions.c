@@ -324,8 +324,8 @@ static enum redis_taken queue_request(struct client_connection *connection,
         if (request_job_delays(redis, request)) {
             return REDIS_NEXT_BATCH;
         }
-        /* If the arguments are wrong, the error becomes part of EXEC's reply, as in Redis. But the
-         * other commands must not run without one that Redis would have executed. */
+        /* If the arguments are wrong, the error becomes part of EXEC's reply, as in Redis. If the
+         * command exceeds a limit of kvapp, the whole transaction is aborted instead. */
         const struct reply_form *form = &redis->request.form;
         if (!redis_translate_into(connection, &redis->transaction.queued, request, writer) &&
             ((form->flags & FORM_EXCEEDS_LIMIT) != 0 || is_followed(&redis->transaction))) {
