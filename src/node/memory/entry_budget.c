@@ -18,12 +18,14 @@ static struct entry_budget choose(const struct kvapp_node *node)
 {
     /* Until memory is full, any one value fits. That takes a little of the reserve. */
     const uint64_t unlimited = UINT64_MAX / 4;
-    const uint64_t left = memory_growth_left(&node->memory);
+    const uint64_t left = least(memory_growth_left(&node->memory), unlimited);
     const uint64_t share = memory_share(&node->memory, unlimited);
-    const uint64_t growth = least(left, unlimited) + larger(share, LARGEST_WRITE);
-    const uint64_t most = eviction_room_max(node);
+    /* A cache's snapshot holds evicted keys. A write that needs their memory must be retried. */
+    const uint64_t held = least(left, memory_held_by_snapshots(&node->memory));
+    const uint64_t growth = left - held + larger(share, LARGEST_WRITE);
+    const uint64_t most = larger(eviction_room_max(node), growth + held);
     return (struct entry_budget){.weight_max = kv_weight(node->machine.kv) + growth,
-                                 .evictable = most > growth ? most - growth : 0};
+                                 .evictable = most - growth};
 }
 
 /* Returns the memory that an entry may use briefly: a third of what the system has beyond the limit

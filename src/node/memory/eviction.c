@@ -63,7 +63,7 @@ static uint64_t size_to_wait(const struct kvapp_node *node)
 /* Whether some member still holds deleted keys in memory, as during a snapshot. */
 static bool is_held(const struct kvapp_node *node)
 {
-    return node->memory.members.room < state_max(node);
+    return memory_held_by_snapshots(&node->memory) > 0;
 }
 
 /* After the limit was lowered, evicting may take minutes. Meanwhile clients may write half as many

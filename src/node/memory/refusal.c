@@ -47,6 +47,11 @@ uint64_t memory_growth_left(const struct memory_account *account)
     return minus(account->members.nearest.memory.state_max, kv_memory(account->node->machine.kv));
 }
 
+uint64_t memory_held_by_snapshots(const struct memory_account *account)
+{
+    return minus(account->members.nearest.memory.state_max, account->members.room);
+}
+
 uint64_t memory_system_left(const struct memory_account *account)
 {
     return least(account->free, account->members.system_free);

@@ -40,6 +40,9 @@ bool memory_spares(const struct memory_account *account, struct slice write);
 /* Leader: returns the bytes by which the state may still grow. */
 uint64_t memory_growth_left(const struct memory_account *account);
 
+/* Leader: returns the part of that which snapshots of a cache still use for removed keys. */
+uint64_t memory_held_by_snapshots(const struct memory_account *account);
+
 /* Leader: returns the least free memory of any member, without regard to `maxmemory`. An older
  * member that reports only that limit is assumed to have as much as this server. */
 uint64_t memory_system_left(const struct memory_account *account);

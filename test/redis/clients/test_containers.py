@@ -25,6 +25,8 @@ import etcd  # pylint: disable=wrong-import-position
 CONTAINER_MIB = 128
 MB = 1000 * 1000
 PAGE = b"p" * 100000
+NUMBERS = 2500000
+LAST_NUMBER = ("numbers", "BY", "weight:*", "ALPHA", "LIMIT", NUMBERS - 1, 1)  # needs 60 MB
 GONE = (resp.Closed, resp.NoAnswer, OSError)
 
 
@@ -227,16 +229,19 @@ def collections(cache: Cache) -> None:
         cache.flood(15, resp.encode(*request.split()) * 3, 0.3)
 
 
+def add_numbers(redis: resp.Connection) -> None:
+    for first in range(0, NUMBERS, 10000):
+        redis.ask("SADD", "numbers", *range(first, first + 10000))
+
+
 def sorts(cache: Cache) -> None:
     """The reply is small, but sorting needs more memory than the set."""
     redis = cache.connect()
-    for first in range(0, 2500000, 10000):
-        redis.ask("SADD", "numbers", *range(first, first + 10000))
+    add_numbers(redis)
     cache.fill(keeps="numbers")
-    reply = redis.ask("SORT_RO", "numbers", "BY", "weight:*", "ALPHA", "LIMIT", 2499999, 1)
+    reply = redis.ask("SORT_RO", *LAST_NUMBER)
     expect(is_oom(reply) or reply == [], "it is refused, unless the set was evicted", reply)
-    reply = redis.ask("SORT", "numbers", "BY", "weight:*", "ALPHA", "LIMIT", 2499999, 1,
-                      "STORE", "last")
+    reply = redis.ask("SORT", *LAST_NUMBER, "STORE", "last")
     expect(is_oom(reply) or reply in (0, 1), "the same in the log", reply)
     redis.ask("DEL", "numbers")
 
@@ -424,6 +429,18 @@ def hoarders_do_not_kill_it(env: Environment) -> None:
 @case(timeout=240)
 def readers_do_not_kill_it(env: Environment) -> None:
     survive(env, READERS)
+
+
+@case(timeout=120)
+def nor_does_a_write_that_needs_the_memory_of_keys_in_a_snapshot(env: Environment) -> None:
+    with full_cache(env, 1, False) as cache:
+        redis = cache.connect()
+        pages = cache.store(530)
+        add_numbers(redis)
+        wait_until(lambda: cache.info("rdb_bgsave_in_progress") == 0, 60, "the last snapshot ends")
+        redis.ask("BGSAVE")  # It writes the set first, and holds the pages meanwhile.
+        redis.ask("DEL", *pages)
+        expect_equal(redis.ask("SORT", *LAST_NUMBER, "STORE", "last"), 1, "the result's length")
 
 
 @case(timeout=240)
