@@ -143,6 +143,21 @@ static struct server *find_server(const struct collection_clients *clients)
     return waiting == NULL || waiting->link.state != LINK_OPEN ? NULL : waiting->link.server;
 }
 
+/* Returns a running follower at which a client waits, or NULL. */
+static struct server *find_follower(const struct collection_clients *clients)
+{
+    const struct server *leader = cluster_leader(clients->simulation->cluster);
+    for (size_t i = 1; i < clients->count; i++) {
+        const struct collection_client *client = &clients->clients[i];
+        if (client->request != NULL && client->link.state == LINK_OPEN &&
+            client->link.server != NULL && client->link.server != leader &&
+            client->link.server->node != NULL) {
+            return client->link.server;
+        }
+    }
+    return NULL;
+}
+
 /* The next leader must serve the clients that wait, each one once. */
 static void kill_leader(struct collection_clients *clients)
 {
@@ -197,15 +212,16 @@ static void make_trouble(struct sim_event *event)
     struct collection_clients *clients = CONTAINER_OF(event, struct collection_clients, trouble);
     struct simulation *simulation = clients->simulation;
     struct server *server = find_server(clients);
+    struct server *follower = find_follower(clients);
     const uint64_t drawn = simulation_draw(simulation, 0, 99);
-    /* With broken disks, the others may be no majority without this server. */
+    /* With broken disks, the others may be no majority without a server that stops. */
     const bool is_needed = quorums_broken_disks(simulation->cluster) != 0;
-    if (server == NULL || server->node == NULL || is_needed || drawn < 30) {
+    if (follower != NULL && drawn >= 50) {
+        pause_server(clients, follower);
+    } else if (server == NULL || server->node == NULL || is_needed || drawn < 25) {
         kill_leader(clients);
-    } else if (drawn < 65 || server == cluster_leader(simulation->cluster)) {
-        stop_server(clients, server);
     } else {
-        pause_server(clients, server);
+        stop_server(clients, server);
     }
 }
 
