@@ -1,5 +1,5 @@
 # Made from deploy/chart by ./dev manifests. docs/KUBERNETES.md explains both.
-# Checksum of the chart: 2c3e8b91f24e444b06d89c99d9e612cad6b341af2a8e3a65aad96570fc60c53c
+# Checksum of the chart: 3302da4b0b93cd439a7e58e8cff91f646a679cc81a717742da49bc6ee4e5f3de
 ---
 # Source: kvapp/templates/servers.yaml
 apiVersion: policy/v1

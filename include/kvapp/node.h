@@ -413,7 +413,8 @@ KVAPP_PUBLIC int kvapp_node_entry(const struct kvapp_node *node, uint64_t index,
 
 /* A write that your program hands to the leader without a connection. */
 struct kvapp_proposal {
-    /* Receives the outcome: `status` is 0 or a KV_ERR_ code. */
+    /* Receives the outcome: `status` is 0 or a KV_ERR_ code. `revision` is the entry's index,
+     * unless the cluster is a promoted standby site, whose revisions are higher. */
     void (*done)(struct kvapp_proposal *proposal, int status, uint64_t revision);
     void *context;
 };

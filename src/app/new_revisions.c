@@ -1,7 +1,7 @@
 #include "app/new_revisions.h"
 
 #include "base/assert.h"
-#include "commands/store.h"
+#include "commands/admin/follow.h"
 #include "etcd/calls.h"
 #include "etcd/keyspace.h"
 #include "kv/kv.h"
@@ -36,11 +36,23 @@ uint64_t new_revisions_choose(uint64_t index, const char *subcommand)
 void new_revisions_apply(struct kv *kv, uint64_t revision, uint32_t level)
 {
     CHECK(revision > kv_applied_index(kv));
+    if (revision <= kv_revision(kv)) { /* The state is that of a promoted standby site. */
+        (void)fprintf(stderr,
+                      "kvapp: warning: this data already has revision %" PRIu64 ", so revisions "
+                      "continue 10^12 above that. They may repeat those of another restore\n",
+                      kv_revision(kv));
+        revision = kv_revision(kv) + GAP_WITHOUT_CLOCK;
+    }
     kv_skip_entries(kv, revision - kv_applied_index(kv));
     /* Also if the keyspace is unused: clients may have begun to use it after the backup. */
     struct map *map = &kv_store(kv)->map;
     if (level >= LEVEL_ETCD || etcd_is_used(map)) {
         etcd_continue_restored(map, (int64_t)revision);
+    }
+    if (links_are_partial(map)) {
+        (void)fputs("kvapp: warning: this data is incomplete, because it is from the middle of a "
+                    "migration's full sync\n",
+                    stderr);
     }
     /* A migration is no exception: the old cluster may have cut over and issued more revisions.
      * The link stays, because etcd may instead still accept writes. */

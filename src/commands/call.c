@@ -582,7 +582,7 @@ void call_execute(struct store *store, const struct command *command, struct rep
     if (reply->status != 0) {
         return;
     }
-    reply->revision = store->map.applied;
+    reply->revision = store->map.revision;
     reply->has_loans = store->lent_size > 0;
     reply->data = buf_slice(&store->page);
 }

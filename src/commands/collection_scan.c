@@ -94,7 +94,7 @@ void collection_match(struct store *store, const struct command *command, struct
     struct item room;
     const struct item *item = map_read(&store->map, command->target, &room);
     struct slice last = {0};
-    reply->revision = store->map.applied;
+    reply->revision = store->map.revision;
     store->row = NULL;
     store->elements_may_lend = store->reads_may_lend;
     store->lent_size = 0;

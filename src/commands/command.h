@@ -346,11 +346,11 @@ bool command_needs_parts(struct slice bytes, size_t count);
  * CONDITION: revision = the key's present modify revision, or 0 if it does not exist.
  * LIST: count keys in data, each u32 size + bytes; `more` if the range has more keys.
  * SCAN: count items in data, each key (u32 size + bytes), value (likewise), modify revision u64.
- * LIST, SCAN, GET of a missing key: revision = the applied index of the state that was read.
+ * LIST, SCAN, GET of a missing key: revision = that of the state that was read.
  * DELETE_RANGE: revision = this write's, count = deleted keys. `more` if the range has more keys;
  * these may have expired.
  * OPEN_SESSION: revision = the id of the session.
- * OUTCOME: revision = the applied index of the state that was read. If the write was applied, count
+ * OUTCOME: revision = that of the state that was read. If the write was applied, count
  * = 1, data = its reply, encoded like this one. If it was not applied so far, count = 0. Status
  * SESSION_UNKNOWN or SEQUENCE_STALE: it may have been applied, but will not be from now on.
  *

@@ -26,7 +26,7 @@ void key_expire(struct store *store, const struct command *command, struct reply
     if (!return_previous_value(store, command, item, reply)) {
         return;
     }
-    reply->revision = store->map.applied;
+    reply->revision = store->map.revision;
     if (item == NULL) {
         reply->status = KV_ERR_NOT_FOUND;
         return;

@@ -25,7 +25,7 @@ void key_delete(struct store *store, const struct command *command, struct reply
         !condition_holds(command, item, reply)) {
         return;
     }
-    reply->revision = store->map.applied;
+    reply->revision = store->map.revision;
     if (item == NULL) {
         reply->status = KV_ERR_NOT_FOUND;
         return;
@@ -66,7 +66,7 @@ static bool copy_value(struct store *store, const struct command *command, bool 
     const struct item *item = map_find(&store->map, command->key, &room);
     if (item == NULL) {
         reply->status = KV_ERR_NOT_FOUND;
-        reply->revision = store->map.applied;
+        reply->revision = store->map.revision;
         return false;
     }
     struct item_place place;
@@ -95,7 +95,7 @@ static bool copy_value(struct store *store, const struct command *command, bool 
         }
         map_put_copy(&store->map, &place, command->target, item, item->facts.expires_ms);
     }
-    reply->revision = store->map.applied;
+    reply->revision = store->map.revision;
     reply->count = 1;
     return true;
 }

@@ -21,7 +21,7 @@ void keyspace_random(struct store *store, const struct command *command, struct 
 {
     const struct items *items = &store->map.database->items;
     const uint64_t count = items_count(items);
-    reply->revision = store->map.applied;
+    reply->revision = store->map.revision;
     uint64_t rank = count == 0 ? 0 : (uint64_t)command->number % count;
     struct elements_place place;
     struct item room;
@@ -43,7 +43,7 @@ void keyspace_count(struct store *store, const struct command *command, struct r
 {
     (void)command;
     reply->count = items_count(&store->map.database->items);
-    reply->revision = store->map.applied;
+    reply->revision = store->map.revision;
 }
 
 void keyspace_clear(struct store *store, const struct command *command, struct reply *reply)
@@ -58,7 +58,7 @@ void keyspace_clear(struct store *store, const struct command *command, struct r
         reply->count += map_flush(&store->map);
     }
     changes_note_flush(&store->map, is_all ? -1 : (int)first);
-    reply->revision = store->map.applied;
+    reply->revision = store->map.revision;
 }
 
 /* ---- requests ---- */

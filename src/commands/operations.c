@@ -326,7 +326,7 @@ void put_new_value(struct store *store, struct slice key, struct item_place *pla
 {
     map_put(&store->map, place, key, buf_slice(&store->value),
             item == NULL ? 0 : item->facts.expires_ms);
-    reply->revision = store->map.applied;
+    reply->revision = store->map.revision;
 }
 
 void store_string(struct store *store, struct item_place *place, struct slice key,

@@ -160,7 +160,7 @@ static inline const struct item *read_command_key(struct store *store,
     const struct item *item = map_read(&store->map, command->key, room);
     if (item == NULL) {
         reply->status = KV_ERR_NOT_FOUND;
-        reply->revision = store->map.applied;
+        reply->revision = store->map.revision;
     }
     return item;
 }

@@ -107,7 +107,7 @@ void range_list(struct store *store, const struct command *command, struct reply
         }
     }
     reply->status = reply->more && reply->count == 0 ? KV_ERR_REPLY_TOO_LARGE : 0;
-    reply->revision = store->map.applied;
+    reply->revision = store->map.revision;
     reply->data = buf_slice(&store->page);
 }
 
@@ -189,7 +189,7 @@ void range_match(struct store *store, const struct command *command, struct repl
     } else {
         put_last_key(&store->page, last);
     }
-    reply->revision = store->map.applied;
+    reply->revision = store->map.revision;
     reply->data = buf_slice(&store->page);
 }
 
@@ -213,7 +213,7 @@ void range_delete(struct store *store, const struct command *command, struct rep
         reply->count += map_is_expired(&store->map, item) ? 0 : 1;
         map_delete(&store->map, item);
     }
-    reply->revision = store->map.applied;
+    reply->revision = store->map.revision;
 }
 
 /* ---- KEYS ---- */

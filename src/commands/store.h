@@ -26,6 +26,8 @@ struct following {
 
 struct store {
     struct map map;
+    uint64_t index;                /* of the log entry that is being applied */
+    uint64_t revision_min;         /* After this entry, revisions continue above it; else 0. */
     size_t room;                   /* bytes that the data of the reply may have */
     struct drain *drain;           /* empties the page: executor/drain.h; or NULL */
     size_t scratch_max;            /* of a read: see scratch_fits; 0: no limit */
@@ -65,6 +67,12 @@ static inline bool scratch_fits(struct store *store, uint64_t size)
 {
     store->lacks_scratch = store->scratch_max != 0 && size > store->scratch_max;
     return !store->lacks_scratch;
+}
+
+/* Whether the entry or fork follows the rules of LEVEL_WORK. */
+static inline bool executor_has_work_limit(const struct store *store)
+{
+    return store->budget.work_max != 0;
 }
 
 static inline void store_free_buffers(struct store *store)

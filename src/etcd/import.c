@@ -247,6 +247,16 @@ static const char *open_loaded(struct writer *writer, int64_t revision, struct s
     return NULL;
 }
 
+static const char *compact(struct writer *writer, int64_t revision, struct slice message)
+{
+    (void)revision;
+    if (!executor_has_work_limit(writer->store)) {
+        return "syntax error";
+    }
+    const enum etcd_error error = etcd_execute_compact(writer, message);
+    return error == ETCD_OK || error == ETCD_ERR_COMPACTED ? NULL : etcd_error_text(error);
+}
+
 /* `visit` may change or remove the lease. */
 static void for_each_lease(struct map *map, void (*visit)(struct map *map, int64_t id))
 {
@@ -300,7 +310,7 @@ static const struct action {
 } actions[] = {
     {"begin", begin, true},       {"load", load, false},           {"apply", apply, true},
     {"open", open_loaded, false}, {"leases", store_leases, false}, {"users", store_users, false},
-    {"seal", seal, false},
+    {"seal", seal, false},        {"compact", compact, false},
 };
 
 static const char *execute_action(struct store *store, struct slice name, int64_t revision,
@@ -387,6 +397,11 @@ static void restart_lease(struct map *map, int64_t id)
     if (etcd_lease_find(map, id, &lease)) {
         lease_import(map, id, (uint64_t)lease.ttl);
     }
+}
+
+void etcd_import_skip(struct map *map, int64_t revision)
+{
+    etcd_continue_restored(map, revision);
 }
 
 void etcd_import_end(struct map *map)
@@ -476,7 +491,8 @@ static const struct command_row rows[] = {
      .since = "0.5",
      .complexity = "O(N log N) for N keys, leases or users",
      .summary = "Writes keys of etcd with their revisions, for kvapp migrate",
-     .syntax = "{BEGIN | LOAD | APPLY | OPEN | LEASES | USERS | SEAL} revision:integer [chunk...]",
+     .syntax = "{BEGIN | LOAD | APPLY | OPEN | LEASES | USERS | SEAL | COMPACT} revision:integer "
+               "[chunk...]",
      .execute = execute_import},
     {.name = "kv.etcdinfo",
      .number = 3103,

@@ -11,6 +11,7 @@
  *     LOAD     events                  stores keys as they were at that revision
  *     APPLY    events                  adds the next revision, with its history
  *     OPEN                             makes the loaded revision readable
+ *     COMPACT  compacted revision      drops older history, if there is any; from feature level 9
  *     LEASES   leases                  updates all TTLs; replaces the leases without keys
  *     USERS    roles, users, secret    replaces all roles and users, but keeps their passwords
  *     SEAL     receipt                 stores the receipt of a cut-over
@@ -49,6 +50,8 @@ enum {
     IMPORT_ENABLES_AUTH,
     IMPORT_RECEIPT,
 };
+
+enum { IMPORT_COMPACTED = 1 }; /* as in a CompactionRequest */
 
 enum { IMPORT_RECEIPT_SIZE_MAX = 32 };
 

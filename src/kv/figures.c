@@ -12,7 +12,8 @@
 void kv_keep_position(struct kv *kv)
 {
     CHECK(!kv->is_suspended);
-    kv->figures.applied = kv->store.map.applied;
+    kv->figures.applied = kv->store.index;
+    kv->figures.revision = kv->store.map.revision;
     kv->figures.time_ms = kv->store.map.time_ms;
     kv->figures.digest = kv_digest(kv);
     kv->figures.next_expiry_ms = map_next_expiry(&kv->store.map);
@@ -54,7 +55,12 @@ bool kv_is_suspended(const struct kv *kv)
 
 uint64_t kv_applied_index(const struct kv *kv)
 {
-    return kv->is_suspended ? kv->figures.applied : kv->store.map.applied;
+    return kv->is_suspended ? kv->figures.applied : kv->store.index;
+}
+
+uint64_t kv_revision(const struct kv *kv)
+{
+    return kv->is_suspended ? kv->figures.revision : kv->store.map.revision;
 }
 
 uint64_t kv_time_ms(const struct kv *kv)

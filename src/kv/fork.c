@@ -18,7 +18,7 @@ struct kv *kv_fork(const struct kv *kv)
     const struct map *map = &kv->store.map;
     struct kv *fork = memory_new(1, sizeof *fork);
     map_fork(&fork->store.map, map);
-    fork->forked_index = map->applied;
+    fork->store.index = fork->forked_index = kv->store.index;
     list_init(&fork->sessions.recent);
     list_init(&fork->sessions.holders);
     fork->sessions.clock_ms = kv->sessions.clock_ms;
@@ -32,7 +32,8 @@ void kv_fork_begin(struct kv *fork, uint64_t time_ms)
 {
     struct map *map = &fork->store.map;
     follow_end_entry(&fork->store);
-    map->applied++;
+    fork->store.index++;
+    map->revision++;
     map->changes.is_written = false;
     map->time_ms = time_ms > map->time_ms ? time_ms : map->time_ms;
     /* As the entry will: a hash whose fields have all expired is a key until it is removed. */
@@ -154,7 +155,7 @@ void kv_fork_limit_replies(struct kv *fork, size_t size)
 
 bool kv_fork_lacks_changes(const struct kv *fork)
 {
-    return fork->store.map.changes.is_written && fork->store.map.applied > fork->forked_index + 1;
+    return fork->store.map.changes.is_written && fork->store.index > fork->forked_index + 1;
 }
 
 uint64_t kv_fork_effects_count(const struct kv *fork)

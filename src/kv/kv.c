@@ -138,13 +138,13 @@ static void apply_to_map(struct kv *kv, const struct command *command, struct re
 static void apply_write(struct kv *kv, const struct command *command, struct reply *reply)
 {
     if (command->operation == OPERATION_OPEN_SESSION) {
-        sessions_open(&kv->sessions, kv->store.map.applied);
-        reply->revision = kv->store.map.applied;
+        sessions_open(&kv->sessions, kv->store.map.revision);
+        reply->revision = kv->store.map.revision;
     } else if (command->operation == OPERATION_CLOSE_SESSION) {
         reply->status = sessions_close(&kv->sessions, command->session);
     } else if (command->session == 0) {
         apply_to_map(kv, command, reply);
-    } else if (sessions_admit(&kv->sessions, command, kv->store.map.applied, reply)) {
+    } else if (sessions_admit(&kv->sessions, command, kv->store.map.revision, reply)) {
         apply_to_map(kv, command, reply);
         if (reply->status != KV_ERR_BUSY) { /* The client retries with the same sequence number. */
             sessions_store(&kv->sessions, command, reply);
@@ -166,9 +166,9 @@ static int decode_write(struct slice bytes, struct command *command)
 
 static void count_note(struct kv *kv)
 {
-    const uint64_t before = kv->store.map.applied - 1;
+    const uint64_t before = kv->store.index - 1;
     kv->before_notes = kv->last_note == before ? kv->before_notes : before;
-    kv->last_note = kv->store.map.applied;
+    kv->last_note = kv->store.index;
 }
 
 static void purge(struct store *store, uint64_t count_max)
@@ -204,7 +204,7 @@ static void apply_command(struct kv *kv, struct slice bytes, struct reply *reply
         purge(&kv->store, PURGE_LIMIT_MAX);
         reply->count = kv->store.map.counts.expired;
         reply->more = map_next_expiry(&kv->store.map) <= kv->store.map.time_ms;
-        reply->revision = kv->store.map.applied;
+        reply->revision = kv->store.map.revision;
         return;
     }
     purge(&kv->store, EXPIRED_PER_ENTRY);
@@ -221,9 +221,10 @@ static void apply_command(struct kv *kv, struct slice bytes, struct reply *reply
 void kv_apply(struct kv *kv, uint64_t index, uint64_t time_ms, struct slice command,
               struct reply *ret_reply)
 {
-    CHECK(index == kv->store.map.applied + 1);
+    CHECK(index == kv->store.index + 1);
     CHECK(!kv->is_suspended);
-    kv->store.map.applied = index;
+    kv->store.index = index;
+    kv->store.map.revision++;
     uint64_t elapsed_ms = time_ms > kv->store.map.time_ms ? time_ms - kv->store.map.time_ms : 0;
     kv->store.map.time_ms += elapsed_ms;
     sessions_advance(&kv->sessions, elapsed_ms);
@@ -247,6 +248,10 @@ void kv_apply(struct kv *kv, uint64_t index, uint64_t time_ms, struct slice comm
     kv->has_new_changes = !kv_is_in_series(kv) && append_changes(&kv->store);
     if (kv->store.effects != NULL) {
         effects_end_entry(&kv->store);
+    }
+    if (kv->store.revision_min != 0) {
+        kv->store.map.revision = larger(kv->store.map.revision, kv->store.revision_min);
+        kv->store.revision_min = 0;
     }
     kv->applied_work = kv->store.work.spent;
     kv->total_work += kv->applied_work;
@@ -330,7 +335,7 @@ static void query_outcome(struct kv *kv, const struct command *command, struct r
         reply->status = outcome;
         return;
     }
-    reply->revision = kv->store.map.applied;
+    reply->revision = kv->store.map.revision;
     if (outcome == 0) {
         buf_clear(&kv->store.page);
         reply_encode(&stored, &kv->store.page);
@@ -410,10 +415,12 @@ void kv_limit_reply(struct kv *kv, size_t size)
 
 void kv_skip_entries(struct kv *kv, uint64_t count)
 {
-    CHECK(count <= UINT64_MAX - kv->store.map.applied);
-    kv->store.map.applied += count;
-    changes_note_gap(&kv->store.map);
-    (void)changes_append(&kv->store.map);
+    struct map *map = &kv->store.map;
+    CHECK(count <= UINT64_MAX - kv->store.index && kv->store.index + count >= map->revision);
+    kv->store.index += count;
+    map->revision = kv->store.index;
+    changes_note_gap(map);
+    (void)changes_append(map);
 }
 
 uint64_t kv_applied_work(const struct kv *kv)
@@ -503,12 +510,12 @@ struct slice kv_take_written(struct kv *kv, enum map_waits waits)
 uint64_t kv_state_digest(const struct kv *kv, uint64_t databases, uint64_t sessions)
 {
     uint8_t bytes[40];
-    /* An unused option changes nothing. */
+    /* Without events and skipped revisions, the digest is that of released versions. */
     put_u64(bytes, databases + kv->store.map.notify * seed_notify);
-    put_u64(bytes + 8, sessions);
+    put_u64(bytes + 8, sessions + (kv->store.map.revision - kv->store.index));
     put_u64(bytes + 16, kv->store.map.time_ms);
     put_u64(bytes + 24, kv->sessions.clock_ms);
-    put_u64(bytes + 32, kv->store.map.applied);
+    put_u64(bytes + 32, kv->store.map.revision);
     return hash_bytes_seeded(bytes, sizeof bytes, seed_state);
 }
 

@@ -135,8 +135,19 @@ void kv_limit_reply(struct kv *kv, size_t size);
 /* While a call is suspended, this is the last entry before the call. */
 uint64_t kv_applied_index(const struct kv *kv);
 
+/* The revision of that entry, which keys and replies carry. It equals the index, until the
+ * promotion of a standby site makes it skip the first site's revisions (commands/admin/follow.h).
+ */
+uint64_t kv_revision(const struct kv *kv);
+
+static inline uint64_t kv_skipped_revisions(const struct kv *kv)
+{
+    return kv_revision(kv) - kv_applied_index(kv);
+}
+
 /* Moves the applied index as if `count` entries without a command had been applied, all of the
- * present cluster time. The stream of changes gets a `reset`: consumers may know of lost writes. */
+ * present cluster time. The revision equals the index again, and must not go back. The stream
+ * of changes gets a `reset`: consumers may know of lost writes. */
 void kv_skip_entries(struct kv *kv, uint64_t count);
 
 /* Whether the next entry may continue the last one (series.c). No snapshot can be taken now. */

@@ -22,7 +22,7 @@ bool kv_is_in_series(const struct kv *kv)
 
 void series_end(struct kv *kv)
 {
-    if (kv->series.size > 0 && kv->series_index != kv->store.map.applied) {
+    if (kv->series.size > 0 && kv->series_index != kv->store.index) {
         buf_done(&kv->series);
     }
 }
@@ -34,8 +34,8 @@ static void keep(struct kv *kv, const struct command *batch, struct reply *reply
         return;
     }
     buf_put_sized(&kv->series, batch->commands);
-    kv->series_index = kv->store.map.applied;
-    reply->revision = kv->store.map.applied;
+    kv->series_index = kv->store.index;
+    reply->revision = kv->store.map.revision;
 }
 
 /* Executes what was kept. The limits of a batch hold for each one by itself. */

@@ -30,6 +30,7 @@ struct kv_snapshot {
     uint32_t format;    /* See state.h. */
     struct sessions_frozen sessions;
     uint64_t index;
+    uint64_t revision;
     uint64_t time_ms;
     uint64_t clock_ms;
     uint32_t notify;
@@ -38,7 +39,7 @@ struct kv_snapshot {
     uint64_t session_count;
     uint64_t keys_left; /* keys that are in no chunk yet */
     uint64_t sessions_left;
-    bool has_state; /* the first chunk, with the index and the counts, was written */
+    bool has_state; /* the first chunk, with the revision and the counts, was written */
 };
 
 /* Points at the first item of the next database that has keys. */
@@ -93,7 +94,8 @@ struct kv_snapshot *kv_freeze(struct kv *kv)
     snapshot->format = snapshot_format(kv);
     seek_database(snapshot);
     sessions_freeze(&kv->sessions, &snapshot->sessions);
-    snapshot->index = kv->store.map.applied;
+    snapshot->index = kv->store.index;
+    snapshot->revision = kv->store.map.revision;
     snapshot->time_ms = kv->store.map.time_ms;
     snapshot->clock_ms = kv->sessions.clock_ms;
     snapshot->notify = kv->store.map.notify;
@@ -151,7 +153,7 @@ static void put_state(const struct kv_snapshot *snapshot, struct buf *chunk)
     size_t at = piece_begin(chunk, PIECE_STATE);
     buf_put_u32(chunk, snapshot->format);
     buf_put_u32(chunk, snapshot->notify);
-    buf_put_u64(chunk, snapshot->index);
+    buf_put_u64(chunk, snapshot->revision);
     buf_put_u64(chunk, snapshot->time_ms);
     buf_put_u64(chunk, snapshot->clock_ms);
     buf_put_u64(chunk, snapshot->key_count);

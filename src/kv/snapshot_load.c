@@ -76,7 +76,7 @@ static int take_state(struct kv_load *load, struct reader *reader)
         return KV_ERR_VERSION;
     }
     struct kv *kv = load->kv;
-    kv->store.map.applied = reader_u64(reader);
+    kv->store.map.revision = reader_u64(reader);
     kv->store.map.time_ms = reader_u64(reader);
     kv->sessions.clock_ms = reader_u64(reader);
     load->key_count = reader_u64(reader);
@@ -87,11 +87,11 @@ static int take_state(struct kv_load *load, struct reader *reader)
     return sound && kv->sessions.clock_ms <= kv->store.map.time_ms ? 0 : KV_ERR_DAMAGED;
 }
 
-/* Whether a log up to the index `applied` can have created such an item. A script can write a key
+/* Whether a log up to this revision can have created such an item. A script can write a key
  * many times in one entry, but fewer than 2^32 times, because its changes are below 4 GiB. */
-static bool facts_are_sound(const struct item_facts *facts, uint64_t applied)
+static bool facts_are_sound(const struct item_facts *facts, uint64_t revision)
 {
-    return facts->create >= 1 && facts->create <= facts->modify && facts->modify <= applied &&
+    return facts->create >= 1 && facts->create <= facts->modify && facts->modify <= revision &&
            facts->version >= 1 && (facts->version - 1) >> 32 <= facts->modify - facts->create &&
            facts->expires_ms <= INT64_MAX;
 }
@@ -215,7 +215,7 @@ static int take_item(struct kv_load *load, struct reader *reader)
         is_of_etcd
             ? type == TYPE_STRING && etcd_item_is_sound(database, key, value, &facts)
             : (type != TYPE_STRING || (load->value.size == 0 && value_size <= VALUE_SIZE_MAX)) &&
-                  facts_are_sound(&facts, kv->store.map.applied);
+                  facts_are_sound(&facts, kv->store.map.revision);
     bool sound = !reader->failed && key_fits && is_possible && take_database(load, database);
     sound = sound && (database < DATABASES || type == TYPE_STRING || type == TYPE_LARGE_STRING);
     if (sound && type != TYPE_STRING && load->format > SNAPSHOT_FORMAT_FIRST) {
@@ -237,7 +237,7 @@ static int take_record(struct kv_load *load, struct reader *reader)
     case PIECE_ITEMS:
         return take_item(load, reader);
     case PIECE_SESSIONS:
-        return sessions_load(&load->kv->sessions, reader, load->kv->store.map.applied);
+        return sessions_load(&load->kv->sessions, reader, load->kv->store.map.revision);
     default:
         return KV_ERR_DAMAGED;
     }
@@ -277,7 +277,8 @@ int kv_load_end(struct kv_load *load, uint64_t index, uint64_t digest, struct kv
     struct kv *kv = load->kv;
     const bool is_sound = end_collection(load) && load->value.size == 0;
     items_load_end(&kv->store.map.database->items, &load->loader);
-    bool complete = is_sound && load->kind != 0 && kv->store.map.applied == index &&
+    kv->store.index = index; /* The digest covers its distance from the revision. */
+    bool complete = is_sound && load->kind != 0 && kv->store.map.revision >= index &&
                     load->format == snapshot_format(kv) &&
                     map_count(&kv->store.map) == load->key_count &&
                     kv->sessions.count == load->session_count && settings_load(&kv->store.map) &&

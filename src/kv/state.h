@@ -15,6 +15,7 @@ enum { EXPIRED_PER_ENTRY = 16 };
 /* What may be asked while a call is suspended. */
 struct kv_figures {
     uint64_t applied;
+    uint64_t revision;
     uint64_t time_ms;
     uint64_t digest;
     uint64_t next_expiry_ms;
@@ -55,7 +56,7 @@ uint64_t kv_state_digest(const struct kv *kv, uint64_t databases, uint64_t sessi
  *
  *     kind u8 │ zero u8 ×3 │ count u32 │ count records of that kind
  *
- *     STATE       format u32 │ notify u32 │ index u64 │ time_ms u64 │ sessions' clock_ms u64
+ *     STATE       format u32 │ notify u32 │ revision u64 │ time_ms u64 │ sessions' clock_ms u64
  *                 │ keys u64 │ sessions u64
  *     ITEMS       key size u16 │ database u8 │ type u8 │ value size u32 │ create u64
  *                 │ modify u64 │ version u64 │ expires_ms u64, 0: never │ key │ value

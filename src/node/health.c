@@ -347,7 +347,20 @@ static void check_migration(struct kvapp_node *node, struct health *health)
             "the copy differs from the source %.150s, because a write has failed (%s): "
             "KV.FOLLOWING has the full error. Fix the cause, and run `kvapp migrate` with "
             "--replace",
-            migration.worst.source, migration.worst.error);
+            migration.worst.source,
+            migration.worst.error[0] != '\0' ? migration.worst.error
+                                             : "see kvapp migrate's output");
+    } else if (migration.fenced_ms > MIGRATION_SILENT_MS_MAX) {
+        add(health, HEALTH_LINK_SILENT, node->config.id,
+            "a cut-over from %s began %s ago and has not finished, so neither side may accept "
+            "writes: run `kvapp migrate` with --cut-over again, or with --roll-back --force",
+            migration.worst.source, number_describe_duration(migration.fenced_ms, silence));
+    } else if (migration.silent_ms > MIGRATION_SILENT_MS_MAX &&
+               strcmp(migration.worst.phase, LINK_PHASE_CONNECTING) == 0) {
+        add(health, HEALTH_LINK_SILENT, node->config.id,
+            "the migration has not reached %s for %s, so the copy may be outdated: check the "
+            "source, the network, and that `kvapp migrate` is still running",
+            migration.worst.source, number_describe_duration(migration.silent_ms, silence));
     } else if (migration.silent_ms > MIGRATION_SILENT_MS_MAX) {
         add(health, HEALTH_LINK_SILENT, node->config.id,
             "the migration from %s has not reported for %s, so the copy may be outdated, and "

@@ -40,7 +40,7 @@ enum health_problem {
     HEALTH_HELD,          /* The server does not apply an entry that crashes servers. */
     HEALTH_QUARANTINE,    /* A request that has crashed a server is refused. */
     HEALTH_LINK_BROKEN,   /* leader: a write of a migration's source has failed here */
-    HEALTH_LINK_SILENT,   /* leader: `kvapp migrate` has stopped reporting its progress */
+    HEALTH_LINK_SILENT,   /* leader: `kvapp migrate` has stopped, or cannot reach its source */
     HEALTH_PROBLEM_COUNT,
 };
 

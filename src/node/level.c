@@ -121,9 +121,13 @@ static bool is_being_founded(const struct kvapp_node *node)
 
 bool level_rejects(struct kvapp_node *node, const struct request *request, uint32_t level)
 {
-    if (level <= level_of(&raft_membership(node->core.raft)->membership)) {
+    const struct raft_membership *membership = &raft_membership(node->core.raft)->membership;
+    if (level <= level_of(membership)) {
         return false;
     }
+    /* A client must not find a new cluster at a level that it is about to leave. */
+    const uint32_t understood = level_understood(&node->level, membership);
+    level = is_being_founded(node) && understood > level ? understood : level;
     char sentence[512];
     const int err = level > LEVEL_AUTOMATIC_MAX && !is_being_founded(node)
                         ? refuse_before_finish(node, level, sentence, sizeof sentence)

@@ -220,12 +220,12 @@ static void give_up_leader(const struct kvapp_node *node, struct forwarded *forw
 static bool hold(struct kvapp_node *node, struct forwarded *forwarded, const struct reply *reply)
 {
     if (!forwarded->client.waits_until_applied || forwarded->client.is_read || reply->status != 0 ||
-        reply->revision <= kv_applied_index(node->machine.kv) ||
+        reply->revision <= kv_revision(node->machine.kv) ||
         (forwarded->client.is_script && reply->count == 0) || reads_need_leader(node)) {
         return false;
     }
     forwarded->is_applied = true;
-    forwarded->held_index = reply->revision;
+    forwarded->held_revision = reply->revision;
     forwarded->deadline_ms = state_machine_request_ms(&node->machine) + HELD_MS;
     reply_encode(reply, &forwarded->reply);
     return true;
@@ -332,7 +332,7 @@ const struct caller *forward_applied(struct kvapp_node *node, struct slice paylo
     if (forwarded->client.is_script) {
         result.reply.data = reply->status == 0 ? logged.answer : slice_of(NULL, 0);
     }
-    if (forwarded->held_index != 0) {
+    if (forwarded->held_revision != 0) {
         forward_take_own_reply(node, forwarded, reply);
         request_note(&forwarded->client, STEP_APPLIED, node->config.id);
         end_applied(node, forwarded);
@@ -397,9 +397,9 @@ static void end_expired(struct kvapp_node *node, uint64_t until_ms, const char *
             end_refused(node, forwarded);
         } else if (forwarded->reply.size > 0 &&
                    (forwarded->deadline_ms <= until_ms ||
-                    (forwarded->held_index == 0
+                    (forwarded->held_revision == 0
                          ? !leader_answers(node, forwarded)
-                         : forwarded->held_index <= kv_applied_index(node->machine.kv)))) {
+                         : forwarded->held_revision <= kv_revision(node->machine.kv)))) {
             end_applied(node, forwarded);
         } else if (forwarded->client.is_read && forwarded->deadline_ms <= until_ms) {
             end_to_send_again(node, forwarded);
@@ -456,7 +456,7 @@ static void on_marker_result(struct caller *caller, const struct request *reques
     struct forward_marker *marker = &forwards->markers[request->is_script];
     marker->is_sent = false;
     if (result->reply.status == 0) { /* Otherwise find_lost sends another one. */
-        marker->index = result->reply.revision;
+        marker->revision = result->reply.revision;
     }
 }
 
@@ -507,17 +507,17 @@ static void end_lost(struct kvapp_node *node, bool are_scripts)
     if (marker->tag >= marker->lost_tag) {
         marker->lost_tag = 0;
     }
-    marker->index = 0;
+    marker->revision = 0;
 }
 
 static void find_lost(struct kvapp_node *node, bool may_send)
 {
     for (int is_script = 0; is_script <= 1; is_script++) {
         const struct forward_marker *marker = &node->peers->forwards.markers[is_script];
-        if (marker->index != 0 && marker->index <= kv_applied_index(node->machine.kv)) {
+        if (marker->revision != 0 && marker->revision <= kv_revision(node->machine.kv)) {
             end_lost(node, is_script);
         }
-        if (may_send && marker->lost_tag != 0 && !marker->is_sent && marker->index == 0 &&
+        if (may_send && marker->lost_tag != 0 && !marker->is_sent && marker->revision == 0 &&
             node->level.used >= LEVEL_FORWARDED && forward_has_way(node)) {
             send_marker(node, is_script);
         }

@@ -14,13 +14,13 @@ struct admin_request;
 struct forwarded {
     uint64_t tag; /* 0: the slot is free */
     struct request client;
-    uint64_t to;         /* the leader at that time */
-    uint64_t term;       /* in which alone the leader may log it; 0: in any one */
-    uint64_t skips;      /* node->apply.skips at that time */
-    bool is_given_up;    /* The leader is unlikely to respond. */
-    bool is_applied;     /* The leader still has to answer. */
-    bool has_loans;      /* `reply` is the leader's, and this server prefers its own. */
-    uint64_t held_index; /* not 0: the leader has answered, and this entry is not applied here */
+    uint64_t to;            /* the leader at that time */
+    uint64_t term;          /* in which alone the leader may log it; 0: in any one */
+    uint64_t skips;         /* node->apply.skips at that time */
+    bool is_given_up;       /* The leader is unlikely to respond. */
+    bool is_applied;        /* The leader still has to answer. */
+    bool has_loans;         /* `reply` is the leader's, and this server prefers its own. */
+    uint64_t held_revision; /* not 0: the leader has answered, and this entry is not applied here */
     struct buf
         reply; /* of the log or of the leader, encoded; empty: this server does not know it */
     struct buf parts; /* of the data of a response that is larger than a frame */
@@ -38,7 +38,7 @@ struct forward_marker {
     uint64_t lost_tag; /* Requests with smaller tags may be lost; 0: none are. */
     uint64_t tag;      /* the smallest that a request behind the newest marker can have */
     uint64_t term;     /* in which the marker was sent */
-    uint64_t index;    /* of the marker's entry; 0: there is no news of it */
+    uint64_t revision; /* of the marker's entry; 0: there is no news of it */
     bool is_sent;      /* It has no response yet. */
 };
 

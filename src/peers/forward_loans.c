@@ -106,7 +106,7 @@ bool forward_prefers_own_reply(struct kvapp_node *node, struct forwarded *forwar
     }
     forwarded->is_applied = true;
     forwarded->has_loans = true;
-    forwarded->held_index = UINT64_MAX; /* Not every reply names its entry. */
+    forwarded->held_revision = UINT64_MAX; /* Not every reply names its entry. */
     reply_encode(of_leader, &forwarded->reply);
     return true;
 }

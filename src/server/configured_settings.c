@@ -114,7 +114,7 @@ static void on_done(struct caller *caller, const struct request *request,
         return;
     }
     node->shared.more_work = true;
-    all->index = result->reply.revision > all->index ? result->reply.revision : all->index;
+    all->revision = result->reply.revision > all->revision ? result->reply.revision : all->revision;
     if (request->context == setting->version) {
         setting->is_pending = false;
         report(node, (size_t)request->id, result->reply.data);
@@ -212,7 +212,7 @@ void configured_settings_step(struct kvapp_node *node)
         }
         is_pending |= setting->is_pending;
     }
-    all->is_done = !is_pending && kv_applied_index(node->machine.kv) >= all->index;
+    all->is_done = !is_pending && kv_revision(node->machine.kv) >= all->revision;
     all->has_warned = !all->is_done && (all->has_warned || warns);
     all->has_settled |= all->is_done || now_ms - all->since_ms >= CLIENTS_WAIT_MS;
     node->front->users->accounts.is_waiting = !all->has_settled;

@@ -32,10 +32,10 @@ struct configured_setting {
 struct configured_settings {
     struct caller caller;
     struct configured_setting settings[CLUSTER_SETTINGS];
-    bool is_done;      /* Nothing is pending, and this server has applied `index`. */
+    bool is_done;      /* Nothing is pending, and this server has applied `revision`. */
     bool has_settled;  /* Clients no longer wait for the settings. */
     bool has_warned;   /* of a long delay */
-    uint64_t index;    /* of the newest entry that a request got */
+    uint64_t revision; /* of the newest entry that a request got */
     uint64_t since_ms; /* since when a leader is known while settings are pending; 0: none is */
 };
 

@@ -9,7 +9,7 @@
 #include "base/bytes.h"
 #include "tree/elements.h"
 
-/* What is stored of a key besides its value. Revisions are log indexes. */
+/* What is stored of a key besides its value. kv/README.md explains revisions. */
 struct item_facts {
     uint64_t create;     /* revision of the write that created the key */
     uint64_t modify;     /* revision of the last write to the key */

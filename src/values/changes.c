@@ -107,7 +107,7 @@ void changes_note(struct map *map, enum map_change kind, struct slice key)
         note(map, &(struct change){.database = map_selected(map),
                                    .event = event != NULL ? event : unnamed,
                                    .key = key,
-                                   .revision = is_deleted ? 0 : map->applied});
+                                   .revision = is_deleted ? 0 : map->revision});
     }
 }
 
@@ -146,14 +146,14 @@ static void append_to(struct map *map, struct stream *stream)
     if (changes->needs_reset || !stream->exists) {
         struct buf reset = {0};
         put_change(&reset, &(struct change){.database = NO_DATABASE, .event = "reset"});
-        append_notes(stream, buf_slice(&reset), map->applied, &changes->scratch);
+        append_notes(stream, buf_slice(&reset), map->revision, &changes->scratch);
         buf_done(&reset);
     }
     const struct slice notes = buf_slice(&changes->notes);
     if (notes.size > changes->appended) {
         append_notes(stream,
                      slice_of(notes.data + changes->appended, notes.size - changes->appended),
-                     map->applied, &changes->scratch);
+                     map->revision, &changes->scratch);
     }
     const struct stream_trim trim = {
         .by = TRIM_LENGTH, .length = (uint64_t)map->settings[SETTING_CHANGES_STREAM_LENGTH].number};
@@ -210,7 +210,7 @@ const char *changes_refuse_name(struct map *map, struct slice name)
         return "the key has another type of value than a stream: delete it, or choose another name";
     }
     const struct collection collection = collection_of_item(item, map->time_ms);
-    return stream_of(&collection).last.ms > map->applied
+    return stream_of(&collection).last.ms > map->revision
                ? "the stream has ids above the cluster's revision: delete it, or choose another "
                  "name"
                : NULL;

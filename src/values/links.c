@@ -1,5 +1,7 @@
 #include "values/links.h"
 
+#include "base/number.h"
+
 #include <stdio.h>
 
 static const char prefix[] = "link:";
@@ -44,19 +46,25 @@ static bool decode(const struct item *item, struct source_link *link)
            (link->keyspace == FOLLOWED_REDIS || link->keyspace == FOLLOWED_ETCD);
 }
 
-/* Returns the item of the first link after the one with this name, or NULL. */
-static const struct item *item_after(const struct map *map, const char *name, struct item *ret_item)
+/* Returns the first item whose key is not below this one, or NULL. */
+static const struct item *item_from(const struct map *map, struct slice key, struct item *ret_item)
 {
     if (map->database_count <= MIGRATION_DATABASE) {
         return NULL;
     }
+    struct elements_place place;
+    const struct items *items = &map->databases[MIGRATION_DATABASE].items;
+    items_seek(items, key, &place);
+    return items_at(items, &place, ret_item);
+}
+
+/* Returns the item of the first link after the one with this name, or NULL. */
+static const struct item *item_after(const struct map *map, const char *name, struct item *ret_item)
+{
     char room[KEY_ROOM];
     struct slice from = key_of(name, room);
     from.size++; /* With its zero byte, it is the smallest key after the name. */
-    struct elements_place place;
-    const struct items *items = &map->databases[MIGRATION_DATABASE].items;
-    items_seek(items, from, &place);
-    const struct item *item = items_at(items, &place, ret_item);
+    const struct item *item = item_from(map, from, ret_item);
     const bool is_link = item != NULL && item->key.size > PREFIX_SIZE &&
                          memcmp(item->key.data, prefix, PREFIX_SIZE) == 0;
     return is_link ? item : NULL;
@@ -92,6 +100,23 @@ size_t links_count(const struct map *map, unsigned keyspaces, struct source_link
     return count;
 }
 
+bool link_position_is_partial(enum followed_keyspace keyspace, const char *position)
+{
+    return keyspace == FOLLOWED_ETCD
+               ? strchr(position, ' ') != strrchr(position, ' ')
+               : slice_has_prefix(slice_of_string(position), slice_of_string("copy "));
+}
+
+bool links_are_partial(const struct map *map)
+{
+    for (struct source_link link = {0}; link_next(map, &link);) {
+        if (link_position_is_partial(link.keyspace, link.position)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 bool links_load(struct map *map)
 {
     struct source_link link = {0};
@@ -123,13 +148,77 @@ void link_store(struct map *map, const struct source_link *link)
     buf_done(&value);
 }
 
+static void remove_item(struct map *map, struct slice key)
+{
+    struct item_place place;
+    map_select(map, MIGRATION_DATABASE);
+    if (map_locate(map, key, &place) != NULL) {
+        map_delete_at(map, &place);
+    }
+}
+
 void link_remove(struct map *map, const char *name)
 {
     char room[KEY_ROOM];
-    struct item_place place;
-    map_select(map, MIGRATION_DATABASE);
-    if (map_locate(map, key_of(name, room), &place) != NULL) {
-        map_delete_at(map, &place);
+    struct buf record = {0};
+    struct buf value = {0};
+    while (link_next_record(map, name, &record, &value)) {
+        link_record(map, name, buf_slice(&record), slice_of(NULL, 0));
     }
+    buf_done(&record);
+    buf_done(&value);
+    remove_item(map, key_of(name, room));
     CHECK(links_load(map));
+}
+
+/* ---- records ---- */
+
+static struct buf record_key(const char *link, struct slice name)
+{
+    struct buf key = {0};
+    buf_print(&key, "record:%s", link);
+    buf_put_u8(&key, 0);
+    buf_append_slice(&key, name);
+    return key;
+}
+
+void link_record(struct map *map, const char *link, struct slice name, struct slice value)
+{
+    struct buf key = record_key(link, name);
+    if (value.size == 0) {
+        remove_item(map, buf_slice(&key));
+    } else {
+        map_put_in(map, MIGRATION_DATABASE, buf_slice(&key), value);
+    }
+    buf_done(&key);
+}
+
+bool link_find_number(const struct map *map, const char *link, const char *name,
+                      uint64_t *ret_number)
+{
+    struct buf key = record_key(link, slice_of_string(name));
+    struct item room;
+    const struct item *item = map_find_stored(map, MIGRATION_DATABASE, buf_slice(&key), &room);
+    buf_done(&key);
+    return item != NULL && item->type == TYPE_STRING &&
+           number_parse_digits(item->value, ret_number);
+}
+
+bool link_next_record(const struct map *map, const char *link, struct buf *name, struct buf *value)
+{
+    struct buf from = record_key(link, buf_slice(name));
+    const size_t name_at = from.size - name->size;
+    struct item room;
+    buf_put_u8(&from, 0);
+    const struct item *item = item_from(map, buf_slice(&from), &room);
+    const bool exists = item != NULL && item->type == TYPE_STRING &&
+                        slice_has_prefix(item->key, slice_of(from.data, name_at));
+    if (exists) {
+        buf_clear(name);
+        buf_append(name, item->key.data + name_at, item->key.size - name_at);
+        buf_clear(value);
+        buf_append_slice(value, item->value);
+    }
+    buf_done(&from);
+    return exists;
 }

@@ -43,7 +43,7 @@ void map_fork(struct map *fork, const struct map *map)
         elements_share(map->databases[i].items.elements.root);
     }
     fork->database_count = map->database_count;
-    fork->applied = map->applied;
+    fork->revision = map->revision;
     fork->time_ms = map->time_ms;
     memcpy(fork->settings, map->settings, sizeof map->settings);
     fork->followed = map->followed;
@@ -251,7 +251,7 @@ static void count_allocated(struct map *map, const struct item_place *place,
 {
     const struct item *before = &place->item;
     const bool replaces =
-        place->is_found && before->facts.modify == map->applied && !item_has_trees(before);
+        place->is_found && before->facts.modify == map->revision && !item_has_trees(before);
     const uint64_t freed = replaces ? item_weight(before) : 0;
     const uint64_t weight = item_weight(item);
     map->allocated += weight > freed ? weight - freed : 0;
@@ -262,7 +262,7 @@ static void put(struct map *map, struct item_place *place, struct item *item, ui
 {
     CHECK(expires_ms == 0 || expires_ms > map_expiry_time(map));
     item->facts = (struct item_facts){
-        .create = map->applied, .modify = map->applied, .version = 1, .expires_ms = expires_ms};
+        .create = map->revision, .modify = map->revision, .version = 1, .expires_ms = expires_ms};
     if (place->is_found) {
         const struct item *before = &place->item;
         map->database->items_digest -= digest_of(before);
@@ -334,7 +334,7 @@ void map_update_trees(struct map *map, struct item_place *place, const struct it
     if (map->notify != 0) {
         event_written(map, item.type, item.key, false);
     }
-    item.facts.modify = map->applied;
+    item.facts.modify = map->revision;
     item.facts.version++;
     note_use(map, &item);
     item.fields_ms = fields_ms;
@@ -352,7 +352,7 @@ uint8_t *map_edit_string(struct map *map, struct item_place *place, size_t size)
     const struct item *item = items_own_value(&map->database->items, place, &map->garbage);
     CHECK(item_is_long_string(item));
     if (size > item->value.size) {
-        if (map->keeps_old_root && item->facts.modify == map->applied) {
+        if (map->keeps_old_root && item->facts.modify == map->revision) {
             map->allocated += size - item->value.size; /* count_allocated will see no growth. */
         }
         items_grow_string(&map->database->items, place, size);

@@ -77,8 +77,8 @@ struct map {
     unsigned database_count;         /* those that exist: no command has used the others yet */
     struct database *database;       /* the selected one */
     struct elements_garbage garbage; /* deleted trees, which are freed in steps */
-    uint64_t applied; /* index of the log entry that is being applied: the revision of its writes */
-    uint64_t time_ms; /* cluster time */
+    uint64_t revision; /* of the writes of the entry that is being applied: see kv_revision */
+    uint64_t time_ms;  /* cluster time */
     struct setting settings[SETTINGS];
     unsigned followed;  /* bits of enum followed_keyspace */
     bool keeps_expired; /* The present write is a source's, for which nothing has expired. */

@@ -392,6 +392,10 @@ tests:
         values: 0x60
       - series: kvapp_migration_silence_seconds{job="kvapp", cluster="silent", instance="a"}
         values: 0+60x60
+      - series: kvapp_migration_fenced_seconds{job="kvapp", cluster="silent", instance="a"}
+        values: 0x60
+      - series: kvapp_migration_fenced_seconds{job="kvapp", cluster="fenced", instance="a"}
+        values: 0+60x60
       - series: kvapp_migration_silence_seconds{job="kvapp", cluster="lagging", instance="a"}
         values: 0+60x60
       - series: kvapp_migration_silence_seconds{job="kvapp", cluster="lagging", instance="b"}
@@ -419,6 +423,8 @@ tests:
         eval_time: 50m
         exp_samples:
           - labels: '{alertname="KvappMigrationBroken", cluster="broken"}'
+            value: 1
+          - labels: '{alertname="KvappCutOverUnfinished", cluster="fenced"}'
             value: 1
           - labels: '{alertname="KvappMigrationSilent", cluster="silent"}'
             value: 1

@@ -323,6 +323,19 @@ groups:
             `--replace`.
           runbook: docs/TROUBLESHOOTING.md#a-migration-has-stopped
 
+      - alert: KvappCutOverUnfinished
+        expr: |-
+          min by (job, namespace, cluster) (kvapp_migration_fenced_seconds) > 30
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: The cut-over to {{ $labels.cluster }} has not finished
+          description: >-
+            The source was fenced {{ $value | humanizeDuration }} ago, so neither side may accept
+            writes. Run `kvapp migrate` with --cut-over again, or with --roll-back --force.
+          runbook: docs/TROUBLESHOOTING.md#a-migration-has-stopped
+
       - alert: KvappMigrationSilent
         # A lagging member has outdated reports, so use the minimum.
         expr: |-
@@ -332,8 +345,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: The migration to {{ $labels.cluster }} has stopped reporting
+          summary: The migration to {{ $labels.cluster }} has lost contact with its source
           description: >-
-            `kvapp migrate` has not reported for {{ $value | humanizeDuration }}. The copy may be
-            outdated, and clients still cannot write. Run `kvapp migrate` again to resume.
+            The last contact was {{ $value | humanizeDuration }} ago, so the copy may be outdated.
+            Check the source and the network. If `kvapp migrate` has exited, run it again.
           runbook: docs/TROUBLESHOOTING.md#a-migration-has-stopped

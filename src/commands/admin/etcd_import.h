@@ -13,6 +13,9 @@ extern const struct command_rows etcd_import_rows;
 /* Whether the call changes etcd's users or roles in a way that the next import would undo. */
 bool etcd_import_would_undo(const struct command *call);
 
+/* Continues at this revision, as after a restore. */
+void etcd_import_skip(struct map *map, int64_t revision);
+
 /* Hands the keyspace over to clients. Restarts all leases, which their holders have been renewing
  * in etcd, and makes an incomplete copy readable. */
 void etcd_import_end(struct map *map);

@@ -1,12 +1,19 @@
 #include "commands/admin/follow.h"
 
+#include "base/amounts.h"
 #include "commands/admin/etcd_import.h"
 #include "commands/arguments.h"
 #include "commands/call.h"
+#include "commands/executor/drain.h"
+#include "commands/executor/executor.h"
 #include "commands/executor/fork_notes.h"
 #include "commands/internal_call.h"
 
 #include <stdio.h>
+
+enum { RECORD_SIZE_MAX = 2048, ALL_KEYSPACES = FOLLOWED_REDIS | FOLLOWED_ETCD };
+
+static const uint64_t REVISION_SKIPPED_MAX = 1ULL << 60;
 
 /* ---- the writes of an entry ---- */
 
@@ -116,14 +123,14 @@ static bool parse_own_link(struct store *store, struct reader *arguments, struct
 
 static size_t count_links(const struct map *map)
 {
-    return links_count(map, FOLLOWED_REDIS | FOLLOWED_ETCD, NULL);
+    return links_count(map, ALL_KEYSPACES, NULL);
 }
 
 static bool start(struct store *store, struct reader *arguments)
 {
     struct source_link link = {0};
     struct source_link old;
-    if (store->notes != NULL) { /* A fork does not know the entry's index, which is the epoch. */
+    if (store->notes != NULL) { /* A fork does not know the entry's revision, which is the epoch. */
         return fail(store, "ERR KV.FOLLOW START cannot be in a transaction with a script");
     }
     if (!parse_text(store, arguments, link.name)) {
@@ -148,7 +155,7 @@ static bool start(struct store *store, struct reader *arguments)
         memcpy(link.position, old.position, sizeof link.position);
         memcpy(link.error, old.error, sizeof link.error);
     }
-    link.epoch = store->map.applied;
+    link.epoch = store->map.revision;
     link.noted_ms = store->map.time_ms;
     link_store(&store->map, &link);
     reply_put_integer(&store->page, (int64_t)link.epoch);
@@ -189,14 +196,51 @@ static void note(struct store *store, struct reader *arguments)
     }
 }
 
-static void stop(struct store *store, struct reader *arguments)
+static void record(struct store *store, struct reader *arguments)
 {
-    const bool stops_all = arguments->left == 0;
-    const struct slice name = stops_all ? slice_of(NULL, 0) : reader_sized(arguments);
+    char link[LINK_TEXT_SIZE];
+    if (!parse_text(store, arguments, link)) {
+        return;
+    }
+    const struct slice name = reader_sized(arguments);
+    const struct slice value = reader_sized(arguments);
+    if (!link_find(&store->map, link, &(struct source_link){0})) {
+        (void)fail(store, "NOLINK the cluster does not follow this source");
+    } else if (name.size == 0 || name.size > RECORD_SIZE_MAX || value.size > RECORD_SIZE_MAX) {
+        (void)fail_with(store, "ERR a record needs a name; it and the value have at most %d bytes",
+                        RECORD_SIZE_MAX);
+    } else {
+        link_record(&store->map, link, name, value);
+        reply_put_ok(&store->page);
+    }
+}
+
+/* Makes revisions continue above those of the first site, if this link leads to one. */
+static void promote(struct store *store, const struct source_link *link, bool is_drained)
+{
+    uint64_t last = 0;
+    if (!link_find_number(&store->map, link->name, LINK_RECORD_SITE, &last)) {
+        return;
+    }
+    /* No cluster sustains a million revisions per second, so none is ahead of the clock. */
+    const uint64_t revision = least(larger(last, store->map.time_ms * 1000), REVISION_SKIPPED_MAX);
+    if (link->keyspace == FOLLOWED_REDIS) {
+        store->revision_min = revision;
+    } else if (!is_drained) {
+        etcd_import_skip(&store->map, (int64_t)revision);
+    }
+}
+
+/* Removes the links of these keyspaces, or only the named one. A NULL name stands for all. */
+static void remove_links(struct store *store, unsigned keyspaces, struct slice name,
+                         bool is_drained)
+{
     const unsigned followed = store->map.followed;
     int64_t count = 0;
     for (struct source_link link = {0}; link_next(&store->map, &link);) {
-        if (stops_all || slice_equal(name, slice_of_string(link.name))) {
+        if ((link.keyspace & keyspaces) != 0 &&
+            (name.data == NULL || slice_equal(name, slice_of_string(link.name)))) {
+            promote(store, &link, is_drained);
             link_remove(&store->map, link.name);
             count++;
         }
@@ -205,6 +249,41 @@ static void stop(struct store *store, struct reader *arguments)
         etcd_import_end(&store->map);
     }
     reply_put_integer(&store->page, count);
+}
+
+/* A link may have begun a new copy since the cut-over has drained it. */
+static bool are_whole(const struct map *map, unsigned keyspaces)
+{
+    for (struct source_link link = {0}; link_next(map, &link);) {
+        if ((link.keyspace & keyspaces) != 0 &&
+            (link_position_is_partial(link.keyspace, link.position) || link_is_broken(&link))) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static void finish(struct store *store, struct reader *arguments)
+{
+    char name[LINK_TEXT_SIZE];
+    struct source_link link = {0};
+    int64_t intent;
+    uint64_t recorded = 0;
+    if (!parse_text(store, arguments, name) ||
+        !parse_integer(store, reader_sized(arguments), &intent)) {
+        return;
+    }
+    const bool is_all = arguments->left > 0;
+    if (is_all && !slice_is_word(reader_sized(arguments), "all")) {
+        (void)fail_syntax(store);
+        return;
+    }
+    const bool is_intended = link_find(&store->map, name, &link) &&
+                             link_find_number(&store->map, name, LINK_RECORD_FENCED, &recorded) &&
+                             recorded != 0 && recorded == (uint64_t)intent;
+    const unsigned keyspaces = is_all ? ALL_KEYSPACES : link.keyspace;
+    remove_links(store, is_intended && are_whole(&store->map, keyspaces) ? keyspaces : 0,
+                 slice_of(NULL, 0), true);
 }
 
 static void execute_follow(struct store *store, struct reader *arguments, struct reply *reply)
@@ -220,8 +299,14 @@ static void execute_follow(struct store *store, struct reader *arguments, struct
         (void)start(store, arguments);
     } else if (slice_is_word(action, "note") && count == 4) {
         note(store, arguments);
+    } else if (slice_is_word(action, "record") && count == 3 && executor_has_work_limit(store)) {
+        record(store, arguments);
+    } else if (slice_is_word(action, "finish") && (count == 2 || count == 3) &&
+               executor_has_work_limit(store)) {
+        finish(store, arguments);
     } else if (slice_is_word(action, "stop") && count <= 1) {
-        stop(store, arguments);
+        remove_links(store, ALL_KEYSPACES, count == 0 ? slice_of(NULL, 0) : reader_sized(arguments),
+                     false);
     } else {
         (void)fail_syntax(store);
     }
@@ -241,12 +326,34 @@ static void put_number(struct buf *out, const char *name, uint64_t number)
     reply_put_integer(out, (int64_t)number);
 }
 
+static void list_records(struct store *store, struct reader *arguments)
+{
+    char link[LINK_TEXT_SIZE];
+    if (!parse_text(store, arguments, link)) {
+        return;
+    }
+    struct buf name = {0};
+    struct buf value = {0};
+    size_t count = 0;
+    const size_t at = reply_open(store, VALUE_MAP);
+    for (; link_next_record(&store->map, link, &name, &value); count++) {
+        reply_put_bytes(&store->page, buf_slice(&name));
+        reply_put_bytes(&store->page, buf_slice(&value));
+    }
+    reply_close(store, at, count);
+    buf_done(&name);
+    buf_done(&value);
+}
+
 static void execute_following(struct store *store, struct reader *arguments, struct reply *reply)
 {
     enum { FIELDS = 9 };
     struct buf *out = &store->page;
-    (void)arguments;
     (void)reply;
+    if (arguments->left > 0) {
+        list_records(store, arguments);
+        return;
+    }
     (void)reply_put_many(out, VALUE_ARRAY, count_links(&store->map));
     for (struct source_link link = {0}; link_next(&store->map, &link);) {
         (void)reply_put_many(out, VALUE_MAP, FIELDS);
@@ -273,17 +380,19 @@ static const struct command_row rows[] = {
      .complexity = "O(1) for AT and NOTE, otherwise O(N) for N links",
      .summary = "Starts, advances or stops following a source, for kvapp migrate",
      .syntax = "{START {link {REDIS | ETCD} source [RESET]} | AT {link epoch:integer expected "
-               "position} | NOTE {link epoch:integer phase lag:integer} | STOP [link]}",
+               "position} | NOTE {link epoch:integer phase lag:integer} | RECORD {link name value} "
+               "| FINISH {link intent:integer [ALL]} | STOP [link]}",
      .execute = execute_follow},
     {.name = "kv.following",
      .number = 2902,
      .level = LEVEL_MIGRATION,
-     .arity = 1,
+     .arity = -1,
      .flags = ROW_READS | ROW_ADMIN | ROW_NOSCRIPT,
      .group = "server",
      .since = "0.5",
      .complexity = "O(N) for N links",
      .summary = "Lists the sources that the cluster follows, with their positions",
+     .syntax = "[link]",
      .execute = execute_following},
 };
 

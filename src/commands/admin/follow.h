@@ -5,8 +5,12 @@
  *     KV.FOLLOW START link keyspace source [RESET]    creates the link, or takes it over
  *     KV.FOLLOW AT link epoch expected position       the rest of the entry is followed
  *     KV.FOLLOW NOTE link epoch phase lag             reports progress to operators
+ *     KV.FOLLOW RECORD link name value                stores a record; an empty value removes it
  *     KV.FOLLOW STOP [link]                           removes the link, or all links
- *     KV.FOLLOWING                                    lists the links
+ *     KV.FOLLOW FINISH link intent [ALL]              removes the links of its keyspace, or all,
+ *                                                     if they are whole, and LINK_RECORD_FENCED
+ *                                                     has this value
+ *     KV.FOLLOWING [link]                             lists the links, or the records of one
  *
  * START returns a new epoch, which fences off the previous program. If the epoch or the expected
  * position of AT is wrong, the rest of the entry is refused. So pipelined transactions are applied
@@ -15,6 +19,11 @@
  * While a keyspace has a link (values/links.h), it refuses all other writes, and nothing in it is
  * purged or evicted. Reads hide expired keys. Followed writes see them, because the source may have
  * executed those writes before the keys expired.
+ *
+ * If a link has the record LINK_RECORD_SITE, its removal promotes a standby site. Fencing tokens
+ * must keep increasing, so revisions then continue above the recorded one, and above the cluster
+ * time in microseconds. etcd's revisions do not skip after FINISH: the copy is exact, and watches
+ * resume.
  *
  * A followed write that fails means that the copy differs from the source. That breaks the link:
  * AT is refused until START ... RESET, which also clears the position.

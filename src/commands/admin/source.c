@@ -31,7 +31,7 @@ struct source source_of(const struct map *map)
     if (item == NULL || item->type != TYPE_STRING) {
         return none;
     }
-    struct source source = {.written_index = item->facts.modify};
+    struct source source = {.written_revision = item->facts.modify};
     struct reader reader = reader_of(item->value);
     const bool has_id = copy_id(reader_sized(&reader), source.id);
     if (!copy_id(reader_sized(&reader), source.previous_id)) {
@@ -87,7 +87,7 @@ static bool expect_id(struct store *store, const struct source *source, struct s
 
 static bool start(struct store *store, struct reader *arguments, const struct source *old)
 {
-    struct source source = {.mark_index = store->map.applied};
+    struct source source = {.mark_index = store->index};
     return parse_id(store, arguments, source.id) &&
            expect_id(store, old, reader_sized(arguments)) &&
            (strcmp(source.id, old->id) != 0 || fail(store, "ERR a new stream needs a new id")) &&
@@ -96,7 +96,7 @@ static bool start(struct store *store, struct reader *arguments, const struct so
 
 static bool take_over(struct store *store, struct reader *arguments, const struct source *old)
 {
-    struct source source = {.mark_index = store->map.applied};
+    struct source source = {.mark_index = store->index};
     if (!parse_id(store, arguments, source.id) || !parse_id(store, arguments, source.previous_id) ||
         !parse_position(store, arguments, &source.first_offset)) {
         return false;
@@ -117,6 +117,10 @@ static bool take_over(struct store *store, struct reader *arguments, const struc
     if (link.error[0] != '\0') {
         return fail_with(store, "ERR a write of the source has failed: %s", link.error);
     }
+    uint64_t intent = 0;
+    if (link_find_number(&store->map, link.name, LINK_RECORD_FENCED, &intent) && intent == 0) {
+        return fail(store, "ERR this cut-over was abandoned: run kvapp migrate --cut-over again");
+    }
     char position[LINK_TEXT_SIZE];
     (void)snprintf(position, sizeof position, "%s %" PRIu64 " ", source.previous_id,
                    source.first_offset);
@@ -134,7 +138,7 @@ static bool checkpoint(struct store *store, struct reader *arguments, struct sou
     return expect_id(store, &source, reader_sized(arguments)) &&
            parse_position(store, arguments, &source.mark_index) &&
            parse_position(store, arguments, &source.mark_offset) &&
-           ((source.id[0] != '\0' && source.mark_index < store->map.applied) ||
+           ((source.id[0] != '\0' && source.mark_index < store->index) ||
             fail(store, "ERR the replication stream has no such entry")) &&
            put_source(store, &source);
 }

@@ -28,8 +28,8 @@ struct source {
     uint64_t first_offset;
     uint64_t mark_index; /* After this entry, the stream had mark_offset. */
     uint64_t mark_offset;
-    uint64_t written_index; /* the last entry that wrote the item, */
-    uint64_t written_ms;    /* and its cluster time */
+    uint64_t written_revision; /* of the last entry that wrote the item, */
+    uint64_t written_ms;       /* and its cluster time */
 };
 
 extern const struct command_rows source_rows;

@@ -330,10 +330,10 @@ void batch_execute(struct store *store, const struct command *batch, struct repl
     } else if (last.status != 0 && !run.may_end_early) {
         *reply = last;
     } else if (batch->session != 0) {
-        tally_reply(&run.tally, store->map.applied, reply);
+        tally_reply(&run.tally, store->map.revision, reply);
     } else {
         reply->count = count - run.left;
-        reply->revision = store->map.applied;
+        reply->revision = store->map.revision;
         reply->data = buf_slice(&store->replies);
     }
 }

@@ -95,7 +95,7 @@ void continuation_refer(struct store *store, uint64_t number, struct reply *repl
     buf_put_u64(&store->page, store->loans == NULL ? 0 : store->loans->server);
     buf_put_u64(&store->page, number);
     *reply = (struct reply){.is_continued = true,
-                            .revision = store->map.applied,
+                            .revision = store->map.revision,
                             .count = reply->count,
                             .data = buf_slice(&store->page)};
 }

@@ -81,12 +81,6 @@ static inline bool executor_has_budget(const struct store *store)
     return store->budget.weight_max != 0;
 }
 
-/* Whether the entry or fork follows the rules of LEVEL_WORK. */
-static inline bool executor_has_work_limit(const struct store *store)
-{
-    return store->budget.work_max != 0;
-}
-
 /* Whether the entry follows the rules of LEVEL_BUDGETS. A fork follows those of the entry with its
  * effects, which has a budget only from LEVEL_WORK on. */
 static inline bool executor_logs_budget(const struct store *store)

@@ -42,7 +42,7 @@ void note_call_work(struct store *store, const struct command *call)
 uint64_t item_edit_work(const struct store *store, const struct item *item, size_t size)
 {
     const bool is_first =
-        item != NULL && item->type == TYPE_STRING && item->facts.modify != store->map.applied;
+        item != NULL && item->type == TYPE_STRING && item->facts.modify != store->map.revision;
     return size + (is_first ? item->value.size / HASHED_BYTES : 0);
 }
 

@@ -157,7 +157,7 @@ void upload_add_part(struct store *store, const struct command *command, struct 
     }
     reply->count =
         string_value_write_key(&store->map, stored.key, (size_t)command->number, command->value);
-    reply->revision = store->map.applied;
+    reply->revision = store->map.revision;
     while (renew(&store->map, &upload) && upload.number > 0) {
         upload.number--;
     }
@@ -180,7 +180,7 @@ void upload_drop_parts(struct store *store, const struct command *command, struc
         }
         map_delete(map, item);
     }
-    reply->revision = map->applied;
+    reply->revision = map->revision;
 }
 
 /* ---- values ---- */
@@ -208,7 +208,7 @@ static void overlay(struct store *store, const struct command *command, struct r
         done += piece.size;
     }
     reply->count = after.size;
-    reply->revision = store->map.applied;
+    reply->revision = store->map.revision;
     event_rename(&store->map, appends ? "append" : "setrange");
     string_value_store(&store->map, &place, command->key, &after,
                        item == NULL ? 0 : item->facts.expires_ms);

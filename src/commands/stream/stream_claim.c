@@ -9,6 +9,7 @@
 #include "base/memory.h"
 #include "base/number.h"
 #include "base/pause.h"
+#include "commands/admin/follow.h"
 #include "commands/executor/executor.h"
 #include "commands/executor/fork_notes.h"
 
@@ -245,6 +246,11 @@ static void claim(struct store *store, struct reader *arguments, struct claims *
         return;
     }
     if (stream_id_compare(options.last, claims->group.last) > 0) {
+        /* Redis replicates each entry that XREADGROUP delivers as one XCLAIM, but before 7.4 it
+         * omits the group's counter. */
+        if (follow_is_source(store) && executor_has_work_limit(store)) {
+            group_advance(&claims->stream, &claims->group, options.last);
+        }
         claims->group.last = options.last;
         claims->has_changed = true;
     }

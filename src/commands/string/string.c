@@ -34,7 +34,7 @@ void string_put(struct store *store, const struct command *command, struct reply
     if (is_past) {
         event_note(&store->map, EVENT_EXPIRED, "expired", command->key);
     }
-    reply->revision = store->map.applied;
+    reply->revision = store->map.revision;
 }
 
 /* ---- requests ---- */

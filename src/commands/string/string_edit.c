@@ -30,7 +30,7 @@ void string_edit_end(struct store *store, struct slice key, struct item_place *p
 {
     if (item_is_long_string(item)) {
         map_put_edited(&store->map, place, key);
-        reply->revision = store->map.applied;
+        reply->revision = store->map.revision;
     } else {
         put_new_value(store, key, place, item, reply);
     }

@@ -58,7 +58,7 @@ void string_lcs(struct store *store, const struct command *command, struct reply
     reply->count = lcs_find(a, flatten(&values[1], &large), size_min,
                             with_matches ? NULL : &store->page, with_matches ? &store->page : NULL);
     buf_done(&large);
-    reply->revision = store->map.applied;
+    reply->revision = store->map.revision;
     reply->data = buf_slice(&store->page);
 }
 

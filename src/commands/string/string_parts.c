@@ -50,7 +50,7 @@ void string_get_range(struct store *store, const struct command *command, struct
     const struct string_value string = string_value_of(item);
     size_t from;
     const size_t size = find_range((int64_t)string.size, command->number, command->last, &from);
-    reply->revision = item == NULL ? store->map.applied : item->facts.modify;
+    reply->revision = item == NULL ? store->map.revision : item->facts.modify;
     if (string_value_has_blocks(&string)) {
         (void)return_string(store, &string, from, size, store->reads_may_lend, reply);
     } else if (size > 0) {
@@ -88,7 +88,7 @@ static void overlay(struct store *store, const struct command *command, struct r
     }
     if (is_large) {
         (void)string_value_write_key(&store->map, command->key, offset, bytes);
-        reply->revision = store->map.applied;
+        reply->revision = store->map.revision;
     } else {
         uint8_t *edited = string_edit_begin(store, &place, item, size);
         if (bytes.size > 0) {
@@ -115,7 +115,7 @@ void string_set_range(struct store *store, const struct command *command, struct
     struct item room;
     const struct item *item = map_find(&store->map, command->key, &room);
     if (is_string(item, reply)) {
-        reply->revision = store->map.applied;
+        reply->revision = store->map.revision;
         reply->count = string_value_of(item).size;
     }
 }

@@ -11,6 +11,8 @@
  */
 #include "front/front.h"
 
+#include "node/interface/migration.h"
+
 #include <inttypes.h>
 
 enum {
@@ -174,11 +176,24 @@ static void watch_time(struct backup *backup)
     }
 }
 
+/* Such a backup would replace complete ones. */
+static bool would_be_partial(const struct backup *backup)
+{
+    struct migration migration;
+    return backup->state == BACKUP_TAKING && view_migration(backup->front->node, &migration) &&
+           migration.partial > 0;
+}
+
 void backups_step(struct kvapp_node *node)
 {
     struct front *front = front_of(node);
     for (size_t i = 0; i < BACKUPS_MAX; i++) {
         struct backup *backup = &front->backups[i];
+        if (would_be_partial(backup)) {
+            end(backup, KV_ERR_REFUSED,
+                "the data is incomplete, because a migration's full sync has not finished: try "
+                "again when `kvapp migrate` has caught up");
+        }
         if (backup->state == BACKUP_TAKING && snapshot_reader_open(&backup->source) &&
             backup->state == BACKUP_TAKING) {
             backup->state = BACKUP_OPENING;

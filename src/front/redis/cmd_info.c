@@ -3,11 +3,13 @@
  * and `everything` with the statistics of each command. Fields have Redis's names where they mean
  * the same. A field that would not be true is left out.
  */
+#include "base/amounts.h"
 #include "front/front.h"
 #include "front/redis/execute.h"
 #include "front/redis/info.h"
 #include "front/redis/replication/replication.h"
 #include "node/interface/migration.h"
+#include "node/memory/refusal.h"
 
 #include <inttypes.h>
 
@@ -38,6 +40,9 @@ static void info_migration(struct front *front, struct buf *out)
     struct migration migration;
     buf_print(out, "migration_replicas:%zu\r\nmigration_replica_lag:%" PRIu64 "\r\n",
               replication_count(front), replication_lag(front));
+    buf_print(out, "migration_feature_level:%" PRIu32 "\r\nmigration_free_memory:%" PRIu64 "\r\n",
+              view_level(front->node), least(memory_growth_left(front->memory), INT64_MAX));
+    buf_print(out, "migration_revision:%" PRIu64 "\r\n", kv_revision(view_keys(front->node)));
     if (!view_migration(front->node, &migration)) {
         return;
     }

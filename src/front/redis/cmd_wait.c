@@ -74,8 +74,9 @@ static void ask(struct front *front)
 }
 
 /* Returns how many replicas have stored the log up to this entry, as far as this server knows. */
-static uint64_t count_replicas(const struct front *front, uint64_t index)
+static uint64_t count_replicas(const struct front *front, uint64_t revision)
 {
+    const uint64_t index = minus(revision, kv_skipped_revisions(view_keys(front->node)));
     const struct raft_membership *members = view_members(front->node);
     const struct replicas *replicas = replicas_of(front);
     const bool leads = view_is_leader(front->node);
@@ -127,7 +128,7 @@ static void put_counted(const struct redis_connection *redis, uint64_t replicas,
 static void put_count(const struct client_connection *connection, const struct resp_writer *writer)
 {
     const struct redis_connection *redis = redis_of(connection);
-    const uint64_t count = count_replicas(connection->front, redis->write_index);
+    const uint64_t count = count_replicas(connection->front, redis->write_revision);
     if (count >= redis->replicas.wanted || is_certain(connection)) {
         put_counted(redis, count, writer);
     } else if (is_mute(connection->front)) {
@@ -150,7 +151,7 @@ static bool is_over(struct client_connection *connection)
     const bool has_answer =
         is_certain(connection)
             ? now_ms >= redis->deadline_ms ||
-                  count_replicas(front, redis->write_index) >= redis->replicas.wanted
+                  count_replicas(front, redis->write_revision) >= redis->replicas.wanted
             : now_ms >= redis->deadline_ms && now_ms >= redis->replicas.answer_ms;
     if (has_answer || connection->ended || redis->replicas.is_unblocked || is_mute(front)) {
         return true;
@@ -196,11 +197,11 @@ static void wait_for(struct client_connection *connection, int64_t wanted, struc
     redis->replicas.wanted = wanted < 0 ? 0 : (uint64_t)wanted;
     redis->replicas.wanted_answer = replicas_of(front)->question_count + 1;
     const bool is_done = is_certain(connection) &&
-                         count_replicas(front, redis->write_index) >= redis->replicas.wanted;
+                         count_replicas(front, redis->write_revision) >= redis->replicas.wanted;
     if (is_done || is_mute(front)) {
         put_count(connection, writer);
     } else if (redis->is_executing_local) { /* EXEC must not wait. */
-        put_counted(redis, count_replicas(front, redis->write_index), writer);
+        put_counted(redis, count_replicas(front, redis->write_revision), writer);
     } else {
         const uint64_t now_ms = front_now_ms(front);
         redis->timeline.waits_since_us = io_now_us(front->io);

@@ -114,7 +114,7 @@ struct redis_connection {
     struct sent_batch sent;
     struct timeline timeline; /* of the batch */
     uint64_t active_us;       /* when the batch began, or when its replies were written */
-    uint64_t write_index;     /* of the newest write that was answered */
+    uint64_t write_revision;  /* of the newest write that was answered */
     bool is_executing_local;  /* A queued request is executed within EXEC. */
     int64_t local_number;     /* `form.number` of that request */
     uint64_t sleep_us;        /* of such a DEBUG SLEEP, which counts for the batch's duration */

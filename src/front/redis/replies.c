@@ -348,8 +348,8 @@ void redis_reply(struct client_connection *connection, const struct request *req
     struct redis_connection *redis = redis_of(connection);
     const struct reply *reply = &result->reply;
     char text[OUT_OF_MEMORY_SIZE];
-    if (redis_sent_write(redis) && reply->revision > redis->write_index) {
-        redis->write_index = reply->revision;
+    if (redis_sent_write(redis) && reply->revision > redis->write_revision) {
+        redis->write_revision = reply->revision;
     }
     /* A batch that has failed as a whole has no replies to its commands. */
     const bool is_undone =

@@ -204,12 +204,30 @@ static void write_migration(struct kvapp_node *node, struct buf *out)
                  migration.links);
     metric_gauge(out, "kvapp_migration_broken_links",
                  "Sources whose copy is incomplete because a write has failed.", migration.broken);
+    metric_gauge(out, "kvapp_migration_partial_links",
+                 "Sources whose copy is incomplete because a full sync has not finished.",
+                 migration.partial);
     metric_gauge(out, "kvapp_migration_lag",
                  "The largest reported lag behind a source: bytes for Redis, revisions for etcd.",
                  migration.lag);
     metric_gauge(out, "kvapp_migration_silence_seconds",
-                 "The longest time since kvapp migrate has reported on a source.",
+                 "The longest time since kvapp migrate has reported contact with a source.",
                  migration.silent_ms / 1000);
+    metric_gauge(out, "kvapp_migration_fenced_seconds",
+                 "How long an unfinished cut-over has been fencing its source.",
+                 migration.fenced_ms / 1000);
+    static const char *const phases[] = {LINK_PHASE_CONNECTING, LINK_PHASE_COPYING,
+                                         LINK_PHASE_FOLLOWING,  LINK_PHASE_FENCED,
+                                         LINK_PHASE_DIVERGED,   LINK_PHASE_FAILED};
+    metric_head(out, "kvapp_migration_phase", "gauge", "Sources by the phase of their migration.");
+    for (size_t i = 0; i < sizeof phases / sizeof phases[0]; i++) {
+        uint64_t count = 0;
+        for (struct source_link link = {0}; view_next_link(node, &link);) {
+            count += strcmp(link.phase, phases[i]) == 0;
+        }
+        metric_value(out, "kvapp_migration_phase",
+                     (const struct metric_label[]){{"phase", phases[i]}, {0}}, count);
+    }
 }
 
 void view_write_metrics(struct kvapp_node *node, struct buf *out)

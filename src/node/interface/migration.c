@@ -1,5 +1,6 @@
 #include "node/interface/migration.h"
 
+#include "base/amounts.h"
 #include "node/interface/view.h"
 
 /* Turns "redis://user:password@host:6379?query" into "redis://host:6379". */
@@ -29,11 +30,20 @@ static const struct map *readable_map(const struct kvapp_node *node)
     return view_of(node).is_recovered ? view_map(node) : NULL;
 }
 
+static uint64_t fenced_since_ms(const struct map *map, const struct source_link *link)
+{
+    uint64_t time_ms = 0;
+    return link_find_number(map, link->name, LINK_RECORD_FENCED, &time_ms) ? time_ms : 0;
+}
+
 bool view_next_link(const struct kvapp_node *node, struct source_link *link)
 {
     const struct map *map = readable_map(node);
     if (map == NULL || !link_next(map, link)) {
         return false;
+    }
+    if (fenced_since_ms(map, link) != 0) {
+        link_set_text(link->phase, slice_of_string(LINK_PHASE_FENCED));
     }
     redact_source(link->source);
     redact_error(link->error);
@@ -49,12 +59,18 @@ bool view_migration(struct kvapp_node *node, struct migration *ret_migration)
     struct migration migration = {0};
     for (struct source_link link = {0}; view_next_link(node, &link);) {
         const uint64_t silent_ms = now_ms > link.noted_ms ? now_ms - link.noted_ms : 0;
-        const bool is_broken = link.error[0] != '\0';
-        if (migration.broken == 0 && (is_broken || silent_ms >= migration.silent_ms)) {
+        const bool is_broken = link_is_broken(&link);
+        const bool is_fenced = strcmp(link.phase, LINK_PHASE_FENCED) == 0;
+        const bool is_oldest = silent_ms >= migration.silent_ms && migration.fenced_ms == 0;
+        if (migration.broken == 0 && (is_broken || is_fenced || is_oldest)) {
             migration.worst = link;
+        }
+        if (is_fenced) {
+            migration.fenced_ms = larger(minus(now_ms, fenced_since_ms(view_map(node), &link)), 1);
         }
         migration.links++;
         migration.broken += is_broken;
+        migration.partial += link_position_is_partial(link.keyspace, link.position);
         migration.lag = link.lag > migration.lag ? link.lag : migration.lag;
         migration.silent_ms = silent_ms > migration.silent_ms ? silent_ms : migration.silent_ms;
     }

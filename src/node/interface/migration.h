@@ -10,14 +10,18 @@
 
 struct kvapp_node;
 
-enum { MIGRATION_SILENT_MS_MAX = 30 * 1000 }; /* A longer silence is a health problem. */
+enum {
+    MIGRATION_SILENT_MS_MAX = 30 * 1000
+}; /* A longer silence or cut-over is a health problem. */
 
 struct migration {
     uint64_t links; /* 0: no migration is running */
     uint64_t broken;
+    uint64_t partial;         /* links in the middle of a full sync */
     uint64_t lag;             /* the largest of all links, in bytes or revisions */
-    uint64_t silent_ms;       /* the longest time since a link has reported */
-    struct source_link worst; /* a broken link, or else the one with the oldest report */
+    uint64_t silent_ms;       /* the longest time since a link has had contact with its source */
+    uint64_t fenced_ms;       /* how long a cut-over has kept the source from accepting writes */
+    struct source_link worst; /* a broken or fenced link, or else the one with the oldest report */
 };
 
 /* Returns false while the state cannot be read: see view_map. */

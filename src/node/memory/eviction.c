@@ -104,13 +104,14 @@ static struct command call_of(int64_t number, uint8_t database, const struct sli
 static bool choose(struct kvapp_node *node, uint64_t bytes, bool is_for_snapshot)
 {
     struct eviction *eviction = &node->eviction;
+    const uint64_t skipped = kv_skipped_revisions(node->machine.kv);
     const struct victim_search search = {
         .map = kv_map(node->machine.kv),
         .usage = key_uses_now(node),
         .chance = &eviction->chance,
         .memory = bytes + state_max(node) / AHEAD_PARTS,
-        .written_after = is_for_snapshot ? eviction->unheld_index : 0,
-        .spared_from = is_for_snapshot ? eviction->aged_index + 1 : 0,
+        .written_after = is_for_snapshot ? eviction->unheld_index + skipped : 0,
+        .spared_from = is_for_snapshot ? eviction->aged_index + skipped + 1 : 0,
         .first_database = eviction->first_database,
     };
     size_t count;

@@ -28,17 +28,17 @@ struct own_wait {
     struct request request;
     struct buf command;
     enum wait_state state;
-    bool found_nothing;     /* The command has found nothing so far. */
-    bool is_queued;         /* The leader has it in its queue. */
-    bool is_timed_out;      /* Its time is up. */
-    bool is_final;          /* The client gets the answer to the command, whatever it is. */
-    bool is_ended;          /* It is in waits.ended. */
-    bool meets_wrong_type;  /* The command was refused, perhaps for its destination. */
-    bool has_wrong_source;  /* No: it was refused for its source. */
-    uint32_t key;           /* which key of the command has an element, counted from 0 */
-    uint64_t applied_index; /* Continue only when this entry is applied. */
-    struct buf error;       /* what the client gets */
-    struct buf refusal;     /* what it gets unless the command on the way brings an element */
+    bool found_nothing;        /* The command has found nothing so far. */
+    bool is_queued;            /* The leader has it in its queue. */
+    bool is_timed_out;         /* Its time is up. */
+    bool is_final;             /* The client gets the answer to the command, whatever it is. */
+    bool is_ended;             /* It is in waits.ended. */
+    bool meets_wrong_type;     /* The command was refused, perhaps for its destination. */
+    bool has_wrong_source;     /* No: it was refused for its source. */
+    uint32_t key;              /* which key of the command has an element, counted from 0 */
+    uint64_t awaited_revision; /* Continue only when this entry is applied. */
+    struct buf error;          /* what the client gets */
+    struct buf refusal;        /* what it gets unless the command on the way brings an element */
 };
 
 /* What a client of XREADGROUP gets, as from Redis. */

@@ -76,7 +76,7 @@ void waits_send_unsent(struct waits *waits)
         }
         struct own_wait *wait = CONTAINER_OF(waits->unsent.next, struct own_wait, link);
         list_remove(&wait->link);
-        const bool is_early = wait->applied_index > kv_applied_index(waits->machine->kv);
+        const bool is_early = wait->awaited_revision > kv_revision(waits->machine->kv);
         is_reached = is_early || send_command(waits, wait);
         sent += !is_early;
         if (is_early || !is_reached) {
@@ -141,7 +141,7 @@ void own_wait_check_at_end(struct waits *waits, struct own_wait *wait)
         /* This server would not have the present state in time. */
         own_wait_forget(waits, wait);
         own_wait_set_blocked(waits, wait, false); /* Any of the keys may have an element by now. */
-        wait->applied_index = 0;
+        wait->awaited_revision = 0;
         send_final(waits, wait);
     } else {
         check(waits, wait);
@@ -149,7 +149,7 @@ void own_wait_check_at_end(struct waits *waits, struct own_wait *wait)
 }
 
 /* The command has found nothing: the leader will say when there is something. */
-static void queue(struct waits *waits, struct own_wait *wait, uint64_t index)
+static void queue(struct waits *waits, struct own_wait *wait, uint64_t revision)
 {
     if (waits->shared->state != NODE_SERVING) {
         own_wait_fail(waits, wait, KV_ERR_STOPPED);
@@ -159,7 +159,7 @@ static void queue(struct waits *waits, struct own_wait *wait, uint64_t index)
         request_note(&wait->request, STEP_FOUND_NOTHING, waits->core->leader);
         wait->state = WAIT_QUEUED;
         own_wait_set_blocked(waits, wait, true);
-        wait->applied_index = index;
+        wait->awaited_revision = revision;
         if (!wait->is_queued) {
             own_wait_move(&waits->untold, wait);
             waits->shared->more_work = true;

@@ -98,7 +98,8 @@ void waits_offered(struct waits *waits, const struct wait_offer *offer)
         wait->key = offer->key;
         wait->state = WAIT_UNSENT;
         /* The rights of the client may have changed before the element came. */
-        wait->applied_index = waits->core->commit_index;
+        wait->awaited_revision =
+            waits->core->commit_index + kv_skipped_revisions(waits->machine->kv);
         own_wait_move(&waits->unsent, wait);
     }
     waits->shared->more_work = true;
@@ -176,7 +177,7 @@ void waits_tell_untold(struct waits *waits)
         struct own_wait *wait = CONTAINER_OF(waits->untold.next, struct own_wait, link);
         list_remove(&wait->link);
         /* This server's state may be older than what the command has seen. */
-        if (waits->queue.is_local && wait->applied_index > kv_applied_index(waits->machine->kv)) {
+        if (waits->queue.is_local && wait->awaited_revision > kv_revision(waits->machine->kv)) {
             list_push(&later, &wait->link);
         } else if (!tell(waits, wait)) {
             list_push(&waits->untold, &wait->link);

@@ -87,7 +87,7 @@ struct result waits_nothing(const struct kv *kv)
 {
     static const uint8_t null_array = VALUE_NULL_ARRAY;
     return (struct result){
-        .reply = {.revision = kv_applied_index(kv), .data = slice_of(&null_array, 1)}};
+        .reply = {.revision = kv_revision(kv), .data = slice_of(&null_array, 1)}};
 }
 
 bool waits_is_nothing(const struct reply *reply)

@@ -62,7 +62,7 @@ bool replica_client_applied(struct replica_client *client, struct slice command)
     struct buf *bytes = expected_bytes(client, source.id);
     if (bytes != NULL) {
         buf_append_slice(bytes, kv_last_effects(reference));
-        if (source.written_index == kv_applied_index(reference)) {
+        if (source.written_revision == kv_revision(reference)) {
             buf_print(bytes, "*1\r\n$4\r\nPING\r\n");
         }
     } else if (source.id[0] != '\0') {

@@ -202,7 +202,7 @@ static void a_followed_put_needs_no_room_for_the_old_value(void **state)
     char epoch[24];
     put_sized(driver, text("key"), MB);
     (void)execute_line(driver, "kv.follow start old redis redis://old");
-    (void)snprintf(epoch, sizeof epoch, "%d", (int)kv_map(driver->kv)->applied);
+    (void)snprintf(epoch, sizeof epoch, "%d", (int)kv_revision(driver->kv));
     struct words at = words_begin("kv.follow");
     const char *const arguments[] = {"at", "old", epoch, "", "1"};
     for (size_t i = 0; i < sizeof arguments / sizeof arguments[0]; i++) {

@@ -25,7 +25,7 @@ static int set_up(void **state)
     struct test *test = memory_new(1, sizeof *test);
     prng_init(&test->prng, 1);
     map_select(&test->map, 0);
-    test->map.applied = 1;
+    test->map.revision = 1;
     *state = test;
     return 0;
 }

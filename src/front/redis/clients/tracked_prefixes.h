@@ -15,7 +15,7 @@ struct tracked_prefix {
     struct list clients; /* struct prefix_client */
     struct buf keys;     /* records: the id of the client that wrote the key u64 (0: another one,
                             or not known), and the key, sized */
-    uint64_t index;      /* the last entry that wrote such a key, */
+    uint64_t revision;   /* of the last entry that wrote such a key, */
     uint64_t writer;     /* and its client, as in `keys` */
     uint32_t size;
     uint8_t text[];

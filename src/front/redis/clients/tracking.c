@@ -153,17 +153,17 @@ struct tracking_client *tracking_find_reader(const struct front *front, uint64_t
 
 /* ---- writes ---- */
 
-/* Whether the client has made the write at this index. */
-static bool is_own(const struct tracking_client *client, uint64_t index,
+/* Whether the client has made the write with this revision. */
+static bool is_own(const struct tracking_client *client, uint64_t revision,
                    const struct caller *writer)
 {
-    return client->is_no_loop &&
-           (&client->redis->connection->caller == writer || client->redis->write_index == index);
+    return client->is_no_loop && (&client->redis->connection->caller == writer ||
+                                  client->redis->write_revision == revision);
 }
 
 /* Tells the clients that have read the key. A client that does not hear of its own write still has
  * to hear of the next one. */
-static void invalidate(struct front *front, struct slice name, uint64_t index,
+static void invalidate(struct front *front, struct slice name, uint64_t revision,
                        const struct caller *writer)
 {
     struct tracking *tracking = tracking_of(front);
@@ -175,7 +175,7 @@ static void invalidate(struct front *front, struct slice name, uint64_t index,
     uint64_t kept = 0;
     for (uint32_t i = 0; key != NULL && i < key->client_count; i++) {
         struct tracking_client *client = tracking_find_reader(front, key->clients[i]);
-        if (client != NULL && is_own(client, index, writer)) {
+        if (client != NULL && is_own(client, revision, writer)) {
             kept = key->clients[i];
         } else if (client != NULL) {
             tracking_tell_key(client, name);
@@ -190,13 +190,13 @@ static void invalidate(struct front *front, struct slice name, uint64_t index,
 
 /* Returns the id of a client of the prefix that has made the write and does not want to hear of it;
  * 0: none. */
-static uint64_t find_writer(const struct tracked_prefix *prefix, uint64_t index,
+static uint64_t find_writer(const struct tracked_prefix *prefix, uint64_t revision,
                             const struct caller *writer)
 {
     for (const struct list *at = prefix->clients.next; at != &prefix->clients; at = at->next) {
         const struct tracking_client *client =
             CONTAINER_OF(at, struct prefix_client, of_prefix)->owner;
-        if (is_own(client, index, writer)) {
+        if (is_own(client, revision, writer)) {
             return client->redis->id;
         }
     }
@@ -212,7 +212,7 @@ void tracking_tell_readers(struct front *front, const struct caller *writer)
         const bool is_all = reader_u8(&reader) == WRITTEN_ALL;
         const struct slice key = reader_sized(&reader);
         if (!is_all) {
-            invalidate(front, key, tracking->told_index, writer);
+            invalidate(front, key, tracking->told_revision, writer);
         } else if (!has_cleared) {
             tell_all_to_forget(tracking);
             has_cleared = true;
@@ -220,12 +220,12 @@ void tracking_tell_readers(struct front *front, const struct caller *writer)
     }
 }
 
-void tracking_written(struct front *front, uint64_t index, const struct caller *writer)
+void tracking_written(struct front *front, uint64_t revision, const struct caller *writer)
 {
     struct tracking *tracking = tracking_of(front);
     tracking->written = tracking->untold;
     tracking->untold = slice_of(NULL, 0);
-    tracking->told_index = index;
+    tracking->told_revision = revision;
     tracking_tell_readers(front, writer);
     for (struct reader reader = reader_of(tracking->written); reader.left > 0;) {
         const bool is_all = reader_u8(&reader) == WRITTEN_ALL;
@@ -234,9 +234,9 @@ void tracking_written(struct front *front, uint64_t index, const struct caller *
         size_t place = 0;
         while (!is_all &&
                (prefix = tracked_prefixes_match(&tracking->prefixes, key, &place)) != NULL) {
-            if (prefix->index != index) {
-                prefix->index = index;
-                prefix->writer = find_writer(prefix, index, writer);
+            if (prefix->revision != revision) {
+                prefix->revision = revision;
+                prefix->writer = find_writer(prefix, revision, writer);
             }
             tracked_prefix_note(&tracking->prefixes, prefix, key, prefix->writer);
         }
@@ -254,7 +254,7 @@ static void before_reply(struct kvapp_node *node, const struct applied_entry *en
 static void after_reply(struct kvapp_node *node, const struct applied_entry *entry)
 {
     if (entry->written.size > 0 && tracking_of(front_of(node))->untold.size > 0) {
-        tracking_written(front_of(node), entry->index, entry->writer);
+        tracking_written(front_of(node), kv_revision(view_keys(node)), entry->writer);
     }
 }
 

@@ -60,7 +60,7 @@ struct tracking {
     /* Reads of earlier entries than the present one: the client's id u64, the first entry that the
      * copy may lack u64, the database u8, and the key, sized. */
     struct buf unchecked;
-    uint64_t told_index;  /* of the newest entry whose written keys were told, */
+    uint64_t told_revision; /* of the newest entry whose written keys were told, */
     struct slice untold;  /* the keys of the entry that is being answered, until tracking_written */
     struct slice written; /* and these keys, until the next entry: kv_take_written */
     bool is_told_early;   /* That is before the copies of the present batch enter the table. */
@@ -89,7 +89,7 @@ void tracking_tell(struct tracking_client *client, struct slice keys);
 void tracking_tell_key(struct tracking_client *client, struct slice key);
 
 /* Tells clients with copies which keys the entry has written. `writer` may be NULL. */
-void tracking_written(struct front *front, uint64_t index, const struct caller *writer);
+void tracking_written(struct front *front, uint64_t revision, const struct caller *writer);
 
 /* Tells the clients that have read keys which the newest entry has written. */
 void tracking_tell_readers(struct front *front, const struct caller *writer);

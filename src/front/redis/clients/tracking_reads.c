@@ -5,7 +5,7 @@
 #include "front/front.h"
 #include "front/redis/execute.h"
 
-enum { ANY_INDEX = 1 /* A copy may lack the writes of any entry. */ };
+enum { ANY_REVISION = 1 /* A copy may lack the writes of any entry. */ };
 
 static struct tracking *tracking_of(const struct front *front)
 {
@@ -74,8 +74,8 @@ static bool may_write(const struct redis_request *request)
            (request->form.row->flags & ROW_READS) == 0;
 }
 
-/* Returns the log entry of a batch that has written, or 0. */
-static uint64_t entry_of(const struct redis_answered *answered)
+/* Returns the revision of a batch that has written, or 0. */
+static uint64_t revision_of(const struct redis_answered *answered)
 {
     const bool is_logged = answered->reply != NULL && answered->reply->status == 0 &&
                            redis_sent_write(redis_of(answered->connection));
@@ -101,7 +101,7 @@ void tracking_before_replies(const struct redis_answered *answered)
     struct tracking *tracking = tracking_of(front);
     tracking->is_told_early = false;
     if (redis_of(answered->connection)->tracking == NULL || tracking->untold.size == 0 ||
-        entry_of(answered) != kv_applied_index(view_keys(front->node))) {
+        revision_of(answered) != kv_revision(view_keys(front->node))) {
         return;
     }
     bool has_written = false;
@@ -110,7 +110,7 @@ void tracking_before_replies(const struct redis_answered *answered)
         has_written = has_written || may_write(&answered->requests[i]);
     }
     if (tracking->is_told_early && !is_transaction(answered)) {
-        tracking_written(front, entry_of(answered), &answered->connection->caller);
+        tracking_written(front, revision_of(answered), &answered->connection->caller);
     }
 }
 
@@ -213,16 +213,16 @@ void tracking_after_replies(const struct redis_answered *answered)
     }
     struct front *front = answered->connection->front;
     const struct tracking *tracking = tracking_of(front);
-    const uint64_t applied = kv_applied_index(view_keys(front->node));
-    const uint64_t index = entry_of(answered);
+    const uint64_t applied = kv_revision(view_keys(front->node));
+    const uint64_t revision = revision_of(answered);
     const bool is_script = (redis->sent.command.traits & TRAITS_OF_FORK) != 0;
-    if (index > applied && (!is_script || answered->reply->count > 0) &&
+    if (revision > applied && (!is_script || answered->reply->count > 0) &&
         !redis->tracking->is_no_loop) {
         /* This server lags behind, so it cannot tell what the client has just changed. */
         tracking_tell(redis->tracking, slice_of(NULL, 0));
     }
     if (tracking->is_told_early && is_transaction(answered)) {
-        tracking_written(front, index, &answered->connection->caller);
+        tracking_written(front, revision, &answered->connection->caller);
     }
     if (redis->tracking->is_broadcast) {
         return;
@@ -234,27 +234,27 @@ void tracking_after_replies(const struct redis_answered *answered)
             tracking_tell_readers(front, &answered->connection->caller);
         }
         add_copies(redis, &copies.complete, 0);
-    } else if (index == 0) {
+    } else if (revision == 0) {
         const bool is_read_here = answered->reply != NULL && answered->request != NULL &&
                                   !redis_sent_write(redis) && !answered->request->is_forwarded;
-        add_copies(redis, &copies.doubtful, is_read_here ? 0 : ANY_INDEX);
-        add_copies(redis, &copies.complete, is_read_here ? 0 : ANY_INDEX);
+        add_copies(redis, &copies.doubtful, is_read_here ? 0 : ANY_REVISION);
+        add_copies(redis, &copies.complete, is_read_here ? 0 : ANY_REVISION);
     } else {
-        const bool is_told = index < applied || index == tracking->told_index;
-        add_copies(redis, &copies.doubtful, is_told ? index : 0);
-        add_copies(redis, &copies.complete, index < applied ? index + 1 : 0);
+        const bool is_told = revision < applied || revision == tracking->told_revision;
+        add_copies(redis, &copies.doubtful, is_told ? revision : 0);
+        add_copies(redis, &copies.complete, revision < applied ? revision + 1 : 0);
     }
     buf_done(&copies.complete);
     buf_done(&copies.doubtful);
 }
 
-/* Whether the key exists, and was last written before this entry. */
-static bool is_older(struct front *front, uint8_t database, struct slice key, uint64_t index)
+/* Whether the key exists, and was last written before this revision. */
+static bool is_older(struct front *front, uint8_t database, struct slice key, uint64_t revision)
 {
     const struct command command = {.operation = OPERATION_STAT, .database = database, .key = key};
     struct reply reply;
     view_query(front->node, &command, &reply);
-    return reply.status == 0 && reply.revision < index;
+    return reply.status == 0 && reply.revision < revision;
 }
 
 void tracking_check_reads(struct front *front)
@@ -263,11 +263,11 @@ void tracking_check_reads(struct front *front)
     const bool can_look = view_map(front->node) != NULL;
     for (struct reader reader = reader_of(buf_slice(&tracking->unchecked)); reader.left > 0;) {
         const uint64_t id = reader_u64(&reader);
-        const uint64_t index = reader_u64(&reader);
+        const uint64_t revision = reader_u64(&reader);
         const uint8_t database = reader_u8(&reader);
         const struct slice key = reader_sized(&reader);
         struct tracking_client *client = tracking_find_reader(front, id);
-        if (client != NULL && can_look && is_older(front, database, key, index)) {
+        if (client != NULL && can_look && is_older(front, database, key, revision)) {
             tracked_keys_add(&tracking->keys, key, id);
         } else if (client != NULL) {
             tracking_tell_key(client, key);

@@ -146,7 +146,7 @@ static void read_source(struct front *front, const struct map *map)
     const struct source *source = &stream->source;
     stream->source = source_of(map);
     stream->source_digest = source_digest(map);
-    if (source->written_index == old.written_index) {
+    if (source->written_revision == old.written_revision) {
         return;
     }
     if (source->mark_index == stream->index || strcmp(source->id, old.id) != 0) {
@@ -166,7 +166,7 @@ static void read_source(struct front *front, const struct map *map)
 static void skip_to(struct front *front, const struct map *map)
 {
     struct replication_stream *stream = stream_at(front);
-    stream->index = map->applied;
+    stream->index = kv_applied_index(view_keys(front->node));
     stream->source = source_of(map);
     stream->source_digest = source_digest(map);
     restart(front, STREAM_UNANCHORED, 0);
@@ -262,7 +262,7 @@ void replication_stream_step(struct front *front)
     if (map == NULL) {
         return;
     }
-    if (map->applied != stream->index) {
+    if (kv_applied_index(view_keys(front->node)) != stream->index) {
         skip_to(front, map);
     }
     if (is_recorded(stream)) {
