@@ -40,17 +40,19 @@ class Process:
 
 
 class Redis(Process):
-    """A server without persistence."""
+    """A server without persistence. `old_server` is the path of a version before 7.0."""
 
-    def __init__(self, env: Environment, *arguments: str, port: int = 0, config: str = "") -> None:
+    def __init__(self, env: Environment, *arguments: str, port: int = 0, config: str = "",
+                 old_server: str = "") -> None:
         self.port = port or env.ports.take()
         self.address = f"{HOST}:{self.port}"
         self.url = f"redis://{self.address}"
+        debugging = [] if old_server else ["--enable-debug-command", "yes"]
         super().__init__(env, ["redis-server", *([config] if config else []),
                                "--port", str(self.port), "--bind", HOST, "--save",
                                "", "--hz", "100", "--repl-diskless-sync-delay", "0",
-                               "--repl-backlog-size", "64mb", "--enable-debug-command", "yes",
-                               *arguments], SERVER)
+                               "--repl-backlog-size", "64mb", *debugging, *arguments],
+                         old_server or SERVER)
         wait_until(self.responds, PATIENCE_S, "the start of redis-server")
 
     def responds(self) -> bool:
@@ -70,6 +72,29 @@ class Redis(Process):
 
     def info(self, name: str) -> str:
         return info(self.address, name)
+
+
+def redis_cluster(env: Environment) -> list[Redis]:
+    buses = [env.ports.take(), env.ports.take()]
+    shards = [Redis(env, "--cluster-enabled", "yes", "--cluster-port", str(bus)) for bus in buses]
+    shards[0].send(("CLUSTER", "ADDSLOTSRANGE", 0, 4000, 9000, 16383))
+    shards[1].send(("CLUSTER", "ADDSLOTSRANGE", 4001, 8999),
+                   ("CLUSTER", "MEET", HOST, shards[0].port, buses[0]))
+    wait_until(lambda: all(b"state:ok" in shard.ask("CLUSTER", "INFO") for shard in shards), 30,
+               "the Redis Cluster")
+    return shards
+
+
+class Sentinel(Process):
+    def __init__(self, env: Environment, primary: Redis, quorum: int = 1) -> None:
+        self.address = f"{HOST}:{env.ports.take()}"
+        path = os.path.join(tempfile.mkdtemp(dir=env.folder), "sentinel.conf")
+        with open(path, "w", encoding="ascii") as file:
+            file.write(f"bind {HOST}\nport {self.address.split(':')[1]}\n"
+                       f"sentinel monitor shop {HOST} {primary.port} {quorum}\n"
+                       "sentinel down-after-milliseconds shop 2000\n"
+                       "sentinel failover-timeout shop 5000\n")
+        super().__init__(env, ["redis-server", path, "--sentinel"], SERVER)
 
 
 class Migrate(Process):
@@ -148,7 +173,7 @@ def contents(address: str, databases: int = 16) -> dict[tuple[int, bytes], Any]:
 
 
 def info(address: str, name: str) -> str:
-    lines = resp.ask(address, "INFO", timeout=PATIENCE_S).decode().splitlines()
+    lines = resp.ask(address, "INFO", "everything", timeout=PATIENCE_S).decode().splitlines()
     return next(line.split(":", 1)[1] for line in lines if line.startswith(name + ":"))
 
 

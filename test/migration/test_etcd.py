@@ -4,10 +4,7 @@ import contextlib
 import os
 import re
 import shlex
-import shutil
 import signal
-import socket
-import subprocess
 import sys
 import tempfile
 import threading
@@ -21,80 +18,17 @@ sys.path[:0] = [os.path.join(HERE, "..", "lib"), os.path.join(HERE, "..", "etcd"
 import resp
 import rpc
 from certificates import Authority, openssl
-from cluster import HOST, REPORTS, Cluster, Environment, die_with_parent
+from cluster import REPORTS, Cluster, Environment
 from migrating import Migrate, Process
-from tap import Skip, case, expect, expect_equal, run, wait_until
+from sources import Etcd, Relay
+from tap import case, expect, expect_equal, run, wait_until
 
 import etcd
 
-ETCD = os.environ.get("KVAPP_TEST_ETCD", "etcd")
 ALL = {1: b"\0", 2: b"\0"}
 FOLLOWING = "the cluster follows a source, and takes no other writes"
 COMPACTED = "etcdserver: mvcc: required revision has been compacted"
 RAISES_ALARM = re.compile(rb"\x08\x01\x10.{9}\x18\x02", re.DOTALL)
-
-
-class Etcd:
-    """An etcd of one member, which runs within a `with` statement."""
-
-    def __init__(self, env: Environment, *arguments: str, scheme: str = "http") -> None:
-        if shutil.which(ETCD) is None:
-            raise Skip("there is no etcd; Debian's package is etcd-server")
-        self.client_address = f"{HOST}:{env.ports.take()}"
-        self.url = "etcd://" + self.client_address
-        clients, peers = f"{scheme}://{self.client_address}", f"http://{HOST}:{env.ports.take()}"
-        self.command = [
-            ETCD, "--data-dir", tempfile.mkdtemp(dir=env.folder), "--listen-client-urls", clients,
-            "--advertise-client-urls", clients, "--listen-peer-urls", peers,
-            "--initial-advertise-peer-urls", peers, "--initial-cluster", "default=" + peers,
-            "--heartbeat-interval", "20", "--election-timeout", "200", *arguments]
-        self.process: Any = None
-
-    def start(self) -> None:
-        self.process = subprocess.Popen(self.command, stderr=subprocess.DEVNULL,
-                                        preexec_fn=die_with_parent)
-        wait_until(self.is_listening, 30, "etcd listens")
-
-    def is_listening(self) -> bool:
-        with socket.socket() as probe:
-            return probe.connect_ex((HOST, int(self.client_address.split(":")[1]))) == 0
-
-    def kill(self) -> None:
-        self.process.kill()
-        self.process.wait()
-
-    def __enter__(self) -> "Etcd":
-        self.start()
-        return self
-
-    def __exit__(self, *_: object) -> None:
-        self.kill()
-
-
-class Relay:
-    """Passes connections to etcd, and calls a function before it forwards each chunk of data."""
-
-    def __init__(self, env: Environment, source: Etcd, on_response: Callable[[bytes], Any],
-                 on_request: Callable[[bytes], Any] = lambda _: None) -> None:
-        self.target = (HOST, int(source.client_address.split(":")[1]))
-        self.listener = socket.create_server((HOST, env.ports.take()))
-        self.url = "etcd://%s:%d" % self.listener.getsockname()
-        self.on_request, self.on_response = on_request, on_response
-        threading.Thread(target=self.accept, daemon=True).start()
-
-    def accept(self) -> None:
-        while True:
-            client, server = self.listener.accept()[0], socket.create_connection(self.target)
-            for ends in ((client, server, self.on_request), (server, client, self.on_response)):
-                threading.Thread(target=self.forward, args=ends, daemon=True).start()
-
-    @staticmethod
-    def forward(source: socket.socket, target: socket.socket, hook: Callable[[bytes], Any]) -> None:
-        with contextlib.suppress(OSError), source:
-            while data := source.recv(65536):
-                hook(data)
-                target.sendall(data)
-            target.shutdown(socket.SHUT_RDWR)
 
 
 def migrate(env: Environment, cluster: Cluster, *words: str, status: int = 0) -> str:
@@ -216,9 +150,9 @@ def a_follower_may_overtake_the_revision_that_another_command_has_read(env: Envi
                     wait_until(lambda: follower.process.poll() is not None or
                                contents(new)[0] >= revision, 40, "the follower copies a write")
 
-            relay = Relay(env, source, on_response=overtake)
+            relay = Relay(env, source.client_address, on_response=overtake)
             for mode in ("--check", "--verify", "--cut-over"):
-                migrate(env, cluster, relay.url, mode)
+                migrate(env, cluster, "etcd://" + relay.address, mode)
         expect(contents(old)[0] > first, "no write has overtaken a response")
         expect_equal(contents(new), contents(old))
 
@@ -233,7 +167,7 @@ def following_resumes_after_failures_and_copies_again_after_a_compaction(env: En
             new = rpc.Client(cluster.followers()[0])
             cluster.wait_leader().kill()
             put_many(old, b"a", 200, 20)
-            source.kill()
+            source.stop_quietly()
             source.start()
             old = rpc.Client(source)
             put_many(old, b"b", 200, 20)
@@ -266,7 +200,7 @@ def a_failed_cut_over_explains_its_state_and_can_be_repeated(env: Environment) -
     with Etcd(env) as source:
         old, may_respond = rpc.Client(source), threading.Event()
         may_respond.set()
-        relay = Relay(env, source, on_response=lambda _: may_respond.wait(),
+        relay = Relay(env, source.client_address, on_response=lambda _: may_respond.wait(),
                       on_request=lambda data: RAISES_ALARM.search(data) and may_respond.clear())
 
         def accepts_writes(client: rpc.Client) -> bool:
@@ -274,7 +208,7 @@ def a_failed_cut_over_explains_its_state_and_can_be_repeated(env: Environment) -
 
         def fail(fault: Callable[[Migrate], Any], *words: str) -> Migrate:
             """Injects a fault while etcd is fenced and the cluster still follows it."""
-            cut_over = Migrate(env, cluster, relay.url, "--cut-over", *words)
+            cut_over = Migrate(env, cluster, "etcd://" + relay.address, "--cut-over", *words)
             wait_until(lambda: not may_respond.is_set() and not accepts_writes(old), 30, "alarm")
             fault(cut_over)
             may_respond.set()
@@ -315,8 +249,8 @@ def the_commands_of_the_manual_migrate_and_go_back(env: Environment) -> None:
         for name, one in (("old:2379", source), ("db1:9080", cluster.servers[0]),
                           ("new:2379", empty)):
             page = page.replace(name, one.client_address)
-        check, follow, verify, cut_over, disarm, mirror = map(shlex.split,
-                                                              re.findall(r"\$ (.*)", page))
+        check, follow, verify, cut_over, back, mirror = map(shlex.split,
+                                                            re.findall(r"\$ (.*)", page))
         old.put(b"before", b"1")
         migrate(env, cluster, *check[2:])
         with following(env, cluster, *follow[2:]):
@@ -326,7 +260,8 @@ def the_commands_of_the_manual_migrate_and_go_back(env: Environment) -> None:
         Process(env, mirror, mirror[0])
         new.put(b"last", b"3")
         wait_until(lambda: len(contents(newest)[1]) == 3, 30, "the new etcd has all keys")
-        subprocess.run(disarm, check=True, stdout=subprocess.DEVNULL)
+        migrate(env, cluster, *back[2:])
+        expect_equal(rpc.error_of(new.put, b"a", b"1"), ("FAILED_PRECONDITION", FOLLOWING))
         old.put(b"reopened", b"4")
 
 
@@ -482,6 +417,25 @@ def what_does_not_fit_is_named(env: Environment) -> None:
         expect("longer than 4000" in migrate(env, cluster, source.url, "--cut-over", status=1),
                "a cut-over without a complete copy")
         old.put(b"a", b"etcd still accepts writes")
+
+
+@case(timeout=90)
+def a_scan_of_many_prefixes_misses_no_key_and_compactions_follow(env: Environment) -> None:
+    cluster = env.cluster(size=1)
+    with Etcd(env) as source:
+        old, new = rpc.Client(source), rpc.Client(cluster.servers[0])
+        for prefix, count in (b"/a/", 200), (b"/a\xff\xff", 10500), (b"\xff\xff", 10500):
+            put_many(old, prefix, count, 1)
+        for key in b"/", b"/a\xff", b"/b", b"0", b"\xff", b"\xff\xff\xff":
+            old.put(key, b"at the edge of a range")
+        with following(env, cluster, source.url):
+            put_many(old, b"later", 3000, 1)
+            wait_equal(old, new)
+            revision = old.call("KV/Range", {1: b"a"}).revision - 7
+            old.call("KV/Compact", {1: revision})
+            wait_until(lambda: rpc.error_of(new.call, "KV/Range", {1: b"a", 4: revision - 1}), 10,
+                       "the compaction")
+            expect(not rpc.error_of(new.call, "KV/Range", {1: b"a", 4: revision}), "what is left")
 
 
 # ---- the server's side ----

@@ -53,6 +53,58 @@ def the_fence_and_its_removal_survive_a_restart(env: Environment) -> None:
 
 
 @case()
+def a_rollback_restores_the_setting_that_the_fence_has_used(env: Environment) -> None:
+    cluster, redis = env.cluster(size=1), Redis(env)
+    Migrate(env, cluster, redis.url).wait_for("caught up")
+    redis.send(("CONFIG", "SET", "min-replicas-to-write", 2))
+    Migrate(env, cluster, redis.url, "--cut-over", "--one-way").expect_exit(0)
+    Migrate(env, cluster, redis.url, "--roll-back", "--force").expect_exit(0)
+    expect_equal(redis.ask("CONFIG", "GET", "min-replicas-to-write")[1], b"2", "the setting")
+
+
+@case()
+def a_forced_rollback_does_not_promote_the_replica_of_another_redis(env: Environment) -> None:
+    cluster, primary = env.cluster(size=1), Redis(env)
+    replica = Redis(env, "--replicaof", *primary.address.split(":"))
+    wait_until(lambda: replica.info("master_link_status") == "up", 30, "the replica")
+    Migrate(env, cluster, replica.url, "--roll-back", "--force").expect_exit(1, primary.address)
+    expect_equal(replica.info("role"), "slave", "the role")
+
+
+@case()
+def late_requests_of_a_cut_over_need_its_intent_and_a_whole_copy(env: Environment) -> None:
+    with resp.Connection(env.cluster(size=1).servers[0].client_address) as cluster:
+        def advance(link: str, *positions: str) -> None:
+            cluster.ask("KV.FOLLOW", "AT", link, epochs[link], *positions)
+
+        whole = "a" * 40 + " 5 0"
+        epochs = {link: cluster.ask("KV.FOLLOW", "START", link, "REDIS", "old") for link in "ab"}
+        advance("a", "", whole)
+        advance("b", "", "copy 1")
+        cluster.ask("KV.FOLLOW", "RECORD", "a", "fenced", 7)
+        expect_equal(cluster.ask("KV.FOLLOW", "FINISH", "a", 7), 0, "with half a shard")
+        advance("b", "copy 1", whole)
+        expect_equal(cluster.ask("KV.FOLLOW", "FINISH", "a", 6), 0, "with an older intent")
+        expect_equal(cluster.ask("KV.FOLLOW", "FINISH", "a", 7), 2, "removed links")
+        epochs["a"] = cluster.ask("KV.FOLLOW", "START", "a", "REDIS", "old")
+        advance("a", "", whole)
+        takeover = ("KV.SOURCE", "TAKEOVER", "b" * 40, "a" * 40, 5)
+        cluster.ask("KV.FOLLOW", "RECORD", "a", "fenced", 0)
+        expect(b"abandoned" in cluster.ask(*takeover), "a takeover after a rollback")
+        cluster.ask("KV.FOLLOW", "RECORD", "a", "fenced", 8)
+        expect_equal(cluster.ask(*takeover), b"OK", "the takeover of the next cut-over")
+
+
+@case(timeout=60)
+def a_cut_over_waits_for_a_full_sync(env: Environment) -> None:
+    cluster, redis = env.cluster(size=1), Redis(env, "--rdb-key-save-delay", "2000")
+    redis.send(("DEBUG", "POPULATE", 1000))
+    Migrate(env, cluster, redis.url).wait_for("starting a full sync")
+    Migrate(env, cluster, redis.url, "--cut-over").expect_exit(0)
+    expect_same(redis, cluster)
+
+
+@case()
 def a_fence_that_a_restart_would_remove_is_reported(env: Environment) -> None:
     for options, text in ([], "again if it restarts"), (["--one-way"], "until it restarts"):
         cluster, redis = env.cluster(size=1), Redis(env)

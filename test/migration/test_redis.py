@@ -15,7 +15,7 @@ import resp
 from certificates import Authority
 from cluster import HOST, Environment, environment_of
 from migrating import (
-    SERVER, Migrate, Process, Redis, contents, expect_same, info, links, wait_committed)
+    Migrate, Redis, Sentinel, contents, expect_same, info, links, redis_cluster, wait_committed)
 from tap import case, expect, expect_equal, run, wait_until
 
 LIBRARY = "#!lua name={0}\nredis.register_function('{0}', function() return 7 end)"
@@ -231,7 +231,7 @@ def it_stops_at_what_it_cannot_apply_and_check_predicts_that(env: Environment) -
         1, '"wide" in database 0', '"far" in database 17', "not empty", "repl-backlog-size")
     Migrate(env, cluster, redis.url).expect_exit(1, "not empty")
     Migrate(env, cluster, redis.url, "--replace").expect_exit(1, '"wide"', "size limits")
-    Migrate(env, cluster, redis.url, "--cut-over").expect_exit(1, "not finished")
+    Migrate(env, cluster, redis.url, "--cut-over", "--timeout", "3s").expect_exit(1, "not finished")
     redis.send(("FLUSHALL",))
     selects = [words for number in range(70) for words in (("SELECT", number % 2), ("INCR", "n"))]
     for requests, message in (
@@ -271,19 +271,17 @@ def it_resumes_after_the_cluster_lacked_memory_or_a_permission(env: Environment)
 
 
 @case()
-def it_keeps_reporting_while_the_source_hangs(env: Environment) -> None:
+def a_source_that_hangs_counts_as_unreachable(env: Environment) -> None:
     cluster, redis = env.cluster(size=1), Redis(env)
-    Migrate(env, cluster, redis.url).wait_for("caught up")
-    times = set()
-
-    def has_reported_often() -> bool:
-        times.update(link[b"noted-at"] for link in links(cluster)
-                     if link[b"phase"] == b"connecting")
-        return len(times) >= 3
+    migrate = Migrate(env, cluster, redis.url).wait_for("caught up")
+    address = cluster.servers[0].client_address
     with resp.Connection(redis.address) as connection:
         connection.send(resp.encode("CLIENT", "KILL", "TYPE", "replica") +
                         resp.encode("DEBUG", "SLEEP", 100))
-        wait_until(has_reported_often, 30, "three notes")
+        wait_until(lambda: int(info(address, "migration_silence_ms")) > 3000, 20, "the silence")
+        expect_equal([link[b"phase"] for link in links(cluster)], [b"connecting"], "the phase")
+        resp.ask(address, "KV.FOLLOW", "STOP")
+        migrate.expect_exit(0, "no longer follows")
 
 
 @case(timeout=60)
@@ -438,29 +436,20 @@ def a_cut_over_does_not_start_until_the_source_can_log_in(env: Environment) -> N
     Migrate(env, cluster, redis.url, "--cut-over", **login).expect_exit(0, "--roll-back")
 
 
-def start_sentinel(env: Environment, primary: Redis) -> Process:
-    path = os.path.join(env.folder, "sentinel.conf")
-    with open(path, "w", encoding="ascii") as file:
-        file.write(f"bind {HOST}\nport {env.ports.take()}\n"
-                   f"sentinel monitor shop {HOST} {primary.port} 1\n"
-                   "sentinel down-after-milliseconds shop 2000\n")
-    return Process(env, ["redis-server", path, "--sentinel"], SERVER)
-
-
 @case(timeout=60)
 def sentinel_never_finds_the_cluster_and_promotes_a_redis(env: Environment) -> None:
     cluster, redis = env.cluster(size=1), Redis(env)
     replica = Redis(env, "--replicaof", HOST, str(redis.port))
     Migrate(env, cluster, redis.url).wait_for("caught up")
     wait_until(lambda: replica.info("master_link_status") == "up", 30, "the replica's full sync")
-    sentinel = start_sentinel(env, redis)
+    sentinel = Sentinel(env, redis)
     wait_until(lambda: replica.info("pubsub_channels") == "1", 30, "Sentinel finds the replica")
     Migrate(env, cluster, redis.url, "--cut-over").expect_exit(0, "Stop all Sentinels")
     expect(redis.ask("SET", "order", 1).startswith(b"NOREPLICAS"), "Redis refuses writes")
     expect_equal(resp.ask(cluster.servers[0].client_address, "SET", "order", 1), b"OK")
     redis.stop_quietly()
     wait_until(lambda: "+switch-master" in sentinel.output(), 30, "Sentinel's failover")
-    replica.send(("SET", "order", 1))
+    expect(replica.ask("SET", "order", 1).startswith(b"NOREPLICAS"), "so does its successor")
     expect(cluster.servers[0].client_address not in sentinel.output(), "Sentinel knows kvapp")
 
 
@@ -490,17 +479,6 @@ def a_cut_over_needs_no_full_sync(env: Environment) -> None:
     Migrate(env, cluster, redis.url, "--cut-over").expect_exit(0, "--roll-back is possible")
     expect_equal(redis.info("sync_full"), "1", "full syncs")
     expect_same(redis, cluster)
-
-
-def redis_cluster(env: Environment) -> list[Redis]:
-    buses = [env.ports.take(), env.ports.take()]
-    shards = [Redis(env, "--cluster-enabled", "yes", "--cluster-port", str(bus)) for bus in buses]
-    shards[0].send(("CLUSTER", "ADDSLOTSRANGE", 0, 4000, 9000, 16383))
-    shards[1].send(("CLUSTER", "ADDSLOTSRANGE", 4001, 8999),
-                   ("CLUSTER", "MEET", HOST, shards[0].port, buses[0]))
-    wait_until(lambda: all(b"state:ok" in shard.ask("CLUSTER", "INFO") for shard in shards), 30,
-               "the Redis Cluster")
-    return shards
 
 
 @case(timeout=60)
@@ -538,22 +516,6 @@ def a_redis_cluster_is_followed_with_one_link_per_primary(env: Environment) -> N
 def commands_of_manual(pattern: str) -> list[str]:
     with open(os.path.join(HERE, "..", "..", "docs", "MIGRATING.md"), encoding="utf-8") as file:
         return re.findall(rf"\$ ({pattern})", file.read())
-
-
-@case()
-def the_commands_of_the_manual_work(env: Environment) -> None:
-    cluster, redis = env.cluster(size=1), Redis(env)
-    redis.send(("SET", "a", 1))
-    lines = commands_of_manual(r"kvapp migrate redis://old:6379.*")
-    expect_equal(len(lines), 5, "commands")
-    for line in lines:
-        words = shlex.split(line.replace("old:6379", redis.address))[2:]
-        migrate = Migrate(env, cluster, *words)
-        if words[1:] in ([], ["--roll-back"]):
-            migrate.wait_for("caught up")
-        else:
-            migrate.expect_exit(0)
-    expect_equal(redis.ask("INCR", "a"), 2, "a write after the rollback")
 
 
 @case()

@@ -2,6 +2,8 @@
 
 #include "cli/interrupt.h"
 
+#include <inttypes.h>
+
 #include <stdio.h>
 
 enum { NAP_US = 100 * 1000 };         /* how often to check for Ctrl-C */
@@ -236,6 +238,13 @@ void channel_close(struct channel *channel)
     channel->taken = 0;
 }
 
+void address_join(struct slice host, int64_t port, char ret_address[ADDRESS_SIZE_MAX])
+{
+    const bool is_ipv6 = host.size > 0 && memchr(host.data, ':', host.size) != NULL;
+    (void)snprintf(ret_address, ADDRESS_SIZE_MAX, "%s%.*s%s:%" PRId64, is_ipv6 ? "[" : "",
+                   SHOWN(host), is_ipv6 ? "]" : "", port);
+}
+
 void address_host_and_port(const char *address, char ret_host[ADDRESS_SIZE_MAX],
                            const char **ret_port)
 {
@@ -258,7 +267,8 @@ static bool log_in(struct channel *channel)
     if (!channel_call(channel, request, &reply)) {
         return false;
     }
-    if (reply.type != '-' || response_is_error(&reply, "NOPERM")) {
+    if (reply.type != '-' || response_is_error(&reply, "NOPERM") ||
+        response_is_error(&reply, "LOADING")) {
         return true;
     }
     channel->is_refused = response_is_error(&reply, "WRONGPASS") ||

@@ -76,6 +76,9 @@ bool error_is_transient(const struct response *reply);
 /* Runs the io for this long. Returns false after Ctrl-C. */
 bool channel_sleep(struct io *io, uint32_t ms);
 
+/* Puts an IPv6 host into brackets. */
+void address_join(struct slice host, int64_t port, char ret_address[ADDRESS_SIZE_MAX]);
+
 /* Splits a valid host:port. The host has no brackets. */
 void address_host_and_port(const char *address, char ret_host[ADDRESS_SIZE_MAX],
                            const char **ret_port);

@@ -138,6 +138,13 @@ void migration_close(struct migration *migration)
     io_free(migration->io);
 }
 
+bool migration_start_link(struct migration *migration, struct target_link *link, bool resets)
+{
+    (void)snprintf(link->source, sizeof link->source, "%.*s", TARGET_TEXT_SIZE - 1,
+                   migration->url.shown);
+    return target_start(&migration->target, link, resets);
+}
+
 static bool run(struct migration *migration)
 {
     /* No link has an empty name, so this only tests the feature level and the permission. */

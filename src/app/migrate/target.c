@@ -1,6 +1,8 @@
 #include "app/migrate/target.h"
 
+#include "base/amounts.h"
 #include "base/memory.h"
+#include "base/number.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -100,6 +102,75 @@ bool target_demand(struct target *target, const char *const *words, struct respo
            channel_fail(&target->channel, "%s failed: %.*s", words[0], SHOWN(ret_reply->text));
 }
 
+bool target_read_abilities(struct target *target, struct target_abilities *ret_abilities)
+{
+    struct response info;
+    if (!target_demand(target, WORDS("INFO", "memory", "migration"), &info)) {
+        return false;
+    }
+    const uint64_t level = response_info_number(info.text, "migration_feature_level");
+    const uint64_t limit = response_info_number(info.text, "maxmemory");
+    ret_abilities->has_level_9 = level >= 9;
+    /* Version 0.5 reports neither its level nor its free memory. */
+    ret_abilities->free_memory =
+        level != 0   ? response_info_number(info.text, "migration_free_memory")
+        : limit != 0 ? minus(limit, response_info_number(info.text, "used_memory"))
+                     : INT64_MAX;
+    return true;
+}
+
+bool channel_find_change_stream(struct channel *channel, struct buf *name)
+{
+    struct response reply;
+    bool is_read = channel_call(channel, WORDS("KV.CHANGES"), &reply);
+    if (is_read && reply.type == '$' && reply.text.size > 0) {
+        buf_append_slice(name, reply.text);
+        is_read = channel_demand(channel, WORDS("SELECT", "0"), &reply);
+        request_begin(&channel->out, 2);
+        request_add(&channel->out, slice_of_string("TYPE"));
+        request_add(&channel->out, buf_slice(name));
+        is_read = is_read && channel_read(channel, &reply);
+        if (!is_read || !slice_is_word(reply.text, "stream")) {
+            buf_clear(name);
+        }
+    }
+    return is_read;
+}
+
+bool target_count_keys(struct target *target, bool is_etcd, uint64_t *ret_count)
+{
+    struct response reply;
+    /* INFO is local to a server. A read makes that server catch up first. */
+    if (!target_demand(target, is_etcd ? WORDS("KV.ETCDINFO") : WORDS("KV.FOLLOWING"), &reply)) {
+        return false;
+    }
+    if (is_etcd) {
+        (void)response_next(&reply);
+        *ret_count = (uint64_t)response_next(&reply).number;
+        return true;
+    }
+    struct buf name = {0};
+    const bool is_read = channel_find_change_stream(&target->channel, &name) &&
+                         channel_demand(&target->channel, WORDS("INFO", "keyspace"), &reply);
+    if (is_read) {
+        *ret_count = minus(key_count_in_info(reply.text), name.size > 0);
+    }
+    buf_done(&name);
+    return is_read;
+}
+
+uint64_t key_count_in_info(struct slice info)
+{
+    uint64_t total = 0;
+    while (info.size > 0) {
+        struct slice line = text_split(&info, '\n'); /* db0:keys=1,expires=0 */
+        uint64_t count = 0;
+        (void)text_split(&line, '=');
+        total += number_parse_digits(text_split(&line, ','), &count) ? count : 0;
+    }
+    return total;
+}
+
 uint64_t cluster_id_in_info(struct slice info)
 {
     const struct slice run_id = info_field(info, "run_id");
@@ -197,6 +268,21 @@ bool target_note(struct target *target, const struct target_link *link, const ch
     (void)snprintf(number, sizeof number, "%" PRIu64, lag);
     return target_call(target, WORDS("KV.FOLLOW", "NOTE", link->name, link->epoch, phase, number),
                        ret_reply);
+}
+
+bool target_record(struct target *target, const char *link, const char *name, uint64_t number,
+                   bool *ret_is_stored)
+{
+    struct target_abilities abilities;
+    struct response reply;
+    char value[24];
+    (void)snprintf(value, sizeof value, "%" PRIu64, number);
+    if (!target_read_abilities(target, &abilities)) {
+        return false;
+    }
+    *ret_is_stored = abilities.has_level_9;
+    return !abilities.has_level_9 ||
+           target_demand(target, WORDS("KV.FOLLOW", "RECORD", link, name, value), &reply);
 }
 
 bool target_stop(struct target *target, const char *name)

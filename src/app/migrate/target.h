@@ -9,6 +9,7 @@
 #include "app/migrate/channel.h"
 #include "base/address_list.h"
 #include "cli/cli.h"
+#include "commands/admin/follow.h"
 
 struct target {
     struct channel channel;
@@ -29,6 +30,23 @@ bool target_connect(struct target *target);
 bool target_call(struct target *target, const char *const *words, struct response *ret_reply);
 /* The same, but an error reply is a failure. */
 bool target_demand(struct target *target, const char *const *words, struct response *ret_reply);
+
+struct target_abilities {
+    bool has_level_9;     /* It knows records, and KV.ETCDIMPORT COMPACT. */
+    uint64_t free_memory; /* by which the data may grow on the fullest server */
+};
+
+bool target_read_abilities(struct target *target, struct target_abilities *ret_abilities);
+
+/* Counts the keys of one keyspace. The change stream does not count. */
+bool target_count_keys(struct target *target, bool is_etcd, uint64_t *ret_count);
+
+/* Puts the key of a kvapp cluster's change stream into the empty `name`, if that stream exists and
+ * the user may see it. The channel must be open. May select database 0. */
+bool channel_find_change_stream(struct channel *channel, struct buf *name);
+
+/* Returns the number of keys in all databases, from the text of INFO keyspace. */
+uint64_t key_count_in_info(struct slice info);
 
 /* Returns the cluster id from the text of a kvapp server's INFO. */
 uint64_t cluster_id_in_info(struct slice info);
@@ -60,6 +78,10 @@ bool target_start(struct target *target, struct target_link *link, bool resets);
 /* The reply is OK, or an error: NOLINK after a cut-over, FENCED after a takeover. */
 bool target_note(struct target *target, const struct target_link *link, const char *phase,
                  uint64_t lag, struct response *ret_reply);
+
+/* Stores a record. Below feature level 9, succeeds without storing anything. */
+bool target_record(struct target *target, const char *link, const char *name, uint64_t number,
+                   bool *ret_is_stored);
 
 bool target_stop(struct target *target, const char *name);
 

@@ -95,9 +95,8 @@ const char *source_url_parse(const char *text, struct source_url *ret_url)
         return "the URL must end after the port, because all databases are migrated";
     }
     for (const char *end = host + size; host <= end; host += strcspn(host, ",/") + 1) {
-        if (url.servers.count == (url.is_etcd ? 1 : MEMBERS_MAX)) {
-            return url.is_etcd ? "the URL must name one member of etcd"
-                               : "the URL may name at most nine servers";
+        if (url.servers.count == MEMBERS_MAX) {
+            return "the URL may name at most nine servers";
         }
         if (!add_server(host, strcspn(host, ",/"), scheme->port, &url.servers)) {
             return "the URL needs a host and a valid port, as in redis://old:6379";

@@ -1060,7 +1060,7 @@ const struct option option_table[OPTION_COUNT] = {
     [OPTION_SCAN] =
         FLAG(OWNER_MIGRATE, "scan",
              "Follow a Redis that refuses PSYNC, with SCAN and keyspace events. This cannot "
-             "resume, does not keep transactions atomic, and misses writes that cause no event."),
+             "resume, and does not keep transactions atomic."),
     [OPTION_BACKUP] =
         {
             .type = OPTION_PATH,

@@ -291,7 +291,7 @@ void mirror_after_entry(struct run *run, bool has_changed)
         CHECK(slice_equal(effects, effects_bytes(second)));
     }
     struct map *map = &kv_store(run->mirror)->map;
-    map->applied++;
+    map->revision++;
     map->time_ms = run->time_ms;
     map->keeps_expired = true;
     struct replay replay = {.run = run, .database = -1};

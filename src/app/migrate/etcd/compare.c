@@ -58,18 +58,22 @@ static bool survey_keys(struct etcd_source *source, struct survey *survey)
 
 static bool check_memory(struct etcd_follower *follower, struct survey *survey)
 {
-    struct response reply;
-    if (!target_demand(&follower->migration->target, WORDS("INFO", "memory"), &reply)) {
+    struct target *target = &follower->migration->target;
+    struct target_abilities abilities;
+    struct response info;
+    if (!target_read_abilities(target, &abilities) ||
+        !target_demand(target, WORDS("INFO", "memory"), &info)) {
         return etcd_follower_lose_target(follower);
     }
-    const uint64_t limit = response_info_number(reply.text, "maxmemory");
     const bool is_first_copy = follower->link.epoch[0] == '\0' && !follower->migration->replaces;
-    const uint64_t used = is_first_copy ? response_info_number(reply.text, "used_memory") : 0;
-    if (limit != 0 && used + survey->memory > limit) {
+    const uint64_t room =
+        abilities.free_memory +
+        (is_first_copy ? 0 : response_info_number(info.text, "used_memory_dataset"));
+    if (survey->memory > room) {
         survey->problems++;
-        migrate_say("The keys do not fit: the cluster uses %" PRIu64 " of %" PRIu64
-                    " MiB. Raise --maxmemory.",
-                    used >> 20, limit >> 20);
+        migrate_say("The keys do not fit: the cluster has %" PRIu64
+                    " MiB for them. Raise --maxmemory, or add memory.",
+                    room >> 20);
     }
     return true;
 }

@@ -2,13 +2,10 @@
 
 #include "base/number.h"
 #include "base/protobuf.h"
-#include "cli/interrupt.h"
 #include "etcd/import.h"
 #include "etcd/messages.h"
 
 #include <inttypes.h>
-
-enum { RETRY_MS = 200 };
 
 /* The link's epoch numbers the fence, so each cut-over has its own. */
 static uint64_t fence_number(const struct etcd_follower *follower)
@@ -16,11 +13,6 @@ static uint64_t fence_number(const struct etcd_follower *follower)
     uint64_t epoch = 0;
     (void)number_parse_digits(slice_of_string(follower->link.epoch), &epoch);
     return epoch;
-}
-
-static bool set_fence(struct etcd_follower *follower, bool is_raised)
-{
-    return etcd_source_fence(&follower->source, fence_number(follower), is_raised);
 }
 
 /* Adds a struct cut_over_receipt to the next transaction. */
@@ -36,75 +28,126 @@ static void queue_receipt(struct etcd_follower *follower)
     buf_done(&message);
 }
 
-/* Copies the last revisions, the leases and the users, while etcd is fenced. */
-static bool drain(struct etcd_follower *follower, struct buf *leases)
+/* ---- the steps of hand_over.h ---- */
+
+struct cut_over {
+    struct etcd_follower *follower;
+    struct buf leases;
+};
+
+static bool fence(void *context)
 {
-    buf_clear(leases);
-    if (!etcd_follower_catch_up(follower, "cut-over") ||
-        !etcd_source_put_leases(&follower->source, leases) ||
+    struct etcd_follower *follower = ((struct cut_over *)context)->follower;
+    return etcd_source_fence(&follower->source, fence_number(follower)) ||
+           etcd_follower_report(follower);
+}
+
+/* Copies the last revisions, the leases and the users. */
+static bool drain(void *context)
+{
+    struct cut_over *cut_over = context;
+    struct etcd_follower *follower = cut_over->follower;
+    buf_clear(&cut_over->leases);
+    if (!etcd_follower_catch_up(follower) ||
+        !etcd_source_put_leases(&follower->source, &cut_over->leases) ||
         !etcd_follower_queue_users(follower)) {
-        return false;
+        return etcd_follower_report(follower);
     }
-    etcd_follower_queue(follower, "LEASES", buf_slice(leases));
+    etcd_follower_queue(follower, "LEASES", buf_slice(&cut_over->leases));
     queue_receipt(follower);
-    return etcd_follower_commit(follower) && etcd_source_probe(&follower->source, 0) &&
-           (follower->source.revision == follower->revision ||
-            etcd_follower_fail(follower, SETBACK_FINAL,
-                               "etcd still accepts writes despite its alarm"));
+    return etcd_follower_commit(follower) || etcd_follower_report(follower);
+}
+
+static bool prove(void *context)
+{
+    struct etcd_follower *follower = ((struct cut_over *)context)->follower;
+    bool is_fenced = false;
+    if (!etcd_source_probe(&follower->source, 0) ||
+        !etcd_source_is_fenced(&follower->source, fence_number(follower), &is_fenced)) {
+        return etcd_follower_report(follower);
+    }
+    return (is_fenced && follower->source.revision == follower->revision) ||
+           migrate_fail("etcd still accepts writes despite its alarm");
 }
 
 /* Returns whether etcd is known to have no fence. Retries, since etcd may be failing over. */
-static bool reopen_etcd(struct etcd_follower *follower)
+static bool clear_fences(struct etcd_follower *follower, uint64_t number)
 {
     const struct channel *channel = &follower->migration->target.channel;
     const uint64_t until_us = io_clock_us(channel->io) + channel->timeout_ms * 1000ULL;
+    uint32_t pause_ms = 0;
     do {
         bool is_fenced;
-        if (etcd_follower_connect(follower) && set_fence(follower, false) &&
+        if (etcd_follower_connect(follower) && etcd_source_unfence(&follower->source, number) &&
             etcd_source_is_fenced(&follower->source, ANY_FENCE, &is_fenced)) {
+            follower->setback = SETBACK_PRINTED;
             return !is_fenced;
         }
+        pause_ms = retry_pause_ms(pause_ms, 0, false);
     } while (follower->source.failure.is_temporary && io_clock_us(channel->io) < until_us &&
-             channel_sleep(channel->io, RETRY_MS));
-    return false;
+             channel_sleep(channel->io, pause_ms));
+    return etcd_follower_report(follower);
 }
 
-/* Prints the cause, and makes the resulting state and its remedy the follower's problem. */
-static bool abandon(struct etcd_follower *follower)
+static bool lift(void *context)
 {
-    interrupt_forget();
-    (void)migrate_fail("%s", etcd_follower_problem(follower));
-    const bool is_open = reopen_etcd(follower);
-    interrupt_forget();
-    return etcd_follower_fail(
-        follower, SETBACK_FINAL, "%s",
-        is_open
-            ? "the cut-over was abandoned, and etcd accepts writes as before. Run kvapp migrate "
-              "again to keep following, or repeat --cut-over"
-            : "the cut-over is incomplete, and etcd may refuse writes. Repeat --cut-over. To "
-              "stay with etcd instead, run `etcdctl alarm disarm`");
+    struct etcd_follower *follower = ((struct cut_over *)context)->follower;
+    return clear_fences(follower, fence_number(follower));
 }
 
-static bool hand_over(struct etcd_follower *follower, struct buf *leases)
+static bool say_what_is_lost(void *context, bool is_cluster_fenced)
 {
-    struct target *target = &follower->migration->target;
-    if (!etcd_follower_start(follower)) {
+    (void)context;
+    (void)is_cluster_fenced;
+    migrate_say(
+        "Warning: etcd lacks all writes that the cluster has accepted since a cut-over. Its "
+        "revisions are lower, so restart all clients that have used the cluster.");
+    return true;
+}
+
+static bool reopen(void *context, bool has_diverged)
+{
+    (void)has_diverged;
+    return clear_fences(((struct cut_over *)context)->follower, ANY_FENCE);
+}
+
+static struct hand_over hand_over_of(struct cut_over *cut_over)
+{
+    static const struct hand_over_steps steps = {fence, drain, prove, lift, say_what_is_lost,
+                                                 reopen};
+    return (struct hand_over){.steps = &steps,
+                              .source = cut_over,
+                              .name = "etcd",
+                              .migration = cut_over->follower->migration,
+                              .link = &cut_over->follower->link};
+}
+
+/* ---- the modes ---- */
+
+/* Takes the link over from the follower, so that the cut-over also works without one. Reading the
+ * leases in advance caches their TTLs, which shortens the pause of writes. */
+static bool run(struct cut_over *cut_over)
+{
+    struct etcd_follower *follower = cut_over->follower;
+    struct hand_over hand_over = hand_over_of(cut_over);
+    if (!etcd_follower_check_target(follower) || !etcd_follower_start(follower) ||
+        !etcd_follower_resume(follower) ||
+        !etcd_source_put_leases(&follower->source, &cut_over->leases) ||
+        !etcd_follower_catch_up(follower)) {
         return false;
     }
-    /* Reading the leases in advance caches their TTLs, which shortens the pause of writes. */
-    if (!etcd_follower_resume(follower) || !etcd_source_put_leases(&follower->source, leases) ||
-        !etcd_follower_catch_up(follower, "catching-up") || !set_fence(follower, true) ||
-        !drain(follower, leases)) {
-        return abandon(follower);
-    }
-    interrupt_forget();
-    const bool is_stopped = target_stop(target, follower->link.name);
-    interrupt_forget();
-    return is_stopped ||
-           etcd_follower_fail(follower, SETBACK_FINAL,
-                              "%s. The cluster has all data and may already accept writes, so etcd "
-                              "still refuses them. Repeat --cut-over",
-                              target->channel.error);
+    const bool is_done = hand_over_run(&hand_over);
+    follower->setback = SETBACK_PRINTED;
+    return is_done;
+}
+
+bool etcd_roll_back(struct etcd_follower *follower)
+{
+    struct cut_over cut_over = {.follower = follower};
+    struct hand_over hand_over = hand_over_of(&cut_over);
+    const bool is_done = hand_over_force_back(&hand_over);
+    follower->setback = SETBACK_PRINTED;
+    return is_done;
 }
 
 /* Without a link, the only success is that this cluster completed the cut-over that fences etcd. */
@@ -159,10 +202,10 @@ bool etcd_cut_over(struct etcd_follower *follower)
     if (follower->link.epoch[0] == '\0') {
         return confirm_earlier(follower);
     }
-    struct buf leases = {0};
-    const bool is_done = etcd_follower_check_target(follower) && hand_over(follower, &leases);
-    const uint64_t ttl = shortest_ttl(buf_slice(&leases));
-    buf_done(&leases);
+    struct cut_over cut_over = {.follower = follower};
+    const bool is_done = run(&cut_over);
+    const uint64_t ttl = shortest_ttl(buf_slice(&cut_over.leases));
+    buf_done(&cut_over.leases);
     if (is_done) {
         migrate_say("Cut over at revision %" PRId64 ". The cluster has all of etcd's writes, and "
                     "accepts new ones.\netcd refuses writes because of a CORRUPT alarm that the "

@@ -14,4 +14,7 @@
 /* The source must be connected. */
 bool etcd_cut_over(struct etcd_follower *follower);
 
+/* --roll-back --force: clears the alarms of all cut-overs, and makes the cluster refuse writes. */
+bool etcd_roll_back(struct etcd_follower *follower);
+
 #endif

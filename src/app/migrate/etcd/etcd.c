@@ -3,17 +3,7 @@
 #include "app/migrate/etcd/compare.h"
 #include "app/migrate/etcd/cut_over.h"
 
-#include <inttypes.h>
-
-enum { RETRY_MS = 500, SOURCE_TIMEOUT_MS = 30 * 1000 };
-
-static bool may_retry(const struct etcd_follower *follower)
-{
-    const struct etcd_source *source = &follower->source;
-    return follower->setback == SETBACK_AT_SOURCE
-               ? source->failure.is_temporary || etcd_source_has_compacted(source)
-               : follower->setback == SETBACK_TEMPORARY;
-}
+enum { SOURCE_TIMEOUT_MS = 30 * 1000 };
 
 static bool warn_if_fenced(struct etcd_follower *follower)
 {
@@ -23,36 +13,26 @@ static bool warn_if_fenced(struct etcd_follower *follower)
     }
     if (is_fenced) {
         migrate_say("etcd refuses writes, because an earlier cut-over left its alarm. Run "
-                    "--cut-over, or reopen etcd with `etcdctl alarm disarm`.");
+                    "--cut-over, or reopen etcd with --roll-back --force.");
     }
     return true;
 }
 
-static bool follow(struct etcd_follower *follower)
+bool etcd_follow(struct etcd_follower *follower)
 {
-    char shown[sizeof follower->problem] = "";
-    if (!etcd_follower_check_target(follower) || !warn_if_fenced(follower) ||
-        !etcd_follower_start(follower)) {
+    const bool is_site = !follower->migration->url.is_etcd;
+    if (!etcd_follower_check_target(follower) || !etcd_follower_start(follower)) {
         return false;
     }
-    do {
-        if (etcd_follower_connect(follower) && etcd_follower_resume(follower) &&
-            etcd_follower_catch_up(follower, "catching-up")) {
-            migrate_say("Following at revision %" PRId64 ". Next: --verify, then --cut-over.",
-                        follower->revision);
-            shown[0] = '\0';
-            follower->noted_us = 0;
-            (void)etcd_follower_advance(follower, INT64_MAX, "following");
-        }
-        if (follower->setback == SETBACK_TAKEN_OVER) {
-            migrate_say("Stopped, because %s.", follower->problem);
-            return true;
-        }
-        if (may_retry(follower) && strcmp(shown, etcd_follower_problem(follower)) != 0) {
-            memcpy(shown, follower->problem, sizeof shown);
-            (void)migrate_fail("%s; retrying", shown);
-        }
-    } while (may_retry(follower) && channel_sleep(follower->migration->io, RETRY_MS));
+    if (is_site && !target_record(&follower->migration->target, ETCD_LINK, LINK_RECORD_SITE, 0,
+                                  &(bool){false})) {
+        return etcd_follower_lose_target(follower);
+    }
+    const enum link_end end = follow_run(&follower->base);
+    if (end == LINK_REMOVED || end == LINK_TAKEN_OVER) {
+        migrate_say("Stopped, because " TAKEN_OVER_TEXT ".");
+        return true;
+    }
     return false;
 }
 
@@ -71,6 +51,12 @@ static bool check_other_cluster(struct etcd_follower *follower)
 
 static bool run_mode(struct etcd_follower *follower)
 {
+    if (follower->migration->mode == MIGRATE_ROLL_BACK) { /* The cluster may be down. */
+        return etcd_roll_back(follower);
+    }
+    if (!check_other_cluster(follower)) {
+        return false;
+    }
     switch (follower->migration->mode) {
     case MIGRATE_CHECK:
         return etcd_check(follower);
@@ -79,35 +65,44 @@ static bool run_mode(struct etcd_follower *follower)
     case MIGRATE_CUT_OVER:
         return etcd_cut_over(follower);
     default:
-        return follow(follower);
+        return warn_if_fenced(follower) && etcd_follow(follower);
     }
+}
+
+bool etcd_run(struct migration *migration, bool (*step)(struct etcd_follower *follower),
+              const atomic_bool *stops)
+{
+    const struct source_url *url = &migration->url;
+    struct etcd_follower follower = {
+        .migration = migration,
+        .source = {.peer = {.io = migration->io,
+                            .tls = migration->source_tls,
+                            .timeout_ms = SOURCE_TIMEOUT_MS},
+                   .members = &url->servers,
+                   .user = url->user[0] != '\0' ? url->user : NULL,
+                   .password = url->password},
+        .link = {.name = ETCD_LINK, .is_etcd = true},
+    };
+    applier_init(&follower.base.applier, &migration->target, &follower.link);
+    follower.base.applier.stops = stops;
+    follower.base.applier.gives_up = migration->mode != MIGRATE_FOLLOW;
+    if (migration->source_tls != NULL) {
+        io_tls_offer_http2(migration->source_tls);
+    }
+    const bool is_done = (etcd_follower_connect(&follower) && step(&follower)) ||
+                         (stops != NULL && atomic_load(stops)) || etcd_follower_report(&follower);
+    applier_done(&follower.base.applier);
+    etcd_follower_done(&follower);
+    return is_done;
 }
 
 bool migrate_etcd(struct migration *migration)
 {
-    if (migration->mode == MIGRATE_ROLL_BACK) {
-        return migrate_fail("etcd cannot follow kvapp, so there is no --roll-back. `etcdctl alarm "
-                            "disarm` reopens etcd with its data as of the cut-over, and `etcdctl "
-                            "make-mirror` copies kvapp's keys to an empty etcd");
+    if (migration->mode == MIGRATE_ROLL_BACK &&
+        options_number(migration->options, OPTION_FORCE) == 0) {
+        return migrate_fail("etcd cannot follow kvapp, so a rollback loses all writes since the "
+                            "cut-over. To accept that, add --force. `etcdctl make-mirror` copies "
+                            "kvapp's keys to an empty etcd");
     }
-    const struct source_url *url = &migration->url;
-    const struct grpc_peer peer = {.io = migration->io,
-                                   .tls = migration->source_tls,
-                                   .address = url->address,
-                                   .timeout_ms = SOURCE_TIMEOUT_MS};
-    struct etcd_follower follower = {
-        .migration = migration,
-        .source = {.peer = &peer,
-                   .user = url->user[0] != '\0' ? url->user : NULL,
-                   .password = url->password},
-        .link = {.name = "etcd", .is_etcd = true},
-    };
-    if (migration->source_tls != NULL) {
-        io_tls_offer_http2(migration->source_tls);
-    }
-    const bool is_done = (etcd_follower_connect(&follower) && check_other_cluster(&follower) &&
-                          run_mode(&follower)) ||
-                         migrate_fail("%s", etcd_follower_problem(&follower));
-    etcd_follower_done(&follower);
-    return is_done;
+    return etcd_run(migration, run_mode, NULL);
 }

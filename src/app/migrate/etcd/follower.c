@@ -2,8 +2,6 @@
 
 #include "base/number.h"
 #include "base/protobuf.h"
-#include "cli/escape.h"
-#include "etcd/auth.h"
 #include "etcd/import.h"
 #include "etcd/messages.h"
 
@@ -14,12 +12,14 @@ enum {
     TRANSACTION_SIZE = 512 * 1024,
     TRANSACTION_COUNT = 4096,
     CHUNK_SIZE = 512 * 1024, /* An argument is limited, but an event or a revision is not. */
-    RETRY_MS = 50,
-    NOTE_US = 1000 * 1000,
+    POLL_MS = 5,
+    PROBE_US = 1000 * 1000,
     SHOW_US = 10 * 1000 * 1000,
     STALL_US = 30 * 1000 * 1000,
     NUMBER_SIZE = 24,
 };
+
+static const struct follow_steps steps;
 
 static uint64_t now_us(const struct etcd_follower *follower)
 {
@@ -29,9 +29,7 @@ static uint64_t now_us(const struct etcd_follower *follower)
 void etcd_follower_done(struct etcd_follower *follower)
 {
     etcd_source_disconnect(&follower->source);
-    buf_done(&follower->requests);
     buf_done(&follower->events);
-    follower->request_count = 0;
 }
 
 bool etcd_follower_connect(struct etcd_follower *follower)
@@ -61,25 +59,13 @@ bool etcd_follower_lose_target(struct etcd_follower *follower)
                               "%s", channel->error);
 }
 
-static bool fail_taken_over(struct etcd_follower *follower)
+/* Other requests can only use the cluster's connection while no transaction is in flight. */
+static bool drain(struct etcd_follower *follower)
 {
-    return etcd_follower_fail(follower, SETBACK_TAKEN_OVER,
-                              "a cut-over or another kvapp migrate has taken over");
+    return applier_drain(&follower->base.applier);
 }
 
-static bool fail_refused(struct etcd_follower *follower, const struct response *reply)
-{
-    if (response_is_error(reply, "FENCED") || response_is_error(reply, "NOLINK")) {
-        return fail_taken_over(follower);
-    }
-    const bool is_temporary = error_is_transient(reply) || response_is_error(reply, "POSITION");
-    return etcd_follower_fail(
-        follower, is_temporary ? SETBACK_TEMPORARY : SETBACK_FINAL,
-        "the cluster refused a write: %.*s%s", SHOWN(reply->text),
-        response_is_error(reply, "OOM") ? " Raise maxmemory, and run this again" : "");
-}
-
-const char *etcd_follower_problem(struct etcd_follower *follower)
+static const char *describe_setback(struct etcd_follower *follower)
 {
     if (follower->setback == SETBACK_AT_SOURCE) {
         const char *text = follower->source.failure.text;
@@ -91,6 +77,18 @@ const char *etcd_follower_problem(struct etcd_follower *follower)
     return follower->problem;
 }
 
+bool etcd_follower_report(struct etcd_follower *follower)
+{
+    const enum link_end end = follower->base.applier.end;
+    if (follower->setback != SETBACK_PRINTED && end != LINK_FAILED) {
+        (void)migrate_fail("%s", end == LINK_REMOVED || end == LINK_TAKEN_OVER
+                                     ? TAKEN_OVER_TEXT
+                                     : describe_setback(follower));
+    }
+    follower->setback = SETBACK_PRINTED;
+    return false;
+}
+
 /* ---- positions ---- */
 
 struct position {
@@ -99,10 +97,10 @@ struct position {
     int64_t revision;
 };
 
-static struct position position_of(const struct etcd_follower *follower)
+static struct position position_of(const struct etcd_follower *follower, const char *stored)
 {
     char id[NUMBER_SIZE];
-    struct slice text = slice_of_string(follower->link.position);
+    struct slice text = slice_of_string(stored);
     struct position position = {0};
     (void)snprintf(id, sizeof id, "%" PRIx64, follower->source.cluster_id);
     position.is_of_source = slice_equal(text_split(&text, ' '), slice_of_string(id));
@@ -115,98 +113,38 @@ static struct position position_of(const struct etcd_follower *follower)
 
 void etcd_follower_queue(struct etcd_follower *follower, const char *action, struct slice message)
 {
+    struct buf *out = applier_add(&follower->base.applier);
     char revision[NUMBER_SIZE];
     (void)snprintf(revision, sizeof revision, "%" PRId64, follower->revision);
-    request_begin(&follower->requests, 3 + (message.size + CHUNK_SIZE - 1) / CHUNK_SIZE);
-    request_add(&follower->requests, slice_of_string("KV.ETCDIMPORT"));
-    request_add(&follower->requests, slice_of_string(action));
-    request_add(&follower->requests, slice_of_string(revision));
+    request_begin(out, 3 + (message.size + CHUNK_SIZE - 1) / CHUNK_SIZE);
+    request_add(out, slice_of_string("KV.ETCDIMPORT"));
+    request_add(out, slice_of_string(action));
+    request_add(out, slice_of_string(revision));
     for (struct reader rest = reader_of(message); rest.left > 0;) {
-        request_add(&follower->requests,
-                    reader_bytes(&rest, rest.left < CHUNK_SIZE ? rest.left : CHUNK_SIZE));
+        request_add(out, reader_bytes(&rest, rest.left < CHUNK_SIZE ? rest.left : CHUNK_SIZE));
     }
-    follower->request_count++;
 }
 
-/* An earlier attempt with an unknown outcome may already have advanced the link. */
-static bool was_committed(const struct response *reply, const char *position)
+static int format_position(const struct etcd_follower *follower, char ret_text[TARGET_TEXT_SIZE])
 {
-    struct slice text = reply->text;
-    (void)text_split(&text, '\'');
-    return response_is_error(reply, "POSITION") &&
-           slice_equal(text_split(&text, '\''), slice_of_string(position));
+    return snprintf(ret_text, TARGET_TEXT_SIZE, "%" PRIx64 " %" PRId64, follower->source.cluster_id,
+                    follower->revision);
 }
 
-static bool try_transaction(struct etcd_follower *follower, const char *position)
+static bool submit(struct etcd_follower *follower, bool is_partial)
 {
-    struct target *target = &follower->migration->target;
-    struct channel *channel = &target->channel;
-    const struct target_link *link = &follower->link;
-    if (!channel_is_up(channel) && !target_connect(target)) {
-        return etcd_follower_lose_target(follower);
-    }
-    request_put(&channel->out, WORDS("MULTI"));
-    request_put(&channel->out,
-                WORDS("KV.FOLLOW", "AT", link->name, link->epoch, link->position, position));
-    buf_append_slice(&channel->out, buf_slice(&follower->requests));
-    request_put(&channel->out, WORDS("EXEC"));
-    struct response reply = {0};
-    for (size_t i = 0; i < follower->request_count + 3; i++) {
-        if (!channel_read(channel, &reply)) {
-            return etcd_follower_lose_target(follower);
-        }
-        if (reply.type == '-') {
-            (void)fail_refused(follower, &reply);
-            channel_close(channel);
-            return false;
-        }
-    }
-    for (size_t i = 0; i <= follower->request_count; i++) {
-        const struct response result = response_next(&reply);
-        if (result.type != '+') {
-            return was_committed(&result, position) || fail_refused(follower, &result);
-        }
-    }
-    return true;
-}
-
-/* `suffix` is empty, or the number of keys in an incomplete copy. */
-static bool commit(struct etcd_follower *follower, const char *suffix)
-{
-    const struct channel *channel = &follower->migration->target.channel;
-    const uint64_t until_us = now_us(follower) + channel->timeout_ms * 1000ULL;
     char position[TARGET_TEXT_SIZE];
-    (void)snprintf(position, sizeof position, "%" PRIx64 " %" PRId64 "%s",
-                   follower->source.cluster_id, follower->revision, suffix);
-    while (!try_transaction(follower, position)) {
-        if (follower->setback != SETBACK_TEMPORARY || now_us(follower) > until_us ||
-            !channel_sleep(channel->io, RETRY_MS)) {
-            return false;
-        }
+    const size_t size = (size_t)format_position(follower, position);
+    if (is_partial) {
+        (void)snprintf(position + size, sizeof position - size, " %" PRIu64,
+                       ++follower->copy_count);
     }
-    follower->setback = SETBACK_AT_SOURCE;
-    memcpy(follower->link.position, position, sizeof position);
-    buf_clear(&follower->requests);
-    follower->request_count = 0;
-    return true;
+    return applier_submit(&follower->base.applier, position);
 }
 
 bool etcd_follower_commit(struct etcd_follower *follower)
 {
-    return commit(follower, "");
-}
-
-/* Tells the cluster the lag. Also notices a takeover while etcd is idle. */
-static bool note(struct etcd_follower *follower, const char *phase)
-{
-    const int64_t lag = follower->source.revision - follower->revision;
-    struct response reply;
-    follower->noted_us = now_us(follower);
-    if (!target_note(&follower->migration->target, &follower->link, phase,
-                     lag > 0 ? (uint64_t)lag : 0, &reply)) {
-        return etcd_follower_lose_target(follower);
-    }
-    return reply.type != '-' || fail_refused(follower, &reply);
+    return submit(follower, false) && drain(follower);
 }
 
 static bool is_time_to_show(struct etcd_follower *follower)
@@ -216,80 +154,15 @@ static bool is_time_to_show(struct etcd_follower *follower)
     return is_due;
 }
 
-/* ---- users ---- */
-
-void etcd_say_users_without_password(struct slice message)
-{
-    struct buf names = {0};
-    bool has_password = false;
-    struct reader reader = reader_of(message);
-    for (struct slice user; next_repeated(&reader, IMPORT_USER, &user);) {
-        if (protobuf_bytes(user, IMPORT_PASSWORD_HASH).size > 0) {
-            has_password = true;
-        } else {
-            buf_put_u8(&names, ' ');
-            escape_text(protobuf_bytes(user, IMPORT_NAME), &names);
-        }
-    }
-    if (names.size > 0) {
-        migrate_say("etcd does not reveal passwords. Unless they log in with certificates, these "
-                    "users need `etcdctl user passwd` at kvapp:%.*s",
-                    SHOWN(names));
-    }
-    if (!has_password && protobuf_number(message, IMPORT_ENABLES_AUTH) != 0) {
-        migrate_say("No user has a password at first, so root needs its client certificate at "
-                    "kvapp, too.");
-    }
-    buf_done(&names);
-}
-
-static bool has_root(struct slice message)
-{
-    struct reader reader = reader_of(message);
-    for (struct slice user; next_repeated(&reader, IMPORT_USER, &user);) {
-        if (slice_equal(protobuf_bytes(user, IMPORT_NAME), AUTH_ROOT)) {
-            return auth_has_role(user, AUTH_ROOT);
-        }
-    }
-    return false;
-}
-
-bool etcd_follower_check_users(struct etcd_follower *follower, struct slice message)
-{
-    struct target_keyspace keyspace = {0};
-    if (!etcd_follower_read_keyspace(follower, &keyspace)) {
-        return false;
-    }
-    return !keyspace.is_auth_enabled || has_root(message) ||
-           etcd_follower_fail(
-               follower, SETBACK_FINAL,
-               "the cluster has auth enabled, but etcd has no user root with the role root; add "
-               "that user in etcd, or run `etcdctl auth disable` at kvapp");
-}
-
-bool etcd_follower_queue_users(struct etcd_follower *follower)
-{
-    struct buf message = {0};
-    const bool is_read = etcd_source_put_users(&follower->source, &message) &&
-                         etcd_follower_check_users(follower, buf_slice(&message));
-    if (is_read) {
-        protobuf_put_head(&message, IMPORT_SECRET, AUTH_SECRET_SIZE);
-        for (size_t i = 0; i < AUTH_SECRET_SIZE / sizeof(uint64_t); i++) {
-            buf_put_u64(&message, io_random(follower->migration->io));
-        }
-        etcd_follower_queue(follower, "USERS", buf_slice(&message));
-        etcd_say_users_without_password(buf_slice(&message));
-    }
-    buf_done(&message);
-    return is_read;
-}
-
 /* ---- starting ---- */
 
 bool etcd_follower_read_keyspace(struct etcd_follower *follower,
                                  struct target_keyspace *ret_keyspace)
 {
     struct response reply;
+    if (!drain(follower)) {
+        return false;
+    }
     if (!target_demand(&follower->migration->target, WORDS("KV.ETCDINFO"), &reply)) {
         return etcd_follower_lose_target(follower);
     }
@@ -307,7 +180,7 @@ bool etcd_follower_read_keyspace(struct etcd_follower *follower,
 static bool fail_ahead(struct etcd_follower *follower, int64_t revision)
 {
     /* Only a restore or recovery moves the revision without the link's position. */
-    const struct position position = position_of(follower);
+    const struct position position = position_of(follower, follower->link.position);
     if (position.is_of_source && position.revision <= follower->source.revision) {
         return etcd_follower_fail(
             follower, SETBACK_FINAL,
@@ -347,15 +220,14 @@ bool etcd_follower_check_target(struct etcd_follower *follower)
     if (!target_find(&follower->migration->target, &follower->link)) {
         return etcd_follower_lose_target(follower);
     }
-    if (!replaces && link->position[0] != '\0' && !position_of(follower).is_of_source) {
+    if (!replaces && link->position[0] != '\0' &&
+        !position_of(follower, follower->link.position).is_of_source) {
         return etcd_follower_fail(follower, SETBACK_FINAL,
                                   "the cluster follows another etcd, %s; --replace starts over",
                                   link->source);
     }
-    if (!replaces && link->error[0] != '\0') {
-        return etcd_follower_fail(follower, SETBACK_FINAL,
-                                  "an earlier write failed (%s); --replace starts over",
-                                  link->error);
+    if (!replaces && !follow_check_link(link)) {
+        return etcd_follower_fail(follower, SETBACK_PRINTED, "the link cannot continue");
     }
     return check_keyspace(follower, replaces || link->epoch[0] != '\0');
 }
@@ -365,8 +237,7 @@ bool etcd_follower_start(struct etcd_follower *follower)
     struct migration *migration = follower->migration;
     struct target_link *link = &follower->link;
     const bool is_new = link->epoch[0] == '\0';
-    (void)snprintf(link->source, sizeof link->source, "%.255s", migration->url.shown);
-    if (!target_start(&migration->target, link, migration->replaces)) {
+    if (!migration_start_link(migration, link, migration->replaces)) {
         return etcd_follower_lose_target(follower);
     }
     /* Clients could still write until the link was created. */
@@ -374,6 +245,13 @@ bool etcd_follower_start(struct etcd_follower *follower)
         (void)target_stop(&migration->target, link->name);
         return false;
     }
+    (void)snprintf(follower->nothing_copied, TARGET_TEXT_SIZE, "%" PRIx64 " 0 0",
+                   follower->source.cluster_id);
+    memcpy(follower->base.applier.committed, link->position, TARGET_TEXT_SIZE);
+    follower->base.steps = &steps;
+    follower->base.name = "etcd";
+    follower->base.nothing_copied = follower->nothing_copied;
+    follower->base.may_replace = is_new || migration->replaces;
     return true;
 }
 
@@ -401,34 +279,26 @@ static bool add_event(struct etcd_follower *follower, struct slice key_value, bo
     return true;
 }
 
-static bool commit_loaded(struct etcd_follower *follower, uint64_t keys)
-{
-    char suffix[NUMBER_SIZE];
-    (void)snprintf(suffix, sizeof suffix, " %" PRIu64, keys);
-    etcd_follower_queue(follower, "LOAD", buf_slice(&follower->events));
-    buf_clear(&follower->events);
-    return commit(follower, suffix) &&
-           (now_us(follower) - follower->noted_us < NOTE_US ||
-            (etcd_source_probe(&follower->source, 0) && note(follower, "copying")));
-}
-
 static bool load_keys(struct etcd_follower *follower, struct etcd_scan *scan)
 {
-    for (uint64_t keys = 0;; keys++) {
+    for (;; follower->base.key_count++) {
         struct slice key_value;
         if (!etcd_source_scan(&follower->source, scan, &key_value)) {
             return false;
         }
-        if (key_value.size == 0) {
-            return commit_loaded(follower, keys);
-        }
-        if (follower->events.size >= TRANSACTION_SIZE) {
-            if (!commit_loaded(follower, keys)) {
+        if (key_value.size == 0 || follower->events.size >= TRANSACTION_SIZE) {
+            etcd_follower_queue(follower, "LOAD", buf_slice(&follower->events));
+            buf_clear(&follower->events);
+            if (!submit(follower, true)) {
                 return false;
             }
             if (is_time_to_show(follower)) {
-                migrate_say("Copied %" PRIu64 " of %" PRIu64 " keys.", keys, scan->count);
+                migrate_say("Copied %" PRIu64 " of %" PRIu64 " keys.", follower->base.key_count,
+                            scan->count);
             }
+        }
+        if (key_value.size == 0) {
+            return true;
         }
         if (!add_event(follower, key_value, false)) {
             return false;
@@ -457,53 +327,50 @@ static bool copy(struct etcd_follower *follower)
     migrate_say("Copying %s at revision %" PRId64 ".", follower->link.source, newest);
     etcd_follower_queue(follower, "BEGIN", slice_of(NULL, 0));
     const bool is_loaded =
-        etcd_follower_queue_users(follower) && commit(follower, " 0") && load_keys(follower, &scan);
+        etcd_follower_queue_users(follower) && submit(follower, true) && load_keys(follower, &scan);
     etcd_scan_done(&scan);
     if (is_loaded && !has_previous) {
         etcd_follower_queue(follower, "OPEN", slice_of(NULL, 0));
     }
-    return is_loaded && etcd_follower_commit(follower);
+    return is_loaded && submit(follower, true);
 }
 
-bool etcd_follower_resume(struct etcd_follower *follower)
+/* Finds out whether etcd still has the history after the committed position. */
+static bool find_offer(struct etcd_follower *follower, enum source_offer *ret_offer)
 {
-    struct target_link stored = follower->link;
-    if (!target_find(&follower->migration->target, &stored)) {
-        return etcd_follower_lose_target(follower);
-    }
-    if (strcmp(stored.epoch, follower->link.epoch) != 0) {
-        return fail_taken_over(follower);
-    }
-    follower->link = stored;
-    /* Reread etcd's revision: the previous follower may have copied newer writes meanwhile. */
-    if (!etcd_source_probe(&follower->source, 0)) {
+    const char *committed = follower->base.applier.committed;
+    if (!etcd_follower_connect(follower)) {
         return false;
     }
-    const struct position position = position_of(follower);
-    if (stored.position[0] != '\0' &&
-        (!position.is_of_source || position.revision > follower->source.revision)) {
+    const struct position position = position_of(follower, committed);
+    if (!position.is_of_source || position.revision > follower->source.revision) {
         return etcd_follower_fail(follower, SETBACK_FINAL,
                                   "this etcd does not continue what the cluster has copied: it was "
                                   "replaced or restored; use --replace or a new cluster");
     }
     /* A watch that starts at the compacted revision may lack its deletes, so that is too late. */
     follower->revision = position.revision;
+    follower->base.has_same_history = position.is_complete;
+    *ret_offer = OFFER_COPY;
     if (position.is_complete && etcd_source_probe(&follower->source, position.revision)) {
         migrate_say("Resuming after revision %" PRId64 ".", position.revision);
+        *ret_offer = OFFER_CHANGES;
     } else if (position.is_complete && !etcd_source_has_compacted(&follower->source)) {
         return false;
-    } else {
-        if (position.is_complete) {
-            migrate_say("etcd has compacted revision %" PRId64 ", so a new copy is needed.",
-                        position.revision);
-        }
-        if (!copy(follower) || !etcd_source_probe(&follower->source, follower->revision)) {
-            return false;
-        }
+    } else if (position.is_complete) {
+        migrate_say("etcd has compacted revision %" PRId64 ", so a new copy is needed.",
+                    position.revision);
     }
+    return true;
+}
+
+static bool start_watch(struct etcd_follower *follower)
+{
     follower->moved_us = follower->shown_us = now_us(follower);
-    follower->noted_us = 0;
-    return etcd_source_watch(&follower->source, follower->revision + 1);
+    follower->probed_us = 0;
+    follower->compacted = 1;
+    return etcd_source_probe(&follower->source, follower->revision) &&
+           etcd_source_watch(&follower->source, follower->revision + 1);
 }
 
 /* ---- following ---- */
@@ -533,11 +400,12 @@ static bool take_event(struct etcd_follower *follower, struct slice event)
     return add_event(follower, key_value, protobuf_number(event, IMPORT_EVENT_DELETES) != 0);
 }
 
-/* Commits the revisions that have arrived, as far as they fit a transaction. */
+/* Submits the revisions that have arrived, as far as they fit a transaction. */
 static bool step(struct etcd_follower *follower)
 {
+    struct applier *applier = &follower->base.applier;
     for (bool waits = true;
-         follower->requests.size < TRANSACTION_SIZE && follower->request_count < TRANSACTION_COUNT;
+         applier->commands.size < TRANSACTION_SIZE && applier->count < TRANSACTION_COUNT;
          waits = false) {
         struct slice event;
         if (!etcd_source_next_event(&follower->source, waits, &event) ||
@@ -551,15 +419,44 @@ static bool step(struct etcd_follower *follower)
             break;
         }
     }
-    return follower->request_count == 0 || etcd_follower_commit(follower);
+    return applier->count == 0 ? applier_poll(applier) : submit(follower, false);
 }
 
-static bool report(struct etcd_follower *follower, const char *phase)
+/* Drops the history that etcd has dropped, which would otherwise fill the cluster. */
+static bool follow_compactions(struct etcd_follower *follower)
 {
-    if (!etcd_source_probe(&follower->source, 0) || !note(follower, phase)) {
+    struct target_abilities abilities;
+    const int64_t before = follower->compacted;
+    if (!etcd_source_find_compacted(&follower->source, &follower->compacted, follower->revision)) {
+        return false;
+    }
+    if (follower->compacted == before) {
+        return true;
+    }
+    if (!drain(follower)) {
+        return false;
+    }
+    if (!target_read_abilities(&follower->migration->target, &abilities)) {
+        return etcd_follower_lose_target(follower);
+    }
+    if (!abilities.has_level_9) {
+        return true;
+    }
+    struct buf message = {0};
+    protobuf_put_number(&message, IMPORT_COMPACTED, (uint64_t)follower->compacted);
+    etcd_follower_queue(follower, "COMPACT", buf_slice(&message));
+    buf_done(&message);
+    return etcd_follower_commit(follower);
+}
+
+static bool measure_lag(struct etcd_follower *follower)
+{
+    follower->probed_us = now_us(follower);
+    if (!follow_compactions(follower) || !etcd_source_probe(&follower->source, 0)) {
         return false;
     }
     const int64_t lag = follower->source.revision - follower->revision;
+    follower->base.applier.lag = lag > 0 ? (uint64_t)lag : 0;
     if (lag <= 0) {
         follower->moved_us = now_us(follower);
     } else if (is_time_to_show(follower)) {
@@ -569,19 +466,98 @@ static bool report(struct etcd_follower *follower, const char *phase)
            etcd_follower_fail(follower, SETBACK_TEMPORARY, "the watch on etcd has stalled");
 }
 
-bool etcd_follower_advance(struct etcd_follower *follower, int64_t revision, const char *phase)
+static bool advance(struct etcd_follower *follower, int64_t revision)
 {
     while (follower->revision < revision) {
         if (!step(follower) ||
-            (now_us(follower) - follower->noted_us >= NOTE_US && !report(follower, phase))) {
+            (now_us(follower) - follower->probed_us >= PROBE_US && !measure_lag(follower))) {
             return false;
         }
     }
-    return true;
+    return drain(follower);
 }
 
-bool etcd_follower_catch_up(struct etcd_follower *follower, const char *phase)
+bool etcd_follower_catch_up(struct etcd_follower *follower)
 {
-    return etcd_source_probe(&follower->source, 0) &&
-           etcd_follower_advance(follower, follower->source.revision, phase);
+    return etcd_source_probe(&follower->source, 0) && advance(follower, follower->source.revision);
+}
+
+bool etcd_follower_await(struct etcd_follower *follower)
+{
+    struct target *target = &follower->migration->target;
+    const uint64_t until_us = now_us(follower) + target->channel.timeout_ms * 1000ULL;
+    do {
+        if (!target_find(target, &follower->link)) {
+            return etcd_follower_lose_target(follower);
+        }
+        const struct position position = position_of(follower, follower->link.position);
+        follower->revision = position.revision;
+        memcpy(follower->base.applier.committed, follower->link.position, TARGET_TEXT_SIZE);
+        if (follower->link.epoch[0] != '\0' && follower->link.error[0] == '\0' &&
+            position.is_of_source && position.is_complete &&
+            position.revision >= follower->source.revision) {
+            return true;
+        }
+    } while (now_us(follower) < until_us && channel_sleep(target->channel.io, POLL_MS));
+    return etcd_follower_fail(follower, SETBACK_FINAL,
+                              "the cluster has not caught up with the source's etcd keys within "
+                              "--timeout; check the output of the running `kvapp migrate`");
+}
+
+/* ---- the steps of follow.h ---- */
+
+static struct etcd_follower *follower_of(struct link_follower *base)
+{
+    return CONTAINER_OF(base, struct etcd_follower, base);
+}
+
+/* Ends the link, unless the last setback may be temporary. Returns false. */
+static bool end_if_final(struct etcd_follower *follower)
+{
+    const struct etcd_source *source = &follower->source;
+    const bool may_retry = follower->setback == SETBACK_AT_SOURCE
+                               ? source->failure.is_temporary || etcd_source_has_compacted(source)
+                               : follower->setback == SETBACK_TEMPORARY;
+    if (!may_retry && follower->base.applier.end == LINK_RUNS) {
+        (void)etcd_follower_report(follower);
+        (void)applier_end(&follower->base.applier, LINK_FAILED);
+    }
+    return false;
+}
+
+static enum source_offer connect_step(struct link_follower *base)
+{
+    enum source_offer offer = OFFER_NOTHING;
+    return find_offer(follower_of(base), &offer) || end_if_final(follower_of(base)) ? offer
+                                                                                    : OFFER_NOTHING;
+}
+
+static bool copy_step(struct link_follower *base, char ret_position[TARGET_TEXT_SIZE])
+{
+    const bool is_copied = copy(follower_of(base)) || end_if_final(follower_of(base));
+    (void)format_position(follower_of(base), ret_position);
+    return is_copied;
+}
+
+static void stream_step(struct link_follower *base)
+{
+    struct etcd_follower *follower = follower_of(base);
+    if (start_watch(follower) && etcd_follower_catch_up(follower)) {
+        migrate_say("Following at revision %" PRId64 ". Next: --verify, then --cut-over.",
+                    follower->revision);
+        (void)advance(follower, INT64_MAX);
+    }
+    (void)end_if_final(follower);
+}
+
+static const char *problem_step(struct link_follower *base)
+{
+    return describe_setback(follower_of(base));
+}
+
+static const struct follow_steps steps = {connect_step, copy_step, stream_step, problem_step};
+
+bool etcd_follower_resume(struct etcd_follower *follower)
+{
+    return follow_begin(&follower->base) && start_watch(follower);
 }

@@ -1,6 +1,7 @@
 #include "app/migrate/etcd/source.h"
 
 #include "access/user.h"
+#include "base/amounts.h"
 #include "base/hash.h"
 #include "base/memory.h"
 #include "base/protobuf.h"
@@ -14,7 +15,8 @@
 enum {
     PAGE_SIZE_WANTED = 4 * 1024 * 1024,
     PAGE_KEYS_MIN = 16,
-    PAGE_KEYS_MAX = 10000,
+    PAGE_KEYS_MAX = 100,    /* etcd limits a page only by its keys, whose values may be large. */
+    RANGE_KEYS_MAX = 10000, /* etcd counts all keys of the range for each page. */
     KNOWN_TTLS = 256 * 1024,
 };
 
@@ -25,7 +27,7 @@ enum { PAGE_KVS = 2, PAGE_MORE, PAGE_COUNT };
 enum { WATCH_CREATE = 1, CREATE_START_REVISION = 3 };
 enum { WATCH_CANCELED = 4, WATCH_COMPACTED, WATCH_REASON, WATCH_EVENTS = 11 };
 enum { LEASE_ID = 1, LEASE_GRANTED_TTL = 4, LEASES_LISTED = 2 };
-enum { ASKED_NAME = 1, ASKED_PASSWORD, LOGIN_TOKEN = 2 };
+enum { ASKED_NAME = 1, ASKED_PASSWORD, LOGIN_TOKEN = 2, STATUS_ENABLED = 2 };
 enum { ALARM_ACTION = 1, ALARM_MEMBER_ID, ALARM_TYPE, ALARMS_LISTED = 2, LISTED_MEMBER_ID = 1 };
 enum { ALARM_ACTIVATE = 1, ALARM_DEACTIVATE = 2, ALARM_CORRUPT = 2 };
 
@@ -86,10 +88,22 @@ static bool call(struct etcd_source *source, const char *method, struct buf *req
     return is_done;
 }
 
+static bool connect_member(struct etcd_source *source)
+{
+    source->peer.address = source->members->at[source->member].address;
+    return grpc_connect(&source->calls, &source->peer, &source->failure) &&
+           (source->user == NULL || log_in(source)) && etcd_source_probe(source, 0);
+}
+
 bool etcd_source_connect(struct etcd_source *source)
 {
-    return grpc_connect(&source->calls, source->peer, &source->failure) &&
-           (source->user == NULL || log_in(source)) && etcd_source_probe(source, 0);
+    for (size_t tried = 1; !connect_member(source); tried++) {
+        source->member = (source->member + 1) % source->members->count;
+        if (tried == source->members->count || !source->failure.is_temporary) {
+            return false;
+        }
+    }
+    return true;
 }
 
 void etcd_source_disconnect(struct etcd_source *source)
@@ -117,19 +131,64 @@ bool etcd_source_probe(struct etcd_source *source, int64_t revision)
     return true;
 }
 
+bool etcd_source_find_compacted(struct etcd_source *source, int64_t *oldest, int64_t newest)
+{
+    /* Usually, the first probe shows that nothing has changed. */
+    for (int64_t tried = *oldest; *oldest < newest; tried = *oldest + (newest - *oldest) / 2) {
+        if (etcd_source_probe(source, tried)) {
+            newest = tried;
+        } else if (etcd_source_has_compacted(source)) {
+            *oldest = tried + 1;
+        } else {
+            return false;
+        }
+    }
+    return true;
+}
+
 /* ---- keys ---- */
+
+/* Sets scan->end to the first key after all that share `depth` bytes with scan->start. It is empty
+ * if there is no such key. */
+static void choose_end(struct etcd_scan *scan)
+{
+    struct buf *end = &scan->end;
+    buf_clear(end);
+    buf_append(end, scan->start.data, least(scan->depth, scan->start.size));
+    while (end->size > 0 && end->data[end->size - 1] == UINT8_MAX) {
+        end->size--;
+    }
+    if (end->size > 0) {
+        end->data[end->size - 1]++;
+    }
+}
+
+/* Continues after the last key, or after the range. The ranges are prefixes, which get longer while
+ * they have many keys. Otherwise a scan with small pages would cost etcd quadratic time. */
+static void advance_range(struct etcd_scan *scan)
+{
+    const struct slice page = buf_slice(&scan->page);
+    if (page.size == 0 || protobuf_number(page, PAGE_MORE) != 0) {
+        buf_put_u8(&scan->start, 0);
+        scan->depth += protobuf_number(page, PAGE_COUNT) > RANGE_KEYS_MAX;
+    } else {
+        buf_clear(&scan->start);
+        buf_append_slice(&scan->start, buf_slice(&scan->end));
+        scan->depth = scan->end.size - 1;
+    }
+    choose_end(scan);
+}
 
 static bool read_page(struct etcd_source *source, struct etcd_scan *scan)
 {
     const bool is_first = scan->limit == 0;
     const uint64_t limit = scan->page.size > PAGE_SIZE_WANTED ? scan->limit / 2 : scan->limit * 2;
-    scan->limit = limit < PAGE_KEYS_MIN   ? PAGE_KEYS_MIN
-                  : limit > PAGE_KEYS_MAX ? PAGE_KEYS_MAX
-                                          : limit;
-    buf_put_u8(&scan->start, 0);
+    scan->limit = least(larger(limit, PAGE_KEYS_MIN), PAGE_KEYS_MAX);
+    advance_range(scan);
     struct buf request = {0};
     protobuf_put_bytes(&request, RANGE_KEY, buf_slice(&scan->start));
-    protobuf_put_bytes(&request, RANGE_END, ZERO_BYTE);
+    protobuf_put_bytes(&request, RANGE_END,
+                       scan->end.size == 0 ? ZERO_BYTE : buf_slice(&scan->end));
     protobuf_put_number(&request, RANGE_LIMIT, scan->limit);
     protobuf_put_number(&request, RANGE_REVISION, (uint64_t)scan->revision);
     if (!call(source, "KV/Range", &request)) {
@@ -139,7 +198,7 @@ static bool read_page(struct etcd_source *source, struct etcd_scan *scan)
     source->response = scan->page;
     scan->page = page;
     scan->rest = reader_of(buf_slice(&page));
-    scan->is_last_page = protobuf_number(buf_slice(&page), PAGE_MORE) == 0;
+    scan->is_last_page = scan->end.size == 0 && protobuf_number(buf_slice(&page), PAGE_MORE) == 0;
     scan->count = is_first ? protobuf_number(buf_slice(&page), PAGE_COUNT) : scan->count;
     return true;
 }
@@ -164,13 +223,14 @@ bool etcd_source_scan(struct etcd_source *source, struct etcd_scan *scan,
 void etcd_scan_done(struct etcd_scan *scan)
 {
     buf_done(&scan->start);
+    buf_done(&scan->end);
     buf_done(&scan->page);
 }
 
 /* Does not ask for fragments, because etcd takes quadratic time to split a response. */
 bool etcd_source_watch(struct etcd_source *source, int64_t revision)
 {
-    if (!grpc_connect(&source->watch, source->peer, &source->failure)) {
+    if (!grpc_connect(&source->watch, &source->peer, &source->failure)) {
         return false;
     }
     source->events = (struct reader){0};
@@ -308,9 +368,14 @@ static bool put_all(struct etcd_source *source, uint32_t field, struct buf *out)
     return is_done;
 }
 
-/* etcd 3.4 lacks AuthStatus, so this infers the status from the error for an empty login. */
 static bool put_whether_enabled(struct etcd_source *source, struct buf *out)
 {
+    if (call(source, "Auth/AuthStatus", &(struct buf){0})) {
+        protobuf_put_number(out, IMPORT_ENABLES_AUTH,
+                            protobuf_number(buf_slice(&source->response), STATUS_ENABLED));
+        return true;
+    }
+    /* etcd 3.4 lacks that call, so infer the status from the error for an empty login. */
     const bool is_enabled = source->token.size > 0 ||
                             call(source, "Auth/Authenticate", &(struct buf){0}) ||
                             has_failed_with(source, ETCD_ERR_AUTH_FAILED);
@@ -332,26 +397,58 @@ static uint64_t fence_member(uint64_t number)
     return FENCE_PREFIX << FENCE_BITS | number % (1U << FENCE_BITS);
 }
 
-bool etcd_source_fence(struct etcd_source *source, uint64_t number, bool is_raised)
+static bool set_alarm(struct etcd_source *source, uint64_t member, uint64_t action)
 {
     struct buf request = {0};
-    protobuf_put_number(&request, ALARM_ACTION, is_raised ? ALARM_ACTIVATE : ALARM_DEACTIVATE);
-    protobuf_put_number(&request, ALARM_MEMBER_ID, fence_member(number));
+    protobuf_put_number(&request, ALARM_ACTION, action);
+    protobuf_put_number(&request, ALARM_MEMBER_ID, member);
     protobuf_put_number(&request, ALARM_TYPE, ALARM_CORRUPT);
     return call(source, "Maintenance/Alarm", &request);
 }
 
-bool etcd_source_is_fenced(struct etcd_source *source, uint64_t number, bool *ret_is_fenced)
+/* Finds the member of a matching fence; 0: there is none. */
+static bool find_fence(struct etcd_source *source, uint64_t number, uint64_t *ret_member)
 {
     if (!call(source, "Maintenance/Alarm", &(struct buf){0})) {
         return false;
     }
-    *ret_is_fenced = false;
+    *ret_member = 0;
     struct reader reader = reader_of(buf_slice(&source->response));
     for (struct slice alarm; next_repeated(&reader, ALARMS_LISTED, &alarm);) {
         const uint64_t member = protobuf_number(alarm, LISTED_MEMBER_ID);
-        *ret_is_fenced |= number == ANY_FENCE ? member >> FENCE_BITS == FENCE_PREFIX
-                                              : member == fence_member(number);
+        if (number == ANY_FENCE ? member >> FENCE_BITS == FENCE_PREFIX
+                                : member == fence_member(number)) {
+            *ret_member = member;
+        }
     }
     return true;
+}
+
+bool etcd_source_fence(struct etcd_source *source, uint64_t number)
+{
+    return set_alarm(source, fence_member(number), ALARM_ACTIVATE);
+}
+
+bool etcd_source_unfence(struct etcd_source *source, uint64_t number)
+{
+    enum { FENCES_MAX = 1000 };
+    uint64_t member = 0;
+    for (size_t i = 0; i < FENCES_MAX; i++) {
+        if (!find_fence(source, number, &member) ||
+            (member != 0 && !set_alarm(source, member, ALARM_DEACTIVATE))) {
+            return false;
+        }
+        if (member == 0) {
+            break;
+        }
+    }
+    return true;
+}
+
+bool etcd_source_is_fenced(struct etcd_source *source, uint64_t number, bool *ret_is_fenced)
+{
+    uint64_t member = 0;
+    const bool is_read = find_fence(source, number, &member);
+    *ret_is_fenced = member != 0;
+    return is_read;
 }

@@ -6,9 +6,12 @@
 #define APP_MIGRATE_ETCD_SOURCE_H
 
 #include "app/migrate/etcd/grpc_channel.h"
+#include "base/address_list.h"
 
 struct etcd_source {
-    const struct grpc_peer *peer;
+    struct grpc_peer peer;
+    const struct address_list *members; /* `peer` has the address of one */
+    size_t member;
     const char *user; /* NULL: no login */
     const char *password;
     struct grpc_failure failure;
@@ -22,7 +25,7 @@ struct etcd_source {
     struct reader events; /* the rest of the watch's last response */
 };
 
-/* Connects, logs in, and reads the ids and the revision. */
+/* Connects to the first member that responds, logs in, and reads the ids and the revision. */
 bool etcd_source_connect(struct etcd_source *source);
 void etcd_source_disconnect(struct etcd_source *source);
 
@@ -32,6 +35,9 @@ bool etcd_source_has_compacted(const struct etcd_source *source);
 /* Reads source->revision, linearizably. With a revision, also checks that it is not compacted. */
 bool etcd_source_probe(struct etcd_source *source, int64_t revision);
 
+/* Raises *oldest to the oldest revision that etcd has not compacted, but at most to `newest`. */
+bool etcd_source_find_compacted(struct etcd_source *source, int64_t *oldest, int64_t newest);
+
 /* ---- keys ---- */
 
 /* Set the revision, and zero the other fields. */
@@ -39,6 +45,8 @@ struct etcd_scan {
     int64_t revision;
     uint64_t count; /* of all keys; known after the first key */
     struct buf start;
+    struct buf end;
+    size_t depth; /* The keys of the range share this many bytes. */
     struct buf page;
     struct reader rest;
     uint64_t limit;
@@ -73,10 +81,13 @@ bool etcd_source_put_users(struct etcd_source *source, struct buf *out);
 
 /* ---- fences: CORRUPT alarms. While any is raised, etcd changes no key and no lease ---- */
 
-/* Raises or clears the fence with this number. */
-bool etcd_source_fence(struct etcd_source *source, uint64_t number, bool is_raised);
-
 enum { ANY_FENCE = 0 };
+
+/* Raises the fence with this number. */
+bool etcd_source_fence(struct etcd_source *source, uint64_t number);
+
+/* Clears the fence with this number; with ANY_FENCE, all of them. */
+bool etcd_source_unfence(struct etcd_source *source, uint64_t number);
 
 /* Reads whether the fence with this number, or ANY_FENCE, is raised. */
 bool etcd_source_is_fenced(struct etcd_source *source, uint64_t number, bool *ret_is_fenced);

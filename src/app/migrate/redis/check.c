@@ -2,8 +2,10 @@
 #include "app/migrate/redis/source.h"
 
 #include "app/migrate/redis/cycle.h"
+#include "app/migrate/redis/memory_estimate.h"
 #include "app/migrate/redis/mirror.h"
 #include "app/migrate/redis/scan.h"
+#include "app/migrate/redis/site.h"
 #include "app/migrate/redis/trial_login.h"
 #include "base/number.h"
 
@@ -12,6 +14,7 @@
 enum {
     REPORTED_MAX = 20,
     MIB = 1024 * 1024,
+    TIGHT_PARTS = 10, /* of the cluster's memory should remain free */
     BACKLOG_MIB_MIN = 64,
     OUTPUT_BUFFER_MIB_MIN = 256,
 };
@@ -23,7 +26,7 @@ struct check {
     uint64_t problem_count;
     uint64_t bad_key_count;
     uint64_t key_count;
-    uint64_t memory;
+    struct memory_estimate memory;
 };
 
 /* ---- keys ---- */
@@ -83,13 +86,16 @@ static bool check_members(struct check *check, struct slice key, const struct ke
     return true;
 }
 
-struct large_key {
+/* A key that needs more requests. */
+struct noted_key {
     struct slice name;
     const struct key_type *type;
+    uint64_t size; /* 0: unknown */
+    bool is_sampled;
 };
 
-/* Reads the key's TYPE and MEMORY USAGE, and appends it to `large` if its members need a look. */
-static bool check_key(struct check *check, struct slice key, struct buf *large)
+/* Reads the key's TYPE and MEMORY USAGE, and appends a struct noted_key if kvapp can store it. */
+static bool check_key(struct check *check, struct slice key, struct buf *noted)
 {
     struct response reply;
     uint64_t database = 0;
@@ -107,10 +113,27 @@ static bool check_key(struct check *check, struct slice key, struct buf *large)
     check->key_count++;
     if (problem != NULL) {
         report_key(check, key, problem);
-    } else if (type->scan != NULL && (reply.type != ':' || reply.number > VALUE_SIZE_MAX)) {
-        buf_append(large, &(struct large_key){key, type}, sizeof(struct large_key));
+    } else {
+        const uint64_t size = reply.type == ':' ? (uint64_t)reply.number : 0;
+        const struct noted_key one = {key, type, size,
+                                      memory_estimate_wants(&check->memory, key, size)};
+        buf_append(noted, &one, sizeof one);
     }
     return true;
+}
+
+static bool look_closer(struct check *check, const struct noted_key *key)
+{
+    struct response dump;
+    if (key->is_sampled) {
+        scan_request(check->scan.channel, WORDS("DUMP"), key->name);
+        if (!channel_read(check->scan.channel, &dump)) {
+            return false;
+        }
+        memory_estimate_add(&check->memory, key->name, key->size, dump.text);
+    }
+    const bool may_be_large = key->size == 0 || key->size > VALUE_SIZE_MAX;
+    return key->type->scan == NULL || !may_be_large || check_members(check, key->name, key->type);
 }
 
 static bool on_page(struct scan *scan, struct response keys)
@@ -121,17 +144,17 @@ static bool on_page(struct scan *scan, struct response keys)
         scan_request(scan->channel, WORDS("TYPE"), key);
         scan_request(scan->channel, WORDS("MEMORY", "USAGE"), key);
     }
-    struct buf large = {0};
+    struct buf noted = {0};
     bool is_read = true;
     while (is_read && keys.text.size > 0) {
-        is_read = check_key(check, response_next(&keys).text, &large);
+        is_read = check_key(check, response_next(&keys).text, &noted);
     }
-    for (size_t at = 0; is_read && at < large.size; at += sizeof(struct large_key)) {
-        struct large_key key;
-        memcpy(&key, large.data + at, sizeof key);
-        is_read = check_members(check, key.name, key.type);
+    for (size_t at = 0; is_read && at < noted.size; at += sizeof(struct noted_key)) {
+        struct noted_key key;
+        memcpy(&key, noted.data + at, sizeof key);
+        is_read = look_closer(check, &key);
     }
-    buf_done(&large);
+    buf_done(&noted);
     return is_read || shard_fail(check->shard);
 }
 
@@ -253,24 +276,35 @@ static bool check_settings(struct check *check)
                     "may need a new full sync. Fix: CONFIG SET repl-backlog-size 256mb",
                     shard->address, backlog / MIB);
     }
-    check->memory += response_info_number(reply.text, "used_memory_dataset");
+    return true;
+}
+
+static bool check_memory(struct check *check)
+{
+    struct migration *migration = check->source->migration;
+    struct target_abilities abilities;
+    struct response info;
+    if (!target_read_abilities(&migration->target, &abilities) ||
+        !target_demand(&migration->target, WORDS("INFO", "memory"), &info)) {
+        return migrate_fail_at_target(migration);
+    }
+    /* The migration replaces the keys that the cluster has now. */
+    const uint64_t room =
+        abilities.free_memory + response_info_number(info.text, "used_memory_keys");
+    const uint64_t needed = memory_estimate_bytes(&check->memory);
+    if (needed > room - room / TIGHT_PARTS) {
+        check->problem_count += needed > room;
+        migrate_say("%s: the keys need about %" PRIu64
+                    " MiB of memory, and the cluster has %" PRIu64
+                    " MiB for them. It evicts nothing during a migration, so raise its limit.",
+                    needed > room ? "Problem" : "Warning", needed / MIB, room / MIB);
+    }
     return true;
 }
 
 static bool check_cluster(struct check *check)
 {
     struct migration *migration = check->source->migration;
-    struct response info;
-    if (!target_demand(&migration->target, WORDS("INFO", "memory"), &info)) {
-        return migrate_fail_at_target(migration);
-    }
-    const uint64_t limit = response_info_number(info.text, "maxmemory");
-    if (limit != 0 && check->memory > limit) {
-        check->problem_count++;
-        migrate_say("Problem: the source's data uses %" PRIu64 " MiB, but the cluster's limit is "
-                    "%" PRIu64 " MiB",
-                    check->memory / MIB, limit / MIB);
-    }
     bool is_empty = true;
     if (!migration->replaces && check->source->link_count == 0 &&
         !source_cluster_is_empty(check->source, &is_empty)) {
@@ -283,31 +317,54 @@ static bool check_cluster(struct check *check)
     return true;
 }
 
-bool source_check(struct source *source)
+static bool check_all(struct check *check)
 {
-    struct check check = {.source = source};
-    if (!source_check_no_cycle(source)) {
-        return false;
-    }
+    struct source *source = check->source;
     for (size_t i = 0; i < source->count; i++) {
-        check.shard = &source->shards[i];
-        check.scan = (struct scan){.channel = &check.shard->channel, .on_page = on_page};
-        check.problem_count += source->uses_scan && !mirror_is_possible(source);
-        if ((!source->uses_scan && !check_psync(&check)) || !check_settings(&check) ||
-            !check_commands(&check) || !scan_all(&check.scan)) {
+        check->shard = &source->shards[i];
+        check->scan = (struct scan){.channel = &check->shard->channel, .on_page = on_page};
+        check->problem_count += source->uses_scan && !mirror_is_possible(source);
+        if ((!source->uses_scan && !check_psync(check)) || !check_settings(check) ||
+            !check_commands(check) || !scan_all(&check->scan)) {
             return false;
         }
     }
-    if (!check_cluster(&check) || !source_compare_settings(source)) {
+    if (!check_memory(check) || !check_cluster(check) || !source_compare_settings(source) ||
+        !source_compare_logins(source)) {
         return false;
     }
-    if (!source->is_cluster && !source->is_kvapp && !source->uses_scan) {
-        (void)source_can_replicate(source);
+    check->problem_count += !site_check(source);
+    if (source->is_cluster || source->uses_scan) {
+        migrate_say("The cut-over will be one-way, so a rollback loses the writes after it.");
+    } else if (!source->is_kvapp) {
+        if (source_check_rollback_version(source)) {
+            migrate_say("The source's version allows a rollback without loss.");
+        }
         (void)source_can_log_in(source, source->migration->target.channel.address);
     }
     migrate_say("Checked %" PRIu64 " keys (%" PRIu64 " MiB): %" PRIu64 " do not fit, %" PRIu64
                 " other problem%s.",
-                check.key_count, check.memory / MIB, check.bad_key_count, check.problem_count,
-                check.problem_count == 1 ? "" : "s");
-    return check.bad_key_count + check.problem_count == 0;
+                check->key_count, memory_estimate_bytes(&check->memory) / MIB, check->bad_key_count,
+                check->problem_count, check->problem_count == 1 ? "" : "s");
+    return check->bad_key_count + check->problem_count == 0;
+}
+
+bool source_check(struct source *source)
+{
+    struct check check = {.source = source};
+    struct response info;
+    if (!source_check_no_cycle(source) ||
+        !shard_demand(&source->shards[0], WORDS("INFO", "memory"), &info)) {
+        return false;
+    }
+    const uint64_t memory = response_info_number(info.text, "used_memory");
+    if (!shard_demand(&source->shards[0], WORDS("INFO", "keyspace"), &info)) {
+        return false;
+    }
+    /* The shards of a Redis Cluster have similar sizes. */
+    memory_estimate_init(&check.memory, source->count * key_count_in_info(info.text),
+                         source->count * memory);
+    const bool has_passed = check_all(&check);
+    memory_estimate_done(&check.memory);
+    return has_passed;
 }

@@ -11,14 +11,50 @@
 #include "app/migrate/redis/fence.h"
 #include "app/migrate/redis/mirror.h"
 #include "app/migrate/redis/position.h"
+#include "app/migrate/redis/site.h"
 #include "app/migrate/redis/stand_in.h"
 #include "app/migrate/redis/trial_login.h"
-#include "base/memory.h"
 #include "cli/interrupt.h"
 
-#include <stdlib.h>
+enum { POLL_MS = 5, COPY_POLL_MS = 50 };
 
-enum { POLL_MS = 5 };
+/* A follower that has just started or reconnected may still be in a full sync. */
+static bool await_complete_copy(struct source *source)
+{
+    struct io *io = source->migration->io;
+    const uint64_t until_us = io_clock_us(io) + source->shards[0].channel.timeout_ms * 1000ULL;
+    do {
+        bool is_complete = true;
+        for (size_t i = 0; i < source->count; i++) {
+            const struct target_link *link = &source->shards[i].link;
+            if (link->epoch[0] == '\0' || source->link_count != source->count) {
+                return migrate_fail("the cluster follows a source with other shards");
+            }
+            if (!follow_check_link(link)) {
+                return false;
+            }
+            is_complete = is_complete && (position_parse(link->position).id[0] != '\0' ||
+                                          mirror_token(link->position) != NULL);
+        }
+        if (is_complete) {
+            return true;
+        }
+    } while (io_clock_us(io) < until_us && channel_sleep(io, COPY_POLL_MS) &&
+             source_load_links(source));
+    return migrate_fail("the full sync is not finished; check that `kvapp migrate %s` is running, "
+                        "and wait until it has caught up",
+                        source->migration->url.shown);
+}
+
+static bool check_mirror(struct source *source)
+{
+    if (!mirror_can_refresh(source->shards[0].link.position)) {
+        migrate_say(
+            "Warning: the running `kvapp migrate` is version 0.5, which misses flushes, and "
+            "changes of functions and consumer groups.");
+    }
+    return mirror_is_possible(source);
+}
 
 static bool check_links(struct source *source)
 {
@@ -27,27 +63,20 @@ static bool check_links(struct source *source)
                             "`kvapp migrate %s` was never started",
                             source->migration->url.shown);
     }
+    if (!await_complete_copy(source)) {
+        return false;
+    }
     for (size_t i = 0; i < source->count; i++) {
-        const struct target_link *link = &source->shards[i].link;
-        if (link->epoch[0] == '\0' || source->link_count != source->count) {
-            return migrate_fail("the cluster follows a source with other shards");
-        }
-        if (link->error[0] != '\0' || strcmp(link->phase, PHASE_FAILED) == 0) {
-            return migrate_fail("a write of the source has failed, so the copy differs; start the "
-                                "migration again with --replace");
-        }
-        if (position_parse(link->position).id[0] == '\0' && mirror_token(link->position) == NULL) {
-            return migrate_fail("the full sync is not finished; wait until it has caught up");
-        }
-        if ((mirror_token(link->position) != NULL && !mirror_is_possible(source)) ||
-            !shard_await_cluster(source, &source->shards[i])) {
+        struct shard *shard = &source->shards[i];
+        if ((mirror_token(shard->link.position) != NULL && !check_mirror(source)) ||
+            !shard_await_cluster(source, shard)) {
             return false;
         }
     }
-    return true;
+    return site_await(source);
 }
 
-static void announce(const struct source *source, const char *old_state)
+static void announce(struct source *source, const char *old_state)
 {
     const struct address_list *servers = &source->migration->target.servers;
     struct buf addresses = {0};
@@ -57,55 +86,82 @@ static void announce(const struct source *source, const char *old_state)
     migrate_say("The cluster accepts writes. %s\nPoint your applications at %.*s now.", old_state,
                 SHOWN(addresses));
     buf_done(&addresses);
+    source_disconnect_subscribers(source);
+}
+
+/* ---- the steps of hand_over.h ---- */
+
+static bool fence(void *context)
+{
+    struct source *source = context;
+    bool is_done = true;
+    for (size_t i = 0; i < source->count && is_done; i++) {
+        is_done = fence_raise(source, &source->shards[i]);
+    }
+    return is_done;
+}
+
+static bool drain(void *context)
+{
+    struct source *source = context;
+    bool is_done = true;
+    for (size_t i = 0; i < source->count && is_done; i++) {
+        is_done = shard_await_all(source, &source->shards[i]);
+    }
+    return is_done && site_drain(source);
+}
+
+static bool prove(void *context)
+{
+    struct source *source = context;
+    /* A shard may have begun a new copy since it was drained. */
+    bool is_done = source_load_links(source) && await_complete_copy(source);
+    for (size_t i = 0; i < source->count && is_done; i++) {
+        is_done = fence_prove(&source->shards[i]);
+    }
+    return is_done;
+}
+
+static bool lift(void *context)
+{
+    struct source *source = context;
+    bool is_done = true;
+    for (size_t i = 0; i < source->count; i++) {
+        is_done = fence_lift(source, &source->shards[i]) && is_done;
+    }
+    return is_done;
+}
+
+struct hand_over source_hand_over(struct source *source)
+{
+    static const struct hand_over_steps steps = {
+        fence, drain, prove, lift, source_say_what_is_lost, source_reopen};
+    return (struct hand_over){.steps = &steps,
+                              .source = source,
+                              .name = "the source",
+                              .migration = source->migration,
+                              .link = &source->shards[0].link,
+                              .includes_etcd = source->moves_etcd};
 }
 
 /* ---- one way ---- */
 
-/* Makes the cluster writable instead of the source. Returns the least durable fence. */
-static bool hand_over(struct source *source, struct fence *ret_fence)
+static bool run_hand_over(struct source *source)
 {
-    struct fence *fences = memory_new(source->count, sizeof *fences);
-    bool is_drained = true;
-    for (size_t i = 0; i < source->count && is_drained; i++) {
-        is_drained = fence_raise(source, &source->shards[i], &fences[i]);
-    }
-    for (size_t i = 0; i < source->count && is_drained; i++) {
-        is_drained = shard_await_cluster(source, &source->shards[i]);
-    }
-    for (size_t i = 0; i < source->count && !is_drained; i++) {
-        if (fence_lift(&source->shards[i], &fences[i])) {
-            migrate_say("%s accepts writes again", source->shards[i].address);
-        }
-    }
-    struct fence weakest = fences[0];
-    for (size_t i = 1; i < source->count && weakest.kind == FENCE_BY_SETTING; i++) {
-        weakest = fences[i];
-    }
-    free(fences);
-    if (!is_drained) {
-        return false;
-    }
-    for (size_t i = 0; i < source->count; i++) {
-        if (!target_stop(&source->migration->target, source->shards[i].link.name)) {
-            return migrate_fail("the cluster: %s\nIt has all writes, and the source's writes stay "
-                                "blocked. Send KV.FOLLOW STOP to the cluster to finish.",
-                                source->migration->target.channel.error);
-        }
-    }
-    *ret_fence = weakest;
-    return true;
+    struct hand_over hand_over = source_hand_over(source);
+    return hand_over_run(&hand_over);
 }
 
-static void announce_fence(struct source *source, const struct fence *fence)
+static void announce_one_way(struct source *source)
 {
-    bool is_lasting = fence->kind == FENCE_BY_SETTING;
-    for (size_t i = 0; i < source->count && fence->kind == FENCE_BY_SETTING; i++) {
-        is_lasting = fence_persist(&source->shards[i]) && is_lasting;
+    enum fence weakest = FENCE_BY_LINK;
+    for (size_t i = 0; i < source->count; i++) {
+        weakest = source->shards[i].fence < weakest ? source->shards[i].fence : weakest;
     }
-    announce(source, fence->kind == FENCE_BY_LINK
-                         ? "The source's writes are blocked until it gets KV.FOLLOW STOP. It gets "
+    announce(source, weakest == FENCE_BY_LINK
+                         ? "The source's writes are blocked until a --roll-back --force. It gets "
                            "no new data."
-                     : is_lasting
+                     : weakest == FENCE_BY_SAVED_SETTING
                          ? "The source's writes are blocked, even after a restart. It gets no new "
                            "data."
                          : "The source's writes are blocked until it restarts. It gets no new "
@@ -114,10 +170,9 @@ static void announce_fence(struct source *source, const struct fence *fence)
 
 static bool cut_over_one_way(struct source *source)
 {
-    struct fence fence = {0};
-    const bool succeeded = hand_over(source, &fence);
+    const bool succeeded = run_hand_over(source);
     if (succeeded) {
-        announce_fence(source, &fence);
+        announce_one_way(source);
     }
     return succeeded;
 }
@@ -138,17 +193,18 @@ static bool await_full_sync(struct source *source)
     return replicates;
 }
 
-/* Checks that the source is read-only, saves its role, and announces the cut-over. The role is not
- * saved before Redis 7.0, where a restart may cause a full sync that deletes all keys. */
-static bool announce_replica(struct source *source, const char *old_state)
+/* Checks that the source is read-only, saves its role, and announces the cut-over. Before Redis
+ * 7.0, a restart as a replica may delete all keys, so the file keeps the fence instead. */
+static bool finish_as_replica(struct source *source, const char *old_state)
 {
     struct shard *shard = &source->shards[0];
     if (!fence_check_replica(shard)) {
         announce(source, "The source is not a read-only replica.");
         return false;
     }
-    const bool is_reliable = source_can_replicate(source);
-    if (!is_reliable || !fence_persist(shard)) {
+    const bool is_reliable = source_check_rollback_version(source);
+    const bool is_saved = is_reliable ? fence_persist(&shard->channel) : shard->is_fenced_in_file;
+    if (!is_saved) {
         migrate_say("Warning: the source's new role is not in its configuration file, so it "
                     "accepts writes again if it restarts.");
     }
@@ -159,20 +215,19 @@ static bool announce_replica(struct source *source, const char *old_state)
 static bool cut_over_with_full_sync(struct source *source, const char *server)
 {
     struct shard *shard = &source->shards[0];
-    struct fence fence = {0};
     struct response reply;
     char host[ADDRESS_SIZE_MAX];
     const char *port;
     address_host_and_port(server, host, &port);
-    if (!hand_over(source, &fence)) {
+    if (!run_hand_over(source)) {
         return false;
     }
     if (source->major_version < 7 || !shard_demand(shard, WORDS("REPLICAOF", host, port), &reply)) {
-        announce_fence(source, &fence);
+        announce_one_way(source);
         return true;
     }
-    (void)fence_lift(shard, &fence);
-    if (!announce_replica(source, "The source is now its read-only replica.")) {
+    fence_lift_at_replica(shard);
+    if (!finish_as_replica(source, "The source is now its read-only replica.")) {
         return false;
     }
     migrate_say(
@@ -221,29 +276,30 @@ static bool settle_links(struct source *source)
 /* The cluster has taken over, but the source has aborted its FAILOVER. Returns false. */
 static bool fence_too_late(struct source *source)
 {
-    struct fence fence;
-    (void)fence_raise(source, &source->shards[0], &fence);
+    (void)fence_raise(source, &source->shards[0]);
     announce(source, "The source did not become its replica.");
     return migrate_fail("the source missed the cluster's reply to FAILOVER, and may have accepted "
                         "writes that the cluster lacks");
 }
 
-static bool conclude_failover(struct source *source, struct feed *stand_in)
+static bool conclude_failover(struct hand_over *hand_over, struct feed *stand_in)
 {
+    struct source *source = hand_over->source;
     bool is_replica = false;
     if (!await_failover(source, stand_in, &is_replica) || !settle_links(source)) {
         return migrate_fail("the outcome is unknown; INFO replication at the source and "
                             "KV.FOLLOWING at the cluster show who accepts writes");
     }
     if (source->link_count > 0) {
-        return migrate_fail(
+        (void)migrate_fail(
             "FAILOVER did not succeed; the source's log says why. The source must be able to "
             "connect to %s: check its masteruser, masterauth and tls-replication, or add "
             "--one-way.",
             stand_in->stands_in_for);
+        return hand_over_abandon(hand_over);
     }
-    return is_replica ? announce_replica(source, "The source is now its read-only replica, so "
-                                                 "--roll-back is possible.")
+    return is_replica ? finish_as_replica(source, "The source is now its read-only replica, so "
+                                                  "--roll-back is possible.")
                       : fence_too_late(source);
 }
 
@@ -251,24 +307,30 @@ static bool fail_over(struct source *source, struct feed *stand_in)
 {
     struct shard *shard = &source->shards[0];
     struct response reply;
+    struct hand_over hand_over = source_hand_over(source);
     char host[ADDRESS_SIZE_MAX];
     char timeout[24];
     const char *port;
     address_host_and_port(stand_in->stands_in_for, host, &port);
     (void)snprintf(timeout, sizeof timeout, "%u", shard->channel.timeout_ms);
-    if (!shard_call(shard, WORDS("FAILOVER", "TO", host, port, "TIMEOUT", timeout), &reply)) {
+    if (!hand_over_record_intent(&hand_over)) {
         return false;
+    }
+    if (!fence_raise_for_restart(source, shard) ||
+        !shard_call(shard, WORDS("FAILOVER", "TO", host, port, "TIMEOUT", timeout), &reply)) {
+        return hand_over_abandon(&hand_over);
     }
     if (response_is_error(&reply, "ERR unknown command")) {
         migrate_say("The source has no FAILOVER, so the cut-over is one-way.");
         return cut_over_one_way(source);
     }
     if (reply.type == '-') {
-        return migrate_fail("FAILOVER failed: %.*s\nNothing has changed. --one-way works without "
-                            "FAILOVER.",
-                            SHOWN(reply.text));
+        (void)migrate_fail("FAILOVER failed: %.*s\n--one-way works without "
+                           "FAILOVER.",
+                           SHOWN(reply.text));
+        return hand_over_abandon(&hand_over);
     }
-    return conclude_failover(source, stand_in);
+    return conclude_failover(&hand_over, stand_in);
 }
 
 /* ---- choosing a way ---- */
@@ -294,7 +356,10 @@ static bool undo_killed_attempt(struct source *source)
     struct shard *shard = &source->shards[0];
     struct response reply;
     if (mirror_token(shard->link.position) != NULL && !source->is_kvapp) {
-        return shard_call(shard, WORDS("CLIENT", "UNPAUSE"), &reply);
+        struct hand_over hand_over = source_hand_over(source);
+        return hand_over_withdraw_intent(&hand_over)
+                   ? shard_call(shard, WORDS("CLIENT", "UNPAUSE"), &reply)
+                   : source_load_links(source);
     }
     if (!shard_demand(shard, WORDS("INFO", "replication"), &reply)) {
         return false;
@@ -324,8 +389,15 @@ bool source_cut_over(struct source *source)
 {
     struct shard *shard = &source->shards[0];
     struct response reply;
-    if (!undo_killed_attempt(source) || !check_links(source) || !source_copy_users(source) ||
-        !source_compare_settings(source) ||
+    bool is_replica = false;
+    if (!undo_killed_attempt(source) ||
+        (source->link_count == 0 && !shard_replicates_cluster(source, shard, &is_replica))) {
+        return false;
+    }
+    if (is_replica) { /* A killed cut-over may not have saved the source's role. */
+        return finish_as_replica(source, "The cut-over was already complete.");
+    }
+    if (!check_links(source) || !source_copy_users(source, true) || !source_copy_settings(source) ||
         !shard_demand(shard, WORDS("INFO", "replication"), &reply)) {
         return false;
     }
@@ -339,10 +411,9 @@ bool source_cut_over(struct source *source)
     }
     /* Sentinel replaces a primary that has become a replica, so both sides would accept writes. */
     if (has_sentinels) {
-        migrate_say(
-            "Warning: Sentinel monitors %s, so the cut-over is one-way. Stop all Sentinels now: if "
-            "they promote a replica, it accepts writes that the cluster never gets.",
-            shard->address);
+        migrate_say("Warning: Sentinel monitors %s, so the cut-over is one-way. Stop all Sentinels "
+                    "afterwards, because they keep sending clients to Redis.",
+                    shard->address);
         return cut_over_one_way(source);
     }
     if (source->is_cluster || source->is_kvapp || mirror_token(shard->link.position) != NULL ||

@@ -209,6 +209,7 @@ static void start_spooling(struct feed *feed)
 {
     struct channel *channel = &feed->channel;
     channel->on_bytes = on_bytes;
+    feed->asked_us = 0;
     if (channel->taken < channel->in.size) {
         on_bytes(channel,
                  slice_of(channel->in.data + channel->taken, channel->in.size - channel->taken));
@@ -234,7 +235,7 @@ static enum feed_start begin_copy(struct feed *feed, struct position start)
     struct slice line;
     uint64_t size = UINT64_MAX;
     if (!read_line(feed, &line)) {
-        return FEED_UNAVAILABLE;
+        return FEED_COPY_LOST;
     }
     if (slice_has_prefix(line, marked) && line.size == marked.size + FEED_MARK_SIZE) {
         memcpy(feed->mark, line.data + marked.size, FEED_MARK_SIZE);
@@ -257,6 +258,7 @@ enum feed_start feed_connect(struct feed *feed, const char *address)
     struct channel *channel = &feed->channel;
     channel_close(channel);
     channel->on_bytes = NULL;
+    feed->asked_us = 0;
     if (!channel_open(channel, address) || !introduce(feed) ||
         (feed->stands_in_for != NULL && !stand_in(feed))) {
         return channel->is_refused ? FEED_REFUSED : FEED_UNAVAILABLE;
@@ -266,9 +268,10 @@ enum feed_start feed_connect(struct feed *feed, const char *address)
     (void)snprintf(next, sizeof next, "%" PRIu64, feed->received.offset + 1);
     request_put(&channel->out,
                 WORDS(feed->psync, resumes ? feed->received.id : "?", resumes ? next : "-1"));
+    feed->asked_us = io_now_us(channel->io);
     struct slice line;
     if (!read_line(feed, &line)) {
-        return FEED_UNAVAILABLE;
+        return resumes ? FEED_UNAVAILABLE : FEED_COPY_LOST;
     }
     struct slice rest = line;
     struct position start = {0};

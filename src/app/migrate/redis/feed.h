@@ -23,6 +23,7 @@ struct feed {
     struct position received;  /* Its database is not used. */
     struct position start;     /* of the stream after the RDB file */
     uint64_t acknowledged;
+    uint64_t asked_us; /* when PSYNC was sent; 0: no reply is due */
     struct io_timer timer;
 
     struct spool spool;
@@ -41,10 +42,17 @@ struct feed {
 void feed_init(struct feed *feed);
 void feed_done(struct feed *feed);
 
-enum feed_start { FEED_CONTINUES, FEED_COPIES, FEED_DECLINED, FEED_UNAVAILABLE, FEED_REFUSED };
+enum feed_start {
+    FEED_CONTINUES,
+    FEED_COPIES,
+    FEED_COPY_LOST, /* The connection was lost after a full sync had been requested or announced. */
+    FEED_DECLINED,
+    FEED_UNAVAILABLE,
+    FEED_REFUSED,
+};
 
 /* Connects, and asks for the stream after `received`.
- * The last three results come with `channel.error`. */
+ * The last four results come with `channel.error`. */
 enum feed_start feed_connect(struct feed *feed, const char *address);
 
 /* Append up to 1 MiB that have arrived, without waiting. They return false if there was nothing. */

@@ -8,7 +8,7 @@
 #ifndef APP_MIGRATE_REDIS_FOLLOWER_H
 #define APP_MIGRATE_REDIS_FOLLOWER_H
 
-#include "app/migrate/redis/applier.h"
+#include "app/migrate/follow.h"
 #include "app/migrate/redis/feed.h"
 #include "app/migrate/redis/source.h"
 
@@ -19,18 +19,15 @@ struct stream_input {
 };
 
 struct follower {
+    struct link_follower base; /* Its name is the address of the server in use. */
     const struct shard *shard;
-    bool is_one_of_many;  /* a shard of a Redis Cluster, which must not delete the others' keys */
-    bool loads_functions; /* All shards have the same libraries, so only one copies them. */
-    bool is_kvapp;        /* Any of the URL's servers can continue the stream. */
+    bool is_kvapp; /* Any of the URL's servers can continue the stream. */
     const struct migration *migration;
-    const char *address;   /* of the server in use */
+    bool has_connected;
     size_t declined_count; /* full syncs that were declined since the last connection */
     struct feed feed;
-    struct applier applier;
     struct position position; /* of the commands given to the applier */
     struct stream_input input;
-    uint64_t key_count;  /* of the current full sync */
     uint64_t copy_count; /* transactions of all full syncs, for their positions */
     bool has_caught_up;
     bool is_quiet;
@@ -38,16 +35,23 @@ struct follower {
     uint64_t reported_offset;
 };
 
-/* Follows the shard's link until it ends. The caller sets the first four fields of `follower`. */
+/* Follows the shard's link until it ends. The caller sets `shard`, `is_kvapp`, and the group
+ * and `may_replace` of the base. */
 enum link_end follower_run(struct follower *follower, struct migration *migration,
                            const atomic_bool *stops);
 
 /* Handles replies, acknowledges and reports progress. Returns false if the link has ended. */
 bool follower_poll(struct follower *follower);
 
-/* full_sync.c: replaces the cluster's data with the RDB file that the feed receives. Returns false
- * if the link has ended or the source's connection was lost. */
-bool follower_copy(struct follower *follower);
+/* All shards have the same libraries, so only one copies them. */
+static inline bool follower_loads_functions(const struct follower *follower)
+{
+    return follower->base.group == NULL || follower->base.clears_group;
+}
+
+/* full_sync.c: submits the RDB file that the feed receives. Returns false if the link has ended or
+ * the source's connection was lost. */
+bool follower_load_file(struct follower *follower);
 
 /* stream.c: submits all complete commands and transactions of `input`. */
 bool follower_apply_stream(struct follower *follower);

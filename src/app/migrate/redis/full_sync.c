@@ -1,11 +1,10 @@
 /*
  * Loads the source's RDB file with KV.LOAD. Expired keys and fields are loaded, too, because the
- * stream may renew them. Until the last transaction, the position is "copy N", from which no
+ * stream may renew them. Until the last transaction, the position is "copy N REPLID", from which no
  * program resumes.
  */
 #include "app/migrate/redis/follower.h"
 
-#include "app/migrate/redis/copy_guard.h"
 #include "cli/escape.h"
 #include "commands/dump/load.h"
 #include "rdb/file.h"
@@ -24,8 +23,9 @@ struct copy {
 static bool submit(struct follower *follower)
 {
     char position[TARGET_TEXT_SIZE];
-    (void)snprintf(position, sizeof position, "copy %" PRIu64, ++follower->copy_count);
-    return applier_submit(&follower->applier, position);
+    (void)snprintf(position, sizeof position, "copy %" PRIu64 " %s", ++follower->copy_count,
+                   follower->position.id);
+    return applier_submit(&follower->base.applier, position);
 }
 
 static bool await_more(struct follower *follower)
@@ -55,9 +55,9 @@ static struct slice on_more(struct rdb_input *input)
 static bool on_part(struct load_arguments *load)
 {
     struct copy *copy = CONTAINER_OF(load, struct copy, load);
-    struct applier *applier = &copy->follower->applier;
+    struct applier *applier = &copy->follower->base.applier;
     struct reader arguments = reader_of(buf_slice(&load->arguments));
-    struct buf *out = applier_add(applier, copy->database);
+    struct buf *out = applier_add_in(applier, copy->database);
     request_begin(out, 1 + reader_count_sized(arguments));
     request_add(out, slice_of_string("KV.LOAD"));
     while (arguments.left > 0) {
@@ -74,7 +74,7 @@ static bool refuse_key(struct copy *copy, const struct rdb_key *key, const char 
         slice_of(key->name.data, key->name.size < SHOWN_SIZE_MAX ? key->name.size : SHOWN_SIZE_MAX),
         &name);
     (void)applier_fail(
-        &copy->follower->applier,
+        &copy->follower->base.applier,
         "the key \"%.*s\" in database %u cannot be migrated: %s. Change or delete it "
         "at the source; --check lists all such keys.",
         SHOWN(name), key->database, problem);
@@ -105,17 +105,17 @@ static bool on_key(struct rdb_visitor *visitor, struct rdb_input *input, const s
     if (copy->load.too_large > 0 || input->skipped > 0) {
         return refuse_key(copy, key, "one of its elements exceeds the size limits");
     }
-    copy->follower->key_count += is_read;
+    copy->follower->base.key_count += is_read;
     return is_read && (copy->load.part_count == 0 || on_part(&copy->load));
 }
 
 static bool on_function(struct rdb_visitor *visitor, struct slice text)
 {
     struct follower *follower = CONTAINER_OF(visitor, struct copy, visitor)->follower;
-    if (!follower->loads_functions) {
+    if (!follower_loads_functions(follower)) {
         return true;
     }
-    struct buf *out = applier_add(&follower->applier, 0);
+    struct buf *out = applier_add(&follower->base.applier);
     request_begin(out, 3);
     request_add(out, slice_of_string("FUNCTION"));
     request_add(out, slice_of_string("LOAD"));
@@ -147,53 +147,15 @@ static bool load(struct copy *copy)
     if (!rdb_read_file(&copy->input, &copy->visitor)) {
         /* A retry would fail again, and cost the source a fork each time. */
         return !copy->is_cut_off &&
-               applier_fail(&follower->applier, "the source's RDB file cannot be read: %s%s%s",
+               applier_fail(&follower->base.applier, "the source's RDB file cannot be read: %s%s%s",
                             copy->input.error, copy->input.cure == NULL ? "" : "; ",
                             copy->input.cure == NULL ? "" : copy->input.cure);
     }
     return await_whole_file(follower);
 }
 
-/* ---- replacing a complete copy ---- */
-
-/* If the keys cannot be counted, the feed is marked as broken so that the follower reconnects. */
-static bool check_source_has_keys(struct follower *follower)
+bool follower_load_file(struct follower *follower)
 {
-    struct channel *feed = &follower->feed.channel;
-    struct channel source = source_channel(follower->migration, feed->timeout_ms);
-    const bool is_allowed =
-        channel_open(&source, follower->address) && copy_guard_allows(&follower->applier, &source);
-    channel_close(&source);
-    return is_allowed ||
-           (follower->applier.end == LINK_RUNS && channel_fail(feed, "%s", source.error));
-}
-
-/* If the source fails, the cluster's copy may be the only one left. Keep a complete copy until the
- * new RDB file has arrived, and do not replace it if the source has lost most of its keys. */
-static bool may_replace(struct follower *follower)
-{
-    if (!applier_drain(&follower->applier)) {
-        return false;
-    }
-    const struct position old = position_parse(follower->applier.committed);
-    if (old.id[0] == '\0') {
-        return true;
-    }
-    if (strcmp(old.id, follower->feed.start.id) != 0 && !check_source_has_keys(follower)) {
-        return false;
-    }
-    return await_whole_file(follower);
-}
-
-bool follower_copy(struct follower *follower)
-{
-    struct applier *applier = &follower->applier;
-    follower->key_count = 0;
-    if (!may_replace(follower)) {
-        /* Even if the whole file has arrived, the stream after it must not be resumed. */
-        follower->feed.received = (struct position){0};
-        return false;
-    }
     struct copy copy = {
         .follower = follower,
         .visitor = {.key = on_key,
@@ -202,21 +164,8 @@ bool follower_copy(struct follower *follower)
                     .module_data = on_module_data},
         .load = {.part = on_part},
     };
-    follower->position = follower->feed.start;
-    if (!follower->is_one_of_many) {
-        applier_add_flush(applier);
-    }
     const bool is_loaded = load(&copy);
     load_arguments_done(&copy.load);
     buf_done(&copy.chunk);
-    if (!is_loaded) {
-        follower->position = (struct position){0};
-        return false;
-    }
-    char position[TARGET_TEXT_SIZE];
-    feed_end_rdb(&follower->feed);
-    position_format(&follower->position, position);
-    /* The stream's position could equal one that was committed before this copy. */
-    return submit(follower) && applier_drain(applier) && applier_submit(applier, position) &&
-           applier_drain(applier);
+    return is_loaded && submit(follower);
 }

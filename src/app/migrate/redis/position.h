@@ -10,6 +10,8 @@
 
 #include <inttypes.h>
 
+#define POSITION_NOTHING_COPIED "copy 0"
+
 enum { REPLICATION_ID_SIZE = 40 };
 
 struct position {

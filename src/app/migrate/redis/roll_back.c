@@ -6,12 +6,13 @@
  */
 #include "app/migrate/redis/source.h"
 
-#include "app/migrate/redis/applier.h"
+#include "app/migrate/applier.h"
 #include "app/migrate/redis/fence.h"
 #include "app/migrate/redis/position.h"
+#include "app/migrate/redis/site.h"
 #include "cli/interrupt.h"
 
-enum { POLL_MS = 5, RETRY_MS = 100 };
+enum { POLL_MS = 5 };
 
 static bool check_no_errors(struct shard *shard)
 {
@@ -106,37 +107,18 @@ static bool give_up(struct source *source)
     return false;
 }
 
-static bool start_link(struct source *source)
-{
-    struct target_link *link = &source->shards[0].link;
-    (void)snprintf(link->source, sizeof link->source, "%.*s", TARGET_TEXT_SIZE - 1,
-                   source->migration->url.shown);
-    return target_start(&source->migration->target, link, true);
-}
+/* ---- --force: the steps of hand_over.h ---- */
 
-/* ---- --force ---- */
-
-/* A link with a position means that there was no cut-over, so the cluster has no writes of its own.
- */
-static bool is_followed(const struct shard *shard)
+bool source_say_what_is_lost(void *context, bool is_cluster_fenced)
 {
-    return shard->link.epoch[0] != '\0' && shard->link.position[0] != '\0';
-}
-
-/* Makes the cluster refuse writes. Prints nothing. */
-static bool fence_cluster(struct source *source)
-{
-    struct target *target = &source->migration->target;
+    struct source *source = context;
     struct shard *shard = &source->shards[0];
-    struct response reply;
-    return target_find(target, &shard->link) &&
-           (is_followed(shard) ||
-            (start_link(source) && target_note(target, &shard->link, PHASE_DIVERGED, 0, &reply)));
-}
-
-static bool say_what_is_lost(struct shard *shard)
-{
     struct response info;
+    bool replicates = false;
+    if (is_cluster_fenced && shard_replicates_cluster(source, shard, &replicates) && replicates &&
+        await_replica(source) && check_no_errors(shard)) {
+        return true;
+    }
     if (!shard_demand(shard, WORDS("INFO", "replication"), &info)) {
         return false;
     }
@@ -154,40 +136,74 @@ static bool say_what_is_lost(struct shard *shard)
     return true;
 }
 
-static bool force(struct source *source)
+/* Promoting the replica of a running Redis would leave two primaries. */
+static bool check_no_other_primary(struct source *source)
 {
-    struct migration *migration = source->migration;
     struct shard *shard = &source->shards[0];
-    const bool is_fenced = fence_cluster(source);
+    const struct target *target = &source->migration->target;
+    struct response info = {0};
+    char primary[ADDRESS_SIZE_MAX];
     bool replicates = false;
-    if (!is_fenced && (migration->target.channel.is_refused || interrupt_pending())) {
-        return migrate_fail_at_target(migration);
-    }
-    const bool is_complete =
-        is_fenced &&
-        (is_followed(shard) || (shard_replicates_cluster(source, shard, &replicates) &&
-                                replicates && await_replica(source) && check_no_errors(shard)));
-    if (!is_complete && !say_what_is_lost(shard)) {
+    if (!shard_demand(shard, WORDS("INFO", "replication"), &info)) {
         return false;
     }
-    for (size_t i = 0; i < source->count; i++) {
-        if (!fence_lift_all(source, &source->shards[i])) {
+    address_join(info_field(info.text, "master_host"),
+                 (int64_t)response_info_number(info.text, "master_port"), primary);
+    return !slice_is_word(info_field(info.text, "master_link_status"), "up") ||
+           address_list_find_address(&target->servers, primary) != NULL ||
+           (channel_is_up(&target->channel) &&
+            shard_replicates_cluster(source, shard, &replicates) && replicates) ||
+           migrate_fail(
+               "%s is a replica of %s, so it was not reopened. If that is the primary now, "
+               "run this command for it. If it leads to the cluster, first send the "
+               "source REPLICAOF NO ONE.",
+               shard->address, primary);
+}
+
+bool source_reopen(void *context, bool has_diverged)
+{
+    struct source *source = context;
+    struct channel *cluster = &source->migration->target.channel;
+    struct response info = {0};
+    if (!source->is_kvapp && !check_no_other_primary(source)) {
+        return false;
+    }
+    if (source->is_kvapp && has_diverged) {
+        const bool is_known =
+            channel_is_up(cluster) && channel_call(cluster, WORDS("INFO", "migration"), &info);
+        const uint64_t last = is_known ? response_info_number(info.text, "migration_revision") : 0;
+        if (!fence_skip_revisions(&source->shards[0], last)) {
             return false;
         }
     }
-    migrate_say("The source accepts writes. Point your applications at %s now.", shard->address);
-    if (!is_fenced) {
-        migrate_say("The cluster is unavailable, and accepts writes when it returns. Keep this "
-                    "command running to block them.");
+    bool is_open = true;
+    for (size_t i = 0; i < source->count; i++) {
+        is_open = fence_lift_all(source, &source->shards[i]) && is_open;
     }
-    while (!fence_cluster(source)) {
-        if (migration->target.channel.is_refused || !channel_sleep(migration->io, RETRY_MS)) {
-            migrate_say("The cluster may still accept writes. Run --roll-back --force again.");
-            return migrate_fail_at_target(migration);
+    return is_open;
+}
+
+/* A kvapp source without a fence has either been reopened, or has returned after a failure. Then
+ * the cluster's etcd keyspace is assumed to be its copy. */
+static bool force(struct source *source)
+{
+    struct shard *shard = &source->shards[0];
+    struct response info = {0};
+    unsigned fenced = 0;
+    if (source->is_kvapp) {
+        if (!fence_find_keyspaces(shard, &fenced) ||
+            !shard_demand(shard, WORDS("INFO", "etcd"), &info)) {
+            return false;
         }
+        source->moves_etcd =
+            fenced != 0 ? (fenced & FOLLOWED_ETCD) != 0 : site_uses_etcd(info.text);
     }
-    migrate_say("The cluster refuses writes, and keeps its data.");
-    return true;
+    if (source->moves_etcd && fenced == 0) {
+        migrate_say("Warning: the cluster's etcd keys are assumed to be a copy of the source's, so "
+                    "--replace will delete them. If they are not, send it KV.FOLLOW STOP etcd.");
+    }
+    struct hand_over hand_over = source_hand_over(source);
+    return hand_over_force_back(&hand_over);
 }
 
 bool source_roll_back(struct source *source)
@@ -205,11 +221,12 @@ bool source_roll_back(struct source *source)
     if (!check_replica(source) || !check_no_errors(shard)) {
         return false;
     }
-    if (!start_link(source)) {
+    if (!migration_start_link(migration, &shard->link, true)) {
         (void)migrate_fail_at_target(migration);
         return give_up(source);
     }
-    if (!await_replica(source) || !check_no_errors(shard)) {
+    /* The promotion disconnects the source's replicas, so their fences are lifted before it. */
+    if (!await_replica(source) || !check_no_errors(shard) || !fence_lift(source, shard)) {
         return give_up(source);
     }
     if (!shard_call(shard, WORDS("REPLICAOF", "NO", "ONE"), &reply)) {
@@ -220,7 +237,7 @@ bool source_roll_back(struct source *source)
         (void)migrate_fail("REPLICAOF failed: %.*s", SHOWN(reply.text));
         return give_up(source);
     }
-    (void)fence_persist(shard);
+    (void)fence_persist(&shard->channel);
     migrate_say("The source has all data and accepts writes. The cluster refuses them.\nPoint your "
                 "applications at %s now.",
                 shard->address);

@@ -1,5 +1,5 @@
-/* Compares the settings that applications depend on. They are not copied, because the operator may
- * have chosen others on purpose, and an eviction policy deletes data. */
+/* The settings that applications depend on. One is only copied while the cluster has its default,
+ * because the operator may have chosen another value on purpose. */
 #include "app/migrate/redis/source.h"
 
 enum { VALUE_SIZE = 64 };
@@ -33,12 +33,13 @@ static bool has_events(const char *cluster, const char *source)
 
 struct compared_setting {
     const char *name;
+    const char *initial;
     const char *const *request;
     struct response (*value_in)(struct response reply);
     bool (*is_met)(const char *cluster, const char *source);
 };
 
-static bool compare(struct source *source, const struct compared_setting *setting)
+static bool compare(struct source *source, const struct compared_setting *setting, bool copies)
 {
     struct response reply;
     char theirs[VALUE_SIZE];
@@ -54,7 +55,18 @@ static bool compare(struct source *source, const struct compared_setting *settin
         return migrate_fail_at_target(source->migration);
     }
     (void)snprintf(ours, sizeof ours, "%.*s", SHOWN(setting->value_in(reply).text));
-    if (setting->value_in(reply).type == '$' && !setting->is_met(ours, theirs)) {
+    if (setting->value_in(reply).type != '$' || setting->is_met(ours, theirs)) {
+        return true;
+    }
+    const bool is_initial = strcmp(ours, setting->initial) == 0;
+    if (is_initial && !copies) {
+        migrate_say("The cut-over will send the cluster: CONFIG SET %s %s", setting->name, theirs);
+    } else if (is_initial &&
+               target_call(&source->migration->target,
+                           WORDS("CONFIG", "SET", setting->name, theirs), &reply) &&
+               reply.type == '+') {
+        migrate_say("Set %s to %s, as at the source", setting->name, theirs);
+    } else {
         migrate_say("Warning: %s is \"%s\" at the source, but \"%s\" in the cluster. If your "
                     "applications rely on it, send the cluster: CONFIG SET %s %s",
                     setting->name, theirs, ours, setting->name, theirs);
@@ -62,12 +74,22 @@ static bool compare(struct source *source, const struct compared_setting *settin
     return true;
 }
 
-bool source_compare_settings(struct source *source)
+static bool compare_all(struct source *source, bool copies)
 {
-    const struct compared_setting policy = {"maxmemory-policy", WORDS("INFO", "memory"), policy_in,
-                                            has_policy};
-    const struct compared_setting events = {"notify-keyspace-events",
+    const struct compared_setting policy = {"maxmemory-policy", "noeviction",
+                                            WORDS("INFO", "memory"), policy_in, has_policy};
+    const struct compared_setting events = {"notify-keyspace-events", "",
                                             WORDS("CONFIG", "GET", "notify-keyspace-events"),
                                             events_in, has_events};
-    return compare(source, &policy) && compare(source, &events);
+    return compare(source, &policy, copies) && compare(source, &events, copies);
+}
+
+bool source_compare_settings(struct source *source)
+{
+    return compare_all(source, false);
+}
+
+bool source_copy_settings(struct source *source)
+{
+    return compare_all(source, true);
 }

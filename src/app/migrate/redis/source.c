@@ -2,12 +2,11 @@
 
 #include "app/migrate/redis/mirror.h"
 #include "app/migrate/redis/position.h"
-#include "app/migrate/redis/scan.h"
 #include "base/memory.h"
 
 #include <stdlib.h>
 
-enum { POLL_MS = 5 };
+enum { POLL_MS = 5, REPLICA_TIMEOUT_MS = 2000 };
 
 struct channel source_channel(const struct migration *migration, uint32_t timeout_ms)
 {
@@ -24,18 +23,6 @@ const char *source_key_problem(struct slice name, uint64_t database)
         return "its name is longer than 64 KiB";
     }
     return database >= DATABASES ? "kvapp only has the databases 0 to 15" : NULL;
-}
-
-uint64_t source_count_keys(struct slice keyspace_info)
-{
-    uint64_t total = 0;
-    while (keyspace_info.size > 0) {
-        struct slice line = text_split(&keyspace_info, '\n'); /* db0:keys=1,expires=0 */
-        uint64_t count = 0;
-        (void)text_split(&line, '=');
-        total += number_parse_digits(text_split(&line, ','), &count) ? count : 0;
-    }
-    return total;
 }
 
 /* ---- talking to a primary ---- */
@@ -97,7 +84,7 @@ static bool has_reached(const struct target_link *link, const struct goal *goal)
 {
     const struct position at = position_parse(link->position);
     const char *token = mirror_token(link->position);
-    if (link->error[0] != '\0' || strcmp(link->phase, PHASE_FAILED) == 0) {
+    if (link->error[0] != '\0' || strcmp(link->phase, LINK_PHASE_FAILED) == 0) {
         return false;
     }
     if (goal->token[0] != '\0') {
@@ -131,6 +118,14 @@ bool shard_await_cluster(struct source *source, struct shard *shard)
                         shard->address, migration->url.shown);
 }
 
+bool shard_await_all(struct source *source, struct shard *shard)
+{
+    struct response reply;
+    return (mirror_token(shard->link.position) == NULL || shard->last_token[0] != '\0' ||
+            shard_demand(shard, WORDS("PUBLISH", MIRROR_CHANNEL, MIRROR_REFRESH), &reply)) &&
+           shard_await_cluster(source, shard);
+}
+
 bool shard_replicates_cluster(struct source *source, struct shard *shard, bool *ret_replicates)
 {
     struct response info = {0};
@@ -148,7 +143,7 @@ bool shard_replicates_cluster(struct source *source, struct shard *shard, bool *
     return true;
 }
 
-bool source_can_replicate(const struct source *source)
+bool source_check_rollback_version(const struct source *source)
 {
     if (source->major_version < 7) {
         migrate_say("Warning: do not rely on a rollback to Redis before 7.0. It rejects some "
@@ -158,48 +153,73 @@ bool source_can_replicate(const struct source *source)
     return source->major_version >= 7;
 }
 
-bool source_find_change_stream(struct channel *channel, struct buf *name)
-{
-    struct response reply;
-    bool is_read = channel_call(channel, WORDS("KV.CHANGES"), &reply);
-    if (is_read && reply.type == '$' && reply.text.size > 0) {
-        buf_append_slice(name, reply.text);
-        is_read = channel_demand(channel, WORDS("SELECT", "0"), &reply);
-        scan_request(channel, WORDS("TYPE"), buf_slice(name));
-        is_read = is_read && channel_read(channel, &reply);
-        if (!is_read || !slice_is_word(reply.text, "stream")) {
-            buf_clear(name);
-        }
-    }
-    return is_read || migrate_fail("%s", channel->error);
-}
-
 bool source_cluster_is_empty(struct source *source, bool *ret_is_empty)
 {
-    struct migration *migration = source->migration;
-    struct response reply;
-    if (!target_demand(&migration->target, WORDS("FUNCTION", "LIST"), &reply)) {
-        return migrate_fail_at_target(migration);
+    struct target *target = &source->migration->target;
+    struct response functions;
+    uint64_t key_count = 0;
+    if (!target_count_keys(target, false, &key_count) ||
+        !target_demand(target, WORDS("FUNCTION", "LIST"), &functions)) {
+        return migrate_fail_at_target(source->migration);
     }
-    const bool has_functions = reply.number != 0;
-    struct buf name = {0};
-    const bool is_read = source_find_change_stream(&migration->target.channel, &name);
-    const bool has_change_stream = name.size > 0;
-    buf_done(&name);
-    if (!is_read) {
+    *ret_is_empty = key_count == 0 && functions.number == 0;
+    return true;
+}
+
+/* ---- replicas ---- */
+
+/* Appends an address for each line like "slave0:ip=HOST,port=PORT,state=online". The migration has
+ * port 0, and a stand-in has the address of a server of the cluster. */
+static void list_replicas(const struct source *source, struct slice info, struct buf *out)
+{
+    while (info.size > 0) {
+        struct slice line = text_split(&info, '\n');
+        const bool is_replica = slice_has_prefix(text_split(&line, '='), slice_of_string("slave"));
+        const struct slice host = text_split(&line, ',');
+        char address[ADDRESS_SIZE_MAX] = "";
+        int64_t port = 0;
+        (void)text_split(&line, '=');
+        if (is_replica && number_parse(text_split(&line, ','), &port) && port != 0) {
+            address_join(host, port, address);
+            if (address_list_find_address(&source->migration->target.servers, address) == NULL) {
+                buf_append(out, address, sizeof address);
+            }
+        }
+    }
+}
+
+bool shard_visit_replicas(struct source *source, struct shard *shard,
+                          bool (*visit)(struct channel *server), const char *consequence)
+{
+    const struct address_list *servers = &source->migration->url.servers;
+    struct response info = {0};
+    const bool is_known = shard->replicas.size > 0; /* A change of role disconnects them. */
+    if (!shard_demand(shard, WORDS("INFO", "replication"), &info)) {
         return false;
     }
-    if (!target_demand(&migration->target, WORDS("INFO", "keyspace"), &reply)) {
-        return migrate_fail_at_target(migration);
+    if (!is_known && !source->is_kvapp) {
+        list_replicas(source, info.text, &shard->replicas);
     }
-    *ret_is_empty = !has_functions && source_count_keys(reply.text) <= (has_change_stream ? 1 : 0);
+    for (size_t i = 0; !is_known && source->is_kvapp && i < servers->count; i++) {
+        if (strcmp(servers->at[i].address, shard->address) != 0) {
+            buf_append(&shard->replicas, servers->at[i].address, ADDRESS_SIZE_MAX);
+        }
+    }
+    for (size_t at = 0; at < shard->replicas.size; at += ADDRESS_SIZE_MAX) {
+        const char *address = (const char *)shard->replicas.data + at;
+        struct channel server = source_channel(source->migration, REPLICA_TIMEOUT_MS);
+        if (!channel_open(&server, address) || !visit(&server)) {
+            migrate_say("Warning: %s %s (%s)", address, consequence,
+                        server.error[0] != '\0' ? server.error : "it forbids CONFIG");
+        }
+        channel_close(&server);
+    }
     return true;
 }
 
 /* ---- finding the primaries ---- */
 
-static struct shard shard_of(const struct migration *migration, const char *address,
-                             const char *name)
+struct shard shard_of(const struct migration *migration, const char *address, const char *name)
 {
     struct shard shard = {.channel =
                               source_channel(migration, migration->connection.options.timeout_ms)};
@@ -212,6 +232,7 @@ static void free_shards(struct source *source)
 {
     for (size_t i = 0; i < source->count; i++) {
         channel_close(&source->shards[i].channel);
+        buf_done(&source->shards[i].replicas);
     }
     free(source->shards);
 }
@@ -236,9 +257,7 @@ static struct shard shard_of_range(const struct source *source, const struct sha
     struct slice host = response_next(&primary).text;
     address_host_and_port(asked->address, own_host, &own_port);
     host = host.size > 0 ? host : slice_of_string(own_host);
-    const bool is_ipv6 = memchr(host.data, ':', host.size) != NULL;
-    (void)snprintf(address, sizeof address, "%s%.*s%s:%" PRId64, is_ipv6 ? "[" : "", SHOWN(host),
-                   is_ipv6 ? "]" : "", response_next(&primary).number);
+    address_join(host, response_next(&primary).number, address);
     return shard_of(source->migration, address, name);
 }
 
@@ -348,7 +367,7 @@ bool migrate_redis(struct migration *migration)
     struct source source = {
         .migration = migration, .shards = memory_new(1, sizeof *source.shards), .count = 1};
     source.uses_scan = options_number(migration->options, OPTION_SCAN) != 0;
-    source.shards[0] = shard_of(migration, migration->url.address, "redis");
+    source.shards[0] = shard_of(migration, migration->url.address, REDIS_LINK);
     const bool succeeded = open_source(&source) && modes[migration->mode](&source);
     free_shards(&source);
     return succeeded;

@@ -18,7 +18,7 @@ static bool drop(struct follower *follower, struct response arguments)
 static bool filter_select(struct follower *follower, struct response arguments)
 {
     if (!number_parse_digits(response_next(&arguments).text, &follower->position.database)) {
-        (void)applier_fail(&follower->applier, "the source has sent a malformed SELECT");
+        (void)applier_fail(&follower->base.applier, "the source has sent a malformed SELECT");
     }
     return false;
 }
@@ -32,15 +32,15 @@ static bool filter_publish(struct follower *follower, struct response arguments)
 static bool filter_function(struct follower *follower, struct response arguments)
 {
     (void)arguments;
-    return follower->loads_functions;
+    return follower_loads_functions(follower);
 }
 
 static bool filter_flush(struct follower *follower, struct response arguments)
 {
     (void)arguments;
-    if (follower->is_one_of_many) {
-        migrate_say("%s was flushed, so all shards are copied again", follower->address);
-        return applier_end(&follower->applier, LINK_NEEDS_COPY);
+    if (follower->base.group != NULL) {
+        migrate_say("%s was flushed, so all shards are copied again", follower->base.name);
+        return applier_end(&follower->base.applier, LINK_NEEDS_COPY);
     }
     return true;
 }
@@ -49,14 +49,15 @@ static bool filter_flush(struct follower *follower, struct response arguments)
 static bool refuse_resharding(struct follower *follower, struct response arguments)
 {
     (void)arguments;
-    return applier_fail(&follower->applier, "the Redis Cluster is moving slots; start again with "
-                                            "--replace when it has finished");
+    return applier_fail(&follower->base.applier,
+                        "the Redis Cluster is moving slots; start again with "
+                        "--replace when it has finished");
 }
 
 static bool count_costly(struct follower *follower, struct response arguments)
 {
     (void)arguments;
-    follower->applier.costly_count++;
+    follower->base.applier.costly_count++;
     return true;
 }
 
@@ -95,7 +96,7 @@ static bool keep_only_expiry(struct follower *follower, const char *name, struct
         (void)response_next(&options);
     }
     const struct response expiry = find_expiry(options);
-    struct buf *out = applier_add(&follower->applier, follower->position.database);
+    struct buf *out = applier_add_in(&follower->base.applier, follower->position.database);
     request_begin(out, (size_t)(1 + count + expiry.number));
     request_add(out, slice_of_string(name));
     buf_append(out, arguments.text.data, arguments.text.size - options.text.size);
@@ -126,7 +127,7 @@ static bool wrap_index(struct follower *follower, struct response arguments)
     }
     char wrapped[24];
     (void)snprintf(wrapped, sizeof wrapped, "%" PRId32, (int32_t)index);
-    struct buf *out = applier_add(&follower->applier, follower->position.database);
+    struct buf *out = applier_add_in(&follower->base.applier, follower->position.database);
     request_begin(out, 4);
     request_add(out, slice_of_string("LSET"));
     request_add(out, key);
@@ -143,7 +144,7 @@ static bool restore_fields(struct follower *follower, const char *name, struct r
     if (word.type == 0 || slice_is_word(word.text, "fields")) {
         return true;
     }
-    struct buf *out = applier_add(&follower->applier, follower->position.database);
+    struct buf *out = applier_add_in(&follower->base.applier, follower->position.database);
     request_begin(out, (size_t)arguments.number);
     request_add(out, slice_of_string(name));
     request_add(out, key);
@@ -220,7 +221,7 @@ static void add_unit(struct follower *follower, struct slice unit)
     for (const uint8_t *begin = unit.data; response_decode(&unit, &command) == 0;
          begin = unit.data) {
         if (passes(follower, command)) {
-            buf_append(applier_add(&follower->applier, follower->position.database), begin,
+            buf_append(applier_add_in(&follower->base.applier, follower->position.database), begin,
                        (size_t)(unit.data - begin));
         }
     }
@@ -230,13 +231,13 @@ static bool submit(struct follower *follower)
 {
     char position[TARGET_TEXT_SIZE];
     position_format(&follower->position, position);
-    return applier_submit(&follower->applier, position);
+    return applier_submit(&follower->base.applier, position);
 }
 
 bool follower_apply_stream(struct follower *follower)
 {
     struct stream_input *input = &follower->input;
-    struct applier *applier = &follower->applier;
+    struct applier *applier = &follower->base.applier;
     const uint8_t *unit = input->bytes.data;
     struct slice rest = slice_of(unit + input->scanned, input->bytes.size - input->scanned);
     bool is_in_multi = input->scanned > 0;

@@ -7,6 +7,7 @@
 
 #include "app/migrate/redis/fingerprint.h"
 #include "app/migrate/redis/scan.h"
+#include "app/migrate/redis/site.h"
 #include "base/memory.h"
 
 #include <inttypes.h>
@@ -212,9 +213,10 @@ static bool on_cluster_page(struct scan *scan, struct response keys)
 
 static bool scan_side(struct verification *verification, bool is_kvapp)
 {
+    struct channel *channel = verification->scan.channel;
     const bool is_complete =
-        (!is_kvapp ||
-         source_find_change_stream(verification->scan.channel, &verification->change_stream)) &&
+        (!is_kvapp || channel_find_change_stream(channel, &verification->change_stream) ||
+         migrate_fail("%s", channel->error)) &&
         scan_all(&verification->scan);
     buf_clear(&verification->change_stream);
     return is_complete;
@@ -225,7 +227,7 @@ static bool verify_shard(struct verification *verification)
     struct shard *shard = verification->shard;
     struct response reply;
     if (!shard_call(shard, WORDS("PING"), &reply) ||
-        (shard->link.epoch[0] != '\0' && !shard_await_cluster(verification->source, shard))) {
+        (shard->link.epoch[0] != '\0' && !shard_await_all(verification->source, shard))) {
         return false;
     }
     verification->scan = (struct scan){.channel = &shard->channel, .on_page = on_source_page};
@@ -248,8 +250,9 @@ bool source_verify(struct source *source)
     free(verification.suspects);
     buf_done(&verification.change_stream);
     uint64_t library_count = 0;
+    uint64_t user_count = 0;
     is_complete = is_complete && source_compare_functions(source, &library_count) &&
-                  source_compare_settings(source);
+                  source_compare_users(source, &user_count) && source_compare_settings(source);
     if (is_complete) {
         migrate_say("Compared %" PRIu64 " keys: %" PRIu64 " differ, %" PRIu64
                     " changed too often to compare.",
@@ -259,5 +262,9 @@ bool source_verify(struct source *source)
     if (library_count > 0) {
         migrate_say("Function libraries that differ: %" PRIu64 ".", library_count);
     }
-    return is_complete && verification.different_count + library_count == 0;
+    if (user_count > 0) {
+        migrate_say("Users that differ: %" PRIu64 ".", user_count);
+    }
+    return is_complete && site_verify(source) &&
+           verification.different_count + library_count + user_count == 0;
 }

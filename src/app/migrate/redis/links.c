@@ -1,19 +1,14 @@
-/*
- * Starts or resumes a migration, and runs one follower per primary, each in its own thread.
- *
- * The shards of a Redis Cluster share the keyspace, and nothing can delete only one shard's keys.
- * So if one shard needs a full sync, all followers stop, and all shards are copied again.
- */
+/* Starts or resumes a migration: creates the links, and runs one follower per primary, each in its
+ * own thread. If one shard of a Redis Cluster fails over or needs a full sync, all start again. */
 #include "app/migrate/redis/follower.h"
 
 #include "app/migrate/redis/cycle.h"
 #include "app/migrate/redis/mirror.h"
+#include "app/migrate/redis/site.h"
 #include "base/memory.h"
 
 #include <pthread.h>
 #include <stdlib.h>
-
-enum { REDISCOVER_MS = 500 };
 
 /* ---- safety checks ---- */
 
@@ -26,19 +21,26 @@ static bool check_empty(struct source *source)
                 "the cluster is not empty; --replace deletes all its Redis keys and functions"));
 }
 
+static bool has_id(const char *position, struct slice id)
+{
+    return id.size == REPLICATION_ID_SIZE &&
+           memmem(position, strlen(position), id.data, id.size) != NULL;
+}
+
 /* After a failover at the source, the address differs, but the history is the same. */
 static bool check_history(struct source *source, struct shard *shard)
 {
-    const struct position at = position_parse(shard->link.position);
+    const char *position = shard->link.position;
     struct response info;
-    if (strcmp(shard->link.source, source->migration->url.shown) == 0) {
+    if (strcmp(shard->link.source, source->migration->url.shown) == 0 ||
+        strcmp(position, POSITION_NOTHING_COPIED) == 0) {
         return true;
     }
     if (!shard_demand(shard, WORDS("INFO", "replication"), &info)) {
         return false;
     }
-    return slice_is_word(info_field(info.text, "master_replid"), at.id) ||
-           slice_is_word(info_field(info.text, "master_replid2"), at.id) ||
+    return has_id(position, info_field(info.text, "master_replid")) ||
+           has_id(position, info_field(info.text, "master_replid2")) ||
            migrate_fail("the cluster follows another source, %s; --replace deletes that copy",
                         shard->link.source);
 }
@@ -51,17 +53,7 @@ static bool check_resumable(struct source *source)
             return migrate_fail("the cluster follows a source with other shards; start again with "
                                 "--replace");
         }
-        if (strcmp(link->phase, PHASE_DIVERGED) == 0) {
-            return migrate_fail("after the forced rollback, the cluster may have writes that the "
-                                "source lacks; save them with `kvapp export`, and start again "
-                                "with --replace");
-        }
-        if (link->error[0] != '\0' || strcmp(link->phase, PHASE_FAILED) == 0) {
-            return migrate_fail("a write of the source has failed%s%s; fix the cause, and start "
-                                "again with --replace",
-                                link->error[0] == '\0' ? "" : ": ", link->error);
-        }
-        if (!check_history(source, &source->shards[i])) {
+        if (!follow_check_link(link) || !check_history(source, &source->shards[i])) {
             return false;
         }
     }
@@ -99,36 +91,25 @@ static bool stop_other_links(struct source *source)
     return is_stopped;
 }
 
-/* Leaves the position empty, which tells a shard's follower that it has no keys in the cluster. */
-static bool flush_for_shards(struct source *source)
-{
-    struct applier applier;
-    applier_init(&applier, &source->migration->target, &source->shards[0].link);
-    applier_add_flush(&applier);
-    const bool is_flushed = applier_submit(&applier, "flushed") && applier_drain(&applier) &&
-                            applier_submit(&applier, "") && applier_drain(&applier);
-    applier_done(&applier);
-    return is_flushed;
-}
-
 static bool start_links(struct source *source, bool resets)
 {
     struct migration *migration = source->migration;
     for (size_t i = 0; i < source->count; i++) {
-        resets = resets || position_parse(source->shards[i].link.position).id[0] == '\0';
-    }
-    for (size_t i = 0; i < source->count; i++) {
-        struct target_link *link = &source->shards[i].link;
-        (void)snprintf(link->source, sizeof link->source, "%.*s", TARGET_TEXT_SIZE - 1,
-                       migration->url.shown);
-        if (!target_start(&migration->target, link, resets)) {
+        if (!migration_start_link(migration, &source->shards[i].link, resets)) {
             return migrate_fail_at_target(migration);
         }
     }
-    if (!stop_other_links(source)) {
-        return migrate_fail_at_target(migration);
+    return stop_other_links(source) || migrate_fail_at_target(migration);
+}
+
+static bool can_resume(const struct source *source)
+{
+    for (size_t i = 0; i < source->count; i++) {
+        if (position_parse(source->shards[i].link.position).id[0] == '\0') {
+            return false;
+        }
     }
-    return !resets || source->count == 1 || flush_for_shards(source);
+    return true;
 }
 
 /* ---- threads ---- */
@@ -152,8 +133,9 @@ static void *work(void *context)
     return NULL;
 }
 
-static enum link_end run_followers(struct source *source)
+static enum link_end run_followers(struct source *source, bool copies, bool may_replace)
 {
+    struct link_group group = {.count = source->count, .copies = copies};
     struct worker *workers = memory_new(source->count, sizeof *workers);
     atomic_bool stops = false;
     enum link_end end = LINK_RUNS;
@@ -163,8 +145,9 @@ static enum link_end run_followers(struct source *source)
         worker->migration = *source->migration;
         worker->stops = &stops;
         worker->follower.shard = &source->shards[started];
-        worker->follower.is_one_of_many = source->count > 1;
-        worker->follower.loads_functions = started == 0;
+        worker->follower.base.group = source->count > 1 ? &group : NULL;
+        worker->follower.base.clears_group = started == 0;
+        worker->follower.base.may_replace = may_replace;
         worker->follower.is_kvapp = source->is_kvapp;
         channel_close(&source->shards[started].channel);
         if (pthread_create(&worker->thread, NULL, work, worker) != 0) {
@@ -182,60 +165,87 @@ static enum link_end run_followers(struct source *source)
     return end;
 }
 
-/* Shows that this program is still running. Errors are left to the next step. */
+/* Errors are left to the next step. */
 static void note_connecting(struct source *source)
 {
     struct response reply;
     for (size_t i = 0; i < source->count; i++) {
-        if (!target_note(&source->migration->target, &source->shards[i].link, PHASE_CONNECTING, 0,
-                         &reply)) {
+        if (!target_note(&source->migration->target, &source->shards[i].link, LINK_PHASE_CONNECTING,
+                         0, &reply)) {
             return;
         }
     }
 }
 
 /* Returns how the migration has ended, or LINK_RUNS if the followers can start again. */
-static enum link_end restart(struct source *source, enum link_end cause)
+static enum link_end rediscover(struct source *source, uint32_t pause_ms)
 {
     struct migration *migration = source->migration;
-    if (cause == LINK_LOST_PRIMARY) {
-        migrate_say("A primary is unreachable; asking the Redis Cluster for its successor");
-    }
     channel_close(&migration->target.channel);
-    do {
-        note_connecting(source);
-        if (!channel_sleep(migration->io, REDISCOVER_MS)) {
+    note_connecting(source);
+    for (bool is_found = false; !is_found; pause_ms = retry_pause_ms(pause_ms, 0, false)) {
+        if (!channel_sleep(migration->io, pause_ms)) {
             return LINK_INTERRUPTED;
         }
-    } while (!source_rediscover(source));
+        is_found = source_rediscover(source);
+    }
     if (!source_load_links(source)) {
         return LINK_FAILED;
     }
     if (source->link_count == 0) {
         return LINK_REMOVED;
     }
-    return check_resumable(source) && start_links(source, cause == LINK_NEEDS_COPY) ? LINK_RUNS
-                                                                                    : LINK_FAILED;
+    return check_resumable(source) && start_links(source, false) ? LINK_RUNS : LINK_FAILED;
+}
+
+static enum link_end follow_primaries(struct source *source, bool may_replace)
+{
+    struct io *io = source->migration->io;
+    enum link_end cause = LINK_RUNS;
+    for (uint32_t pause_ms = 0;;) {
+        const bool copies = cause == LINK_NEEDS_COPY || !can_resume(source);
+        const bool was_lost = cause == LINK_LOST_PRIMARY;
+        const uint64_t begin_us = io_clock_us(io);
+        may_replace = may_replace && !can_resume(source);
+        cause = run_followers(source, copies, may_replace);
+        if (cause != LINK_LOST_PRIMARY && cause != LINK_NEEDS_COPY) {
+            return cause;
+        }
+        if (cause == LINK_LOST_PRIMARY && !was_lost) {
+            migrate_say("A primary is unreachable; asking the Redis Cluster for its successor");
+        }
+        pause_ms = retry_pause_ms(pause_ms, io_clock_us(io) - begin_us, copies);
+        const enum link_end end = rediscover(source, pause_ms);
+        if (end != LINK_RUNS) {
+            return end;
+        }
+    }
 }
 
 bool source_follow(struct source *source)
 {
-    if (!may_start(source) || !source_copy_users(source) ||
-        !start_links(source, source->migration->replaces || source->uses_scan)) {
+    struct migration *migration = source->migration;
+    const bool may_replace = migration->replaces || source->link_count == 0;
+    struct site_follower *site = NULL;
+    if (!may_start(source) || !start_links(source, migration->replaces) ||
+        !site_follow(source, &site)) {
         return false;
     }
-    migrate_say("Following %s. The cluster serves reads, and refuses other writes.",
-                source->migration->url.shown);
-    enum link_end end = source->uses_scan ? mirror_run(source) : LINK_RUNS;
-    while (end == LINK_RUNS) {
-        end = run_followers(source);
-        end = end == LINK_LOST_PRIMARY || end == LINK_NEEDS_COPY ? restart(source, end) : end;
+    enum link_end end = LINK_FAILED;
+    if (source_copy_users(source, false) && (!source->is_kvapp || source_copy_settings(source))) {
+        migrate_say("Following %s. The cluster serves reads, and refuses other writes.",
+                    migration->url.shown);
+        end = source->uses_scan ? mirror_run(source, may_replace)
+                                : follow_primaries(source, may_replace);
     }
+    const bool has_etcd_keys = site_stop_following(site);
     if (end == LINK_REMOVED) {
         migrate_say("The cluster no longer follows the source, and accepts writes.");
+    } else if (end == LINK_TAKEN_OVER) {
+        (void)migrate_fail("another kvapp migrate has taken over");
     } else if (end == LINK_INTERRUPTED) {
-        migrate_say("Interrupted. Run `kvapp migrate %s%s` to continue.",
-                    source->migration->url.shown, source->uses_scan ? " --scan" : "");
+        migrate_say("Interrupted. Run `kvapp migrate %s%s` to continue.", migration->url.shown,
+                    source->uses_scan ? " --scan" : "");
     }
-    return end == LINK_REMOVED;
+    return end == LINK_REMOVED && has_etcd_keys;
 }

@@ -1,4 +1,4 @@
-#include "app/migrate/redis/applier.h"
+#include "app/migrate/applier.h"
 
 #include "cli/escape.h"
 #include "cli/interrupt.h"
@@ -19,8 +19,10 @@ enum {
 
 void applier_init(struct applier *applier, struct target *target, const struct target_link *link)
 {
-    *applier =
-        (struct applier){.target = target, .link = link, .timeout_ms = target->channel.timeout_ms};
+    *applier = (struct applier){.target = target,
+                                .link = link,
+                                .noted_phase = "",
+                                .timeout_ms = target->channel.timeout_ms};
     memcpy(applier->committed, link->position, sizeof applier->committed);
 }
 
@@ -63,7 +65,13 @@ static bool runs(struct applier *applier)
 
 /* ---- building a transaction ---- */
 
-struct buf *applier_add(struct applier *applier, uint64_t database)
+struct buf *applier_add(struct applier *applier)
+{
+    applier->count++;
+    return &applier->commands;
+}
+
+struct buf *applier_add_in(struct applier *applier, uint64_t database)
 {
     if (database >= DATABASES) { /* After a failed SELECT, EXEC would use the previous database. */
         (void)applier_fail(applier,
@@ -71,22 +79,23 @@ struct buf *applier_add(struct applier *applier, uint64_t database)
                            "databases 0 to 15. Move those keys, and start again with --replace.",
                            database);
     }
-    if (applier->count == 0 || applier->database != database) {
+    if (applier->select_count == 0 || applier->database != database) {
         char number[24];
         (void)snprintf(number, sizeof number, "%" PRIu64, database);
-        request_put(&applier->commands, WORDS("SELECT", number));
+        request_put(applier_add(applier), WORDS("SELECT", number));
         applier->database = database;
         applier->select_count++;
-        applier->count++;
     }
-    applier->count++;
-    return &applier->commands;
+    return applier_add(applier);
 }
 
-void applier_add_flush(struct applier *applier)
+void applier_discard(struct applier *applier)
 {
-    request_put(applier_add(applier, 0), WORDS("FLUSHALL"));
-    request_put(applier_add(applier, 0), WORDS("FUNCTION", "FLUSH"));
+    buf_clear(&applier->commands);
+    buf_shrink(&applier->commands, FLIGHT_SIZE_MAX);
+    applier->count = 0;
+    applier->select_count = 0;
+    applier->costly_count = 0;
 }
 
 bool applier_is_full(const struct applier *applier)
@@ -127,7 +136,7 @@ static bool resend(struct applier *applier, const struct target_link *stored)
         return applier_end(applier, LINK_REMOVED);
     }
     if (strcmp(stored->epoch, applier->link->epoch) != 0) {
-        return applier_fail(applier, "another kvapp migrate has taken over");
+        return applier_end(applier, LINK_TAKEN_OVER);
     }
     if (stored->error[0] != '\0') {
         return applier_fail(applier,
@@ -157,7 +166,7 @@ static bool recover(struct applier *applier)
 {
     struct channel *channel = &applier->target->channel;
     struct target_link stored = *applier->link;
-    if (runs(applier)) {
+    if (runs(applier) && channel->error[0] != '\0') {
         migrate_say("Reconnecting to the cluster (%s)", channel->error);
     }
     channel_close(channel);
@@ -166,7 +175,7 @@ static bool recover(struct applier *applier)
         if (target_find(applier->target, &stored)) {
             return resend(applier, &stored);
         }
-        if (channel->is_refused) {
+        if (channel->is_refused || applier->gives_up) {
             return applier_fail(applier, "the cluster: %s", channel->error);
         }
     }
@@ -233,7 +242,7 @@ static bool fail_divergence(struct applier *applier, size_t index, struct slice 
     while (unread > 0 && channel_read(&applier->target->channel, &reply)) {
         unread--;
     }
-    (void)target_note(applier->target, applier->link, PHASE_FAILED, 0, &reply);
+    (void)target_note(applier->target, applier->link, LINK_PHASE_FAILED, 0, &reply);
     return false;
 }
 
@@ -330,11 +339,29 @@ static bool wait_for_window(struct applier *applier, size_t count_max)
 
 /* ---- sending ---- */
 
-static bool is_note_due(const struct applier *applier)
+/* Even an idle link sends a transaction every second, to learn of a cut-over or a takeover. */
+static bool is_report_due(const struct applier *applier)
 {
     return applier->phase != NULL &&
-           (applier->phase != applier->noted_phase ||
+           (!applier_is_in(applier, applier->noted_phase) ||
             io_now_us(applier->target->channel.io) >= applier->noted_us + NOTE_US);
+}
+
+/* Returns how many commands it has appended. "connecting" is noted only once, so that the time of
+ * the note is that of the last contact with the source. */
+static size_t put_note(struct applier *applier, struct buf *out)
+{
+    const struct target_link *link = applier->link;
+    const bool is_repeated = applier_is_in(applier, applier->noted_phase);
+    char lag[24];
+    applier->noted_us = io_now_us(applier->target->channel.io);
+    applier->noted_phase = applier->phase;
+    if (is_repeated && applier_is_in(applier, LINK_PHASE_CONNECTING)) {
+        return 0;
+    }
+    (void)snprintf(lag, sizeof lag, "%" PRIu64, applier->lag);
+    request_put(out, WORDS("KV.FOLLOW", "NOTE", link->name, link->epoch, applier->phase, lag));
+    return 1;
 }
 
 static void send_transaction(struct applier *applier, const char *position, struct slice commands,
@@ -346,16 +373,7 @@ static void send_transaction(struct applier *applier, const char *position, stru
     request_put(&flight->request, WORDS("MULTI"));
     request_put(&flight->request, WORDS("KV.FOLLOW", "AT", link->name, link->epoch,
                                         last_position(applier), position));
-    flight->count = count + 3;
-    if (is_note_due(applier)) {
-        char lag[24];
-        (void)snprintf(lag, sizeof lag, "%" PRIu64, applier->lag);
-        request_put(&flight->request,
-                    WORDS("KV.FOLLOW", "NOTE", link->name, link->epoch, applier->phase, lag));
-        flight->count++;
-        applier->noted_us = io_now_us(channel->io);
-        applier->noted_phase = applier->phase;
-    }
+    flight->count = count + 3 + (is_report_due(applier) ? put_note(applier, &flight->request) : 0);
     buf_append_slice(&flight->request, commands);
     request_put(&flight->request, WORDS("EXEC"));
     (void)snprintf(flight->position, sizeof flight->position, "%s", position);
@@ -369,16 +387,15 @@ static void send_transaction(struct applier *applier, const char *position, stru
 
 bool applier_submit(struct applier *applier, const char *position)
 {
-    if (!wait_for_window(applier, APPLIER_WINDOW - 1)) {
-        return false;
+    if (applier->divert != NULL) {
+        if (!applier_poll(applier) || !applier->divert(applier, position)) {
+            return false;
+        }
+    } else if (wait_for_window(applier, APPLIER_WINDOW - 1)) {
+        send_transaction(applier, position, buf_slice(&applier->commands), applier->count);
     }
-    send_transaction(applier, position, buf_slice(&applier->commands), applier->count);
-    buf_clear(&applier->commands);
-    buf_shrink(&applier->commands, FLIGHT_SIZE_MAX);
-    applier->count = 0;
-    applier->select_count = 0;
-    applier->costly_count = 0;
-    return true;
+    applier_discard(applier);
+    return applier->end == LINK_RUNS;
 }
 
 bool applier_poll(struct applier *applier)
@@ -386,7 +403,7 @@ bool applier_poll(struct applier *applier)
     if (!read_replies(applier)) {
         return false;
     }
-    if (applier->flight_count == 0 && is_note_due(applier)) {
+    if (applier->flight_count == 0 && is_report_due(applier)) {
         send_transaction(applier, applier->committed, slice_of(NULL, 0), 0);
     }
     return true;
@@ -394,5 +411,5 @@ bool applier_poll(struct applier *applier)
 
 bool applier_drain(struct applier *applier)
 {
-    return wait_for_window(applier, 0);
+    return applier->flight_count == 0 ? runs(applier) : wait_for_window(applier, 0);
 }

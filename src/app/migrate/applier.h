@@ -4,11 +4,11 @@
  *     MULTI │ KV.FOLLOW AT link epoch previous next │ [KV.FOLLOW NOTE] │ commands │ EXEC
  *
  * A transaction is kept until its reply arrives. After a failover, the link's position tells which
- * ones were applied, and the rest are sent again. So transactions with commands need distinct
- * positions.
+ * ones were applied, and the rest are sent again. So a transaction must either change the
+ * position, or be idempotent.
  */
-#ifndef APP_MIGRATE_REDIS_APPLIER_H
-#define APP_MIGRATE_REDIS_APPLIER_H
+#ifndef APP_MIGRATE_APPLIER_H
+#define APP_MIGRATE_APPLIER_H
 
 #include "app/migrate/migrate.h"
 
@@ -21,6 +21,7 @@ enum link_end {
     LINK_LOST_PRIMARY, /* of a Redis Cluster; another node may have taken over */
     LINK_NEEDS_COPY,   /* All shards of a Redis Cluster must be copied again. */
     LINK_REMOVED,      /* by a cut-over */
+    LINK_TAKEN_OVER,   /* by another kvapp migrate */
     LINK_FAILED,       /* The reason was printed. */
 };
 
@@ -30,6 +31,9 @@ struct applier {
     struct target *target;
     const struct target_link *link;
     const atomic_bool *stops; /* NULL: only Ctrl-C interrupts */
+    bool gives_up;            /* An outage of the cluster ends the link after the timeout. */
+    /* If set, gets the submitted transactions instead of the cluster. */
+    bool (*divert)(struct applier *applier, const char *position);
     enum link_end end;
     char committed[TARGET_TEXT_SIZE]; /* the position */
     const char *phase;                /* for the next note; NULL: no notes */
@@ -54,22 +58,30 @@ struct applier {
     size_t reply_count; /* for the first one */
     uint64_t progress_us;
     uint64_t noted_us;
-    const char *noted_phase;
+    const char *noted_phase; /* "": none */
     uint32_t timeout_ms;
 };
 
 void applier_init(struct applier *applier, struct target *target, const struct target_link *link);
 void applier_done(struct applier *applier);
 
-/* Adds a command for this database. The caller appends it to the returned buffer. */
-struct buf *applier_add(struct applier *applier, uint64_t database);
-/* Adds commands that delete all keys and functions. */
-void applier_add_flush(struct applier *applier);
+static inline bool applier_is_in(const struct applier *applier, const char *phase)
+{
+    return applier->phase != NULL && strcmp(applier->phase, phase) == 0;
+}
+
+/* Add a command, which the caller appends to the returned buffer. The second one is for commands
+ * with Redis keys. */
+struct buf *applier_add(struct applier *applier);
+struct buf *applier_add_in(struct applier *applier, uint64_t database);
+
+/* Drops the commands that have not been submitted. */
+void applier_discard(struct applier *applier);
 
 /* Whether the transaction should be submitted before more commands are added. */
 bool applier_is_full(const struct applier *applier);
 
-/* The functions below return false once `end` is set. They outwait any outage of the cluster. */
+/* The functions below return false once `end` is set. */
 
 /* Sends the transaction. Waits while the window is full. */
 bool applier_submit(struct applier *applier, const char *position);
@@ -82,11 +94,5 @@ bool applier_drain(struct applier *applier);
 bool applier_end(struct applier *applier, enum link_end end);
 bool applier_fail(struct applier *applier, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
-
-#define PHASE_CONNECTING "connecting"
-#define PHASE_COPYING "copying"
-#define PHASE_FOLLOWING "following"
-#define PHASE_DIVERGED "diverged" /* The cluster may have writes that the source lacks. */
-#define PHASE_FAILED "failed"     /* The copy differs from the source. */
 
 #endif

@@ -1,0 +1,43 @@
+"""
+The manual's procedure works for Redis 6.2, under load. $KVAPP_TEST_REDIS_6 is the path of that
+server. Otherwise conda or one of its kind installs it from conda-forge into build-redis6.
+"""
+
+import os
+import shutil
+import subprocess
+import sys
+
+HERE = os.path.dirname(os.path.abspath(__file__))
+sys.path[:0] = [os.path.join(HERE, "..", name) for name in ("lib", "etcd", "migration")]
+
+from cluster import Environment
+from migrating import Redis
+from procedure import Procedure
+from sources import PlainRedis
+from tap import Skip, case, expect, run
+
+
+def find_server() -> str:
+    prefix = os.path.join(HERE, "..", "..", "build-redis6")
+    path = os.environ.get("KVAPP_TEST_REDIS_6") or os.path.join(prefix, "bin", "redis-server")
+    if not os.path.exists(path):
+        installer = next(filter(shutil.which, ("conda", "mamba", "micromamba")), None)
+        if installer is None:
+            raise Skip("Redis 6.2 is missing, and so is conda, which would install it")
+        subprocess.run([installer, "create", "--yes", "--quiet", "--prefix", prefix,
+                        "--override-channels", "--channel", "conda-forge", "redis-server=6.2"],
+                       check=True, stdout=subprocess.DEVNULL)
+    return path
+
+
+@case(timeout=300)
+def the_procedure_works_and_warns_of_the_rollback(env: Environment) -> None:
+    redis = Redis(env, old_server=find_server())
+    expect(redis.info("redis_version").startswith("6.2."), "the version")
+    output = Procedure(env, env.cluster(), PlainRedis(redis), "redis://old:6379").run()
+    expect(output.count("do not rely on a rollback") == 2, "both warnings", output)
+
+
+if __name__ == "__main__":
+    run()
