@@ -335,6 +335,8 @@ class EtcdCluster(Source):
     def __init__(self, env: Environment, has_spare: bool, *arguments: str,
                  credentials: Any = None) -> None:
         self.credentials, self.scheme = credentials, "s" if credentials else ""
+        if has_spare:  # A busy machine must not cause elections.
+            arguments = (*arguments, "--heartbeat-interval", "100", "--election-timeout", "2000")
         self.members = [Etcd(env, *arguments, scheme="http" + self.scheme)
                         for _ in range(3 if has_spare else 1)]
         self.relays = [Relay(env, member.client_address) for member in self.members]

@@ -1,12 +1,16 @@
 # Live migration from Redis and etcd, and back.
 foreach file : [
+    'test_arrival.py',
     'test_etcd.py',
     'test_effects.py',
+    'test_failures.py',
     'test_fencing.py',
     'test_follow.py',
     'test_guards.py',
+    'test_procedure.py',
     'test_redis.py',
     'test_source.py',
+    'test_standby.py',
 ]
     test(
         'migration-' + fs.stem(file).substring(5),

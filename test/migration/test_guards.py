@@ -78,10 +78,10 @@ def a_source_that_cannot_finish_a_copy_is_asked_less_and_less_often(env: Environ
     cluster, redis = env.cluster(size=1), Redis(env)
     url = "redis://" + Relay(env, redis.address, on_response=cut).address
     Migrate(env, cluster, url)
-    wait_until(lambda: int(redis.info("sync_full")) >= 7, 60, "the first attempts")
+    wait_until(lambda: int(redis.info("sync_full")) >= 8, 60, "the first attempts")
     began = time.monotonic()
-    wait_until(lambda: int(redis.info("sync_full")) >= 9, 60, "two more")
-    expect(time.monotonic() - began > 2.5, "the pauses do not grow")
+    wait_until(lambda: int(redis.info("sync_full")) >= 10, 60, "two more")
+    expect(time.monotonic() - began > 4, "the pauses do not grow")
 
 
 @case(timeout=60)

@@ -40,7 +40,7 @@ def a_primary_with_two_replicas_and_three_sentinels(env: Environment) -> None:
         source.servers = sorted(replicas, key=lambda replica: replica.info("role"))
         wait_until(lambda: source.servers[0].info("connected_slaves") == "1", PATIENCE_S,
                    "a replica")
-        procedure.start([]).wait_for("resuming")
+        procedure.start([]).wait_for("caught up")
         for sentinel in sentinels:
             expect(all(one.client_address not in sentinel.output() for one in cluster.servers),
                    "Sentinel knows kvapp")

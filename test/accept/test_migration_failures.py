@@ -1,0 +1,16 @@
+"""Every kind of source meets every event in every phase: test/migration/failure_table.py."""
+# packages: redis-tools etcd-server
+
+import os
+import sys
+
+HERE = os.path.dirname(os.path.abspath(__file__))
+sys.path[:0] = [os.path.join(HERE, "..", name) for name in ("lib", "etcd", "migration")]
+
+from failure_table import ROWS, register
+from tap import run
+
+register(ROWS)
+
+if __name__ == "__main__":
+    run()
