@@ -103,7 +103,7 @@ static bool apply_staged(struct link_follower *follower)
     return true;
 }
 
-/* A source with a new history must not lack more than half of the keys of an average shard. */
+/* Refuses a copy from a restarted or replaced source if half of a shard's keys are missing. */
 static bool has_enough_keys(struct link_follower *follower, uint64_t old_count)
 {
     struct link_group alone = {.count = 1};
@@ -121,7 +121,7 @@ static bool has_enough_keys(struct link_follower *follower, uint64_t old_count)
         return true;
     }
     if (follower->group != NULL && !follower->clears_group) {
-        return await_group(follower); /* The other link says why, and ends the group. */
+        return await_group(follower); /* The first link reports it, and stops all. */
     }
     return applier_fail(&follower->applier,
                         "the source may have lost its data: it has %" PRIu64 " keys, while the "
@@ -157,7 +157,7 @@ static bool count_old_keys(struct link_follower *follower, uint64_t *ret_count)
         if (applier->target->channel.is_refused) {
             return applier_fail(applier, "the cluster: %s", applier->target->channel.error);
         }
-        (void)applier_poll(applier); /* It outwaits the cluster's outage. */
+        (void)applier_poll(applier); /* Blocks until the cluster is back. */
     }
     return applier->end == LINK_RUNS;
 }

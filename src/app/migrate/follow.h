@@ -27,8 +27,8 @@ enum source_offer {
 struct follow_steps {
     /* Connects, and checks the preconditions again. Nothing is in flight. */
     enum source_offer (*connect)(struct link_follower *follower);
-    /* Submits all data with partial positions, and counts the keys. The applier may only stage the
-     * transactions, so its position must not be used meanwhile. */
+    /* Submits all data with partial positions, and counts the keys. The transactions may be staged
+     * in a file, so the applier's committed position may not advance. */
     bool (*copy)(struct link_follower *follower, char ret_position[TARGET_TEXT_SIZE]);
     /* Submits changes until the connection is lost or the link ends. */
     void (*stream)(struct link_follower *follower);
@@ -58,7 +58,7 @@ struct link_follower {
     bool may_replace;           /* The cluster has no keys that must be kept. */
 
     /* Set by the steps: */
-    bool has_same_history; /* The source has deleted missing keys, rather than lost them. */
+    bool has_same_history; /* No data was lost at the source, so a smaller copy is valid. */
     uint64_t key_count;
 
     size_t barrier_count;
@@ -77,7 +77,7 @@ enum link_end follow_run(struct link_follower *follower);
 /* copy.c: the transition through "copying". */
 bool follow_copy(struct link_follower *follower);
 
-/* Returns the pause before the next attempt, given the last pause, or 0. A copy costs the source a
+/* Returns the pause before the next attempt, given the last one, if any. A copy costs the source a
  * fork or a scan, so the pauses between copies become much longer than those between connections.
  */
 uint32_t retry_pause_ms(uint32_t last_ms, uint64_t followed_us, bool has_copied);

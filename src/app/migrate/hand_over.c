@@ -131,7 +131,7 @@ static bool fence_cluster(struct hand_over *hand_over, bool *ret_has_diverged)
     if (!target_find(target, link)) {
         return false;
     }
-    /* A link with a position has never been cut over, unless that happens at this moment. */
+    /* The cluster still follows, so it has no writes of its own, unless a cut-over races us. */
     if (link->epoch[0] != '\0' && link->position[0] != '\0') {
         if (withdraw(hand_over)) {
             *ret_has_diverged = false;

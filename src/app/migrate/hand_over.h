@@ -45,7 +45,7 @@ struct hand_over {
 /* Makes the cluster accept writes instead of the source. After a failure, says who accepts them. */
 bool hand_over_run(struct hand_over *hand_over);
 
-/* For a source that hands over by itself. Withdrawing returns false if the link is gone. */
+/* For Redis's FAILOVER, which skips hand_over_run. Withdrawing fails if the link is gone. */
 bool hand_over_record_intent(struct hand_over *hand_over);
 bool hand_over_withdraw_intent(struct hand_over *hand_over);
 

@@ -216,7 +216,7 @@ static bool read_counts(struct mirror *mirror, struct response *ret_info)
     return is_read;
 }
 
-/* Returns false after a flush, too. Streams are copied whole, so that only happens on request. */
+/* Also returns false after a flush. Streams are costly to copy, so they need `is_requested`. */
 static bool apply_silent_changes(struct mirror *mirror, bool is_requested)
 {
     const struct silent_counts before = mirror->counts;

@@ -1,5 +1,5 @@
-/* The settings that applications depend on. One is only copied while the cluster has its default,
- * because the operator may have chosen another value on purpose. */
+/* The settings that applications depend on. Each is copied only if the cluster still has its
+ * default value, because the operator may have chosen another one on purpose. */
 #include "app/migrate/redis/source.h"
 
 enum { VALUE_SIZE = 64 };

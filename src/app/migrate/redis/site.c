@@ -143,7 +143,7 @@ static bool read_users_digest(struct channel *channel, uint64_t *ret_digest)
     return true;
 }
 
-/* A site that has lost its data has another stream, and must not delete the users of its copy. */
+/* Compares replication ids, so that a site that has lost its data cannot delete our users. */
 static bool is_followed(struct target *target, struct shard *shard)
 {
     struct response info;

@@ -193,7 +193,7 @@ bool shard_visit_replicas(struct source *source, struct shard *shard,
 {
     const struct address_list *servers = &source->migration->url.servers;
     struct response info = {0};
-    const bool is_known = shard->replicas.size > 0; /* A change of role disconnects them. */
+    const bool is_known = shard->replicas.size > 0; /* Cached: a role change drops replicas. */
     if (!shard_demand(shard, WORDS("INFO", "replication"), &info)) {
         return false;
     }

@@ -93,7 +93,7 @@ bool source_say_what_is_lost(void *source, bool is_cluster_fenced);
 bool source_reopen(void *source, bool has_diverged);
 
 /* users.c: creates and updates users as the source has them. The links must exist. A source that
- * has restarted may have lost its users, so `deletes` needs a reason to trust it. */
+ * has restarted may have lost its users, so set `deletes` only if its data is intact. */
 bool source_copy_users(struct source *source, bool deletes);
 
 /* users.c: prints the users that differ, and counts those that a cut-over would not correct. */
