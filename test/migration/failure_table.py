@@ -139,6 +139,8 @@ class Trial:
             expect(self.follower.process.poll() is None, "it has exited", self.follower.output())
             return [link[b"phase"] for link in links(self.cluster)] == [b"following"] * count
         wait_until(has_caught_up, 2 * PATIENCE_S, "all links follow")
+        if self.kind == "etcd":  # Its copy becomes readable with the first event of the watch.
+            self.follower.wait_for("Next: --verify")
 
     def expect_keys(self, keys: set[bytes]) -> None:
         expect_equal(sorted(keys - self.source.keys_at(self.address))[:5], [], "missing keys")

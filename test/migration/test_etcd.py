@@ -4,6 +4,7 @@ import contextlib
 import os
 import re
 import shlex
+import shutil
 import signal
 import sys
 import tempfile
@@ -191,6 +192,23 @@ def following_resumes_after_failures_and_copies_again_after_a_compaction(env: En
         expect("never go back" in migrate(env, cluster, other.url, "--replace", status=1),
                "a lower revision")
     cluster.wait_equal()
+
+
+@case(timeout=60)
+def an_emptied_etcd_is_noticed_after_it_has_passed_the_old_revision(env: Environment) -> None:
+    cluster = env.cluster(size=1)
+    with Etcd(env) as source:
+        put_many(rpc.Client(source), b"old", 200, 1)
+        with following(env, cluster, source.url):
+            source.stop_quietly()
+        shutil.rmtree(source.data)
+        source.start()
+        new = rpc.Client(source)
+        revision = [new.put(b"new", b"1") for _ in range(10)][-1]
+        Migrate(env, cluster, source.url).expect_exit(1, "replaced or restored")
+        new.call("KV/Compact", {1: revision})
+        Migrate(env, cluster, source.url).expect_exit(1, "may have lost its data")
+    expect_equal(len(contents(rpc.Client(cluster.servers[0]))[1]), 200, "the keys of the copy")
 
 
 @case(timeout=120)

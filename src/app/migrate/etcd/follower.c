@@ -335,6 +335,24 @@ static bool copy(struct etcd_follower *follower)
     return is_loaded && submit(follower, true);
 }
 
+static bool fail_replaced(struct etcd_follower *follower)
+{
+    return etcd_follower_fail(follower, SETBACK_FINAL,
+                              "this etcd does not continue what the cluster has copied: it was "
+                              "replaced or restored; use --replace or a new cluster");
+}
+
+/* An etcd that has lost its data keeps its cluster id, and may have passed the old revision. */
+static bool check_same_keys(struct etcd_follower *follower)
+{
+    struct target_keyspace keyspace = {0};
+    uint64_t count = 0;
+    return etcd_source_count(&follower->source, follower->revision, &count) &&
+           etcd_follower_read_keyspace(follower, &keyspace) &&
+           (keyspace.keys == count || keyspace.revision != follower->revision ||
+            fail_replaced(follower));
+}
+
 /* Finds out whether etcd still has the history after the committed position. */
 static bool find_offer(struct etcd_follower *follower, enum source_offer *ret_offer)
 {
@@ -344,15 +362,15 @@ static bool find_offer(struct etcd_follower *follower, enum source_offer *ret_of
     }
     const struct position position = position_of(follower, committed);
     if (!position.is_of_source || position.revision > follower->source.revision) {
-        return etcd_follower_fail(follower, SETBACK_FINAL,
-                                  "this etcd does not continue what the cluster has copied: it was "
-                                  "replaced or restored; use --replace or a new cluster");
+        return fail_replaced(follower);
     }
     /* A watch that starts at the compacted revision may lack its deletes, so that is too late. */
     follower->revision = position.revision;
-    follower->base.has_same_history = position.is_complete;
     *ret_offer = OFFER_COPY;
     if (position.is_complete && etcd_source_probe(&follower->source, position.revision)) {
+        if (!check_same_keys(follower)) {
+            return false;
+        }
         migrate_say("Resuming after revision %" PRId64 ".", position.revision);
         *ret_offer = OFFER_CHANGES;
     } else if (position.is_complete && !etcd_source_has_compacted(&follower->source)) {

@@ -131,6 +131,20 @@ bool etcd_source_probe(struct etcd_source *source, int64_t revision)
     return true;
 }
 
+bool etcd_source_count(struct etcd_source *source, int64_t revision, uint64_t *ret_count)
+{
+    struct buf request = {0};
+    protobuf_put_bytes(&request, RANGE_KEY, ZERO_BYTE);
+    protobuf_put_bytes(&request, RANGE_END, ZERO_BYTE);
+    protobuf_put_number(&request, RANGE_REVISION, (uint64_t)revision);
+    protobuf_put_number(&request, RANGE_COUNT_ONLY, true);
+    if (!call(source, "KV/Range", &request)) {
+        return false;
+    }
+    *ret_count = protobuf_number(buf_slice(&source->response), PAGE_COUNT);
+    return true;
+}
+
 bool etcd_source_find_compacted(struct etcd_source *source, int64_t *oldest, int64_t newest)
 {
     /* Usually, the first probe shows that nothing has changed. */

@@ -35,6 +35,9 @@ bool etcd_source_has_compacted(const struct etcd_source *source);
 /* Reads source->revision, linearizably. With a revision, also checks that it is not compacted. */
 bool etcd_source_probe(struct etcd_source *source, int64_t revision);
 
+/* Counts the keys at this revision. */
+bool etcd_source_count(struct etcd_source *source, int64_t revision, uint64_t *ret_count);
+
 /* Raises *oldest to the oldest revision that etcd has not compacted, but at most to `newest`. */
 bool etcd_source_find_compacted(struct etcd_source *source, int64_t *oldest, int64_t newest);
 

@@ -123,7 +123,8 @@ bool source_say_what_is_lost(void *context, bool is_cluster_fenced)
         return false;
     }
     const struct slice down = info_field(info.text, "master_link_down_since_seconds");
-    if (!slice_is_word(info_field(info.text, "role"), "slave")) {
+    /* The followers of a kvapp source also call themselves replicas. */
+    if (source->is_kvapp || !slice_is_word(info_field(info.text, "role"), "slave")) {
         migrate_say("Warning: the source is not a replica, so it lacks all writes that the cluster "
                     "has accepted since a cut-over.");
     } else if (down.size > 0 && down.data[0] != '-') {
