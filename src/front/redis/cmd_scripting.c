@@ -37,18 +37,32 @@ bool script_source_is_cached(const struct front *front, struct slice text)
     return script_cache_find(&front->redis->script_cache, slice_of_string(digest), &text);
 }
 
-/* Adds a script to the cache. False: appended an error, since the text does not compile. */
+/* False: appended an error, since the text does not compile. */
+static bool compiles(struct redis_connection *redis, struct slice text,
+                     const struct resp_writer *writer)
+{
+    if (redis->job != NULL) {
+        return request_job_succeeded(redis->job, writer);
+    }
+    struct lua_interpreter *compiler = &redis->connection->front->redis->compiler;
+    compiler->has_met_limit = false;
+    const bool is_valid = script_check(compiler, text, writer);
+    redis->request.form.flags |= compiler->has_met_limit ? FORM_EXCEEDS_LIMIT : 0;
+    return is_valid;
+}
+
+/* Adds a script to the cache if it compiles. */
 static bool cache_script(struct client_connection *connection, struct slice text,
                          char ret_digest[SCRIPT_DIGEST_SIZE + 1], const struct resp_writer *writer)
 {
     struct front *front = connection->front;
-    const struct request_job *job = redis_of(connection)->job;
     struct script_cache *cache = &front->redis->script_cache;
     struct slice cached;
     script_digest(text, ret_digest);
     if (!script_cache_find(cache, slice_of_string(ret_digest), &cached)) {
-        if (job != NULL ? !request_job_succeeded(job, writer)
-                        : !script_check(&front->redis->compiler, text, writer)) {
+        /* EXEC only runs a SCRIPT LOAD that script_load_prepare has compiled. */
+        if (!redis_of(connection)->is_executing_local &&
+            !compiles(redis_of(connection), text, writer)) {
             return false;
         }
         script_cache_add(cache, text, ret_digest,
@@ -192,6 +206,13 @@ bool large_translate(struct client_connection *connection, const struct resp_req
 }
 
 /* ---- SCRIPT ---- */
+
+bool script_load_prepare(struct client_connection *connection, const struct resp_request *request,
+                         const struct resp_writer *writer)
+{
+    char digest[SCRIPT_DIGEST_SIZE + 1];
+    return cache_script(connection, request->arguments[2], digest, writer);
+}
 
 static void cmd_script_load(struct client_connection *connection,
                             const struct resp_request *request, const struct resp_writer *writer)

@@ -309,30 +309,32 @@ static enum redis_taken queue_request(struct client_connection *connection,
     if (redis_redirect_write(connection, row, request, writer)) {
         return REDIS_REJECTED;
     }
-    const struct slice script = needs_store ? slice_of(NULL, 0) : script_source_of(row, request);
-    if (script.size > SCRIPT_TEXT_MAX &&
-        !script_check(&connection->front->redis->compiler, script, writer)) {
+    const bool loads_script = redis_id(row) == REDIS_SCRIPT_LOAD;
+    if (redis->transaction.is_aborted) {
+        return enqueue(redis, writer);
+    }
+    if ((needs_store || loads_script) && request_job_delays(redis, request)) {
+        return REDIS_NEXT_BATCH;
+    }
+    /* If the arguments are wrong, the error becomes part of EXEC's reply, as in Redis. If the
+     * command exceeds a limit of kvapp, the whole transaction is aborted instead. */
+    const struct reply_form *form = &redis->request.form;
+    const bool is_valid =
+        needs_store ? redis_translate_into(connection, &redis->transaction.queued, request, writer)
+                    : !loads_script || script_load_prepare(connection, request, writer);
+    if (!is_valid &&
+        ((form->flags & FORM_EXCEEDS_LIMIT) != 0 || is_followed(&redis->transaction))) {
         return REDIS_REJECTED;
     }
-    if (!needs_store) {
+    if (needs_store) {
+        redis->transaction.guard_count +=
+            (form->flags & FORM_HALF_GUARDS) != 0 ? form->count / 2 : 0;
+    } else if (is_valid) {
         redis->request.kind = REPLY_LOCAL;
         redis->request.traits = (row->flags & ROW_PUBSUB) != 0 ? TRAIT_MESSAGE : 0;
         redis->transaction.admin_count += redis_is_administrative(row);
         note_queued_select(redis, row, request);
         redis->transaction.messages_size += redis_publishes(row) ? redis->request_text.size : 0;
-    } else if (!redis->transaction.is_aborted) {
-        if (request_job_delays(redis, request)) {
-            return REDIS_NEXT_BATCH;
-        }
-        /* If the arguments are wrong, the error becomes part of EXEC's reply, as in Redis. If the
-         * command exceeds a limit of kvapp, the whole transaction is aborted instead. */
-        const struct reply_form *form = &redis->request.form;
-        if (!redis_translate_into(connection, &redis->transaction.queued, request, writer) &&
-            ((form->flags & FORM_EXCEEDS_LIMIT) != 0 || is_followed(&redis->transaction))) {
-            return REDIS_REJECTED;
-        }
-        redis->transaction.guard_count +=
-            (form->flags & FORM_HALF_GUARDS) != 0 ? form->count / 2 : 0;
     }
     return enqueue(redis, writer);
 }

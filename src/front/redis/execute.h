@@ -117,6 +117,11 @@ bool large_translate(struct client_connection *connection, const struct resp_req
  */
 bool stored_script_is_secret(const struct front *front, const struct resp_request *request);
 
+/* Compiles and caches the script of a SCRIPT LOAD that is being queued, so that a queued EVALSHA
+ * finds it, and EXEC cannot meet a limit. False: an error was appended. */
+bool script_load_prepare(struct client_connection *connection, const struct resp_request *request,
+                         const struct resp_writer *writer);
+
 /* Returns the source code in an EVAL or SCRIPT LOAD, and an empty slice for other commands. */
 struct slice script_source_of(const struct command_row *row, const struct resp_request *request);
 bool script_source_is_cached(const struct front *front, struct slice text);

@@ -1,5 +1,6 @@
 """Requests that take long to translate or compile. The server answers other clients meanwhile."""
 
+import hashlib
 import os
 import sys
 from collections.abc import Sequence
@@ -65,8 +66,23 @@ def a_script_that_compiles_slowly_does_not_block_the_server(env: Environment) ->
     server = env.cluster(size=1, binary=release_of(env)).wait_settled()
     expect_equal(ask_without_blocking(server, "EVAL", branches(15_000), 0), 1, "EVAL")
     expect_equal(len(ask_without_blocking(server, "SCRIPT", "LOAD", branches(15_001))), 40, "LOAD")
+    expect_equal(ask_without_blocking(server, "SCRIPT", "LOAD", branches(15_002),
+                                      queued=[("MULTI",)]), b"QUEUED", "LOAD in a transaction")
     reply = ask_without_blocking(server, "EVAL", "return " + "a or " * 400_000 + "1", 0)
     expect(isinstance(reply, resp.Error) and b"too long to compile" in reply, "the error", reply)
+
+
+@case(timeout=60)
+def a_transaction_can_call_the_script_that_it_loads(env: Environment) -> None:
+    with connect(env.cluster().followers()[0]) as client:
+        for script in "return 7", "--" + "x" * 50_000 + "\nreturn 7":
+            digest = hashlib.sha1(script.encode()).hexdigest().encode()
+            replies = client.pipeline([
+                ("MULTI",), ("SCRIPT", "FLUSH"), ("SCRIPT", "LOAD", script + "("),
+                ("SCRIPT", "LOAD", script), ("EVALSHA", digest, 0), ("EXEC",)])[-1]
+            expect(isinstance(replies[1], resp.Error), "a syntax error", replies)
+            expect_equal(replies[2:], [digest, 7], "the other replies")
+            expect_equal(client.ask("SCRIPT", "EXISTS", digest), [1], "the cache")
 
 
 @case(timeout=60)
