@@ -1,5 +1,5 @@
 # Made from deploy/chart by ./dev manifests. docs/KUBERNETES.md explains both.
-# Checksum of the chart: 3302da4b0b93cd439a7e58e8cff91f646a679cc81a717742da49bc6ee4e5f3de
+# Checksum of the chart: 700efd4693e3ed6c691861efcc1dfa0d5bbadb13d2b6f3fd675f055b2b745450
 ---
 # Source: kvapp/templates/servers.yaml
 apiVersion: policy/v1

@@ -332,7 +332,7 @@ groups:
         annotations:
           summary: The cut-over to {{ $labels.cluster }} has not finished
           description: >-
-            The source was fenced {{ $value | humanizeDuration }} ago, so neither side may accept
+            The source was fenced {{ $value | humanizeDuration }} ago, so both sides may be refusing
             writes. Run `kvapp migrate` with --cut-over again, or with --roll-back --force.
           runbook: docs/TROUBLESHOOTING.md#a-migration-has-stopped
 

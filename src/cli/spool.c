@@ -20,8 +20,7 @@ static bool is_set(const char *variable)
 void spool_explain(const struct spool *spool, int number, char *error, size_t error_size)
 {
     (void)snprintf(error, error_size,
-                   "the backup needs a temporary file in %s, which failed: %s; set TMPDIR to use "
-                   "another directory",
+                   "cannot use a temporary file in %s: %s; set TMPDIR to another directory",
                    spool->folder, strerror(number));
 }
 

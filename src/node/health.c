@@ -352,8 +352,9 @@ static void check_migration(struct kvapp_node *node, struct health *health)
                                              : "see kvapp migrate's output");
     } else if (migration.fenced_ms > MIGRATION_SILENT_MS_MAX) {
         add(health, HEALTH_LINK_SILENT, node->config.id,
-            "a cut-over from %s began %s ago and has not finished, so neither side may accept "
-            "writes: run `kvapp migrate` with --cut-over again, or with --roll-back --force",
+            "a cut-over from %s began %s ago and has not finished, so both sides may be "
+            "refusing writes: run `kvapp migrate` with --cut-over again, or with --roll-back "
+            "--force",
             migration.worst.source, number_describe_duration(migration.fenced_ms, silence));
     } else if (migration.silent_ms > MIGRATION_SILENT_MS_MAX &&
                strcmp(migration.worst.phase, LINK_PHASE_CONNECTING) == 0) {

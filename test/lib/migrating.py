@@ -23,11 +23,11 @@ class Process:
 
     def __init__(self, env: Environment, words: list[str], binary: str, **variables: str) -> None:
         self.folder = tempfile.mkdtemp(dir=env.folder)
+        variables = {"TMPDIR": self.folder, "LC_ALL": "C", **variables}
         with open(os.path.join(self.folder, "output"), "wb") as output:
             self.process = subprocess.Popen(
                 words, executable=binary, cwd=self.folder, stdin=subprocess.DEVNULL, stdout=output,
-                stderr=output, env=environment_of(TMPDIR=self.folder, LC_ALL="C", **variables),
-                preexec_fn=die_with_parent)
+                stderr=output, env=environment_of(**variables), preexec_fn=die_with_parent)
         env.load.append(self)
 
     def output(self) -> str:

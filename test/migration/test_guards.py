@@ -3,6 +3,7 @@
 import functools
 import os
 import sys
+import threading
 import time
 
 HERE = os.path.dirname(os.path.abspath(__file__))
@@ -10,7 +11,8 @@ sys.path[:0] = [os.path.join(HERE, "..", "lib"), os.path.join(HERE, "..", "etcd"
 
 import resp
 from cluster import Environment
-from migrating import Migrate, Redis, contents, expect_same, info, redis_cluster
+from migrating import Migrate, Redis, Sentinel, contents, expect_same, info, redis_cluster
+from small_disk import DISK_MIB, small_disk
 from sources import Relay
 from tap import case, expect, expect_equal, run, wait_until
 
@@ -29,6 +31,41 @@ def scan_keeps_its_copy_if_the_source_restarts_empty(env: Environment) -> None:
     Migrate(env, cluster, redis.url, "--scan").expect_exit(1, "may have lost its data")
     expect_equal(resp.ask(cluster.servers[0].client_address, "DBSIZE"), 1000, "the first copy")
     Migrate(env, cluster, redis.url, "--scan", "--replace").wait_for("caught up")
+    expect_same(redis, cluster)
+
+
+@case(timeout=60)
+def a_flush_during_a_new_scan_does_not_excuse_a_restart(env: Environment) -> None:
+    def interfere(data: bytes) -> None:
+        if b"SCAN" in data and b"200" in data and restarted.is_set():
+            restarted.clear()
+            redis.send(("SELECT", 9), ("FLUSHDB",), ("PUBLISH", "__kvapp_migrate__", "refresh"))
+
+    restarted = threading.Event()
+    cluster, redis = env.cluster(size=1), Redis(env, *EVENTS, "--dir", env.folder)
+    redis.send(("DEBUG", "POPULATE", 1000), ("SAVE",), ("DEBUG", "POPULATE", 3000))
+    url = "redis://" + Relay(env, redis.address, on_request=interfere).address
+    migrate = Migrate(env, cluster, url, "--scan").wait_for("caught up")
+    redis.stop_quietly()
+    restarted.set()
+    Redis(env, *EVENTS, "--dir", env.folder, port=redis.port)
+    migrate.expect_exit(1, "has flushed", "may have lost its data")
+    expect_equal(resp.ask(cluster.servers[0].client_address, "DBSIZE"), 3000, "the first copy")
+
+
+@case(timeout=60)
+def a_new_copy_that_fills_the_temporary_directory_leaves_the_old_one(env: Environment) -> None:
+    folder = os.path.join(env.folder, "small")
+    cluster, redis = env.cluster(size=1), Redis(env, *EVENTS, "--rdbcompression", "no")
+    redis.send(("DEBUG", "POPULATE", 100))
+    Migrate(env, cluster, redis.url).wait_for("caught up").stop_quietly()
+    redis.send(("DEBUG", "POPULATE", DISK_MIB + 1, "large", 1 << 20), ("DEBUG", "CHANGE-REPL-ID"))
+    with small_disk(folder):
+        for words in (), ("--scan",):
+            Migrate(env, cluster, redis.url, *words, TMPDIR=folder).expect_exit(
+                1, "No space left", "set TMPDIR")
+            expect_equal(resp.ask(cluster.servers[0].client_address, "DBSIZE"), 100, "the old copy")
+    Migrate(env, cluster, redis.url).wait_for("caught up")
     expect_same(redis, cluster)
 
 
@@ -93,6 +130,17 @@ def a_source_that_becomes_a_replica_of_the_cluster_is_not_followed(env: Environm
     redis.send(("INCR", "n"), ("WAIT", 1, 0), ("REPLICAOF", *address.split(":")))
     migrate.expect_exit(1, "has become a replica of this cluster")
     expect_equal(resp.ask(address, "GET", "n"), b"1", "the copy")
+
+
+@case(timeout=60)
+def check_names_what_makes_a_cut_over_one_way(env: Environment) -> None:
+    cluster, monitored = env.cluster(size=1), Redis(env)
+    Sentinel(env, monitored)
+    wait_until(lambda: monitored.info("pubsub_channels") == "1", 30, "Sentinel subscribes")
+    for redis, cause in ((monitored, "Sentinel monitors"),
+                         (Redis(env, "--rename-command", "FAILOVER", ""), "has no FAILOVER")):
+        output = Migrate(env, cluster, redis.url, "--check").expect_exit(0, cause, "one-way")
+        expect("allows a rollback" not in output, "no rollback is promised", output)
 
 
 @case()

@@ -67,6 +67,19 @@ static void on_sent(struct io_send *send, int64_t result)
     }
 }
 
+void channel_request_key(struct channel *channel, const char *const *words, struct slice key)
+{
+    size_t count = 0;
+    while (words[count] != NULL) {
+        count++;
+    }
+    request_begin(&channel->out, count + 1);
+    for (size_t i = 0; i < count; i++) {
+        request_add(&channel->out, slice_of_string(words[i]));
+    }
+    request_add(&channel->out, key);
+}
+
 void channel_flush(struct channel *channel)
 {
     if (channel_is_up(channel) && channel->sending.size == 0 && channel->out.size > 0) {

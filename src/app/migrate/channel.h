@@ -55,6 +55,9 @@ static inline bool channel_is_up(const struct channel *channel)
 bool channel_fail(struct channel *channel, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 
+/* Appends a request that consists of `words` and a key, which may contain any bytes. */
+void channel_request_key(struct channel *channel, const char *const *words, struct slice key);
+
 void channel_flush(struct channel *channel);
 
 /* Runs one turn of the io. Fails if the channel has been silent for too long since `since_us`. */

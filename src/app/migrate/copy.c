@@ -38,7 +38,7 @@ static bool clear(struct link_follower *follower)
         !applier_drain(applier) || !await_group(follower)) {
         return false;
     }
-    if (!applier->link->is_etcd && (follower->group == NULL || follower->clears_group)) {
+    if (!applier->link->is_etcd && follow_is_first(follower)) {
         request_put(applier_add(applier), WORDS("FLUSHALL"));
         request_put(applier_add(applier), WORDS("FUNCTION", "FLUSH"));
     }
@@ -120,7 +120,7 @@ static bool has_enough_keys(struct link_follower *follower, uint64_t old_count)
         count >= old_count - old_count / (2 * group->count)) {
         return true;
     }
-    if (follower->group != NULL && !follower->clears_group) {
+    if (!follow_is_first(follower)) {
         return await_group(follower); /* The first link reports it, and stops all. */
     }
     return applier_fail(&follower->applier,

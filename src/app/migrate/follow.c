@@ -22,7 +22,7 @@ bool follow_check_link(const struct target_link *link)
         return migrate_fail("after the forced rollback, the cluster may have writes that the "
                             "source lacks; back them up, and start again with --replace");
     }
-    return (link->error[0] == '\0' && strcmp(link->phase, LINK_PHASE_FAILED) != 0) ||
+    return !target_link_is_broken(link) ||
            migrate_fail("a write of the source has failed%s%s, so the copy differs; fix the cause, "
                         "and start again with --replace",
                         link->error[0] == '\0' ? "" : ": ", link->error);

@@ -54,7 +54,7 @@ struct link_follower {
     const char *name;           /* for messages */
     const char *nothing_copied; /* a partial position */
     struct link_group *group;   /* NULL: the source has only this link */
-    bool clears_group;          /* This link deletes the old keys for all. */
+    bool is_first;              /* in its group */
     bool may_replace;           /* The cluster has no keys that must be kept. */
 
     /* Set by the steps: */
@@ -64,6 +64,12 @@ struct link_follower {
     size_t barrier_count;
     struct spool staged;
 };
+
+/* Whether this link deletes the old keys and copies the functions, which all shards share. */
+static inline bool follow_is_first(const struct link_follower *follower)
+{
+    return follower->group == NULL || follower->is_first;
+}
 
 /* Whether an existing link can continue. If not, prints why. */
 bool follow_check_link(const struct target_link *link);

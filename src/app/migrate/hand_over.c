@@ -30,17 +30,12 @@ static bool withdraw(struct hand_over *hand_over)
                          0, &(bool){false});
 }
 
-static bool has_lost_link(const struct target *target)
-{
-    return strstr(target->channel.error, "NOLINK") != NULL;
-}
-
 /* Does not wait for a cluster that is down, since the source's clients are waiting, too. */
 bool hand_over_withdraw_intent(struct hand_over *hand_over)
 {
     struct target *target = &hand_over->migration->target;
     interrupt_forget();
-    return !target_connect(target) || withdraw(hand_over) || !has_lost_link(target);
+    return !target_connect(target) || withdraw(hand_over) || !target->lacks_link;
 }
 
 /* ---- the cut-over ---- */
@@ -137,7 +132,7 @@ static bool fence_cluster(struct hand_over *hand_over, bool *ret_has_diverged)
             *ret_has_diverged = false;
             return true;
         }
-        if (!has_lost_link(target)) {
+        if (!target->lacks_link) {
             return false;
         }
     }

@@ -94,10 +94,12 @@ bool target_call(struct target *target, const char *const *words, struct respons
 
 bool target_demand(struct target *target, const char *const *words, struct response *ret_reply)
 {
+    target->lacks_link = false;
     if (!target_call(target, words, ret_reply)) {
         return false;
     }
     target->channel.is_refused = ret_reply->type == '-';
+    target->lacks_link = response_is_error(ret_reply, "NOLINK");
     return ret_reply->type != '-' ||
            channel_fail(&target->channel, "%s failed: %.*s", words[0], SHOWN(ret_reply->text));
 }
@@ -126,9 +128,7 @@ bool channel_find_change_stream(struct channel *channel, struct buf *name)
     if (is_read && reply.type == '$' && reply.text.size > 0) {
         buf_append_slice(name, reply.text);
         is_read = channel_demand(channel, WORDS("SELECT", "0"), &reply);
-        request_begin(&channel->out, 2);
-        request_add(&channel->out, slice_of_string("TYPE"));
-        request_add(&channel->out, buf_slice(name));
+        channel_request_key(channel, WORDS("TYPE"), buf_slice(name));
         is_read = is_read && channel_read(channel, &reply);
         if (!is_read || !slice_is_word(reply.text, "stream")) {
             buf_clear(name);
@@ -137,20 +137,36 @@ bool channel_find_change_stream(struct channel *channel, struct buf *name)
     return is_read;
 }
 
-bool target_count_keys(struct target *target, bool is_etcd, uint64_t *ret_count)
+bool target_read_etcd(struct target *target, struct target_keyspace *ret_keyspace)
 {
     struct response reply;
-    /* INFO is local to a server. A read makes that server catch up first. */
-    if (!target_demand(target, is_etcd ? WORDS("KV.ETCDINFO") : WORDS("KV.FOLLOWING"), &reply)) {
+    if (!target_demand(target, WORDS("KV.ETCDINFO"), &reply)) {
         return false;
     }
+    ret_keyspace->revision = response_next(&reply).number;
+    ret_keyspace->keys = (uint64_t)response_next(&reply).number;
+    ret_keyspace->users_and_roles = (uint64_t)response_next(&reply).number;
+    ret_keyspace->is_auth_enabled = response_next(&reply).number != 0;
+    struct reader receipt = reader_of(response_next(&reply).text);
+    ret_keyspace->receipt.cluster_id = reader_u64(&receipt);
+    ret_keyspace->receipt.revision = (int64_t)reader_u64(&receipt);
+    ret_keyspace->receipt.fence = reader_u64(&receipt);
+    return true;
+}
+
+bool target_count_keys(struct target *target, bool is_etcd, uint64_t *ret_count)
+{
     if (is_etcd) {
-        (void)response_next(&reply);
-        *ret_count = (uint64_t)response_next(&reply).number;
-        return true;
+        struct target_keyspace keyspace = {0};
+        const bool is_read = target_read_etcd(target, &keyspace);
+        *ret_count = keyspace.keys;
+        return is_read;
     }
+    struct response reply;
     struct buf name = {0};
-    const bool is_read = channel_find_change_stream(&target->channel, &name) &&
+    /* INFO is local to a server. A read makes that server catch up first. */
+    const bool is_read = target_demand(target, WORDS("KV.FOLLOWING"), &reply) &&
+                         channel_find_change_stream(&target->channel, &name) &&
                          channel_demand(&target->channel, WORDS("INFO", "keyspace"), &reply);
     if (is_read) {
         *ret_count = minus(key_count_in_info(reply.text), name.size > 0);
@@ -159,14 +175,18 @@ bool target_count_keys(struct target *target, bool is_etcd, uint64_t *ret_count)
     return is_read;
 }
 
+uint64_t first_number_in_info(struct slice line)
+{
+    uint64_t number = 0;
+    (void)text_split(&line, '=');
+    return number_parse_digits(text_split(&line, ','), &number) ? number : 0;
+}
+
 uint64_t key_count_in_info(struct slice info)
 {
     uint64_t total = 0;
     while (info.size > 0) {
-        struct slice line = text_split(&info, '\n'); /* db0:keys=1,expires=0 */
-        uint64_t count = 0;
-        (void)text_split(&line, '=');
-        total += number_parse_digits(text_split(&line, ','), &count) ? count : 0;
+        total += first_number_in_info(text_split(&info, '\n'));
     }
     return total;
 }

@@ -16,6 +16,7 @@ struct target {
     struct address_list servers; /* with their client ports */
     size_t next;                 /* the server to try first */
     struct io_tls *tls;
+    bool lacks_link; /* The last target_demand failed with NOLINK. */
 };
 
 /* Does not connect yet. `connection` must outlive the target. */
@@ -38,12 +39,33 @@ struct target_abilities {
 
 bool target_read_abilities(struct target *target, struct target_abilities *ret_abilities);
 
+/* A cut-over stores this in the cluster with etcd's last data, as three u64. */
+struct cut_over_receipt {
+    uint64_t cluster_id; /* etcd's */
+    int64_t revision;
+    uint64_t fence;
+};
+
+/* The cluster's etcd keyspace, as KV.ETCDINFO describes it. */
+struct target_keyspace {
+    int64_t revision;
+    uint64_t keys;
+    uint64_t users_and_roles;
+    bool is_auth_enabled;
+    struct cut_over_receipt receipt; /* zeros if there is none */
+};
+
+bool target_read_etcd(struct target *target, struct target_keyspace *ret_keyspace);
+
 /* Counts the keys of one keyspace. The change stream does not count. */
 bool target_count_keys(struct target *target, bool is_etcd, uint64_t *ret_count);
 
 /* Puts the key of a kvapp cluster's change stream into the empty `name`, if that stream exists and
  * the user may see it. The channel must be open. May select database 0. */
 bool channel_find_change_stream(struct channel *channel, struct buf *name);
+
+/* Returns the 1 of a line of INFO such as "db0:keys=1,expires=0", or 0. */
+uint64_t first_number_in_info(struct slice line);
 
 /* Returns the number of keys in all databases, from the text of INFO keyspace. */
 uint64_t key_count_in_info(struct slice info);
@@ -64,6 +86,11 @@ struct target_link {
     uint64_t noted_ms;
     char error[TARGET_TEXT_SIZE];
 };
+
+static inline bool target_link_is_broken(const struct target_link *link)
+{
+    return link->error[0] != '\0' || strcmp(link->phase, LINK_PHASE_FAILED) == 0;
+}
 
 /* Lists the links of one keyspace. The caller frees *ret_links. */
 bool target_list(struct target *target, bool is_etcd, struct target_link **ret_links,

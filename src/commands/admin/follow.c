@@ -4,7 +4,6 @@
 #include "commands/admin/etcd_import.h"
 #include "commands/arguments.h"
 #include "commands/call.h"
-#include "commands/executor/drain.h"
 #include "commands/executor/executor.h"
 #include "commands/executor/fork_notes.h"
 #include "commands/internal_call.h"

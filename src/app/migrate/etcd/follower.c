@@ -159,22 +159,8 @@ static bool is_time_to_show(struct etcd_follower *follower)
 bool etcd_follower_read_keyspace(struct etcd_follower *follower,
                                  struct target_keyspace *ret_keyspace)
 {
-    struct response reply;
-    if (!drain(follower)) {
-        return false;
-    }
-    if (!target_demand(&follower->migration->target, WORDS("KV.ETCDINFO"), &reply)) {
-        return etcd_follower_lose_target(follower);
-    }
-    ret_keyspace->revision = response_next(&reply).number;
-    ret_keyspace->keys = (uint64_t)response_next(&reply).number;
-    ret_keyspace->users_and_roles = (uint64_t)response_next(&reply).number;
-    ret_keyspace->is_auth_enabled = response_next(&reply).number != 0;
-    struct reader receipt = reader_of(response_next(&reply).text);
-    ret_keyspace->receipt.cluster_id = reader_u64(&receipt);
-    ret_keyspace->receipt.revision = (int64_t)reader_u64(&receipt);
-    ret_keyspace->receipt.fence = reader_u64(&receipt);
-    return true;
+    return drain(follower) && (target_read_etcd(&follower->migration->target, ret_keyspace) ||
+                               etcd_follower_lose_target(follower));
 }
 
 static bool fail_ahead(struct etcd_follower *follower, int64_t revision)

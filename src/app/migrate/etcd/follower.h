@@ -56,22 +56,6 @@ bool etcd_follower_lose_target(struct etcd_follower *follower);
 /* Prints the last setback, unless that has happened. Returns false. */
 bool etcd_follower_report(struct etcd_follower *follower);
 
-/* A cut-over stores this in the cluster with etcd's last data, as three u64. */
-struct cut_over_receipt {
-    uint64_t cluster_id; /* etcd's */
-    int64_t revision;
-    uint64_t fence;
-};
-
-/* The cluster's etcd keyspace, as KV.ETCDINFO describes it. */
-struct target_keyspace {
-    int64_t revision;
-    uint64_t keys;
-    uint64_t users_and_roles;
-    bool is_auth_enabled;
-    struct cut_over_receipt receipt; /* zeros if there is none */
-};
-
 bool etcd_follower_read_keyspace(struct etcd_follower *follower,
                                  struct target_keyspace *ret_keyspace);
 

@@ -126,7 +126,7 @@ static bool look_closer(struct check *check, const struct noted_key *key)
 {
     struct response dump;
     if (key->is_sampled) {
-        scan_request(check->scan.channel, WORDS("DUMP"), key->name);
+        channel_request_key(check->scan.channel, WORDS("DUMP"), key->name);
         if (!channel_read(check->scan.channel, &dump)) {
             return false;
         }
@@ -141,8 +141,8 @@ static bool on_page(struct scan *scan, struct response keys)
     struct check *check = CONTAINER_OF(scan, struct check, scan);
     for (struct response rest = keys; rest.text.size > 0;) {
         const struct slice key = response_next(&rest).text;
-        scan_request(scan->channel, WORDS("TYPE"), key);
-        scan_request(scan->channel, WORDS("MEMORY", "USAGE"), key);
+        channel_request_key(scan->channel, WORDS("TYPE"), key);
+        channel_request_key(scan->channel, WORDS("MEMORY", "USAGE"), key);
     }
     struct buf noted = {0};
     bool is_read = true;
@@ -317,6 +317,35 @@ static bool check_cluster(struct check *check)
     return true;
 }
 
+static bool check_rollback(struct source *source)
+{
+    struct shard *shard = &source->shards[0];
+    struct response reply;
+    bool has_sentinels = false;
+    if (source->is_cluster || source->uses_scan) {
+        migrate_say("The cut-over will be one-way, so a rollback loses the writes after it.");
+        return true;
+    }
+    if (!shard_find_sentinels(shard, &has_sentinels) ||
+        !shard_call(shard, WORDS("COMMAND", "INFO", "failover"), &reply)) {
+        return false;
+    }
+    const bool lacks_failover = reply.type == '*' && !is_described(reply);
+    if (has_sentinels) {
+        migrate_say("Warning: Sentinel monitors %s. Stop all Sentinels before the cut-over, or it "
+                    "will be one-way.",
+                    shard->address);
+    }
+    if (lacks_failover) {
+        migrate_say("Warning: the source has no FAILOVER, so the cut-over will be one-way.");
+    }
+    if (source_check_rollback_version(source) && !has_sentinels && !lacks_failover) {
+        migrate_say("The source's version allows a rollback without loss.");
+    }
+    (void)source_can_log_in(source, source->migration->target.channel.address);
+    return true;
+}
+
 static bool check_all(struct check *check)
 {
     struct source *source = check->source;
@@ -334,13 +363,8 @@ static bool check_all(struct check *check)
         return false;
     }
     check->problem_count += !site_check(source);
-    if (source->is_cluster || source->uses_scan) {
-        migrate_say("The cut-over will be one-way, so a rollback loses the writes after it.");
-    } else if (!source->is_kvapp) {
-        if (source_check_rollback_version(source)) {
-            migrate_say("The source's version allows a rollback without loss.");
-        }
-        (void)source_can_log_in(source, source->migration->target.channel.address);
+    if (!source->is_kvapp && !check_rollback(source)) {
+        return false;
     }
     migrate_say("Checked %" PRIu64 " keys (%" PRIu64 " MiB): %" PRIu64 " do not fit, %" PRIu64
                 " other problem%s.",

@@ -373,18 +373,6 @@ static bool undo_killed_attempt(struct source *source)
            (source->link_count > 0 || fence_too_late(source));
 }
 
-/* Returns false if the source does not reply. If it refuses PUBSUB, we rely on the operator. */
-static bool find_sentinels(struct shard *shard, bool *ret_has_sentinels)
-{
-    struct response reply;
-    if (!shard_call(shard, WORDS("PUBSUB", "NUMSUB", "__sentinel__:hello"), &reply)) {
-        return false;
-    }
-    *ret_has_sentinels =
-        reply.type == '*' && response_field(reply, "__sentinel__:hello").number > 0;
-    return true;
-}
-
 bool source_cut_over(struct source *source)
 {
     struct shard *shard = &source->shards[0];
@@ -406,7 +394,7 @@ bool source_cut_over(struct source *source)
                             shard->address);
     }
     bool has_sentinels = false;
-    if (!source->is_kvapp && !find_sentinels(shard, &has_sentinels)) {
+    if (!source->is_kvapp && !shard_find_sentinels(shard, &has_sentinels)) {
         return false;
     }
     /* Sentinel replaces a primary that has become a replica, so both sides would accept writes. */

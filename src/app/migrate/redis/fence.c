@@ -65,7 +65,7 @@ static bool lift_setting(struct channel *server)
     if (replicas >= MANY_REPLICAS && !write_setting(server, replicas % MANY_REPLICAS)) {
         return channel_fail(server, "CONFIG SET " SETTING " failed");
     }
-    (void)fence_persist(server); /* The fence may be only in the file. */
+    (void)fence_persist(server); /* After a killed attempt, only the file may have the fence. */
     return true;
 }
 

@@ -43,12 +43,6 @@ enum link_end follower_run(struct follower *follower, struct migration *migratio
 /* Handles replies, acknowledges and reports progress. Returns false if the link has ended. */
 bool follower_poll(struct follower *follower);
 
-/* All shards have the same libraries, so only one copies them. */
-static inline bool follower_loads_functions(const struct follower *follower)
-{
-    return follower->base.group == NULL || follower->base.clears_group;
-}
-
 /* full_sync.c: submits the RDB file that the feed receives. Returns false if the link has ended or
  * the source's connection was lost. */
 bool follower_load_file(struct follower *follower);

@@ -112,7 +112,7 @@ static bool on_key(struct rdb_visitor *visitor, struct rdb_input *input, const s
 static bool on_function(struct rdb_visitor *visitor, struct slice text)
 {
     struct follower *follower = CONTAINER_OF(visitor, struct copy, visitor)->follower;
-    if (!follower_loads_functions(follower)) {
+    if (!follow_is_first(&follower->base)) {
         return true;
     }
     struct buf *out = applier_add(&follower->base.applier);

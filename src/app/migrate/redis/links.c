@@ -146,7 +146,7 @@ static enum link_end run_followers(struct source *source, bool copies, bool may_
         worker->stops = &stops;
         worker->follower.shard = &source->shards[started];
         worker->follower.base.group = source->count > 1 ? &group : NULL;
-        worker->follower.base.clears_group = started == 0;
+        worker->follower.base.is_first = started == 0;
         worker->follower.base.may_replace = may_replace;
         worker->follower.is_kvapp = source->is_kvapp;
         channel_close(&source->shards[started].channel);

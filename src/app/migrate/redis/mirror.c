@@ -84,9 +84,9 @@ static void request_key(struct channel *channel, const struct changed_key *key)
     char database[24];
     (void)snprintf(database, sizeof database, "%" PRIu64, key->database);
     request_put(&channel->out, WORDS("SELECT", database));
-    scan_request(channel, WORDS("DUMP"), key->name);
-    scan_request(channel, WORDS("PEXPIRETIME"), key->name);
-    scan_request(channel, WORDS("PTTL"), key->name);
+    channel_request_key(channel, WORDS("DUMP"), key->name);
+    channel_request_key(channel, WORDS("PEXPIRETIME"), key->name);
+    channel_request_key(channel, WORDS("PTTL"), key->name);
 }
 
 static bool read_success(struct mirror *mirror, struct response *ret_reply)
@@ -323,7 +323,8 @@ static enum source_offer connect_source(struct link_follower *base)
     struct channel *calls = mirror->scan.channel;
     struct response reply;
     const bool was_connected = mirror->has_connected;
-    base->has_same_history = mirror->was_flushed;
+    /* A flush explains missing keys only if the scan after the last reconnect was complete. */
+    base->has_same_history = mirror->was_flushed && (mirror->is_scanned || base->has_same_history);
     if (mirror->was_flushed) {
         mirror->was_flushed = false;
         return OFFER_COPY;

@@ -3,19 +3,6 @@
 #include "app/migrate/migrate.h"
 #include "cli/escape.h"
 
-void scan_request(struct channel *channel, const char *const *words, struct slice key)
-{
-    size_t count = 0;
-    while (words[count] != NULL) {
-        count++;
-    }
-    request_begin(&channel->out, count + 1);
-    for (size_t i = 0; i < count; i++) {
-        request_add(&channel->out, slice_of_string(words[i]));
-    }
-    request_add(&channel->out, key);
-}
-
 void scan_report(const struct scan *scan, struct slice key, const char *finding)
 {
     enum { SHOWN_SIZE_MAX = 200 };

@@ -15,9 +15,6 @@ struct scan {
 /* Returns false if on_page did, or after printing the channel's error. */
 bool scan_all(struct scan *scan);
 
-/* Appends "COMMAND key" to the channel's requests. `words` are the words before the key. */
-void scan_request(struct channel *channel, const char *const *words, struct slice key);
-
 /* Prints a finding about a key of the current database. */
 void scan_report(const struct scan *scan, struct slice key, const char *finding);
 

@@ -1,7 +1,7 @@
 #include "app/migrate/redis/silent_changes.h"
 
+#include "app/migrate/target.h"
 #include "base/memory.h"
-#include "base/number.h"
 #include "rdb/value.h"
 
 #include <search.h>
@@ -11,10 +11,7 @@ static uint64_t count_calls(struct slice info, const char *const *fields)
 {
     uint64_t total = 0;
     for (; *fields != NULL; fields++) {
-        struct slice line = info_field(info, *fields); /* calls=1,usec=2 */
-        uint64_t count = 0;
-        (void)text_split(&line, '=');
-        total += number_parse_digits(text_split(&line, ','), &count) ? count : 0;
+        total += first_number_in_info(info_field(info, *fields));
     }
     return total;
 }

@@ -29,13 +29,11 @@ static bool find_use(struct target *target, struct slice info, enum etcd_use *re
 {
     const bool is_used = site_uses_etcd(info);
     struct target_link link = {.name = ETCD_LINK, .is_etcd = true};
-    struct response own;
-    if (!target_find(target, &link) || !target_demand(target, WORDS("KV.ETCDINFO"), &own)) {
+    struct target_keyspace own;
+    if (!target_find(target, &link) || !target_read_etcd(target, &own)) {
         return false;
     }
-    (void)response_next(&own);
-    const int64_t keys = response_next(&own).number;
-    const bool has_data = keys + response_next(&own).number > 0;
+    const bool has_data = own.keys + own.users_and_roles > 0;
     const bool has_link = link.epoch[0] != '\0';
     const bool is_of_site =
         strcmp(link.source, FENCE_SOURCE) == 0 ||

@@ -84,7 +84,7 @@ static bool has_reached(const struct target_link *link, const struct goal *goal)
 {
     const struct position at = position_parse(link->position);
     const char *token = mirror_token(link->position);
-    if (link->error[0] != '\0' || strcmp(link->phase, LINK_PHASE_FAILED) == 0) {
+    if (target_link_is_broken(link)) {
         return false;
     }
     if (goal->token[0] != '\0') {
@@ -140,6 +140,17 @@ bool shard_replicates_cluster(struct source *source, struct shard *shard, bool *
     }
     *ret_replicates =
         is_replica && slice_is_word(info_field(info.text, "master_replid"), stream.id);
+    return true;
+}
+
+bool shard_find_sentinels(struct shard *shard, bool *ret_has_sentinels)
+{
+    struct response reply = {0};
+    if (!shard_call(shard, WORDS("PUBSUB", "NUMSUB", "__sentinel__:hello"), &reply)) {
+        return false;
+    }
+    *ret_has_sentinels =
+        reply.type == '*' && response_field(reply, "__sentinel__:hello").number > 0;
     return true;
 }
 

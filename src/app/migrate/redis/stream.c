@@ -32,7 +32,7 @@ static bool filter_publish(struct follower *follower, struct response arguments)
 static bool filter_function(struct follower *follower, struct response arguments)
 {
     (void)arguments;
-    return follower_loads_functions(follower);
+    return follow_is_first(&follower->base);
 }
 
 static bool filter_flush(struct follower *follower, struct response arguments)

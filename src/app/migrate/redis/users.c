@@ -248,7 +248,7 @@ static bool drop_user(struct user_copy *copy, struct slice name)
     } else if (is_done && user.is_owned && !is_in_use) {
         is_done = target_demand(copy->target, WORDS("ACL", "DELUSER", user.name), &reply) &&
                   record(copy, &user, "");
-        migrate_say("Deleted the user %s, as the source has", user.name);
+        migrate_say("Deleted the user %s, because the source has deleted it", user.name);
     } else if (is_done && user.was_created) {
         migrate_say(
             "Warning: the source has deleted the user %s, but the cluster keeps it, because "
