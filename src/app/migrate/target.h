@@ -64,7 +64,7 @@ bool target_count_keys(struct target *target, bool is_etcd, uint64_t *ret_count)
  * the user may see it. The channel must be open. May select database 0. */
 bool channel_find_change_stream(struct channel *channel, struct buf *name);
 
-/* Returns the 1 of a line of INFO such as "db0:keys=1,expires=0", or 0. */
+/* Returns the first value in an INFO line, such as 7 for "db0:keys=7,expires=2". 0: none. */
 uint64_t first_number_in_info(struct slice line);
 
 /* Returns the number of keys in all databases, from the text of INFO keyspace. */

@@ -37,7 +37,7 @@ bool script_source_is_cached(const struct front *front, struct slice text)
     return script_cache_find(&front->redis->script_cache, slice_of_string(digest), &text);
 }
 
-/* False: appended an error, since the text does not compile. */
+/* Checks that the script compiles. If not, appends an error and returns false. */
 static bool compiles(struct redis_connection *redis, struct slice text,
                      const struct resp_writer *writer)
 {
@@ -60,7 +60,7 @@ static bool cache_script(struct client_connection *connection, struct slice text
     struct slice cached;
     script_digest(text, ret_digest);
     if (!script_cache_find(cache, slice_of_string(ret_digest), &cached)) {
-        /* EXEC only runs a SCRIPT LOAD that script_load_prepare has compiled. */
+        /* Within EXEC, the script was already compiled when SCRIPT LOAD was queued. */
         if (!redis_of(connection)->is_executing_local &&
             !compiles(redis_of(connection), text, writer)) {
             return false;

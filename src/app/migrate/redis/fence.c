@@ -65,7 +65,7 @@ static bool lift_setting(struct channel *server)
     if (replicas >= MANY_REPLICAS && !write_setting(server, replicas % MANY_REPLICAS)) {
         return channel_fail(server, "CONFIG SET " SETTING " failed");
     }
-    (void)fence_persist(server); /* After a killed attempt, only the file may have the fence. */
+    (void)fence_persist(server); /* A killed attempt may have left a fence in redis.conf. */
     return true;
 }
 

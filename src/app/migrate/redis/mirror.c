@@ -323,7 +323,7 @@ static enum source_offer connect_source(struct link_follower *base)
     struct channel *calls = mirror->scan.channel;
     struct response reply;
     const bool was_connected = mirror->has_connected;
-    /* A flush explains missing keys only if the scan after the last reconnect was complete. */
+    /* Missing keys may be due to a restart, until a scan has completed since the reconnect. */
     base->has_same_history = mirror->was_flushed && (mirror->is_scanned || base->has_same_history);
     if (mirror->was_flushed) {
         mirror->was_flushed = false;

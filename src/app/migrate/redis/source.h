@@ -80,7 +80,7 @@ bool shard_await_all(struct source *source, struct shard *shard);
 /* Whether the primary's stream is that of the cluster, as after a cut-over. */
 bool shard_replicates_cluster(struct source *source, struct shard *shard, bool *ret_replicates);
 
-/* If the primary refuses PUBSUB, finds none, so stopping them is left to the operator. */
+/* Detects whether Sentinel monitors the primary. Reports none if the primary refuses PUBSUB. */
 bool shard_find_sentinels(struct shard *shard, bool *ret_has_sentinels);
 
 /* The modes, each in its own file. */
